@@ -157,6 +157,10 @@ func New(cfg Config, opts Options) (*Agent, error) {
 	if a.keyring, err = openKeyring(cfg); err != nil {
 		return nil, err
 	}
+	if cfg.AcceptsPlaintext() {
+		a.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/encryption.md)",
+			"encrypt_mode", cfg.EncryptMode)
+	}
 	if cfg.KeyringFile != "" {
 		a.log.Info(fmt.Sprintf("Restored keyring with %d keys from %s", len(a.keyring.Keys()), cfg.KeyringFile))
 		if a.keyring.Damaged() {

@@ -37,6 +37,9 @@ func (a *Agent) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 		}
 		return &wire.KeyResponse{Message: "No keyring to modify (encryption not enabled)"}
 	}
+	if err := a.checkKeyCommands(); err != nil {
+		return &wire.KeyResponse{Message: err.Error()}
+	}
 	request, err := wire.DecodeKeyRequest(q.Payload)
 	if err != nil {
 		return &wire.KeyResponse{Message: err.Error()}
@@ -61,6 +64,15 @@ func (a *Agent) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 		return &wire.KeyResponse{Message: err.Error()}
 	}
 	return &wire.KeyResponse{Result: true}
+}
+
+// checkKeyCommands returns an error while the agent accepts plaintext. A host without the key could
+// otherwise read the keys, or install its own.
+func (a *Agent) checkKeyCommands() error {
+	if a.cfg.AcceptsPlaintext() {
+		return fmt.Errorf("encrypt_mode is %q; key commands need \"require\"", a.cfg.EncryptMode)
+	}
+	return nil
 }
 
 func listKeys(ring *gossip.Keyring) *wire.KeyResponse {
@@ -128,6 +140,9 @@ func (a *Agent) Keys(ctx context.Context, command, key string) (api.KeyResponse,
 }
 
 func (a *Agent) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
+	if err := a.checkKeyCommands(); err != nil && len(req.Key) > 0 {
+		return nil, err
+	}
 	patience := keyPatience
 	a.core.Inspect(func(s *state.State) { patience = max(patience, s.DefaultQueryTimeout()) })
 	return a.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})

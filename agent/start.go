@@ -205,6 +205,9 @@ func (a *Agent) startGossip() error {
 		Log:           a.logs.Logger("gossip"),
 		Std:           a.logs.Std(),
 		Observe:       a.recordEvidence,
+
+		SendPlaintext:   a.cfg.EncryptMode == config.EncryptAccept,
+		AcceptPlaintext: a.cfg.AcceptsPlaintext(),
 	})
 	if err != nil {
 		return err

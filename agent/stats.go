@@ -60,7 +60,7 @@ func (a *Agent) serfStats() map[string]string {
 		"intent_queue": depth(state.QueueIntent),
 		"event_queue":  depth(state.QueueEvent),
 		"query_queue":  depth(state.QueueQuery),
-		"encrypted":    strconv.FormatBool(a.keyring != nil),
+		"encrypted":    strconv.FormatBool(a.keyring != nil && !a.cfg.AcceptsPlaintext()),
 	}
 	if a.coordinates != nil {
 		stats["coordinate_resets"] = strconv.Itoa(a.coordinates.Resets())

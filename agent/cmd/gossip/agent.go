@@ -304,7 +304,7 @@ func (p *process) banner() {
 	rows = append(rows,
 		[2]string{"DNS addr", dns},
 		[2]string{"Web page", page},
-		[2]string{"Encrypted", fmt.Sprint(p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "")},
+		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "") && !p.cfg.AcceptsPlaintext())},
 		[2]string{"Snapshot", fmt.Sprint(p.agent.HasSnapshot())},
 		[2]string{"Profile", p.cfg.Profile},
 		[2]string{"Message Compression Enabled", fmt.Sprint(p.cfg.EnableCompression)},

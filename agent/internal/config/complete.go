@@ -109,6 +109,11 @@ func ParseLogLevel(level string) (string, error) {
 	return l, nil
 }
 
+// AcceptsPlaintext reports whether an agent with a key also accepts gossip that is not encrypted.
+func (c Config) AcceptsPlaintext() bool {
+	return c.EncryptMode == EncryptAccept || c.EncryptMode == EncryptSend
+}
+
 // SecretKey returns the decoded EncryptKey, or nil if it is not set.
 func (c Config) SecretKey() ([]byte, error) {
 	if c.EncryptKey == "" {
@@ -138,6 +143,9 @@ func (c *Config) validate() error {
 	}
 	if c.KeyringFile != "" && c.EncryptKey != "" {
 		return errors.New("encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)")
+	}
+	if c.AcceptsPlaintext() && c.KeyringFile == "" && c.EncryptKey == "" {
+		return fmt.Errorf("encrypt_mode %q requires a key (set keyring_file)", c.EncryptMode)
 	}
 	if _, err := c.SecretKey(); err != nil {
 		return err

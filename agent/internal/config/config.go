@@ -65,6 +65,7 @@ type Config struct {
 
 	EncryptKey  Secret // see SecretKey
 	KeyringFile string
+	EncryptMode string // EncryptAccept, EncryptSend or EncryptRequire
 
 	LogLevel       string // Complete makes it upper case
 	LogFormat      string // text or json

@@ -29,6 +29,7 @@ var keyCases = map[string]keyCase{
 	"interface":     {`"eth0"`, `"eth0"`, []string{"-iface", "eth0"}, func(c *Config) { c.Interface = "eth0" }},
 	"advertise":     {`"10.0.0.1"`, `"10.0.0.1"`, []string{"-advertise", "10.0.0.1"}, func(c *Config) { c.Advertise = "10.0.0.1" }},
 	"encrypt_key":   {`"k"`, `"k"`, []string{"-encrypt", "k"}, func(c *Config) { c.EncryptKey = "k" }},
+	"encrypt_mode":  {`"send"`, `"send"`, []string{"-encrypt-mode", "send"}, func(c *Config) { c.EncryptMode = "send" }},
 	"keyring_file":  {`"k"`, `"k"`, []string{"-keyring-file", "k"}, func(c *Config) { c.KeyringFile = "k" }},
 	"profile":       {`"wan"`, `"wan"`, []string{"-profile", "wan"}, func(c *Config) { c.Profile = "wan" }},
 	"protocol":      {`4`, `4`, []string{"-protocol", "4"}, func(c *Config) { c.Protocol = 4 }},
@@ -451,6 +452,9 @@ func TestCompleteErrors(t *testing.T) {
 		"invalid tag: the key is empty": func(c *Config) { c.Tags[""] = "x" },
 		"tags config not allowed while using tag files (drop the tags or -tags-file)": func(c *Config) {
 			c.TagsFile, c.Tags = "f", map[string]string{"a": "b"}
+		},
+		`encrypt_mode "send" requires a key (set keyring_file)`: func(c *Config) {
+			c.EncryptMode = EncryptSend
 		},
 		"encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)": func(c *Config) {
 			c.KeyringFile, c.EncryptKey = "f", key16

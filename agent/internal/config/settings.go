@@ -10,6 +10,13 @@ import (
 // Serf's timing and no eager push.
 var profiles = []string{"lan", "wan", "local", "serf-lan", "serf-wan", "serf-local"}
 
+// Values of encrypt_mode, in the order in which a running cluster uses them.
+const (
+	EncryptAccept  = "accept"  // send plaintext, accept both
+	EncryptSend    = "send"    // send encrypted, accept both
+	EncryptRequire = "require" // send and accept only encrypted gossip
+)
+
 // settings lists every setting, in the order of the help.
 var settings = []setting{
 	{group: "Common options", key: "node_name", flag: "node", arg: "NAME", field: func(c *Config) any { return &c.NodeName },
@@ -33,6 +40,9 @@ var settings = []setting{
 		help: "network interface for gossip: its address is used as -bind; also for mDNS"},
 	{key: "encrypt_key", flag: "encrypt", arg: "KEY", field: func(c *Config) any { return (*string)(&c.EncryptKey) },
 		help: "encryption key, base64 of 16, 24 or 32 bytes; to be able to replace the key, use -keyring-file"},
+	{key: "encrypt_mode", flag: "encrypt-mode", arg: "MODE", initial: EncryptRequire,
+		values: []string{EncryptAccept, EncryptSend, EncryptRequire}, field: func(c *Config) any { return &c.EncryptMode },
+		help: "to encrypt a running cluster, restart all agents with accept, then send, then require"},
 	{key: "retry_join", flag: "retry-join", arg: "HOST[:PORT]", field: func(c *Config) any { return &c.RetryJoin },
 		help: "address of a member to join in the background, with retries; may be repeated"},
 	{key: "retry_interval", flag: "retry-interval", arg: "TIME", initial: 30 * time.Second, field: func(c *Config) any { return &c.RetryInterval },

@@ -75,6 +75,8 @@ type Config struct {
 	ReclaimTime time.Duration
 	// Keyring turns encryption on. nil means no encryption.
 	Keyring *Keyring
+	// SendPlaintext and AcceptPlaintext relax encryption while a running cluster introduces it.
+	SendPlaintext, AcceptPlaintext bool
 	// Compression of larger messages; peers understand both.
 	Compression bool
 	// Meta is the initial node meta (encoded tags).
@@ -169,6 +171,7 @@ func Start(cfg Config) (*Gossip, error) {
 	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), cfg.Observe, g.piggyback.suspected}, "", 0)
 	if cfg.Keyring != nil {
 		ml.Keyring = cfg.Keyring.ring
+		ml.GossipVerifyOutgoing, ml.GossipVerifyIncoming = !cfg.SendPlaintext, !cfg.AcceptPlaintext
 	}
 	d := (*delegate)(g)
 	ml.Delegate, ml.Events, ml.Conflict = d, d, d
