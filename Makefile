@@ -45,7 +45,7 @@ bench-go: ## Run the Go benchmarks (BENCH=regexp selects some)
 	go test -run '^$$' -bench '$(BENCH)' -benchmem $$(go list -m -f '{{.Dir}}/...')
 
 .PHONY: bench-gossip
-bench-gossip: build ## Measure clusters of real agents, and of Serf if it is installed (ARGS="-tests event,fail")
+bench-gossip: build ## Measure clusters of real agents, and of Serf if it is installed (ARGS="event kill")
 	go test -trimpath -c -o bin/.bench ./agent/internal/simulation/bench && exec bin/.bench measure $(ARGS)
 
 BENCH_DNS = -test.run ^$$ -test.bench Servers -peers nsd,knot,bind,coredns

@@ -4,16 +4,16 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -28,19 +28,26 @@ const limit = 2 * time.Minute
 // programs.
 const pollEvery = 20 * time.Millisecond
 
-const gossipPort, rpcPort, dnsPort = 7946, 7373, 8600
+const rpcPort, dnsPort = 7373, 8600
+
+// Agents have the addresses 127.subnet.cluster.agent, so that clusters and runs do not collide.
+var (
+	subnet       = 100 + os.Getpid()%100
+	clusterCount atomic.Int64
+)
 
 // cluster is a cluster of running agents of one kind.
 type cluster struct {
-	ctx    context.Context
-	set    settings
+	*bench
+	id     int
 	kind   agentKind
 	agents []*agent
 	net    *netns.Net    // nil: all agents use the loopback interface
 	cold   time.Duration // from the start of the second agent until all knew all
 
-	mu   sync.Mutex
-	hear func(*agent, api.Event) // receives the events of streams
+	mu       sync.Mutex
+	hear     func(*agent, *api.UserEventRecord) // receives the events of streams
+	failures []failure
 }
 
 // agent is a process with an RPC connection.
@@ -53,40 +60,83 @@ type agent struct {
 	pump    sync.WaitGroup
 }
 
-// start starts n agents, all but the first at the same time, and waits until they know each other.
-func start(ctx context.Context, s settings, kind agentKind, n int, net *netns.Net) (*cluster, error) {
-	c := &cluster{ctx: ctx, set: s, kind: kind, net: net}
-	var began time.Time
-	for i := range n {
-		a, err := c.spawn(i, fmt.Sprintf("n%03d", i))
+// with returns a function that runs f with a cluster of n agents.
+func (b *bench) with(n int, f func(*cluster) error) func(agentKind) error {
+	return func(kind agentKind) error {
+		c, err := b.start(kind, n)
+		if err == nil {
+			defer c.stop()
+			err = f(c)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", kind.label, err)
+		}
+		return nil
+	}
+}
+
+// start is launch, and then waits until the messages about the joins are sent.
+func (b *bench) start(kind agentKind, n int) (*cluster, error) {
+	c, err := b.launch(kind, n)
+	if err == nil {
+		b.sleep(time.Second + time.Duration(n)*50*time.Millisecond)
+	}
+	return c, err
+}
+
+// launch starts n agents, all but the first at the same time, and waits until they know each other.
+func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
+	c := &cluster{bench: b, kind: kind, id: int(clusterCount.Add(1))}
+	defer func() {
 		if err != nil {
 			c.stop()
+		}
+	}()
+	if kind.hosts {
+		if c.net, err = netns.New(n); err != nil {
 			return nil, err
 		}
-		c.agents = append(c.agents, a)
-		if i == 0 {
-			if err := c.connect(a); err != nil {
-				c.stop()
-				return nil, err
-			}
+	}
+	var began time.Time
+	for i := range n {
+		a, err := c.grow()
+		if err == nil && i == 0 {
+			err = c.connect(a)
 			began = time.Now()
 		}
-	}
-	err := c.each(c.agents[1:], c.connect)
-	for _, a := range c.agents {
-		// One after the other, because polling all of them would use more CPU time than the agents.
-		if err == nil {
-			err = c.complete(a, n)
+		if err != nil {
+			return nil, err
 		}
 	}
-	if err != nil {
-		c.stop()
+	if err := each(c.agents[1:], c.connect); err != nil {
 		return nil, err
 	}
+	for _, a := range c.agents {
+		// One after the other, because polling all of them would use more CPU time than the agents.
+		if err := c.complete(a, n); err != nil {
+			return nil, err
+		}
+	}
 	c.cold = time.Since(began)
-	time.Sleep(5 * time.Second) // until the messages about joins are sent
 	return c, nil
 }
+
+// add adds values to the column of the cluster's program.
+func (c *cluster) add(what, unit string, goal target, values ...float64) {
+	c.put(c.kind.label, what, unit, goal, values...)
+}
+
+// grow starts another agent.
+func (c *cluster) grow() (*agent, error) {
+	a, err := c.spawn(len(c.agents), fmt.Sprintf("n%03d", len(c.agents)))
+	if err == nil {
+		c.agents = append(c.agents, a)
+	}
+	return a, err
+}
+
+// port returns the gossip port. Each cluster has its own, by which its traffic is counted.
+func (c *cluster) port() uint16 { return uint16(100*subnet + c.id) } //nolint:gosec // few clusters
 
 func (c *cluster) spawn(i int, name string) (*agent, error) {
 	a := &agent{name: name, rpcAddr: netip.AddrPortFrom(c.addr(i), rpcPort)}
@@ -96,23 +146,25 @@ func (c *cluster) spawn(i int, name string) (*agent, error) {
 		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.net.Dial(ctx, i, a.rpcAddr) }
 		start = func(cmd *exec.Cmd) error { return c.net.Start(i, cmd) }
 	}
-	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), gossipPort).String() }
+	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
 	args := append([]string{
-		"agent", "-node=" + a.name, "-bind=" + bind(i), "-rpc-addr=" + a.rpcAddr.String(), "-profile=" + c.set.profile, "-log-level=err",
+		"agent", "-node=" + a.name, "-bind=" + bind(i), "-rpc-addr=" + a.rpcAddr.String(), "-profile=lan", "-log-level=err",
 	}, c.kind.flags...)
-	if c.kind.data != "" {
-		args = append(args, "-data-dir="+filepath.Join(c.kind.data, name))
+	option := func(on bool, name, value string) {
+		if !on {
+			value = ""
+		}
+		args = append(args, name+"="+value)
 	}
-	if c.kind.dns {
-		args = append(args, "-dns-addr="+netip.AddrPortFrom(c.addr(i), dnsPort).String())
-	}
-	if c.kind.http {
-		args = append(args, "-http-addr="+netip.AddrPortFrom(c.addr(i), httpPort).String())
+	if c.kind.label == gossip {
+		option(c.kind.data, "-data-dir", filepath.Join(c.dir, fmt.Sprint(c.id, name)))
+		option(c.kind.dns, "-dns-addr", netip.AddrPortFrom(c.addr(i), dnsPort).String())
+		option(c.kind.http, "-http-addr", netip.AddrPortFrom(c.addr(i), httpPort).String())
 	}
 	if i > 0 {
 		args = append(args, "-join="+bind(0))
 	}
-	a.cmd = exec.Command(c.kind.path, args...) //nolint:gosec // the program that the user named
+	a.cmd = exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the program that the user named
 	a.cmd.Stderr = os.Stderr
 	if err := start(a.cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", c.kind.path, err)
@@ -125,7 +177,7 @@ func (c *cluster) addr(i int) netip.Addr {
 	if c.net != nil {
 		return c.net.Addr(i)
 	}
-	return netip.AddrFrom4([4]byte{127, byte(c.kind.net), byte(1 + i/200), byte(1 + i%200)}) //nolint:gosec // few agents
+	return netip.AddrFrom4([4]byte{127, byte(subnet), byte(c.id), byte(1 + i)}) //nolint:gosec // few agents
 }
 
 // newClient opens another RPC connection to the agent.
@@ -157,29 +209,26 @@ func (c *cluster) connect(a *agent) error {
 			if q, ok := e.(*api.QueryEventRecord); ok {
 				a.pump.Go(func() { _ = a.rpc.Respond(c.ctx, q.ID, []byte(a.name)) }) // missing responses are counted
 			}
-			if hear != nil {
-				hear(a, e)
+			if u, ok := e.(*api.UserEventRecord); ok && hear != nil {
+				hear(a, u)
 			}
 		}
 	})
+	if c.kind.failures {
+		return c.watchFailures(a)
+	}
 	return nil
 }
 
-func (c *cluster) listen(f func(*agent, api.Event)) {
+func (c *cluster) listen(f func(*agent, *api.UserEventRecord)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hear = f
 }
 
-// each runs f for all agents at the same time.
-func (c *cluster) each(agents []*agent, f func(*agent) error) error {
-	errs := make([]error, len(agents))
-	var all sync.WaitGroup
-	for i, a := range agents {
-		all.Go(func() { errs[i] = f(a) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
+// others returns all agents but one.
+func (c *cluster) others(a *agent) []*agent {
+	return slices.DeleteFunc(slices.Clone(c.agents), func(b *agent) bool { return a == b })
 }
 
 // complete waits until an agent sees exactly n members, all alive. It polls the statistics, which
@@ -199,54 +248,21 @@ func (c *cluster) complete(a *agent, n int) error {
 	}
 }
 
-// await waits until an agent sees n members with a matching name and one of the statuses.
-func (c *cluster) await(a *agent, name string, n int, statuses ...string) error {
-	for began := time.Now(); ; {
-		got := 0
-		for _, status := range statuses {
-			members, err := a.rpc.MembersFiltered(c.ctx, api.MembersFilteredRequest{Name: name, Status: status})
-			if err != nil {
-				return fmt.Errorf("members of %s: %w", a.name, err)
-			}
-			got += len(members)
-		}
-		if got == n {
-			return nil
-		}
-		if time.Since(began) > limit {
-			return fmt.Errorf("%s sees %d of %d %s after %v", a.name, got, n, strings.Join(statuses, " or "), limit)
-		}
-		select {
-		case <-time.After(pollEvery):
-		case <-c.ctx.Done():
-			return c.ctx.Err()
-		}
-	}
-}
-
-// seen returns the time until the first and the last of the agents see a member with a status.
-func (c *cluster) seen(agents []*agent, name string, statuses ...string) (first, last time.Duration, err error) {
-	began := time.Now()
-	took := make(chan time.Duration, len(agents))
-	err = c.each(agents, func(a *agent) error {
-		err := c.await(a, name, 1, statuses...)
-		took <- time.Since(began)
-		return err
-	})
-	close(took)
-	first = limit
-	for d := range took {
-		first, last = min(first, d), max(last, d)
-	}
-	return first, last, err
-}
-
 // seenByAll waits until all agents see a member with a status. It polls one after the other, to
 // save CPU time.
 func (c *cluster) seenByAll(agents []*agent, name, status string) error {
 	for _, a := range agents {
-		if err := c.await(a, name, 1, status); err != nil {
-			return err
+		for began := time.Now(); ; c.sleep(pollEvery) {
+			members, err := a.rpc.MembersFiltered(c.ctx, api.MembersFilteredRequest{Name: name, Status: status})
+			if err != nil {
+				return fmt.Errorf("members of %s: %w", a.name, err)
+			}
+			if len(members) > 0 {
+				break
+			}
+			if time.Since(began) > limit {
+				return fmt.Errorf("%s does not list %s as %s after %v", a.name, name, status, limit)
+			}
 		}
 	}
 	return nil
@@ -256,6 +272,10 @@ func (c *cluster) seenByAll(agents []*agent, name, status string) error {
 func (a *agent) end() {
 	_ = a.cmd.Process.Kill() // it may have ended already
 	_ = a.cmd.Wait()         // fails after a kill
+	a.disconnect()
+}
+
+func (a *agent) disconnect() {
 	if a.rpc != nil {
 		_ = a.rpc.Close()
 		a.pump.Wait()
@@ -266,5 +286,7 @@ func (c *cluster) stop() {
 	for _, a := range c.agents {
 		a.end()
 	}
-	c.agents = nil
+	if c.net != nil {
+		c.net.Close()
+	}
 }

@@ -8,24 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
 // cluster starts agents that accept any rate of writes, with a new data directory for each.
-func (b *targetBench) cluster(n int, net *netns.Net) (*cluster, error) {
-	data, err := os.MkdirTemp(b.dir, "cluster")
-	if err != nil {
-		return nil, err
-	}
-	return start(b.ctx, b.set, agentKind{label: "gossip", path: b.set.gossip, net: b.set.net, flags: []string{"-dns-addr=", "-kv-write-rate=1000000"}, data: data}, n, net)
+func (b *bench) cluster(n int, hosts bool) (*cluster, error) {
+	return b.start(b.gossip(agentKind{flags: []string{"-kv-write-rate=1000000"}, data: true, hosts: hosts}), n)
 }
 
 // write writes an entry through an agent.
@@ -103,8 +95,8 @@ func awaitKey(seen <-chan seenKey, key string, n int, began time.Time) (time.Dur
 }
 
 // testSpread measures how long a write takes to all watchers, and the same with etcd in turn.
-func (b *targetBench) testSpread() error {
-	c, err := b.cluster(b.set.large, nil)
+func (b *bench) testSpread() error {
+	c, err := b.cluster(b.set.large, false)
 	if err != nil {
 		return err
 	}
@@ -124,16 +116,16 @@ func (b *targetBench) testSpread() error {
 		}
 	}
 	var etcd *etcdCluster
-	if path := installed(b.etcd); path != "" {
-		if etcd, err = startEtcd(ctx, path, b.dir, b.set.net+1); err != nil {
+	if b.set.peers && b.installed("etcd", "--version") != "" && b.installed("etcdctl", "version") != "" {
+		if etcd, err = startEtcd(ctx, "etcd", b.dir, subnet); err != nil {
 			return err
 		}
 		defer etcd.stop()
-		if err := etcd.watch(ctx, path+"ctl", len(c.agents), "spread/"); err != nil {
+		if err := etcd.watch(ctx, "etcdctl", len(c.agents), "spread/"); err != nil {
 			return err
 		}
 	}
-	time.Sleep(3 * time.Second)
+	b.sleep(3 * time.Second)
 	var gossipTimes, etcdTimes []float64
 	value := bytes.Repeat([]byte("x"), 1024)
 	for i := range 30 {
@@ -157,12 +149,14 @@ func (b *targetBench) testSpread() error {
 		etcdTimes = append(etcdTimes, took.Seconds()*1000)
 		time.Sleep(200 * time.Millisecond)
 	}
-	what := fmt.Sprintf("1 KiB to watchers on all %d agents, ", len(c.agents))
-	b.add(what+"median of 30 writes", "ms", 40, quantile(gossipTimes, 0.5))
-	b.add(what+"worst", "ms", 100, quantile(gossipTimes, 1))
+	report := func(program string, took []float64) {
+		b.put(program, fmt.Sprintf("a write of 1 KiB reaches watchers on all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(40), took...)
+		b.put(program, "the median of them", "ms", relative(1, "etcd"), median(took))
+		b.put(program, "the slowest of them", "ms", atMost(100), slices.Max(took))
+	}
+	report(gossip, gossipTimes)
 	if etcd != nil {
-		b.add("the same with three etcd servers, median", "ms", 0, quantile(etcdTimes, 0.5))
-		b.add("with three etcd servers, worst", "ms", 0, quantile(etcdTimes, 1))
+		report("etcd", etcdTimes)
 	}
 	return nil
 }
@@ -193,9 +187,9 @@ func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- see
 }
 
 // testReturn measures how long a member that was down takes to have what has changed.
-func (b *targetBench) testReturn() error {
+func (b *bench) testReturn() error {
 	const size, changes = 10, 1000
-	c, err := b.cluster(size, nil)
+	c, err := b.cluster(size, false)
 	if err != nil {
 		return err
 	}
@@ -215,10 +209,13 @@ func (b *targetBench) testReturn() error {
 	if _, err := c.equal(others, 100+changes, time.Now()); err != nil {
 		return err
 	}
-	time.Sleep(10 * time.Second) // the others have marked it as failed
+	b.sleep(10 * time.Second) // the others have marked it as failed
 	took, err := c.addEmpty(gone, c.agents[gone].name, 100+changes)
-	b.time("a member returns after 1,000 changes: from its start until it has them", time.Second, took)
-	return err
+	if err != nil {
+		return err
+	}
+	b.add("a member returns after 1,000 changes: from its start until it has them", "ms", atMost(1000), ms(took))
+	return nil
 }
 
 // addEmpty starts an agent and returns how long it takes until it has the entries of the first agent.
@@ -236,9 +233,9 @@ func (c *cluster) addEmpty(i int, name string, entries int) (time.Duration, erro
 }
 
 // testNew measures how long a new member takes to have a large store, and how much memory all agents use.
-func (b *targetBench) testNew() error {
+func (b *bench) testNew() error {
 	const entries, total = 20_000, 16 << 20
-	c, err := b.cluster(3, nil)
+	c, err := b.cluster(3, false)
 	if err != nil {
 		return err
 	}
@@ -284,44 +281,24 @@ func (b *targetBench) testNew() error {
 	if err != nil {
 		return err
 	}
-	b.time("a new member receives 16 MiB in 20,000 entries: from its start", 3*time.Second, took)
-	time.Sleep(5 * time.Second) // it saves them
+	b.add("a new member receives 16 MiB in 20,000 entries: from its start", "ms", atMost(3000), ms(took))
+	b.sleep(5 * time.Second) // it saves them
 	stopSampling()
 	sampling.Wait()
-	for _, a := range c.agents {
-		fmt.Fprint(os.Stderr, "bench: ", a.name)
-		for _, name := range []string{"RssAnon", "RssFile", "RssShmem"} {
-			now, _ := a.memory(name)
-			fmt.Fprintf(os.Stderr, " %s %.1f MiB", name, now/(1<<20))
-		}
-		fmt.Fprintln(os.Stderr)
-	}
 	stats, err := c.agents[0].rpc.Stats(b.ctx)
 	if err != nil {
 		return err
 	}
 	var size float64
 	_, _ = fmt.Sscan(stats["kv"]["size"], &size)
-	b.add("largest memory of an agent in the meantime, without the mapped file and what an idle agent has, by the size of the store", "", 3, worst/size)
+	b.add("largest additional memory of the other agents, relative to the size of the store", "", atMost(3), worst/size)
 	return nil
 }
 
-// memory returns a value of /proc/PID/status in bytes.
-func (a *agent) memory(name string) (float64, error) {
-	text, err := os.ReadFile(filepath.Join("/proc", fmt.Sprint(a.cmd.Process.Pid), "status"))
-	if err != nil {
-		return 0, err
-	}
-	_, after, _ := strings.Cut(string(text), name+":")
-	var kib float64
-	_, err = fmt.Sscan(after, &kib)
-	return kib * 1024, err
-}
-
 // testWriteRate writes 1,000 entries a second through three agents.
-func (b *targetBench) testWriteRate() error {
+func (b *bench) testWriteRate() error {
 	const rate, seconds, callers = 1000, 10, 8 // callers for each agent
-	c, err := b.cluster(3, nil)
+	c, err := b.cluster(3, false)
 	if err != nil {
 		return err
 	}
@@ -349,26 +326,23 @@ func (b *targetBench) testWriteRate() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	b.add("three agents, 10,000 writes in 10 s: writes a second", "", 0, rate*seconds/time.Since(began).Seconds())
+	b.add("three agents, 10,000 writes in 10 s: writes a second", "", noTarget, rate*seconds/time.Since(began).Seconds())
 	took, err := c.equal(c.agents, rate*seconds, time.Now())
-	b.time("digests are equal after the last of them, and no write is lost", time.Second, took)
-	return err
+	if err != nil {
+		return err
+	}
+	b.add("digests are equal after the last of them, and no write is lost", "ms", atMost(1000), ms(took))
+	return nil
 }
 
 // testLossAndSplit writes while packets are lost, and on both sides of a partition.
-func (b *targetBench) testLossAndSplit() error {
-	net, err := netns.New(b.set.lossy)
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "bench: nothing is measured with loss: %v\n", err)
-		return nil
-	}
-	defer net.Close()
-	c, err := b.cluster(b.set.lossy, net)
+func (b *bench) testLossAndSplit() error {
+	c, err := b.cluster(b.set.small, true)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
-	net.Lose(0.1)
+	c.net.Lose(0.1)
 	if err := c.writeMany(c.agents, "loss/", 200, 100); err != nil {
 		return err
 	}
@@ -376,11 +350,11 @@ func (b *targetBench) testLossAndSplit() error {
 	if err != nil {
 		return err
 	}
-	net.Lose(0)
-	b.time(fmt.Sprintf("10 %% packet loss, %d agents: digests are equal after 200 writes", len(c.agents)), 10*time.Second, took)
+	c.net.Lose(0)
+	b.add(fmt.Sprintf("10 %% packet loss, %d agents: digests are equal after 200 writes", len(c.agents)), "ms", atMost(10000), ms(took))
 
 	half := len(c.agents) / 2
-	net.Split(half)
+	c.net.Split(half)
 	newest := map[string]api.Entry{}
 	for i := range 100 {
 		for side, a := range []*agent{c.agents[i%half], c.agents[half+i%half]} {
@@ -397,12 +371,12 @@ func (b *targetBench) testLossAndSplit() error {
 			}
 		}
 	}
-	time.Sleep(20 * time.Second) // each half marks the other as failed
-	net.Split(0)
+	b.sleep(20 * time.Second) // each half marks the other as failed
+	c.net.Split(0)
 	if took, err = c.equal(c.agents, 200+len(newest), time.Now()); err != nil {
 		return err
 	}
-	b.time("partition into halves for 20 s, 100 writes on each side: digests are equal after the end of the partition", 0, took)
+	b.add("partition into halves for 20 s, 100 writes on each side: digests are equal after the end of the partition", "ms", noTarget, ms(took))
 	list, err := c.agents[0].rpc.KVList(b.ctx, "", false)
 	if err != nil {
 		return err
@@ -413,13 +387,13 @@ func (b *targetBench) testLossAndSplit() error {
 			wrong++
 		}
 	}
-	b.add("entries that are lost or do not have the newest value", "", 0, float64(wrong))
+	b.add("entries that are lost or do not have the newest value", "", atMost(0), float64(wrong))
 	return nil
 }
 
 // testRead compares the time to read an entry with that of the command 'stats'.
-func (b *targetBench) testRead() error {
-	c, err := b.cluster(1, nil)
+func (b *bench) testRead() error {
+	c, err := b.cluster(1, false)
 	if err != nil {
 		return err
 	}
@@ -441,45 +415,7 @@ func (b *targetBench) testRead() error {
 		read = append(read, middle.Sub(began).Seconds()*1e6)
 		stats = append(stats, time.Since(middle).Seconds()*1e6)
 	}
-	b.add("read of one entry of 1 KiB over RPC", "µs", 0, quantile(read, 0.5))
-	b.add("its time by that of 'stats'", "", 1.2, quantile(read, 0.5)/quantile(stats, 0.5))
-	return nil
-}
-
-// testIdle compares idle agents with those of an earlier version, which may need this number of MiB less.
-func (b *targetBench) testIdle(most float64) error {
-	if b.before == "" {
-		fmt.Fprintln(os.Stderr, "bench: the memory of idle agents is left out: give -before")
-		return nil
-	}
-	const size = 5
-	memory, traffic := map[string]float64{}, map[string]float64{}
-	for _, path := range []string{b.before, b.set.gossip} {
-		data, err := os.MkdirTemp(b.dir, "idle")
-		if err != nil {
-			return err
-		}
-		c, err := start(b.ctx, b.set, agentKind{path: path, net: b.set.net, flags: []string{"-dns-addr="}, data: data}, size, nil)
-		if err != nil {
-			return err
-		}
-		time.Sleep(settled)
-		sent, _, err := count(func() error {
-			time.Sleep(30 * time.Second)
-			return nil
-		})
-		traffic[path] = sent / 30 / size
-		for _, a := range c.agents {
-			anon, e := a.memory("RssAnon")
-			memory[path] += anon / size
-			err = errors.Join(err, e)
-		}
-		c.stop()
-		if err != nil {
-			return err
-		}
-	}
-	b.add("idle agent: additional memory", "MiB", most, (memory[b.set.gossip]-memory[b.before])/(1<<20))
-	b.add("additional traffic", "B/s", 0, traffic[b.set.gossip]-traffic[b.before])
+	b.add("read of one entry of 1 KiB over RPC", "µs", noTarget, median(read))
+	b.add("its time relative to that of `stats`", "", atMost(1.2), median(read)/median(stats))
 	return nil
 }

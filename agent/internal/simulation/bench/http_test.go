@@ -16,8 +16,8 @@ import (
 const httpPort = 8500
 
 // webAgents starts three agents with an HTTP server. The first has 20 instances of the service web.
-func (b *targetBench) webAgents() (c *cluster, url string, err error) {
-	c, err = start(b.ctx, b.set, agentKind{label: "gossip", path: b.set.gossip, net: b.set.net, flags: []string{"-dns-addr=", "-data-dir="}, http: true}, 3, nil)
+func (b *bench) webAgents() (c *cluster, url string, err error) {
+	c, err = b.start(b.gossip(agentKind{http: true}), 3)
 	if err != nil {
 		return nil, "", err
 	}
@@ -51,7 +51,7 @@ func get(client *http.Client, url string) (index string, err error) {
 }
 
 // testRequests measures the processor time of a request, which does not depend on what else the host does.
-func (b *targetBench) testRequests() error {
+func (b *bench) testRequests() error {
 	const clients, requests = 8, 5000
 	c, url, err := b.webAgents()
 	if err != nil {
@@ -87,12 +87,15 @@ func (b *targetBench) testRequests() error {
 		return err
 	}
 	after, err := c.agents[0].cpu()
-	b.add("GET /v1/health/service/web with 20 instances: processor time of a request", "µs", 50, (after-before).Seconds()*1e6/clients/requests)
-	return err
+	if err != nil {
+		return err
+	}
+	b.add("`GET /v1/health/service/web` with 20 instances: processor time of a request", "µs", atMost(50), (after-before).Seconds()*1e6/clients/requests)
+	return nil
 }
 
 // testBlocking measures the memory of blocking queries, and how long a change takes to reach all of them.
-func (b *targetBench) testBlocking() error {
+func (b *bench) testBlocking() error {
 	const queries = 1000
 	c, url, err := b.webAgents()
 	if err != nil {
@@ -118,12 +121,12 @@ func (b *targetBench) testBlocking() error {
 			last[i] = time.Now()
 		})
 	}
-	time.Sleep(settled)
+	b.sleep(settled)
 	after, err := c.agents[0].memory("RssAnon")
 	if err != nil {
 		return err
 	}
-	b.add(fmt.Sprintf("%d blocking queries: memory", queries), "MiB", 30, (after-before)/(1<<20))
+	b.add(fmt.Sprintf("%d blocking queries: memory", queries), "MiB", atMost(30), (after-before)/(1<<20))
 	began := time.Now()
 	if err := c.agents[0].rpc.ServiceMaintenance(b.ctx, api.ServiceMaintenanceRequest{ID: "web-0", On: true}); err != nil {
 		return err
@@ -133,6 +136,6 @@ func (b *targetBench) testBlocking() error {
 	for _, at := range last {
 		took = max(took, at.Sub(began))
 	}
-	b.time("a change reaches all of them", 100*time.Millisecond, took)
+	b.add("a change reaches all of them", "ms", atMost(100), ms(took))
 	return errors.Join(errs...)
 }

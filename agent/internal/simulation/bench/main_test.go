@@ -1,17 +1,9 @@
 //go:build linux
 
-// Package bench measures clusters of real agents on this host: gossip agents and, if it is
-// installed, Serf. It measures how long events, queries, failures, leaves and joins take to reach
-// all members, the maximum rate of events, the traffic, and the effects of packet loss. The agents
-// are processes with addresses 127.NET.x.y, which Linux supports without configuration. They are
-// observed over RPC, with one stream for each.
+// Package bench measures gossip and its peers on this host, and writes docs/internals/performance.md.
+// Agents are processes with their own loopback addresses or network namespaces, observed over RPC.
 //
-// "make bench-gossip" starts the measurements: the test binary, with the argument "measure" in front
-// of the options. "measure entries" measures the key-value store against its targets, and etcd in the
-// same run. "measure services" does so for services with health checks.
-//
-// The results depend on the host, because all agents share it. Only compare results of the same
-// run.
+// "make bench" starts the test binary with the argument "measure" in front of the options.
 package bench
 
 import (
@@ -22,189 +14,199 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
+// section is a table of the page.
+type section struct {
+	name  string
+	tests []test
+}
+
+// test adds rows to the table of its section.
+type test struct {
+	name string
+	run  func(*bench) error
+}
+
+var sections = []section{
+	{"idle", []test{{"cost", (*bench).testIdle}}},
+	{"events", []test{
+		{"event", (*bench).testEvents},
+		{"query", (*bench).testQueries},
+		{"bytes", (*bench).testBytes},
+		{"rate", (*bench).testRates},
+		{"missed", (*bench).testMissed},
+		{"loss", (*bench).testLoss},
+	}},
+	{"members", []test{
+		{"leave", (*bench).testLeaves},
+		{"kill", (*bench).testKills},
+		{"silent", (*bench).testSilence},
+		{"restart", (*bench).testRestarts},
+		{"pause", (*bench).testPauses},
+		{"stall", (*bench).testStall},
+	}},
+	{"rpc", []test{{"calls", (*bench).testCalls}}},
+	{"entries", []test{
+		{"spread", (*bench).testSpread},
+		{"return", (*bench).testReturn},
+		{"new", (*bench).testNew},
+		{"writes", (*bench).testWriteRate},
+		{"partition", (*bench).testLossAndSplit},
+		{"read", (*bench).testRead},
+	}},
+	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
+	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
+}
+
 // settings are the options of the command line.
 type settings struct {
-	gossip, serf   string
-	profile        string
-	large, small   int
-	lossy          int
-	net            int
-	events, trials int
-	rates          []int
-	idle, stall    time.Duration
-	tests          []string
+	gossip, page              string
+	peers                     bool
+	large, small              int
+	events, trials, repeated  int
+	idle, timeout, pauseEvery time.Duration
 }
 
-// size is the kind of cluster that a test needs.
-type size int
-
-const (
-	large size = iota
-	small
-	three
-	lossy // small, with each agent in its own network namespace, and packet loss
-)
-
-func (s settings) agents(z size) int { return []int{s.large, s.small, 3, s.lossy}[z] }
-
-type testCase struct {
-	name string
-	size size
-	run  func(*cluster, *report) error
-}
-
-// allTests are all tests, in the order of execution.
-var allTests = []testCase{
-	{"cold", large, testCold},
-	{"event", large, testEvents},
-	{"query", large, testQueries},
-	{"join", large, testJoins},
-	{"event", small, testEvents},
-	{"query", small, testQueries},
-	{"idle", small, testIdle},
-	{"bytes", small, testBytes},
-	{"leave", small, testLeaves},
-	{"fail", small, testFailures},
-	{"rate", three, testRates},
-	{"loss", lossy, testLoss},
-	{"stall", lossy, testStall},
+// bench is the environment of a test.
+type bench struct {
+	*table
+	ctx context.Context
+	set settings
+	dir string // removed after the test
 }
 
 func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "measure" {
 		os.Exit(m.Run())
 	}
-	if err := run(os.Args[2:], os.Stdout); err != nil {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, sections, os.Args[2:], os.Stdout)
+	stop()
+	if err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-func interruptible() (context.Context, context.CancelFunc) {
-	return signal.NotifyContext(context.Background(), os.Interrupt)
-}
-
-func run(args []string, out io.Writer) error {
-	if len(args) > 0 && targetTests[args[0]] != nil {
-		return runTargets(args[0], args[1:], out)
-	}
-	s, err := parse(args)
+// run measures the sections and tests that args name, or all. It continues after a failed test.
+func run(ctx context.Context, all []section, args []string, out io.Writer) error {
+	set, names, err := parse(all, args)
 	if err != nil {
 		return err
 	}
-	ctx, stop := interruptible()
-	defer stop()
-	r := &report{}
-	kinds := s.kinds()
-	for _, z := range []size{large, small, three, lossy} {
-		for _, k := range kinds {
-			if err := measure(ctx, s, k, z, r); err != nil {
-				return errors.Join(fmt.Errorf("%s: %w", k.label, err), r.print(out))
+	var failures []error
+	for _, s := range all {
+		whole := len(names) == 0 || slices.Contains(names, s.name)
+		results := &table{}
+		for _, t := range s.tests {
+			if !whole && !slices.Contains(names, t.name) {
+				continue
+			}
+			fmt.Fprintf(os.Stderr, "bench: %s %s: %s\n", time.Now().Format(time.TimeOnly), s.name, t.name)
+			err := t.measure(ctx, set, results)
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if errors.Is(err, netns.ErrNotAllowed) {
+				results.note("**Not measured**: the test `%s` %v.", t.name, netns.ErrNotAllowed)
+			} else if err != nil {
+				results.note("**Failed**: the test `%s`. Its rows are missing or incomplete.", t.name)
+				fmt.Fprintf(os.Stderr, "bench: %s: %v\n", t.name, err)
+				failures = append(failures, fmt.Errorf("the test %s failed", t.name))
 			}
 		}
+		fmt.Fprint(out, results)
 	}
-	return r.print(out)
+	return errors.Join(failures...)
 }
 
-func parse(args []string) (settings, error) {
-	var s settings
-	var rates, tests string
-	f := flag.NewFlagSet("bench", flag.ContinueOnError)
-	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the gossip to measure; empty leaves it out")
-	f.StringVar(&s.serf, "serf", cmp.Or(os.Getenv("SERF"), "serf"), "the Serf to compare with; left out if it is not there")
-	f.StringVar(&s.profile, "profile", "lan", "timing profile of both")
-	f.IntVar(&s.large, "n", 100, "agents for events, queries, joins and the cold start")
-	f.IntVar(&s.small, "small", 30, "agents for failures, leaves and bytes; rates are measured with three")
-	f.IntVar(&s.lossy, "lossy", 30, "agents on a network that loses packets")
-	f.IntVar(&s.net, "net", 77, "second byte of the agents' addresses; gossip's, and Serf's is one above")
-	f.IntVar(&s.events, "events", 20, "events and queries")
-	f.IntVar(&s.trials, "trials", 5, "failures, leaves and joins")
-	f.StringVar(&rates, "rates", "100,1000,2000", "events a second, for 10 s each")
-	f.DurationVar(&s.idle, "idle", time.Minute, "how long to count the bytes of idle agents")
-	f.DurationVar(&s.stall, "stall", 10*time.Minute, "how long agents bear the loss of 5 % of packets, one of them standing still for 3 s")
-	f.StringVar(&tests, "tests", "cold,event,query,join,idle,bytes,leave,fail,rate,loss,stall", "which tests to run")
-	if err := f.Parse(args); err != nil {
-		return s, err
-	}
-	for _, text := range strings.Split(rates, ",") {
-		rate, err := strconv.Atoi(text)
-		if err != nil || rate <= 0 {
-			return s, fmt.Errorf("-rates: %q is no number of events", text)
-		}
-		s.rates = append(s.rates, rate)
-	}
-	s.tests = strings.Split(tests, ",")
-	for _, name := range s.tests {
-		if !slices.ContainsFunc(allTests, func(t testCase) bool { return t.name == name }) {
-			return s, fmt.Errorf("-tests: there is no test %q", name)
-		}
-	}
-	return s, nil
-}
-
-// agentKind is one of the two programs.
-type agentKind struct {
-	label, path string
-	net         int
-	flags       []string
-	data        string // directory for the data of all agents; empty: set by flags
-	dns         bool   // agents answer DNS on dnsPort
-	http        bool   // agents answer HTTP on httpPort
-}
-
-func (s settings) kinds() []agentKind {
-	var kinds []agentKind
-	if s.gossip != "" {
-		kinds = append(kinds, agentKind{label: "gossip", path: s.gossip, net: s.net, flags: []string{"-dns-addr=", "-data-dir="}})
-	}
-	if path, err := exec.LookPath(s.serf); err == nil {
-		kinds = append(kinds, agentKind{label: "serf", path: path, net: s.net + 1})
-	} else {
-		fmt.Fprintf(os.Stderr, "bench: Serf is left out: %v\n", err)
-	}
-	return kinds
-}
-
-// measure runs the selected tests of one size.
-func measure(ctx context.Context, s settings, kind agentKind, z size, r *report) error {
-	chosen := slices.DeleteFunc(slices.Clone(allTests), func(t testCase) bool {
-		return t.size != z || !slices.Contains(s.tests, t.name)
-	})
-	if len(chosen) == 0 {
-		return nil
-	}
-	n := s.agents(z)
-	var net *netns.Net
-	if z == lossy {
-		var err error
-		if net, err = netns.New(n); err != nil {
-			fmt.Fprintf(os.Stderr, "bench: nothing is measured with loss: %v\n", err)
-			return nil
-		}
-		defer net.Close()
-	}
-	fmt.Fprintf(os.Stderr, "bench: %s: starting %d agents\n", kind.label, n)
-	c, err := start(ctx, s, kind, n, net)
+func (t test) measure(ctx context.Context, set settings, results *table) error {
+	ctx, cancel := context.WithTimeout(ctx, set.timeout)
+	defer cancel()
+	// In memory if possible: all agents share this host's disk, which would be measured otherwise.
+	dir, err := os.MkdirTemp("/dev/shm", "gossip-bench")
 	if err != nil {
-		return err
-	}
-	defer c.stop()
-	for _, t := range chosen {
-		fmt.Fprintf(os.Stderr, "bench: %s, %d agents: %s\n", kind.label, n, t.name)
-		if err := t.run(c, r); err != nil {
-			return fmt.Errorf("%s: %w", t.name, err)
+		if dir, err = os.MkdirTemp("", "gossip-bench"); err != nil {
+			return err
 		}
 	}
-	return nil
+	defer func() { _ = os.RemoveAll(dir) }()
+	return cmp.Or(t.run(&bench{table: results, ctx: ctx, set: set, dir: dir}), ctx.Err())
+}
+
+func parse(all []section, args []string) (s settings, names []string, err error) {
+	f := flag.NewFlagSet("bench", flag.ContinueOnError)
+	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the agent to measure")
+	f.BoolVar(&s.peers, "peers", true, "also measure Serf and etcd")
+	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
+	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
+	f.IntVar(&s.events, "events", 50, "number of events")
+	f.IntVar(&s.trials, "trials", 7, "number of killed agents and of silent hosts")
+	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
+	f.DurationVar(&s.idle, "idle", 2*time.Minute, "how long to measure idle agents")
+	f.DurationVar(&s.pauseEvery, "pause-every", 700*time.Millisecond, "time between the starts of two pauses; below 3s they overlap")
+	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
+	var known []string
+	var list strings.Builder
+	for _, section := range all {
+		known = append(known, section.name)
+		fmt.Fprintf(&list, "\n  %s:", section.name)
+		for _, t := range section.tests {
+			known = append(known, t.name)
+			fmt.Fprint(&list, " ", t.name)
+		}
+	}
+	f.Usage = func() {
+		fmt.Fprintf(f.Output(), "Usage: make bench ARGS='[options] [section or test ...]'\n\nSections and their tests:%s\n\nOptions:\n", &list)
+		f.PrintDefaults()
+	}
+	if err := f.Parse(args); err != nil {
+		return s, nil, err
+	}
+	if min(s.large, s.small) < 8 || max(s.large, s.small) > 240 || s.events < 1 {
+		return s, nil, errors.New("-n and -small must be 8 to 240, and -events at least 1")
+	}
+	for _, name := range f.Args() {
+		if !slices.Contains(known, name) {
+			return s, nil, fmt.Errorf("unknown section or test %q; choose from:%s", name, &list)
+		}
+	}
+	return s, f.Args(), nil
+}
+
+// sleep returns early if the test is interrupted.
+func (b *bench) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-b.ctx.Done():
+	}
+}
+
+// each runs f for all items at the same time.
+func each[T any](items []T, f func(T) error) error {
+	errs := make([]error, len(items))
+	var all sync.WaitGroup
+	for i, item := range items {
+		all.Go(func() { errs[i] = f(item) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// inTurn runs f for one item after the other.
+func inTurn[T any](items []T, f func(T) error) (err error) {
+	for _, item := range items {
+		err = errors.Join(err, f(item))
+	}
+	return err
 }

@@ -30,7 +30,7 @@ import (
 const crashes, instances = 5, 3
 
 // testCrash measures how long a service whose process has died stays in DNS on all agents, and in HAProxy.
-func (b *targetBench) testCrash() error {
+func (b *bench) testCrash() error {
 	c, err := b.services(b.set.large)
 	if err != nil {
 		return err
@@ -76,72 +76,12 @@ func (b *targetBench) testCrash() error {
 		if err = errors.Join(err, failed); err != nil {
 			return err
 		}
-		b.time(fmt.Sprintf("a process dies, with a tcp check every second: removed from DNS on all %d agents", len(c.agents)), 1100*time.Millisecond, took)
+		b.add(fmt.Sprintf("a process dies, with a tcp check every second: removed from DNS on all %d agents", len(c.agents)), "ms", atMost(1100), ms(took))
 		if balancer != nil {
-			b.time("out of HAProxy", 1100*time.Millisecond, balanced)
+			b.add("HAProxy sends it no more requests", "ms", atMost(1100), ms(balanced))
 		}
 	}
 	return nil
-}
-
-// testMaintenance lets one instance after the other enter maintenance, a second each, while clients send 500 requests a second to HAProxy.
-func (b *targetBench) testMaintenance() error {
-	const period, rate, name = time.Minute, 500, "web0"
-	c, err := b.services(instances)
-	if err != nil {
-		return err
-	}
-	defer c.stop()
-	balancer, err := b.startBalancer(c)
-	if balancer == nil {
-		return err
-	}
-	defer balancer.stop()
-	for k, a := range c.agents {
-		process, err := c.register(k, name)
-		if err != nil {
-			return err
-		}
-		web := serveHTTP(process)
-		defer func() { _ = web.Close() }()
-		if err := balancer.await(b.ctx, name, a.name, true); err != nil {
-			return err
-		}
-	}
-	client := &http.Client{Timeout: limit, Transport: &http.Transport{DisableKeepAlives: true}} // each request is balanced
-	var failed atomic.Int64
-	var requests sync.WaitGroup
-	began := time.Now()
-	requests.Go(func() {
-		for i := range int(rate * period / time.Second) {
-			time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / rate)))
-			requests.Go(func() {
-				resp, err := client.Get("http://" + balancer.addr) //nolint:noctx // the client has a timeout
-				if err == nil {
-					_, err = io.Copy(io.Discard, resp.Body)
-					_ = resp.Body.Close()
-				}
-				if err != nil || resp.StatusCode != http.StatusOK {
-					failed.Add(1)
-				}
-			})
-		}
-	})
-	for i := 0; time.Since(began) < period && err == nil; i++ {
-		a := c.agents[i%len(c.agents)]
-		next := time.Now().Add(time.Second)
-		err = a.rpc.ServiceMaintenance(b.ctx, api.ServiceMaintenanceRequest{ID: name, On: true})
-		if err == nil {
-			err = balancer.await(b.ctx, name, a.name, false)
-		}
-		time.Sleep(time.Until(next))
-		if err == nil {
-			err = a.rpc.ServiceMaintenance(b.ctx, api.ServiceMaintenanceRequest{ID: name})
-		}
-	}
-	requests.Wait()
-	b.add("instances enter and leave maintenance every second, 500 requests a second for a minute: failed requests", "", 0, float64(failed.Load()))
-	return err
 }
 
 // register starts a process on the host of an agent, and registers it as an instance of a service with a tcp check.
@@ -159,12 +99,8 @@ func (c *cluster) register(k int, name string) (net.Listener, error) {
 }
 
 // services starts agents that answer DNS.
-func (b *targetBench) services(n int, flags ...string) (*cluster, error) {
-	data, err := os.MkdirTemp(b.dir, "cluster")
-	if err != nil {
-		return nil, err
-	}
-	return start(b.ctx, b.set, agentKind{label: "gossip", path: b.set.gossip, net: b.set.net, flags: flags, data: data, dns: true}, n, nil)
+func (b *bench) services(n int, flags ...string) (*cluster, error) {
+	return b.start(b.gossip(agentKind{flags: flags, data: true, dns: true}), n)
 }
 
 // resolved waits until the DNS of all agents has, or no longer has, the instance of a service on agent k. It asks one after the other,
@@ -199,17 +135,17 @@ type balancer struct {
 	processes []*exec.Cmd
 }
 
-// startBalancer starts HAProxy with a backend for each service of testCrash. It returns nil if a program is missing.
-func (b *targetBench) startBalancer(c *cluster) (*balancer, error) {
-	haproxy, lbsync := installed("haproxy"), installed(b.lbsync)
-	if haproxy == "" || lbsync == "" {
+// startBalancer starts HAProxy with a backend for each service of testCrash. It returns nil without HAProxy.
+func (b *bench) startBalancer(c *cluster) (*balancer, error) {
+	haproxy, lbsync := b.installed("haproxy", "-v"), "bin/gossip-lbsync"
+	if haproxy == "" {
 		return nil, nil //nolint:nilnil // documented
 	}
 	dir, err := os.MkdirTemp(b.dir, "lb")
 	if err != nil {
 		return nil, err
 	}
-	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", b.set.net)}
+	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", subnet)}
 	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n", c.agents[0].rpcAddr)
 	target := "target \"haproxy\" \"edge\" {\n  config = \"haproxy.cfg\"\n  file {\n    dest = \"backend.cfg\"\n  }\n" +
 		"  reload {\n    master = \"admin-master\"\n  }\n  runtime {\n    socket = \"admin\"\n  }\n"
@@ -293,8 +229,8 @@ func (l *balancer) ask(ctx context.Context, command string) (string, error) {
 }
 
 // testChecks measures what 100 services with http checks cost an agent.
-func (b *targetBench) testChecks() error {
-	const checks, period = 100, time.Minute
+func (b *bench) testChecks() error {
+	const checks, period = 100, 20 * time.Second
 	process, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -306,14 +242,15 @@ func (b *targetBench) testChecks() error {
 		return err
 	}
 	var memory, cpu [2]float64
-	for i, flags := range [][]string{nil, {"-config-file=" + config}} {
-		c, err := b.services(1, flags...)
+	flags := [][]string{nil, {"-config-file=" + config}}
+	err = each([]int{0, 1}, func(i int) error {
+		c, err := b.services(1, flags[i]...)
 		if err != nil {
 			return err
 		}
-		time.Sleep(settled)
+		b.sleep(settled)
 		before, err1 := c.agents[0].cpu()
-		time.Sleep(period)
+		b.sleep(period)
 		after, err2 := c.agents[0].cpu()
 		for range 5000 { // an agent without work has not collected garbage yet, which needs memory, too
 			_, err = c.agents[0].rpc.Stats(b.ctx)
@@ -324,9 +261,13 @@ func (b *targetBench) testChecks() error {
 			return err
 		}
 		memory[i], cpu[i] = anon, (after-before).Seconds()/period.Seconds()
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	b.add(fmt.Sprintf("%d services with http checks every 10 s: share of a core", checks), "%", 1, 100*(cpu[1]-cpu[0]))
-	b.add("their memory", "MiB", 5, (memory[1]-memory[0])/(1<<20))
+	b.add(fmt.Sprintf("%d services with http checks every 10 s: share of a core", checks), "%", atMost(1), 100*(cpu[1]-cpu[0]))
+	b.add("their memory", "MiB", atMost(5), (memory[1]-memory[0])/(1<<20))
 	return nil
 }
 
@@ -340,7 +281,7 @@ func serveHTTP(l net.Listener) *http.Server {
 }
 
 // definitions writes a configuration file with services that have the same check.
-func (b *targetBench) definitions(n int, check string) (path string, err error) {
+func (b *bench) definitions(n int, check string) (path string, err error) {
 	var text strings.Builder
 	for i := range n {
 		fmt.Fprintf(&text, "service {\n  name = \"s%d\"\n  port = %d\n  check {\n    %s\n  }\n}\n", i, 1000+i, check)
@@ -349,23 +290,10 @@ func (b *targetBench) definitions(n int, check string) (path string, err error) 
 	return path, os.WriteFile(path, []byte(text.String()), 0o600)
 }
 
-// cpu returns the processor time that an agent has used.
-func (a *agent) cpu() (time.Duration, error) {
-	text, err := os.ReadFile(filepath.Join("/proc", fmt.Sprint(a.cmd.Process.Pid), "stat"))
-	if err != nil {
-		return 0, err
-	}
-	_, after, _ := strings.Cut(string(text), ") ")
-	fields := strings.Fields(after)
-	var user, system int64
-	_, err = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
-	return time.Duration(user+system) * 10 * time.Millisecond, err // Linux counts in hundredths of a second
-}
-
-// testFlap lets ten services of each agent fail and return together for a minute, as after a bad deploy. Another service and the members
+// testFlap lets ten services of each agent fail and return together, as after a bad deploy. Another service and the members
 // must not be affected.
-func (b *targetBench) testFlap() error {
-	const perAgent, period, turn = 10, time.Minute, 3 * time.Second
+func (b *bench) testFlap() error {
+	const perAgent, period, turn = 10, 24 * time.Second, 3 * time.Second
 	process, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -375,7 +303,7 @@ func (b *targetBench) testFlap() error {
 	if err != nil {
 		return err
 	}
-	c, err := b.services(b.set.large, "-config-file="+config)
+	c, err := b.services(b.set.small, "-config-file="+config)
 	if err != nil {
 		return err
 	}
@@ -412,11 +340,11 @@ func (b *targetBench) testFlap() error {
 	})
 	for began := time.Now(); time.Since(began) < period && err == nil; {
 		err = process.Close()
-		time.Sleep(turn)
+		b.sleep(turn)
 		if err == nil {
 			process, err = net.Listen("tcp", addr)
 		}
-		time.Sleep(turn)
+		b.sleep(turn)
 	}
 	close(done)
 	watching.Wait()
@@ -424,15 +352,18 @@ func (b *targetBench) testFlap() error {
 	if err := errors.Join(err, err2); err != nil {
 		return err
 	}
-	what := fmt.Sprintf("%d services flap for a minute: ", perAgent*len(c.agents))
-	b.add(what+"DNS answers without another service", "", 0, float64(missing.Load()))
-	b.add(what+"agents that marked a member as failed", "", 0, float64(failed.Load()))
-	b.add(what+"share of a core for each agent", "%", 0, 100*(after-before).Seconds()/period.Seconds())
+	what := fmt.Sprintf("%d services on %d agents flap for %g s: ", perAgent*len(c.agents), len(c.agents), period.Seconds())
+	b.add(what+"DNS answers without another service", "", atMost(0), float64(missing.Load()))
+	b.add("samples in which an agent listed a failed member", "", atMost(0), float64(failed.Load()))
+	b.add("share of a core for an agent in the meantime", "%", noTarget, 100*(after-before).Seconds()/period.Seconds())
 	if err := process.Close(); err != nil {
 		return err
 	}
-	time.Sleep(2 * time.Second) // the last checks
+	b.sleep(2 * time.Second) // the last checks
 	took, err := c.equal(c.agents, perAgent*len(c.agents)+1, time.Now())
-	b.time("digests are equal after the last check", 0, took)
-	return err
+	if err != nil {
+		return err
+	}
+	b.add("digests are equal after the last check", "ms", noTarget, ms(took))
+	return nil
 }

@@ -36,6 +36,7 @@ type Net struct {
 	hosts   []*host
 	loss    atomic.Uint64 // share of lost packets, times 2^63
 	split   atomic.Int64  // hosts below this number have no connection to the others
+	silent  atomic.Int64  // 1 + the host that has no connection
 	passed  atomic.Uint64
 	lost    atomic.Uint64
 	running sync.WaitGroup
@@ -89,6 +90,9 @@ func (n *Net) Lose(share float64) { n.loss.Store(uint64(share * (1 << 63))) }
 // Split cuts the connection between the first hosts and all others. 0 restores it.
 func (n *Net) Split(first int) { n.split.Store(int64(first)) }
 
+// Isolate drops all packets from and to one host. -1 restores its connection.
+func (n *Net) Isolate(i int) { n.silent.Store(int64(i) + 1) }
+
 // Counts returns the number of forwarded packets and of packets lost on purpose.
 func (n *Net) Counts() (passed, lost uint64) { return n.passed.Load(), n.lost.Load() }
 
@@ -133,8 +137,11 @@ func (n *Net) forward(from int, tun *os.File) {
 			continue // IPv6 neighbour discovery, which has no use here
 		}
 		to := index(packet[16:20])
+		silent := int(n.silent.Load()) - 1
 		switch {
 		case to < 0 || to >= len(n.hosts):
+		case from == silent || to == silent:
+			n.lost.Add(1)
 		case int64(from) < n.split.Load() != (int64(to) < n.split.Load()), rand.Uint64()>>1 < n.loss.Load(): //nolint:gosec // chance, no secret
 			n.lost.Add(1)
 		default:

@@ -1,0 +1,236 @@
+//go:build linux
+
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/netns"
+)
+
+// patience is how long tests wait for an event or an answer. If Serf misses an event, it needs the
+// next exchange of state, up to minutes later.
+const patience = 5 * time.Second
+
+func (b *bench) testEvents() error {
+	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
+		c.add(fmt.Sprintf("%d agents start at once: all know all", len(c.agents)), "s", noTarget, c.cold.Seconds())
+		took, late, err := c.fire(c.set.events, 200*time.Millisecond, patience)
+		if err != nil {
+			return err
+		}
+		c.add(fmt.Sprintf("an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(15), took...)
+		c.add("the slowest of them, relative to the median", "", atMost(1.5), slices.Max(took)/median(took))
+		c.add(fmt.Sprintf("those that had not reached all after %g s", patience.Seconds()), "", atMost(0), float64(late))
+		return nil
+	}))
+}
+
+func (c *cluster) random() *agent {
+	return c.agents[rand.IntN(len(c.agents))] //nolint:gosec // any will do
+}
+
+// fire sends n events from random agents, at most one in each interval. It returns the milliseconds
+// until the last agent had each, and the number of events that took longer than timeout.
+func (c *cluster) fire(n int, interval, timeout time.Duration) (took []float64, late int, err error) {
+	defer c.listen(nil)
+	for i := range n {
+		name := fmt.Sprint("bench-", i)
+		var heard atomic.Int64
+		last := make(chan time.Time, 1)
+		all := int64(len(c.agents))
+		c.listen(func(_ *agent, e *api.UserEventRecord) {
+			if e.Name == name && heard.Add(1) == all {
+				last <- time.Now()
+			}
+		})
+		began := time.Now()
+		if err := c.random().rpc.UserEvent(c.ctx, name, []byte("0123456789abcdef"), false); err != nil {
+			return nil, 0, err
+		}
+		select {
+		case at := <-last:
+			took = append(took, ms(at.Sub(began)))
+		case <-time.After(timeout):
+			took = append(took, ms(timeout))
+			late++
+		}
+		c.sleep(interval - time.Since(began))
+	}
+	return took, late, nil
+}
+
+// testQueries also measures joins, which need a cluster of the same size.
+func (b *bench) testQueries() error {
+	const queries, joins = 15, 3
+	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
+		n, missing := len(c.agents), 0
+		for range queries {
+			began := time.Now()
+			q, err := c.random().rpc.Query(c.ctx, api.QueryRequest{Name: "bench", RequestAck: true, Timeout: patience})
+			if err != nil {
+				return err
+			}
+			answers := 0
+			for rec := range q.C() {
+				if rec.Type == api.QueryRecordResponse {
+					answers++
+				}
+				if answers == n {
+					break
+				}
+			}
+			c.add(fmt.Sprintf("all of %d agents answer a query, %d times", n, queries), "ms", noTarget, ms(time.Since(began)))
+			missing += n - answers
+			_ = q.Close()
+			c.sleep(200 * time.Millisecond)
+		}
+		c.add(fmt.Sprintf("answers missing after %g s", patience.Seconds()), "", atMost(0), float64(missing))
+		for range joins {
+			began := time.Now()
+			a, err := c.grow()
+			if err != nil {
+				return err
+			}
+			if err := c.seenByAll(c.agents[:n], a.name, "alive"); err != nil {
+				return err
+			}
+			c.add(fmt.Sprintf("another agent starts: all %d know it", n), "s", noTarget, time.Since(began).Seconds())
+			c.sleep(time.Second)
+		}
+		return nil
+	}))
+}
+
+// testBytes measures the traffic of idle agents, and what events add to it.
+func (b *bench) testBytes() error {
+	const events, period = 15, 30 * time.Second // Serf exchanges state once in this time
+	return each(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
+		c.sleep(period) // Serf's first exchange is delayed by up to this time
+		var sent [2]float64
+		for i, n := range []int{0, events} {
+			counter, err := netns.CountBytes(c.port())
+			if errors.Is(err, os.ErrPermission) {
+				return netns.ErrNotAllowed
+			} else if err != nil {
+				return err
+			}
+			began := time.Now()
+			_, _, err = c.fire(n, period/events, patience)
+			c.sleep(period - time.Since(began))
+			sent[i] = float64(counter.Stop()) / float64(len(c.agents))
+			if err != nil {
+				return err
+			}
+		}
+		c.add(fmt.Sprintf("each of %d idle agents sends, with IP headers", len(c.agents)), "B/s", noTarget, sent[0]/period.Seconds())
+		c.add("for an event of 16 bytes, each sends", "B", noTarget, (sent[1]-sent[0])/events)
+		return nil
+	}))
+}
+
+func (b *bench) testLoss() error {
+	return each(b.both(agentKind{hosts: true}), b.with(b.set.small, func(c *cluster) error {
+		c.net.Lose(0.1)
+		took, late, err := c.fire(c.set.events, 0, patience)
+		if err != nil {
+			return err
+		}
+		c.add(fmt.Sprintf("10 %% packet loss: an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", noTarget, took...)
+		c.add(fmt.Sprintf("10 %% packet loss: events that had not reached all after %g s", patience.Seconds()), "", atMost(0), float64(late))
+		return nil
+	}))
+}
+
+// flood sends events through the first receiver. It returns how many the worst receiver lacks 2 s
+// after the last one, including those that the sender refused.
+func (c *cluster) flood(receivers []*agent, rate, seconds int) (missed int, err error) {
+	const callers = 8
+	prefix := fmt.Sprintf("r%d-", rate)
+	var mu sync.Mutex
+	got := map[*agent]map[string]bool{}
+	for _, a := range receivers {
+		got[a] = map[string]bool{}
+	}
+	defer c.listen(nil)
+	c.listen(func(a *agent, e *api.UserEventRecord) {
+		mu.Lock()
+		defer mu.Unlock()
+		if got[a] != nil && strings.HasPrefix(e.Name, prefix) {
+			got[a][e.Name] = true
+		}
+	})
+	var all sync.WaitGroup
+	began := time.Now()
+	for i := range callers {
+		all.Go(func() {
+			for k := i; k < rate*seconds; k += callers {
+				c.sleep(time.Until(began.Add(time.Duration(k) * time.Second / time.Duration(rate))))
+				_ = receivers[0].rpc.UserEvent(c.ctx, fmt.Sprint(prefix, k), make([]byte, 32), false)
+			}
+		})
+	}
+	all.Wait()
+	if took := time.Since(began).Seconds(); took > 1.1*float64(seconds) {
+		c.note("%s accepted only %.0f of %d events a second.", c.kind.label, float64(rate*seconds)/took, rate)
+	}
+	c.sleep(2 * time.Second)
+	mu.Lock()
+	defer mu.Unlock()
+	for _, names := range got {
+		missed = max(missed, rate*seconds-len(names))
+	}
+	return missed, c.ctx.Err()
+}
+
+func (b *bench) testRates() error {
+	const seconds = 5
+	return inTurn(b.both(agentKind{}), b.with(3, func(c *cluster) error {
+		for _, rate := range []int{400, 4000} {
+			missed, err := c.flood(c.agents, rate, seconds)
+			if err != nil {
+				return err
+			}
+			c.add(fmt.Sprintf("3 agents, %d events a second for %d s: missed after 2 s", rate, seconds), "%", atMost(0), 100*float64(missed)/float64(rate*seconds))
+		}
+		return nil
+	}))
+}
+
+// testMissed has a cluster for each agent that can be killed, because the effect depends on its
+// position relative to the sender.
+func (b *bench) testMissed() error {
+	const size, rate, seconds = 6, 400, 6
+	what := fmt.Sprintf("%d events a second, one of %d agents is killed, another joins: missed of %d after 2 s, worst of %d clusters", rate, size, rate*seconds, size-1)
+	return inTurn(b.both(agentKind{}), func(k agentKind) error {
+		missed := make([]int, size)
+		err := each([]int{1, 2, 3, 4, 5}, func(i int) error {
+			return b.with(size, func(c *cluster) (err error) {
+				others := c.others(c.agents[i])
+				joined := make(chan error)
+				go func() {
+					c.sleep(seconds * time.Second / 3)
+					c.agents[i].end()
+					c.sleep(seconds * time.Second / 3)
+					_, err := c.grow()
+					joined <- err
+				}()
+				missed[i], err = c.flood(others, rate, seconds)
+				return errors.Join(err, <-joined)
+			})(k)
+		})
+		if err == nil {
+			b.put(k.label, what, "", atMost(0), float64(slices.Max(missed)))
+		}
+		return err
+	})
+}

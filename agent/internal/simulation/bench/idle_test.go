@@ -1,0 +1,114 @@
+//go:build linux
+
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// settled is the time until the exchanges of state and the gossip after a change have ended.
+const settled = 15 * time.Second
+
+// testIdle runs all clusters at the same time, so that other programs affect them equally.
+func (b *bench) testIdle() error {
+	kinds := append(b.both(agentKind{data: true, dns: true, http: true}), b.serf(staticSerf, agentKind{})...)
+	var clusters []*cluster
+	for _, n := range []int{1, b.set.small} {
+		for _, k := range kinds {
+			c, err := b.launch(k, n)
+			if err != nil {
+				return fmt.Errorf("%s: %w", k.label, err)
+			}
+			defer c.stop()
+			for _, a := range c.agents {
+				a.disconnect()
+			}
+			clusters = append(clusters, c)
+		}
+	}
+	// report adds a row for each size, with a value for each agent.
+	report := func(what, unit string, goal func(*cluster) target, value func(*agent) (float64, error)) error {
+		return inTurn(clusters, func(c *cluster) error {
+			size := "one agent"
+			if len(c.agents) > 1 {
+				size = fmt.Sprint("each of ", len(c.agents))
+			}
+			return inTurn(c.agents, func(a *agent) error {
+				v, err := value(a)
+				if err == nil {
+					c.add(what+", "+size, unit, goal(c), v)
+				}
+				return err
+			})
+		})
+	}
+	memory := func(what, field string, goal target) error {
+		return report(what, "MiB", func(*cluster) target { return goal }, func(a *agent) (float64, error) {
+			v, err := a.memory(field)
+			return v / (1 << 20), err
+		})
+	}
+	b.sleep(settled)
+	err := memory(fmt.Sprintf("resident memory after %.0f s", settled.Seconds()), "VmRSS", relative(1, serf))
+	before := map[*agent]time.Duration{}
+	for _, c := range clusters {
+		err = errors.Join(err, inTurn(c.agents, func(a *agent) (err error) {
+			before[a], err = a.cpu()
+			return err
+		}))
+	}
+	if err != nil {
+		return err
+	}
+	b.sleep(b.set.idle)
+	return errors.Join(
+		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", relative(1, serf)),
+		memory("of that not from files", "RssAnon", noTarget),
+		report("share of a core", "%", func(c *cluster) target {
+			if len(c.agents) == 1 {
+				return noTarget
+			}
+			return relative(1, serf)
+		}, func(a *agent) (float64, error) {
+			after, err := a.cpu()
+			return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
+		}),
+	)
+}
+
+// cpu returns the processor time that an agent has used. /proc/PID/stat is too coarse for an idle one.
+func (a *agent) cpu() (sum time.Duration, err error) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", a.cmd.Process.Pid))
+	if len(threads) == 0 {
+		return 0, fmt.Errorf("%s has no schedstat in /proc", a.name)
+	}
+	for _, path := range threads {
+		text, err := os.ReadFile(path) //nolint:gosec // in /proc
+		if err != nil {
+			return 0, err
+		}
+		var used time.Duration
+		if _, err := fmt.Sscan(string(text), &used); err != nil {
+			return 0, err
+		}
+		sum += used
+	}
+	return sum, nil
+}
+
+// memory returns a value of /proc/PID/status in bytes.
+func (a *agent) memory(name string) (float64, error) {
+	text, err := os.ReadFile(filepath.Join("/proc", fmt.Sprint(a.cmd.Process.Pid), "status"))
+	if err != nil {
+		return 0, err
+	}
+	_, after, _ := strings.Cut(string(text), name+":")
+	var kib float64
+	_, err = fmt.Sscan(after, &kib)
+	return kib * 1024, err
+}

@@ -1,0 +1,211 @@
+//go:build linux
+
+package bench
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/simulation/netns"
+)
+
+// failure is a log line of an agent that marks a member as failed. Logs are used because member
+// events are coalesced, and polling could miss a short failure.
+type failure struct {
+	observer, member string
+	at               time.Time
+}
+
+// watchFailures records the failures that an agent logs.
+func (c *cluster) watchFailures(a *agent) error {
+	lines, err := a.rpc.Monitor(c.ctx, "INFO")
+	if err != nil {
+		return fmt.Errorf("log of %s: %w", a.name, err)
+	}
+	a.pump.Go(func() {
+		for line := range lines.C() {
+			if _, after, ok := strings.Cut(line, "EventMemberFailed: "); ok {
+				member, _, _ := strings.Cut(after, " ")
+				c.mu.Lock()
+				c.failures = append(c.failures, failure{a.name, member, time.Now()})
+				c.mu.Unlock()
+			}
+		}
+	})
+	return nil
+}
+
+func (c *cluster) failuresSince(t time.Time) []failure {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(c.failures), func(f failure) bool { return f.at.Before(t) })
+}
+
+// victim returns the agent for trial k. It is never the first, which the others join.
+func (c *cluster) victim(k int) int { return 1 + k%(len(c.agents)-1) }
+
+// restart kills an agent and starts it again after a time.
+func (c *cluster) restart(i int, after time.Duration) error {
+	began := time.Now()
+	c.agents[i].end()
+	c.sleep(after - time.Since(began))
+	a, err := c.spawn(i, c.agents[i].name)
+	if err != nil {
+		return err
+	}
+	c.agents[i] = a
+	return c.connect(a)
+}
+
+// replace restarts an agent and waits until all know it.
+func (c *cluster) replace(i int) error {
+	if err := c.restart(i, 0); err != nil {
+		return err
+	}
+	err := c.seenByAll(c.agents, c.agents[i].name, "alive")
+	c.sleep(time.Second + rand.N(time.Second)) //nolint:gosec // any moment between two probes
+	return err
+}
+
+func (b *bench) testLeaves() error {
+	return each(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
+		var leaving sync.WaitGroup
+		defer leaving.Wait()
+		for k := range 3 {
+			a := c.agents[c.victim(k)]
+			began := time.Now()
+			leaving.Go(func() { _ = a.rpc.Leave(c.ctx) }) // the connection may end before the answer
+			if err := c.seenByAll(c.others(a), a.name, "left"); err != nil {
+				return err
+			}
+			c.add(fmt.Sprintf("one of %d agents leaves: seen by all", len(c.agents)), "s", noTarget, time.Since(began).Seconds())
+			if err := c.replace(c.victim(k)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
+func (b *bench) testKills() error {
+	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
+		return c.detect("agents is killed, its host is up", relative(0.2, serf), func(i int) { c.agents[i].end() })
+	}))
+}
+
+func (b *bench) testSilence() error {
+	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
+		return c.detect("hosts drops all packets", relative(0.5, serf), c.net.Isolate)
+	}))
+}
+
+// detect measures the time from a fault until all other agents have marked the member as failed.
+func (c *cluster) detect(what string, goal target, fault func(i int)) error {
+	what = fmt.Sprintf("one of %d %s, %d times: marked as failed by all", len(c.agents), what, c.set.trials)
+	for k := range c.set.trials {
+		i := c.victim(k)
+		began := time.Now()
+		fault(i)
+		var last time.Time
+		for seen := map[string]bool{}; len(seen) < len(c.agents)-1; c.sleep(pollEvery) {
+			if time.Since(began) > limit || c.ctx.Err() != nil {
+				return fmt.Errorf("only %d agents have marked %s as failed", len(seen), c.agents[i].name)
+			}
+			for _, f := range c.failuresSince(began) {
+				if f.member == c.agents[i].name && !seen[f.observer] {
+					seen[f.observer], last = true, f.at
+				}
+			}
+		}
+		c.add(what, "s", goal, last.Sub(began).Seconds())
+		if c.net != nil {
+			c.agents[i].end() // it suspects the others by now
+			c.net.Isolate(-1)
+		}
+		if err := c.replace(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// harmless counts the members that any agent marks as failed because of what f does.
+func (c *cluster) harmless(what string, f func() error) error {
+	began := time.Now()
+	if err := f(); err != nil {
+		return err
+	}
+	c.sleep(5 * time.Second) // until suspicions have ended
+	members := map[string]bool{}
+	for _, f := range c.failuresSince(began) {
+		if !members[f.member] {
+			fmt.Fprintf(os.Stderr, "bench: %s: %s marked %s as failed after %v\n", c.kind.label, f.observer, f.member, f.at.Sub(began))
+		}
+		members[f.member] = true
+	}
+	c.add(what+": members marked as failed", "", atMost(0), float64(len(members)))
+	return nil
+}
+
+// repeat starts f for another agent at each interval. To save time, it does not wait for the calls
+// for other agents.
+func (c *cluster) repeat(interval time.Duration, f func(i int) error) error {
+	began := time.Now()
+	turns := make([][]int, len(c.agents))
+	for k := range c.set.repeated {
+		turns[c.victim(k)] = append(turns[c.victim(k)], k)
+	}
+	return each(turns, func(turn []int) error {
+		return inTurn(turn, func(k int) error {
+			c.sleep(time.Until(began.Add(time.Duration(k) * interval)))
+			return f(c.victim(k))
+		})
+	})
+}
+
+func (b *bench) testRestarts() error {
+	const down, interval = 900 * time.Millisecond, 500 * time.Millisecond
+	return b.with(b.set.small, func(c *cluster) error {
+		what := fmt.Sprintf("one of %d agents is killed and restarted, %d times, every %g s", len(c.agents), c.set.repeated, interval.Seconds())
+		var mu sync.Mutex
+		var took []float64
+		err := c.harmless(what, func() error {
+			return c.repeat(interval, func(i int) error {
+				began := time.Now()
+				err := c.restart(i, down)
+				mu.Lock()
+				defer mu.Unlock()
+				took = append(took, time.Since(began).Seconds())
+				return err
+			})
+		})
+		c.add("duration of these restarts", "s", noTarget, took...)
+		return err
+	})(b.gossip(agentKind{failures: true, data: true}))
+}
+
+const pause = 3 * time.Second
+
+func (b *bench) testPauses() error {
+	interval := b.set.pauseEvery
+	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
+		what := fmt.Sprintf("one of %d agents pauses for %g s (SIGSTOP), %d times, every %g s", len(c.agents), pause.Seconds(), c.set.repeated, interval.Seconds())
+		return c.harmless(what, func() error {
+			return c.repeat(interval, func(i int) error { return netns.Freeze(c.agents[i].cmd.Process, pause) })
+		})
+	}))
+}
+
+func (b *bench) testStall() error {
+	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
+		c.net.Lose(0.05)
+		return c.harmless(fmt.Sprintf("5 %% packet loss, and 7 of %d agents pause for %g s in turn", len(c.agents), pause.Seconds()), func() error {
+			return inTurn(c.agents[1:8], func(a *agent) error { return netns.Freeze(a.cmd.Process, pause) })
+		})
+	}))
+}

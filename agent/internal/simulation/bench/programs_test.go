@@ -1,0 +1,84 @@
+//go:build linux
+
+package bench
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+)
+
+// Names of columns.
+const gossip, serf, staticSerf = "gossip", "Serf", "Serf, static"
+
+const serfVersion = "0.10.2"
+
+// agentKind is a program and how its agents run.
+type agentKind struct {
+	label, path string
+	flags       []string
+	data        bool // gossip agents have a data directory
+	dns         bool // gossip agents answer DNS on dnsPort
+	http        bool // gossip agents answer HTTP on httpPort
+	hosts       bool // each agent has its own network namespace
+	failures    bool // the cluster records which members the agents mark as failed
+}
+
+// gossip completes k with the program gossip.
+func (b *bench) gossip(k agentKind) agentKind {
+	k.label, k.path = gossip, b.set.gossip
+	return k
+}
+
+// both returns k for gossip and for Serf.
+func (b *bench) both(k agentKind) []agentKind {
+	return append([]agentKind{b.gossip(k)}, b.serf(serf, k)...)
+}
+
+// serf completes k with a build of Serf, which it keeps in the user's cache directory. The result
+// is empty if Serf cannot be built.
+func (b *bench) serf(label string, k agentKind) []agentKind {
+	if !b.set.peers {
+		return nil
+	}
+	cache, err := os.UserCacheDir()
+	dir := filepath.Join(cache, "gossip-bench", "serf-"+serfVersion+"-"+runtime.Version())
+	build := exec.CommandContext(b.ctx, "go", "install")
+	build.Env, build.Stderr = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED="), os.Stderr
+	if label == staticSerf {
+		dir += "-static"
+		build.Args = append(build.Args, "-trimpath", "-ldflags=-s -w")
+		build.Env = append(build.Env, "CGO_ENABLED=0")
+	}
+	build.Args = append(build.Args, "github.com/hashicorp/serf/cmd/serf@v"+serfVersion)
+	build.Env = append(build.Env, "GOBIN="+dir)
+	k.label, k.path = label, filepath.Join(dir, "serf")
+	if _, missing := os.Stat(k.path); err == nil && missing != nil {
+		err = build.Run()
+	}
+	if err != nil {
+		b.note("**Not measured**: %s could not be built (%v).", label, err)
+		return nil
+	}
+	b.note("Serf %s.", serfVersion)
+	return []agentKind{k}
+}
+
+var versionPattern = regexp.MustCompile(`\d+\.\d+\.\d+`)
+
+// installed returns the path of a program and notes its version. It returns "" if it is missing.
+func (b *bench) installed(program, versionFlag string) string {
+	path, err := exec.LookPath(program)
+	if err != nil { // Debian's daemons are not in the PATH of ordinary users
+		path, err = exec.LookPath("/usr/sbin/" + program)
+	}
+	if err != nil {
+		b.note("**Not measured**: %s is not installed.", program)
+		return ""
+	}
+	out, _ := exec.CommandContext(b.ctx, path, versionFlag).CombinedOutput() //nolint:gosec // constants
+	b.note("%s %s.", program, versionPattern.Find(out))
+	return path
+}

@@ -1,0 +1,157 @@
+//go:build linux
+
+package bench
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// table has the results of a section, with a column for each program. Safe for concurrent use.
+type table struct {
+	mu     sync.Mutex
+	rows   []row
+	peers  []string
+	values map[cell][]float64
+	notes  []string
+}
+
+type row struct {
+	what, unit string
+	target     target
+}
+
+type cell struct{ what, program string }
+
+// target is the limit for the median of gossip. The zero value means that there is none.
+type target struct {
+	set  bool
+	most float64
+	of   string // most is relative to the median of this program
+}
+
+var noTarget target
+
+func atMost(v float64) target { return target{set: true, most: v} }
+
+func relative(v float64, peer string) target { return target{set: true, most: v, of: peer} }
+
+// put adds values to a cell.
+func (t *table) put(program, what, unit string, goal target, values ...float64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := (row{what, unit, goal}); !slices.Contains(t.rows, r) {
+		t.rows = append(t.rows, r)
+	}
+	if program != gossip && !slices.Contains(t.peers, program) {
+		t.peers = append(t.peers, program)
+	}
+	if t.values == nil {
+		t.values = map[cell][]float64{}
+	}
+	t.values[cell{what, program}] = append(t.values[cell{what, program}], values...)
+}
+
+// add adds values of gossip.
+func (t *table) add(what, unit string, goal target, values ...float64) {
+	t.put(gossip, what, unit, goal, values...)
+}
+
+// note adds a sentence below the table, once.
+func (t *table) note(format string, args ...any) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if text := fmt.Sprintf(format, args...); !slices.Contains(t.notes, text) {
+		t.notes = append(t.notes, text)
+	}
+}
+
+// String returns Markdown.
+func (t *table) String() string {
+	var out strings.Builder
+	line := func(cells []string) { fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | ")) }
+	programs := append([]string{gossip}, t.peers...)
+	targets := slices.ContainsFunc(t.rows, func(r row) bool { return r.target.set })
+	if len(t.rows) > 0 {
+		head := append([]string{""}, programs...)
+		if targets {
+			head = append(head, "target")
+		}
+		line(head)
+		line(slices.Repeat([]string{"---"}, len(head)))
+		for _, r := range t.rows {
+			cells := []string{r.what}
+			for _, p := range programs {
+				cells = append(cells, summary(t.values[cell{r.what, p}], r.unit))
+			}
+			if targets {
+				cells = append(cells, t.verdict(r))
+			}
+			line(cells)
+		}
+		out.WriteString("\n")
+	}
+	for _, n := range t.notes {
+		out.WriteString(n + "\n")
+	}
+	return out.String()
+}
+
+// verdict returns the target of a row, and whether gossip meets it.
+func (t *table) verdict(r row) string {
+	if !r.target.set {
+		return ""
+	}
+	own, peer := t.values[cell{r.what, gossip}], []float64{1}
+	text := "≤ " + summary([]float64{r.target.most}, r.unit)
+	if r.target.of != "" {
+		peer = t.values[cell{r.what, r.target.of}]
+		text = fmt.Sprintf("≤ %s × %s", number(r.target.most), r.target.of)
+	} else if r.target.most == 0 {
+		text = "0"
+	}
+	if len(own) == 0 || len(peer) == 0 {
+		return text + ": **not measured**"
+	}
+	value := median(own) / median(peer)
+	if value <= r.target.most {
+		text += ": met"
+	} else {
+		text += ": **missed**"
+	}
+	if r.target.of != "" {
+		text += " (" + number(value) + ")"
+	}
+	return text
+}
+
+// summary returns the median and the range.
+func summary(v []float64, unit string) string {
+	if len(v) == 0 {
+		return "–"
+	}
+	text := strings.TrimSpace(number(median(v)) + " " + unit)
+	if low, high := number(slices.Min(v)), number(slices.Max(v)); low != high {
+		text += " (" + low + "–" + high + ")"
+	}
+	return text
+}
+
+// number returns at least three significant digits.
+func number(v float64) string {
+	if math.Abs(v) >= 100 {
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%.3g", v)
+}
+
+func median(v []float64) float64 {
+	s := slices.Sorted(slices.Values(v))
+	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
+}
+
+func ms(d time.Duration) float64 { return d.Seconds() * 1000 }
