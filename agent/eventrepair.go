@@ -2,7 +2,6 @@ package agent
 
 import (
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -39,6 +38,14 @@ type hint struct {
 
 func newEventRepair() eventRepair {
 	return eventRepair{news: make(chan struct{}, 1), hints: make(chan hint, 1)}
+}
+
+// differs reports that a member has other events in a range of times. It never blocks.
+func (r *eventRepair) differs(member string, from, to lamport.Time) {
+	select {
+	case r.hints <- hint{member, repair.Range{From: from, To: to}}:
+	default: // the next comparison finds the difference
+	}
 }
 
 // repairEvents compares and fetches until the agent stops.
@@ -172,26 +179,15 @@ func (a *Agent) answerEvents(from string, body []byte, room int) ([]byte, error)
 	_, clock := a.eventTimes()
 	answer, lacking, err := repair.Answer(a.eventSlots, clock, body, max(room, peer.MaxPacket-len(a.cfg.NodeName)-64))
 	if !lacking.Empty() && from != a.cfg.NodeName {
-		select {
-		case a.eventRepair.hints <- hint{from, lacking}:
-		default: // the next comparison finds the difference
-		}
+		a.eventRepair.differs(from, lacking.From, lacking.To)
 	}
 	return answer, err
 }
 
 // randomPeer returns a live member that can compare events.
 func (a *Agent) randomPeer() (name string, ok bool) {
-	members := a.view.Load().Members
-	if len(members) == 0 {
-		return "", false
-	}
-	start := rand.IntN(len(members)) //nolint:gosec // picks a peer, protects nothing
-	for i := range members {
-		m := members[(start+i)%len(members)]
-		if m.Status == view.StatusAlive && m.RunsGossip() && m.Name != a.cfg.NodeName {
-			return m.Name, true
-		}
+	if m := a.view.Load().RandomPeers(1, (*view.Member).RunsGossip); len(m) > 0 {
+		return m[0].Name, true
 	}
 	return "", false
 }

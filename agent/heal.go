@@ -274,13 +274,11 @@ func (a *Agent) present() {
 		case <-a.life.Done():
 			return
 		}
-		members := slices.DeleteFunc(slices.Clone(a.view.Load().Members), func(m *view.Member) bool {
-			return m.Status != view.StatusAlive || m.Name == a.cfg.NodeName
-		})
+		members := a.view.Load().RandomPeers(1, func(*view.Member) bool { return true })
 		if len(members) == 0 {
 			continue
 		}
-		m := members[rand.IntN(len(members))] //nolint:gosec // spreads load, protects nothing
+		m := members[0]
 		if err := a.gossip.Rejoin(a.life, m.Name, m.AddrPort().String()); err != nil {
 			a.log.Debug("cannot present ourselves", "member", m.Name, "err", err)
 		}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/crash"
+	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/peer"
 )
 
@@ -16,6 +19,8 @@ const (
 	kindEvents  uint8 = 4 // which recent user events the asker lacks: package repair
 	kindCompare uint8 = 5 // which entries the asker lacks: package kv
 	kindEntry   uint8 = 6 // what the other agent has of a key, and its handlers: key, entryStatus
+	kindDigest  uint8 = 7 // digest of the state: package antientropy
+	kindConnect uint8 = 8 // whether a member refuses connections: package crash
 )
 
 // streamWait is the time limit for a TCP request and its answer.
@@ -38,6 +43,28 @@ func (a *Agent) openPeers() {
 		a.peers.Stop()
 		return nil
 	})
+}
+
+// startPeers begins to answer requests, to compare digests, and to detect crashes.
+func (a *Agent) startPeers(refusals crash.Refusals) {
+	comparer := &antientropy.Comparer{
+		View: a.view, Core: a.core, Network: a.gossip, Peers: a.peers, Kind: kindDigest,
+		Entries:       func() uint64 { return uint64(a.kv.Digest()) },
+		EntriesDiffer: a.kv.sync.Differs,
+		EventsDiffer:  a.eventRepair.differs,
+	}
+	detector := &crash.Detector{
+		View: a.view, Network: a.gossip, Refusals: refusals, Peers: a.peers, Kind: kindConnect,
+		Dialed: a.trustTracker.dialed,
+	}
+	if !gossip.HasSerfTiming(a.cfg.Profile) {
+		detector.Grace = a.cfg.RestartGrace
+	}
+	a.peers.Handle(kindDigest, comparer.Answer)
+	a.peers.Handle(kindConnect, detector.Answer)
+	a.peers.Start(a.gossip)
+	a.spawn(func() { comparer.Run(a.life) })
+	a.spawn(func() { detector.Run(a.life) })
 }
 
 func (a *Agent) findPeer(name string) (peer.Member, bool) {

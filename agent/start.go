@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"syscall"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/crash"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/gossip"
@@ -182,6 +184,11 @@ func (a *Agent) startGossip() error {
 		checkName = config.CheckNodeName
 	}
 	a.openPeers()
+	refusals := crash.NewRefusals()
+	dialed := func(to netip.AddrPort, err error) {
+		a.trustTracker.dialed(to, err)
+		refusals.Dialed(to, err)
+	}
 	a.gossip, err = gossip.Start(gossip.Config{
 		Name:          a.cfg.NodeName,
 		BindAddr:      a.addrs.Bind.Addr().String(),
@@ -198,7 +205,7 @@ func (a *Agent) startGossip() error {
 		Transport:     a.transport,
 		CheckName:     checkName,
 		Ping:          ping,
-		Dialed:        a.trustTracker.dialed,
+		Dialed:        dialed,
 		PeerMessage:   a.peers.Receive,
 		Entry:         a.kv.sync.Receive,
 		Inbox:         a.core,
@@ -213,7 +220,7 @@ func (a *Agent) startGossip() error {
 		return err
 	}
 	a.onStop("gossip", func(context.Context) error { return a.gossip.Stop() })
-	a.peers.Start(a.gossip)
+	a.startPeers(refusals)
 	a.core.Start(a.gossip)
 	a.spawn(a.watchTrust)
 	a.onStop("core", func(context.Context) error {

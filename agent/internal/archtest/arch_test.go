@@ -70,7 +70,7 @@ func TestOnlyImporters(t *testing.T) {
 			"its evaluator looks up methods by name, so that the linker keeps every exported method, over a megabyte in each agent; config only parses"},
 		{module + "/internal/telemetry", []string{"cmd/gossip"},
 			"figures are the process's: a process may hold several agents"},
-		{module + "/internal/state", []string{"internal/core", "internal/gossip", ""},
+		{module + "/internal/state", []string{"internal/core", "internal/gossip", "internal/antientropy", ""},
 			"readers read views: nobody else can reach the writer"},
 		{module + "/internal/core", []string{""},
 			"only the agent itself drives the core"},

@@ -116,6 +116,7 @@ type Config struct {
 	TombstoneTimeout  time.Duration
 	HealInterval      time.Duration
 	ReclaimTimeout    time.Duration // 0: when gossip has forgotten the member, as in Serf; in large clusters after many minutes
+	RestartGrace      time.Duration // 0: refused connections count like silence
 	FlapHalfLife      time.Duration
 
 	DisableNameResolution bool

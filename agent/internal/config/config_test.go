@@ -113,6 +113,7 @@ var keyCases = map[string]keyCase{
 	"reconnect_interval":      {`"1s"`, `"1s"`, nil, func(c *Config) { c.ReconnectInterval = time.Second }},
 	"cluster":                 {`"prod"`, `"prod"`, []string{"-cluster", "prod"}, func(c *Config) { c.Cluster = "prod" }},
 	"heal_interval":           {`"0s"`, `"0s"`, nil, func(c *Config) { c.HealInterval = 0 }},
+	"restart_grace":           {`"2s"`, `"2s"`, nil, func(c *Config) { c.RestartGrace = 2 * time.Second }},
 	"reclaim_timeout":         {`"1m"`, `"1m"`, nil, func(c *Config) { c.ReclaimTimeout = time.Minute }},
 	"reconnect_timeout":       {`"1h"`, `"1h"`, nil, func(c *Config) { c.ReconnectTimeout = time.Hour }},
 	"tombstone_timeout":       {`"1h"`, `"1h"`, nil, func(c *Config) { c.TombstoneTimeout = time.Hour }},

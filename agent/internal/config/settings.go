@@ -234,6 +234,8 @@ var settings = []setting{
 		help: "half-life of the penalty for flapping members; 0s: no penalty"},
 	{key: "heal_interval", zero: true, initial: 2 * time.Minute, field: func(c *Config) any { return &c.HealInterval },
 		help: "how often the cluster tries to reach seeds that are not members; 0s: never"},
+	{key: "restart_grace", zero: true, initial: 1250 * time.Millisecond, field: func(c *Config) any { return &c.RestartGrace },
+		help: "how long the host of a member may refuse connections before the member is marked as failed"},
 	{key: "reclaim_timeout", zero: true, initial: 10 * time.Second, field: func(c *Config) any { return &c.ReclaimTimeout },
 		help: "how long a member must have been failed before an agent at another address can use its name"},
 	{key: "disable_name_resolution", field: func(c *Config) any { return &c.DisableNameResolution },

@@ -151,6 +151,9 @@ func (c *cluster) await(what string, limit time.Duration, without int, ok func(*
 
 func (c *cluster) converge() {
 	c.t.Helper()
+	for _, nd := range c.nodes[1:] { // in an agent, package antientropy does this
+		nd.gossip.Exchange("", addr(0).String())
+	}
 	c.await("convergence", time.Minute, -1, func(nd *node) bool { return nd.count(view.StatusAlive) == len(c.nodes) })
 	time.Sleep(30 * time.Second) // the news of joins is out
 }
@@ -304,21 +307,4 @@ func TestNewsOfMembers(t *testing.T) {
 			t.Errorf("a leave takes %v, a join %v", leave, join)
 		}
 	})
-}
-
-// If many members join at the same time, they soon know each other, without a regular push/pull.
-func TestBurstOfJoinsSettles(t *testing.T) {
-	t.Parallel()
-	for range 3 {
-		synctest.Test(t, func(t *testing.T) {
-			c := startCluster(t, 1, "lan")
-			defer c.stop()
-			time.Sleep(time.Second)
-			for i := 1; i < 60; i++ {
-				c.start(i, "lan")
-			}
-			took := c.await("convergence", 10*time.Second, -1, func(nd *node) bool { return nd.count(view.StatusAlive) == 60 })
-			t.Logf("60 members after %v", took)
-		})
-	}
 }

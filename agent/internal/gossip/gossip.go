@@ -1,20 +1,16 @@
 package gossip
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log"
 	"net"
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/go-multierror"
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/state"
@@ -113,6 +109,8 @@ type Gossip struct {
 	cfg       Config
 	list      *memberlist.Memberlist
 	ml        *memberlist.Config
+	filter    *labelFilter
+	pushPull  time.Duration // PushPullInterval of the profile
 	queues    queues
 	peerList  peerList
 	eagerPush *eagerPush
@@ -128,9 +126,9 @@ type Gossip struct {
 	// lastPacket is LastPacket; nil if the transport does not report it.
 	lastPacket func() time.Time
 	// ignoreOld is above zero during a join that leaves out old events.
-	ignoreOld       atomic.Int32
-	exchangingEarly atomic.Bool // state is being exchanged early, after a join
-	joining         sync.Mutex  // one join at a time (Serf reference 2.4)
+	ignoreOld atomic.Int32
+	joined    chan struct{} // capacity 1
+	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
 
 	mu      sync.Mutex // guards the step from running to stopping
 	stop    chan struct{}
@@ -152,6 +150,8 @@ func Start(cfg Config) (*Gossip, error) {
 	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
+	g.joined = make(chan struct{}, 1)
+	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
@@ -200,7 +200,8 @@ func Start(cfg Config) (*Gossip, error) {
 	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
 		g.lastPacket = t.LastPacket
 	}
-	ml.Transport = newLabelFilter(ml.Transport, cfg)
+	g.filter = newLabelFilter(ml.Transport, cfg)
+	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -235,62 +236,6 @@ func (g *Gossip) Addr() netip.AddrPort {
 // BindPort returns the bound port, which the kernel chose if Config.BindPort was 0.
 func (g *Gossip) BindPort() int { return g.ml.BindPort }
 
-// JoinError lists, in order, the addresses that could not be joined and why.
-type JoinError struct{ Failures []error }
-
-func (e *JoinError) Error() string {
-	texts := make([]string, len(e.Failures))
-	for i, err := range e.Failures {
-		texts[i] = err.Error()
-	}
-	return strings.Join(texts, "; ")
-}
-
-// Unwrap returns the single failures.
-func (e *JoinError) Unwrap() []error { return e.Failures }
-
-// Join exchanges state with every address: host, host:port or nodename/host:port. It returns how
-// many were reached, with a *JoinError if none was. With ignoreOld, user events from before the
-// join are not delivered. When ctx ends Join returns at once; an exchange under way may still
-// succeed behind it.
-func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int, error) {
-	type result struct {
-		n   int
-		err error
-	}
-	done := make(chan result, 1)
-	started := g.spawn(func() {
-		if ignoreOld { // the others do not disturb each other, and may well take half a minute
-			g.joining.Lock()
-			defer g.joining.Unlock()
-		}
-		if ctx.Err() != nil {
-			done <- result{0, ctx.Err()}
-			return
-		}
-		if ignoreOld {
-			g.ignoreOld.Add(1)
-			defer g.ignoreOld.Add(-1)
-		}
-		n, err := g.list.Join(addrs)
-		if n > 0 {
-			g.exchangeEarly()
-		}
-		done <- result{n, g.joinError(err)}
-	})
-	if !started {
-		return 0, fmt.Errorf("join: %w", ErrStopped)
-	}
-	select {
-	case r := <-done:
-		return r.n, r.err
-	case <-ctx.Done():
-		return 0, fmt.Errorf("join: %w", ctx.Err())
-	case <-g.stop:
-		return 0, fmt.Errorf("join: %w", ErrStopped)
-	}
-}
-
 // spawn runs f in a goroutine that Stop waits for. It returns false once Stop has begun.
 func (g *Gossip) spawn(f func()) bool {
 	g.mu.Lock()
@@ -302,72 +247,6 @@ func (g *Gossip) spawn(f func()) bool {
 		g.stopped.Go(f)
 		return true
 	}
-}
-
-// ErrRefused means that the peer belongs to another cluster or has another key. Another attempt
-// soon is useless.
-var ErrRefused = errors.New("refused")
-
-// refused marks an error as ErrRefused.
-type refused struct{ error }
-
-func (refused) Is(target error) bool { return target == ErrRefused }
-
-func (r refused) Unwrap() error { return r.error }
-
-func (g *Gossip) joinError(err error) error {
-	if err == nil {
-		return nil
-	}
-	failures := []error{err}
-	var many *multierror.Error
-	if errors.As(err, &many) {
-		failures = many.Errors
-	}
-	for i, f := range failures {
-		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Cluster)
-	}
-	return &JoinError{Failures: failures}
-}
-
-// explain adds advice to errors of memberlist.
-func explain(err error, encrypted bool, cluster string) error {
-	text := strings.TrimSpace(err.Error())
-	var hint string
-	hard := true
-	switch {
-	case strings.Contains(text, mismatch):
-		hint = "compare -cluster of both agents"
-	case strings.Contains(text, "o installed keys could decrypt"):
-		hint = "the keys of the two sides differ; compare -encrypt and the keyring file"
-	case strings.Contains(text, "encryption is not configured"):
-		hint = "the peer encrypts its gossip; start with the cluster's key (-encrypt or -keyring-file)"
-	case strings.Contains(text, "encryption is configured but remote state is not encrypted"):
-		hint = "the peer does not encrypt its gossip; start without a key, or configure the key of this cluster there"
-	case strings.HasSuffix(text, "EOF"), strings.Contains(text, syscall.ECONNRESET.Error()):
-		hard = false
-		switch {
-		case cluster != "":
-			hint = fmt.Sprintf("the peer hung up without an answer; it may not be of cluster %q, not have our key, or not be an agent", cluster)
-		case encrypted:
-			hint = "the peer hung up without an answer; it may not have our key, or not be an agent"
-		default:
-			hint = "the peer hung up without an answer; it may want an encryption key, or not be an agent"
-		}
-	case strings.Contains(text, syscall.ECONNREFUSED.Error()):
-		hint, hard = "nothing listens there; is the agent running?", false
-	case strings.Contains(text, "strconv.Parse"), strings.Contains(text, "lookup : "):
-		hint, hard = "write HOST or HOST:PORT, with a port up to 65535", false
-	case strings.Contains(text, "i/o timeout"), strings.Contains(text, "deadline exceeded"):
-		hint, hard = "no answer; check the address and the firewall", false
-	default:
-		return err
-	}
-	err = fmt.Errorf("%w (%s)", err, hint)
-	if hard {
-		return refused{err}
-	}
-	return err
 }
 
 // Broadcast sends one message to all members: by eager push to a few, which pass it on, and by
@@ -421,6 +300,12 @@ func (g *Gossip) LastPacket() time.Time {
 // often.
 func (g *Gossip) ProbeInterval() time.Duration { return g.ml.ProbeInterval }
 
+// ProbeTimeout is the time limit for a round trip to a member.
+func (g *Gossip) ProbeTimeout() time.Duration { return g.ml.ProbeTimeout }
+
+// Intervals returns the profile's time between two gossip ticks, and between two push/pulls.
+func (g *Gossip) Intervals() (gossip, pushPull time.Duration) { return g.ml.GossipInterval, g.pushPull }
+
 // NumAlive returns the number of members that memberlist considers alive, this one included.
 func (g *Gossip) NumAlive() int { return g.list.NumMembers() }
 
@@ -447,13 +332,6 @@ func (g *Gossip) Stop() error {
 	g.mu.Unlock()
 	g.stopped.Wait()
 	return g.err
-}
-
-// Rejoin exchanges state with a member whose name and address, ip:port, are known. It announces
-// nothing.
-func (g *Gossip) Rejoin(ctx context.Context, name, addr string) error {
-	_, err := g.Join(ctx, []string{joinAddr(name, addr)}, false)
-	return err
 }
 
 // Ping reports whether an agent of that name answers at the address by UDP. It takes at most as

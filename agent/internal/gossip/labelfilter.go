@@ -28,6 +28,7 @@ type labelFilter struct {
 	log             hclog.Logger
 	packets         chan *memberlist.Packet
 	streams         chan net.Conn
+	watchers        watchers
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -120,6 +121,10 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	if cluster != b.cluster {
 		b.reject(conn.RemoteAddr(), cluster)
 		b.explainRejection(conn, r, cluster)
+		return
+	}
+	if first, err := r.Peek(1); err == nil && first[0] == watchType {
+		b.watchers.hold(b.alive, conn)
 		return
 	}
 	select {

@@ -7,11 +7,17 @@ import (
 	"github.com/gossip/gossip/agent/internal/history"
 )
 
-// Evidence is what memberlist reports about a member only in its log.
+// Evidence is an observation about a member. memberlist reports most of them only in its log.
 type Evidence struct {
 	Member string // "" means this agent
 	Kind   string // of package history
 	Text   string
+}
+
+func (g *Gossip) observe(e Evidence) {
+	if g.cfg.Observe != nil {
+		g.cfg.Observe(e)
+	}
 }
 
 // memberlistLog receives memberlist's log messages, which have the level in brackets. It returns what
@@ -48,7 +54,6 @@ var logMessages = []logMessage{
 	{"Refuting an alive message for '", "'", history.Refuted, fixed("another agent sent a different state for this agent, perhaps with the same name")},
 	{"Updating address for left or failed node ", " from ", history.Address, func(_, more string) string { return "from " + more }},
 	{"Conflicting address for ", ". Mine: ", history.Conflict, func(_, more string) string { return "known at " + more }},
-	{"Push/Pull with ", " failed: ", history.ExchangeFailed, func(_, more string) string { return more }},
 }
 
 func fixed(text string) func(string, string) string {

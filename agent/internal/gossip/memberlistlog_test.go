@@ -21,7 +21,6 @@ func TestMemberlistLog(t *testing.T) {
 		"[WARN] memberlist: Refuting an alive message for 'me' (1.2.3.4:5) meta:([] VS []), vsn:([] VS [])":        ": refuted another agent",
 		"[INFO] memberlist: Updating address for left or failed node x from 1.2.3.4:5 to 1.2.3.5:6":                "x: address from 1.2.3.4:5 to 1.2.3.5:6",
 		"[ERR] memberlist: Conflicting address for x. Mine: 1.2.3.4:5 Theirs: 1.2.3.5:6 Old state: 0":              "x: conflict known at 1.2.3.4:5 Theirs: 1.2.3.5:6 Old state: 0",
-		"[ERR] memberlist: Push/Pull with x failed: dial tcp 1.2.3.4:5: connect: connection refused":               "x: exchange-failed dial tcp",
 		"[ERR] memberlist: Failed to send gossip to 1.2.3.4:5: no route":                                           "",
 		"[INFO] memberlist: Suspect ":            "",
 		"Suspect x has failed, no acks received": "",

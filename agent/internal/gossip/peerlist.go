@@ -22,10 +22,9 @@ type peer struct {
 type peerList struct {
 	self string
 
-	mu            sync.Mutex
-	list          []peer
-	extended      int    // how many run a gossip agent
-	version, told uint64 // how often members came or went; and at the last confidant
+	mu       sync.Mutex
+	list     []peer
+	extended int // how many run a gossip agent
 }
 
 // search returns the index of a name in a sorted list, and whether the name is in it.
@@ -48,7 +47,6 @@ func (r *peerList) put(n *memberlist.Node) {
 		r.list[i] = p
 	} else {
 		r.list = slices.Insert(r.list, i, p)
-		r.version++
 	}
 	r.count(p, 1)
 }
@@ -60,7 +58,6 @@ func (r *peerList) remove(name string) {
 	if i, known := search(r.list, name); known {
 		r.count(r.list[i], -1)
 		r.list = slices.Delete(r.list, i, i+1)
-		r.version++
 	}
 }
 
@@ -93,18 +90,6 @@ func (r *peerList) find(name string) (p peer, ok bool) {
 		p = r.list[i]
 	}
 	return p, ok
-}
-
-// exchangePartner returns a random member to exchange state with. It returns false if no member
-// came or went since the last call.
-func (r *peerList) exchangePartner(intn func(int) int) (p peer, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.version == r.told || len(r.list) == 0 {
-		return peer{}, false
-	}
-	r.told = r.version
-	return r.list[intn(len(r.list))], true
 }
 
 // choose returns up to n of the peers: the next one in the ring of sorted names, and random others.

@@ -69,6 +69,9 @@ func profile(name string) (timing, error) {
 	return t, nil
 }
 
+// HasSerfTiming reports whether a profile keeps the timing of Serf.
+func HasSerfTiming(profileName string) bool { return strings.HasPrefix(profileName, "serf-") }
+
 // QueryInterval returns timing.query of a profile.
 func QueryInterval(profileName string) (time.Duration, error) {
 	t, err := profile(profileName)

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// idleInterval is the mean time between two comparisons without changes.
-	idleInterval = 5 * time.Second
+	// idleInterval is the mean time between two comparisons without changes. They only keep
+	// kv.Presence current: package antientropy finds differences sooner, and calls Differs.
+	idleInterval = time.Minute
 	// busyInterval is the mean time between two comparisons after a change.
 	busyInterval = 700 * time.Millisecond
 	// firstDelay is the time from the first contact with another member until the first comparison.
@@ -178,12 +179,17 @@ func (s *Syncer) ask(member string) kv.Ask {
 func (s *Syncer) Answer(from string, question []byte, limit int) ([]byte, error) {
 	answer, behind, err := s.cfg.Store.Answer(time.Now(), question, limit)
 	if behind && from != s.cfg.Self {
-		select {
-		case s.hints <- from:
-		default: // the next comparison finds the difference
-		}
+		s.Differs(from)
 	}
 	return answer, err
+}
+
+// Differs starts a comparison with a member that has other entries. It never blocks.
+func (s *Syncer) Differs(member string) {
+	select {
+	case s.hints <- member:
+	default: // the next comparison finds the difference
+	}
 }
 
 // Run compares the store with those of random members until the context of New ends.

@@ -216,7 +216,7 @@ func TestNewMember(t *testing.T) {
 	})
 }
 
-// TestIdle: equal stores cost one short question every few seconds.
+// TestIdle: equal stores cost one short question a minute.
 func TestIdle(t *testing.T) {
 	test(t, 10, 0, func(t *testing.T, c *cluster) {
 		c.agents[0].write(t, "key", "value")
@@ -227,7 +227,7 @@ func TestIdle(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if want := 10 * 120; c.asked < want*8/10 || c.asked > want*12/10 || c.bytes > c.asked*40 {
+		if want := 10 * 10; c.asked < want*8/10 || c.asked > want*12/10 || c.bytes > c.asked*40 {
 			t.Errorf("%d questions and %d bytes, want about %d of at most 40 bytes", c.asked, c.bytes, want)
 		}
 	})

@@ -8,7 +8,6 @@ package repair
 import (
 	"encoding/binary"
 	"errors"
-	"hash/fnv"
 
 	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/wire"
@@ -40,17 +39,7 @@ type Log func(Range) []*wire.EventSlot
 func (log Log) digests(r Range) []uint32 {
 	out := make([]uint32, (r.To-r.From+r.width()-1)/r.width())
 	for _, slot := range log(r) {
-		part := &out[(slot.LTime-r.From)/r.width()]
-		for _, e := range slot.Events {
-			h := fnv.New32a()
-			var head [16]byte
-			binary.BigEndian.PutUint64(head[:8], uint64(slot.LTime))
-			binary.BigEndian.PutUint64(head[8:], uint64(len(e.Name)))
-			_, _ = h.Write(head[:])
-			_, _ = h.Write([]byte(e.Name))
-			_, _ = h.Write(e.Payload)
-			*part += max(1, h.Sum32())
-		}
+		out[(slot.LTime-r.From)/r.width()] += slot.Hash()
 	}
 	return out
 }

@@ -66,6 +66,13 @@ func (s *State) witness(c *lamport.Clock, t lamport.Time) bool {
 	return true
 }
 
+// witnessClocks advances the clocks to those of a peer.
+func (s *State) witnessClocks(c Clocks) {
+	s.witnessRemote(&s.clocks.member, c.Member)
+	s.witnessRemote(&s.clocks.event, c.Event)
+	s.witnessRemote(&s.clocks.query, c.Query)
+}
+
 // witnessRemote advances a clock to that of a push/pull, which is the peer's next time, not the
 // last one used.
 func (s *State) witnessRemote(c *lamport.Clock, next lamport.Time) {

@@ -52,6 +52,8 @@ type (
 		State     *wire.PushPull
 		IgnoreOld bool
 	}
+	// RemoteClocks are the clocks in the digest of a peer.
+	RemoteClocks Clocks
 )
 
 // From the local agent.
@@ -121,6 +123,7 @@ func (NameConflict) isInput() {}
 func (Probed) isInput()       {}
 func (Receive) isInput()      {}
 func (RemoteState) isInput()  {}
+func (RemoteClocks) isInput() {}
 func (Joined) isInput()       {}
 func (LeaveBegin) isInput()   {}
 func (LeaveDone) isInput()    {}

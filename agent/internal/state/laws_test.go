@@ -297,9 +297,23 @@ func (w *world) repair() {
 	}
 }
 
+// reported returns the status of a member in a push/pull. If a member left, joined again and then
+// failed, a peer that never saw it alive in between still lists it as left, but does not report that.
+func (p *peer) reported(m *view.Member) view.Status {
+	if m.Status == view.StatusLeft && !slices.Contains(p.s.LocalState().LeftMembers, m.Name) {
+		return view.StatusFailed
+	}
+	return m.Status
+}
+
 func (w *world) agree() {
 	up := w.up()
 	for _, a := range up {
+		for _, b := range up {
+			if d := compare(w.nodes[a].s, w.nodes[b].s); d != (state.Difference{}) {
+				w.fail("the digests of %s and %s differ: %+v", a, b, d)
+			}
+		}
 		for _, m := range w.nodes[a].s.Members() {
 			isUp := w.nodes[m.Name].s != nil
 			if isUp != (m.Status == view.StatusAlive) {
@@ -307,7 +321,7 @@ func (w *world) agree() {
 			}
 			for _, b := range up {
 				for _, o := range w.nodes[b].s.Members() {
-					if o.Name == m.Name && o.Status != m.Status {
+					if o.Name == m.Name && w.nodes[b].reported(o) != w.nodes[a].reported(m) {
 						w.fail("%s is %s to %s, and %s to %s", m.Name, m.Status, a, o.Status, b)
 					}
 				}
@@ -338,7 +352,7 @@ func (w *world) agree() {
 // all live peers have the same list of members.
 func TestConvergence(t *testing.T) {
 	t.Parallel()
-	seeds := 150
+	seeds := 300
 	if testing.Short() {
 		seeds = 30
 	}

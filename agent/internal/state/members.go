@@ -41,6 +41,7 @@ func (c *Counts) Add(status view.Status, n int) {
 type member struct {
 	pub        *view.Member // replaced, never modified
 	meta       []byte       // from which pub.Tags came
+	hash       uint64       // its part of table.hash
 	statusTime lamport.Time // of the newest intent
 	leaveTime  time.Time    // when memberlist saw it go
 	// When it became leaving; undefined in other statuses.
@@ -57,6 +58,7 @@ type table struct {
 	published bool // readers hold sorted
 	changed   bool // since the last publication
 	counts    Counts
+	hash      uint64 // sum of the hashes of live members
 }
 
 func newTable() table { return table{byName: make(map[string]*member)} }
@@ -82,6 +84,7 @@ func (t *table) insert(m *member) {
 	t.sorted = slices.Insert(t.sorted, i, m.pub)
 	t.byName[m.pub.Name] = m
 	t.counts.Add(m.pub.Status, 1)
+	t.rehash(m)
 }
 
 func (t *table) replace(m *member, pub *view.Member) {
@@ -91,6 +94,7 @@ func (t *table) replace(m *member, pub *view.Member) {
 	t.counts.Add(m.pub.Status, -1)
 	t.counts.Add(pub.Status, 1)
 	m.pub = pub
+	t.rehash(m)
 }
 
 func (t *table) setStatus(m *member, status view.Status) {
@@ -104,6 +108,7 @@ func (t *table) remove(m *member) {
 	i, _ := t.find(m.pub.Name)
 	t.sorted = slices.Delete(t.sorted, i, i+1)
 	delete(t.byName, m.pub.Name)
+	t.hash -= m.hash
 	t.counts.Add(m.pub.Status, -1)
 }
 

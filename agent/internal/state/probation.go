@@ -11,7 +11,6 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 // A member that left does not return on the word of others. A peer that was partitioned or
@@ -137,17 +136,16 @@ func (s *State) nextProbationCheck(next time.Time) time.Time {
 	return next
 }
 
-// addTombstones adds members that were pruned recently to a push/pull, as left. A peer that was
-// away would otherwise keep them as failed and try to reconnect.
-func (s *State) addTombstones(pp *wire.PushPull) {
-	for _, name := range slices.Sorted(maps.Keys(s.tombstones)) {
-		g := s.tombstones[name]
-		if _, waits := s.probation[name]; waits || !g.pruned || s.now.Sub(g.since) > s.cfg.TombstoneTimeout {
-			continue
+// recentlyPruned returns the sorted names of pruned members that a push/pull lists as left. A peer
+// that was away would otherwise keep them as failed and try to reconnect.
+func (s *State) recentlyPruned() (names []string) {
+	for name, g := range s.tombstones {
+		if _, waits := s.probation[name]; !waits && g.pruned && s.now.Sub(g.since) <= s.cfg.TombstoneTimeout {
+			names = append(names, name)
 		}
-		pp.StatusLTimes[name] = g.statusTime
-		pp.LeftMembers = append(pp.LeftMembers, name)
 	}
+	slices.Sort(names)
+	return names
 }
 
 // expireTombstones deletes old tombstones.

@@ -15,22 +15,37 @@ func (s *State) LocalState() *wire.PushPull {
 	pp := &wire.PushPull{
 		LTime:        s.clocks.member.Time(),
 		StatusLTimes: make(map[string]lamport.Time, len(s.members.sorted)),
-		LeftMembers:  make([]string, 0, s.members.counts.Left),
+		LeftMembers:  s.leftMembers(),
 		EventLTime:   s.clocks.event.Time(),
 		Events:       s.events.List(s.clocks.event.Time()),
 		QueryLTime:   s.clocks.query.Time(),
 	}
 	for _, m := range s.members.sorted {
-		own := s.members.byName[m.Name]
-		pp.StatusLTimes[m.Name] = own.statusTime
+		t := s.members.byName[m.Name].statusTime
+		// The peer reads each time as that of a join. With the time of the leave, as Serf sends it, the
+		// peer would drop the leave intent as a duplicate, and then mark the member as failed.
+		if m.Status == view.StatusLeaving && t > 0 {
+			t--
+		}
+		pp.StatusLTimes[m.Name] = t
+	}
+	for _, name := range s.recentlyPruned() {
+		pp.StatusLTimes[name] = s.tombstones[name].statusTime
+	}
+	return pp
+}
+
+// leftMembers returns the members that a push/pull lists as left.
+func (s *State) leftMembers() []string {
+	names := make([]string, 0, s.members.counts.Left)
+	for _, m := range s.members.sorted {
 		// Skip members that left and have announced a join since. Listing them would turn the join
 		// into a newer leave.
-		if m.Status == view.StatusLeft && !own.rejoined {
-			pp.LeftMembers = append(pp.LeftMembers, m.Name)
+		if m.Status == view.StatusLeft && !s.members.byName[m.Name].rejoined {
+			names = append(names, m.Name)
 		}
 	}
-	s.addTombstones(pp)
-	return pp
+	return append(names, s.recentlyPruned()...)
 }
 
 // mergeRemote handles the peer's half (reference 2.5). Nothing in it is passed on, because all
@@ -39,9 +54,7 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	if pp == nil {
 		return
 	}
-	s.witnessRemote(&s.clocks.member, pp.LTime)
-	s.witnessRemote(&s.clocks.event, pp.EventLTime)
-	s.witnessRemote(&s.clocks.query, pp.QueryLTime)
+	s.witnessClocks(Clocks{Member: pp.LTime, Event: pp.EventLTime, Query: pp.QueryLTime})
 
 	// Members that left come first. A leave counts as one later than the peer's time for the
 	// member.

@@ -109,7 +109,7 @@ func (r *rig) status(name string) string {
 	if m == nil {
 		return "unknown"
 	}
-	return fmt.Sprintf("%s@%d", m.Status, r.s.LocalState().StatusLTimes[name])
+	return fmt.Sprintf("%s@%d", m.Status, r.s.StatusTime(name))
 }
 
 // put makes x a member with the given status and the time 10.

@@ -128,6 +128,8 @@ func (s *State) step(in Input) error {
 	case RemoteState:
 		s.mergeRemote(in.State, in.IgnoreOld)
 		s.emit(Exchanged{})
+	case RemoteClocks:
+		s.witnessClocks(Clocks(in))
 	case Joined:
 		return s.joined()
 	case LeaveBegin:

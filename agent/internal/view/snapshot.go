@@ -1,6 +1,7 @@
 package view
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -38,6 +39,22 @@ func (s *Snapshot) Member(name string) (*Member, bool) {
 		return nil, false
 	}
 	return s.Members[i], true
+}
+
+// RandomPeers returns up to n random members that are alive and that ok accepts, but not this agent.
+func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
+	picked, seen := make([]*Member, 0, n), 0
+	for _, m := range s.Members {
+		if m.Status != StatusAlive || m.Name == s.Local || !ok(m) {
+			continue
+		}
+		if seen++; seen <= n {
+			picked = append(picked, m)
+		} else if at := rand.IntN(seen); at < n { // reservoir sampling
+			picked[at] = m
+		}
+	}
+	return picked
 }
 
 // Count returns the number of members with the status.

@@ -12,7 +12,9 @@ import (
 func TestModelAgrees(t *testing.T) {
 	t.Parallel()
 	const agents = 30
-	model := Measure(agents, 1, SerfLAN(), LAN(), ignore)
+	timing := SerfLAN()
+	timing.Compare = true // as in all profiles of gossip agents
+	model := Measure(agents, 1, timing, LAN(), ignore)
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberlistCluster(t, 1, agents, "serf-lan")
 		defer s.stopAll()
@@ -40,8 +42,12 @@ func TestModelAgrees(t *testing.T) {
 		bytes := float64(after.PacketBytes-before.PacketBytes)/per + headers*packets
 		compare("packets a second", model.Idle.PacketsPerSecond, packets, 0.05)
 		compare("bytes a second in packets", model.Idle.BytesPerSecond*(1-model.Idle.StreamShare), bytes, 0.1)
-		streams := float64(after.StreamBytes-before.StreamBytes) / per
-		compare("bytes a second in streams", model.Idle.BytesPerSecond*model.Idle.StreamShare, streams, 0.35)
+
+		// Exchanges of state are too rare for an average, so the test starts one.
+		w := New(Config{Nodes: agents, Timing: SerfLAN(), Network: LAN()})
+		w.StartAll(0)
+		s.at(0).gossip.Exchange(s.Name(1), addr(1).String())
+		compare("bytes of an exchange of state", float64(2*w.nodes[0].half().bytes), float64(s.net.Counters().StreamBytes-after.StreamBytes), 0.35)
 
 		start := time.Now()
 		if err := s.Event(3, "x"); err != nil {

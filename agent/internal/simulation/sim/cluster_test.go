@@ -29,10 +29,14 @@ func (w *World) StartAll(spare int) {
 				n.serf.join(id)
 			}
 		}
+		if t.Compare { // a state machine compares digests only after its first push/pull
+			own, _ := n.serf.state()
+			n.serf.merge(own)
+		}
 		w.rand.Shuffle(size, func(i, j int) { n.list[i], n.list[j] = n.list[j], n.list[i] })
 		n.probeGrid, n.gossipGrid = w.now.plus(-n.random(t.ProbeInterval)), w.now.plus(-n.random(t.GossipInterval))
 		n.after(untilNext(w.now, n.probeGrid, t.ProbeInterval), probeTick, 0)
-		n.after(n.random(n.pushPullInterval()), pushPullTick, 0)
+		n.startAntiEntropy(n.random(n.pushPullInterval()))
 		n.tickAt = n.after(n.random(15*time.Second)+time.Millisecond, stateTick, 0)
 	}
 	w.onMember = hook
@@ -41,30 +45,13 @@ func (w *World) StartAll(spare int) {
 // Join lets an agent join through another one. done, if not nil, receives whether that succeeded.
 func (w *World) Join(id, seed int, done func(ok bool)) {
 	n := &w.nodes[id]
-	n.pushPull(int32(seed), func(ok bool) {
+	n.join(int32(seed), func(ok bool) {
 		if ok {
 			n.serf.joined()
-			n.exchangeEarly(0, n.news)
 		}
 		if done != nil {
 			done(ok)
 		}
-	})
-}
-
-// exchangeEarly makes the exchanges of state that follow a join. heard is the number of membership
-// changes at the previous one.
-func (n *node) exchangeEarly(i, heard int) {
-	means := n.w.cfg.Timing.Early
-	if i == len(means) {
-		return
-	}
-	n.call(means[i]/2+n.random(means[i]), func() {
-		now := n.news
-		if peers := n.pick(1, n.other); now != heard && len(peers) > 0 {
-			n.pushPull(peers[0], func(bool) {})
-		}
-		n.exchangeEarly(i+1, now)
 	})
 }
 
@@ -89,7 +76,16 @@ func (w *World) JoinUntil(id int, seeds []int, pause time.Duration) {
 func (w *World) Up(id int) bool { return w.nodes[id].up }
 
 // Kill ends an agent at once. Its host remains and refuses connections.
-func (w *World) Kill(id int) { w.nodes[id].stop() }
+func (w *World) Kill(id int) {
+	w.nodes[id].stop()
+	w.closeWatch(int32(id))
+}
+
+// PowerOff ends an agent and its host, which no longer answers at all.
+func (w *World) PowerOff(id int) {
+	w.nodes[id].stop()
+	w.nodes[id].group = -1
+}
 
 // Leave lets an agent leave gracefully and end. Like a real agent, it waits until both of its
 // messages are sent, and then for them to propagate.

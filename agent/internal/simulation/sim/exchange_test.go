@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/antientropy"
+)
 
 // half is an agent's half of a push/pull.
 type half struct {
@@ -56,11 +60,7 @@ func (n *node) pushPullInterval() time.Duration {
 
 // pushPullScale increases the interval of push/pulls in clusters above 32 members.
 func pushPullScale(interval time.Duration, n int) time.Duration {
-	times := 1
-	for size := 32; size < n; size *= 2 {
-		times++
-	}
-	return time.Duration(times) * interval
+	return antientropy.Timing{PushPull: interval}.Interval(n)
 }
 
 func (n *node) pushPullTick() {
@@ -150,5 +150,5 @@ func (n *node) ring(target int32, limit time.Duration, reached func()) {
 				reached()
 			}
 		})
-	})
+	}, func() { n.refusedBy(target) })
 }

@@ -61,7 +61,7 @@ func (h *healer) turn() {
 		}
 		t := targets[0]
 		targets = targets[1:]
-		n.pushPull(n.w.find(t.Name), func(ok bool) {
+		n.join(n.w.find(t.Name), func(ok bool) {
 			outcome := heal.Failed
 			if ok {
 				outcome = heal.Reached

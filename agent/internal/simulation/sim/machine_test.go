@@ -66,7 +66,7 @@ func (m *machine) step(in state.Input, sent func()) error {
 			}
 		case state.Reconnect:
 			if to := n.w.find(e.Name); to != noNode {
-				n.pushPull(to, func(bool) {})
+				n.join(to, func(bool) {})
 			}
 		case state.Emit:
 			m.emit(e.Event)
@@ -151,4 +151,12 @@ func (m *machine) members() int           { return m.s.Counts().Total() }
 
 func (m *machine) userEvent(name string, payload []byte) error {
 	return m.step(state.UserEvent{Name: name, Payload: payload}, nil)
+}
+
+func (m *machine) live() (int, uint64) { return m.s.Counts().Live(), m.s.MembersHash() }
+
+func (m *machine) compare(peer serf) state.Difference {
+	d := peer.(*machine).s.Digest(m.s.DigestRequest())
+	m.do(state.RemoteClocks{Member: d.LTime, Event: d.EventLTime, Query: d.QueryLTime})
+	return m.s.Compare(d)
 }

@@ -80,6 +80,7 @@ type Report struct {
 	Join       Spread // one agent joins, until the others see it
 	Leave      Spread // one agent leaves, until the others see it as left
 	Crash      Spread // one agent is killed, until the others mark it as failed
+	Silent     Spread // the same for a host without power
 	// False is the number of false failures a minute, with 5 % packet loss and one agent frozen for
 	// 3 s.
 	False int
@@ -142,7 +143,14 @@ func measure(w *World, progress func(string)) Report {
 	}
 	r.Crash = median(spreads)
 
-	progress("rough weather")
+	progress("silent hosts")
+	spreads = nil
+	for i := range rounds {
+		spreads = append(spreads, w.measureGone(nodes+i, view.StatusFailed, w.PowerOff, 5*time.Minute))
+	}
+	r.Silent = median(spreads)
+
+	progress("packet loss")
 	r.False = w.measureFalse(nodes - 1)
 	r.Steps, r.Virtual = w.steps, w.Now()
 	if nodes <= coldLimit {

@@ -47,3 +47,22 @@ func TestMeasureStateMachines(t *testing.T) {
 		}
 	}
 }
+
+// TestTargets: a crash is detected in a fifth of Serf's time, and a large cluster starts quickly and
+// is cheap while idle.
+func TestTargets(t *testing.T) {
+	t.Parallel()
+	serf, gossip := Measure(30, 1, SerfLAN(), LAN(), ignore), Measure(30, 1, GossipLAN(), LAN(), ignore)
+	if gossip.Crash.All > serf.Crash.All/5 {
+		t.Errorf("a crash takes %v, with Serf %v", gossip.Crash.All, serf.Crash.All)
+	}
+	cfg := Config{Nodes: 1000, Seed: 1, Timing: GossipLAN(), Network: LAN()}
+	if cold := measureCold(cfg.Nodes, cfg); !cold.Complete() || cold.All > 2*time.Second {
+		t.Errorf("cold start: %v", cold)
+	}
+	w := New(cfg)
+	w.StartAll(0)
+	if idle := w.traffic(cfg.Nodes, time.Minute); idle.BytesPerSecond > 500 {
+		t.Errorf("idle traffic: %+v", idle)
+	}
+}

@@ -13,10 +13,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/antientropy"
 	"github.com/gossip/gossip/agent/internal/coordinate"
 	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/crash"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/lamport"
+	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -28,6 +32,7 @@ type engine struct {
 	core   *core.Core
 	gossip *gossip.Gossip
 	view   *view.Store
+	peers  *peer.Peer
 	life   int
 	end    context.CancelFunc
 	over   context.Context
@@ -101,7 +106,15 @@ func (s *memberlistCluster) Start(id int, seeds []int) {
 		Metric: func(state.Metric) {},
 		Log:    hclog.NewNullLogger(),
 	})
+	e.peers = peer.New(peer.Config{Self: name, Find: func(name string) (peer.Member, bool) {
+		if m, ok := e.view.Load().Member(name); ok {
+			return peer.Member{Addr: m.AddrPort(), GossipAgent: true}, true
+		}
+		return peer.Member{}, false
+	}})
+	refusals := crash.NewRefusals()
 	e.gossip, err = gossip.Start(gossip.Config{
+		PeerMessage: e.peers.Receive, Dialed: refusals.Dialed,
 		Name: name, BindAddr: addr(id).Addr().String(), BindPort: int(addr(id).Port()), Profile: s.profile, Protocol: 5,
 		Meta: meta, Ping: pinger{coordinate.NewCache(name, rand.New(rand.NewPCG(1, uint64(id))))},
 		Inbox: e.core, Log: hclog.NewNullLogger(), Std: log.New(io.Discard, "", 0), Transport: ep,
@@ -115,6 +128,7 @@ func (s *memberlistCluster) Start(id int, seeds []int) {
 	s.engines[id] = e
 	s.mu.Unlock()
 	e.core.Start(e.gossip)
+	e.startPeers(s.profile, refusals)
 	e.tasks.Go(func() {
 		for try := 0; len(seeds) > 0; try++ {
 			if n, err := e.gossip.Join(e.over, []string{addr(seeds[try%len(seeds)]).String()}, false); err == nil && n > 0 {
@@ -128,6 +142,25 @@ func (s *memberlistCluster) Start(id int, seeds []int) {
 			}
 		}
 	})
+}
+
+// startPeers compares digests and detects crashes. Missed events wait for an exchange of state.
+func (e *engine) startPeers(profile string, refusals crash.Refusals) {
+	comparer := &antientropy.Comparer{
+		View: e.view, Core: e.core, Network: e.gossip, Peers: e.peers, Kind: 1,
+		Entries: func() uint64 { return 0 }, EventsDiffer: func(string, lamport.Time, lamport.Time) {},
+	}
+	detector := &crash.Detector{
+		View: e.view, Network: e.gossip, Refusals: refusals, Peers: e.peers, Kind: 2, Dialed: func(netip.AddrPort, error) {},
+	}
+	if !gossip.HasSerfTiming(profile) {
+		detector.Grace = GossipLAN().RestartGrace
+	}
+	e.peers.Handle(comparer.Kind, comparer.Answer)
+	e.peers.Handle(detector.Kind, detector.Answer)
+	e.peers.Start(e.gossip)
+	e.tasks.Go(func() { comparer.Run(e.over) })
+	e.tasks.Go(func() { detector.Run(e.over) })
 }
 
 func (s *memberlistCluster) emit(at int, ev event.Event) {
@@ -169,6 +202,7 @@ func (s *memberlistCluster) stop(e *engine) {
 		s.t.Error(err)
 	}
 	e.core.Stop()
+	e.peers.Stop()
 	e.tasks.Wait()
 }
 

@@ -71,6 +71,8 @@ func (s *modelCluster) format(p *packet) string {
 		parts = append(parts, "ping "+s.nodes[p.target].name)
 	case nack:
 		parts = append(parts, "nack")
+	case request:
+		parts = append(parts, "request or answer")
 	case carry:
 	}
 	for _, m := range p.msgs {

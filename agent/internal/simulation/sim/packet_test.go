@@ -15,6 +15,7 @@ const (
 	ack                     // of probe number seq
 	indirect                // request to probe target
 	nack                    // of an indirect probe
+	request                 // or answer, of package peer
 )
 
 // packet is a datagram.
@@ -25,6 +26,7 @@ type packet struct {
 	seq     uint32
 	relay   *relay // of a ping on behalf of another agent, and its ack
 	msgs    []*message
+	handle  func(*node) // of a request
 }
 
 // relay is a probe on behalf of another agent.
@@ -184,6 +186,8 @@ func (n *node) receive(p *packet) {
 			r.purpose, r.seq, r.relay = ack, p.seq, p.relay
 			n.sendWith(p.from, r, n.sizeAck())
 		}
+	case request:
+		p.handle(n)
 	case indirect:
 		n.probeFor(p)
 	case ack:

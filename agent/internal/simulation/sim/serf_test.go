@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -14,6 +15,9 @@ type serf interface {
 	// state returns this agent's part of a push/pull, and its size in bytes.
 	state() (any, int)
 	merge(state any)
+	// compare compares the state with the digest of a peer.
+	compare(peer serf) state.Difference
+	live() (members int, hash uint64)
 	tick()
 	next() instant // time of the next necessary tick
 	joined()
@@ -41,20 +45,26 @@ func (n *node) pushTo(k int) []int32 {
 	if len(n.list)-1 < 9 {
 		k = min(k, 2)
 	}
-	live := func(id int32) bool {
-		return id != n.id && (n.conditions[id] == alive || n.conditions[id] == suspect)
-	}
-	next := n.id
-	for i := range n.conditions {
-		if id := (n.id + 1 + int32(i)) % int32(len(n.conditions)); live(id) {
-			next = id
-			break
-		}
-	}
+	next := n.successor()
 	if next == n.id {
 		return nil
 	}
-	return append(n.pick(k-1, func(id int32) bool { return id != next && live(id) }), next)
+	return append(n.pick(k-1, func(id int32) bool { return id != next && n.live(id) }), next)
+}
+
+// live accepts other members that are alive or suspect.
+func (n *node) live(id int32) bool {
+	return id != n.id && (n.conditions[id] == alive || n.conditions[id] == suspect)
+}
+
+// successor returns the live member whose name follows this one's, or this one if there is none.
+func (n *node) successor() int32 {
+	for i := range n.conditions {
+		if id := (n.id + 1 + int32(i)) % int32(len(n.conditions)); n.live(id) {
+			return id
+		}
+	}
+	return n.id
 }
 
 // sendUser sends a Serf message directly to one member.

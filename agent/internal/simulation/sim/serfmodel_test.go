@@ -22,6 +22,7 @@ type serfModel struct {
 	phase state.Phase
 	modelState
 	counts  state.Counts
+	hash    uint64 // of the live members
 	intents map[int32]modelIntent
 	gone    map[int32]instant // when memberlist reported that the member is gone
 	leaving map[int32]instant // start of the status leaving
@@ -61,7 +62,37 @@ func newSerfModel(n *node) serf {
 func (c *serfModel) set(id int32, s view.Status) {
 	c.counts.Add(c.statuses[id], -1)
 	c.counts.Add(s, 1)
+	c.hash += memberHash(id, s) - memberHash(id, c.statuses[id])
 	c.statuses[id] = s
+}
+
+func memberHash(id int32, s view.Status) uint64 {
+	if s != view.StatusAlive && s != view.StatusLeaving {
+		return 0
+	}
+	return rand.NewPCG(uint64(s), uint64(id)).Uint64()
+}
+
+func (c *serfModel) live() (int, uint64) { return c.counts.Live(), c.hash }
+
+func (c *serfModel) compare(peer serf) state.Difference {
+	p := peer.(*serfModel)
+	c.member.Witness(p.member.Time() - 1)
+	c.event.Witness(p.event.Time() - 1)
+	d := state.Difference{Members: c.hash != p.hash, Events: c.eventsHash(p.event.Time()) != p.eventsHash(p.event.Time())}
+	for id := range c.gone {
+		d.Members = d.Members || c.statuses[id] == view.StatusFailed && p.statuses[id] == view.StatusLeft
+	}
+	return d
+}
+
+func (c *serfModel) eventsHash(before lamport.Time) (sum uint32) {
+	for _, slot := range c.ring.List(before) {
+		if slot.LTime < before {
+			sum += slot.Hash()
+		}
+	}
+	return sum
 }
 
 func (c *serfModel) emit(id int32, s view.Status) {
@@ -225,6 +256,9 @@ func (c *serfModel) state() (any, int) {
 	}
 	size := 80 + sizeOfEvents(s.events)
 	for i, status := range s.statuses {
+		if status == view.StatusLeaving && s.times[i] > 0 {
+			s.times[i]--
+		}
 		if status != view.StatusNone {
 			size += sizeRaw(len(c.n.w.nodes[i].name)) + sizeUint(s.times[i])
 		}
@@ -337,7 +371,7 @@ func (c *serfModel) reconnect() {
 			continue
 		}
 		if pick == 0 {
-			c.n.pushPull(int32(i), func(bool) {})
+			c.n.join(int32(i), func(bool) {})
 			return
 		}
 		pick--

@@ -115,7 +115,7 @@ func table(w io.Writer, results []result) error {
 		format := "%-7v %-9v %7v %7v %7v  %9v  %7v %7v  %8v  %7v %7v %8v  %6v  %8v %8v\n"
 		fmt.Fprintf(&b, format, cells...)
 	}
-	row("agents", "profile", "event", "99 %", "all", "B/event", "join", "leave", "crash", "last", "false", "cold", "pkt/s", "B/s", "push/pull")
+	row("agents", "profile", "event", "99 %", "all", "B/event", "join", "leave", "crash", "silent", "false", "cold", "pkt/s", "B/s", "push/pull")
 	for _, r := range results {
 		ms := func(d time.Duration) int64 { return d.Milliseconds() }
 		all := func(s Spread) string {
@@ -126,14 +126,14 @@ func table(w io.Writer, results []result) error {
 			return text
 		}
 		row(r.Nodes, r.Profile, ms(r.Event.Half), ms(r.Event.Most), all(r.Event), int(r.EventBytes),
-			all(r.Join), all(r.Leave), ms(r.Crash.First), all(r.Crash), r.False, cold(r.Report),
+			all(r.Join), all(r.Leave), all(r.Crash), all(r.Silent), r.False, cold(r.Report),
 			fmt.Sprintf("%.1f", r.Idle.PacketsPerSecond), int(r.Idle.BytesPerSecond), fmt.Sprintf("%.0f %%", 100*r.Idle.StreamShare))
 	}
 	b.WriteString(`
 Times are in milliseconds of virtual time, and medians of five runs.
 event    until half, 99 % and all agents have received a user event; B/event: bytes that an agent sends for it
 join     until all agents see a join; leave: until all see a leave
-crash    until the first and the last agent mark a crashed member as failed
+crash    until all agents mark a killed agent as failed; silent: the same for a host without power
 !        in one of the runs, an agent had to wait for a push/pull
 false    false failures in a minute with 5 % packet loss and one agent frozen for 3 s
 cold     agents start together and join the first: until all know all

@@ -56,7 +56,9 @@ type node struct {
 	own    queue
 	queues [3]queue
 	serf   serf
-	news   int // number of membership changes
+
+	comparer comparer
+	checking map[int32]bool // members that refused a connection
 
 	piggyback piggyback
 	payloadAt instant // when an acknowledgement last had a coordinate
@@ -97,6 +99,7 @@ func (n *node) reset() {
 	n.own, n.queues = queue{}, [3]queue{}
 	n.gossiping, n.tickAt = false, 0
 	n.piggyback, n.payloadAt = newPiggyback(), 0
+	n.checking = map[int32]bool{}
 	n.serf = w.newSerf(n)
 	n.conditions[n.id], n.incs[n.id] = alive, n.inc
 	n.serf.join(n.id)
@@ -108,7 +111,7 @@ func (n *node) schedule() {
 	t := &n.w.cfg.Timing
 	n.probeGrid, n.gossipGrid = n.w.now, n.w.now
 	n.after(t.ProbeInterval, probeTick, 0)
-	n.after(n.random(t.PushPullInterval)+n.pushPullInterval(), pushPullTick, 0)
+	n.startAntiEntropy(n.random(t.PushPullInterval) + n.pushPullInterval())
 	n.wake()
 }
 
@@ -243,7 +246,6 @@ func (n *node) heardAlive(m *message) {
 	}
 	n.queueMessage(m, nil)
 	if was == unknown || was.gone() {
-		n.news++
 		n.piggybackSoon(0)
 		n.serf.join(id)
 	}
@@ -336,7 +338,6 @@ func (n *node) heardDead(m *message) {
 		n.conditions[id] = left
 	}
 	n.changed[id] = n.w.now
-	n.news++
 	n.piggybackSoon(0)
 	n.serf.leave(id)
 }

@@ -28,9 +28,10 @@ type Timing struct {
 	// with each.
 	PayloadPause time.Duration
 
-	// Early are the average times between the exchanges of state that follow a join, each counted
-	// from the previous one. They are skipped if no membership change was observed since.
-	Early []time.Duration
+	// Compare replaces periodic push/pulls by the schedule of package antientropy.
+	Compare bool
+	// RestartGrace is the grace period of package crash. 0 turns it off.
+	RestartGrace time.Duration
 
 	// Probation is the setting of package state. 0 means Serf's behaviour.
 	Probation time.Duration
@@ -66,7 +67,7 @@ func GossipLAN() Timing {
 	t.ProbeInterval, t.ProbeTimeout, t.SuspicionMult = 630*time.Millisecond, 250*time.Millisecond, 3
 	t.RetransmitMult = 5
 	t.Fanout, t.LazyMult, t.PayloadPause = 3, 2, time.Second
-	t.Early = []time.Duration{250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
+	t.Compare, t.RestartGrace = true, 1250*time.Millisecond
 	t.Probation = time.Minute
 	return t
 }

@@ -121,9 +121,9 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	n.mu.Lock()
 	n.counters.Dials++
-	peer := n.endpoints[to]
+	peer, rejected := n.endpoints[to], n.rejects("tcp", e.addr, to)
 	n.mu.Unlock()
-	if peer == nil {
+	if peer == nil || rejected {
 		return nil, syscall.ECONNREFUSED
 	}
 	near, here := net.Pipe()

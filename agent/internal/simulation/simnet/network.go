@@ -42,6 +42,7 @@ type Network struct {
 	rand      *rand.Rand
 	endpoints map[netip.AddrPort]*Endpoint
 	group     func(netip.AddrPort) int
+	rejects   func(network string, from, to netip.AddrPort) bool
 	loss      float64
 	lossAt    map[netip.AddrPort]float64
 	duplicate float64
@@ -62,6 +63,7 @@ func New(opts Options) *Network {
 		rand:      rand.New(rand.NewPCG(opts.Seed, 0x73696d6e6574)), //nolint:gosec // for tests
 		endpoints: map[netip.AddrPort]*Endpoint{},
 		group:     func(netip.AddrPort) int { return 0 },
+		rejects:   func(string, netip.AddrPort, netip.AddrPort) bool { return false },
 		lossAt:    map[netip.AddrPort]float64{},
 		frozen:    map[netip.AddrPort]*freeze{},
 	}
@@ -79,6 +81,13 @@ func (n *Network) Partition(group func(netip.AddrPort) int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.group = group
+}
+
+// Reject sets a firewall that refuses new connections (network "tcp") and drops packets ("udp").
+func (n *Network) Reject(rejects func(network string, from, to netip.AddrPort) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rejects = rejects
 }
 
 // Loss sets the share of packets that are lost everywhere. Data of connections arrives later
@@ -185,7 +194,7 @@ func (n *Network) send(from, to netip.AddrPort, packet []byte) {
 		n.counters.Packets++
 		n.counters.PacketBytes += uint64(len(packet))
 		switch {
-		case !n.connected(from, to):
+		case !n.connected(from, to), n.rejects("udp", from, to):
 			n.counters.Cut++
 			return
 		case !n.lucky(from, to):

@@ -1,0 +1,117 @@
+package antientropy
+
+import (
+	"math/bits"
+	"math/rand/v2"
+	"time"
+
+	"github.com/gossip/gossip/agent/rate"
+)
+
+const (
+	// idlePause is the mean time between two comparisons that find no difference.
+	idlePause = 5 * time.Second
+	// recheckTicks is the number of gossip intervals in which gossip can remove a difference.
+	recheckTicks = 5
+	// burst is the number of exchanges that may be ahead of Serf's pace. When a thousand agents
+	// start at once, each needs up to ten.
+	burst = 12
+	// Even without a difference, state is exchanged once in fullPerMember times the number of
+	// members, which keeps the traffic constant, but not more often than once in fullMinimum.
+	fullPerMember = 5 * time.Second
+	fullMinimum   = 10 * time.Minute
+)
+
+// Timing has the settings of the profile that the schedule depends on. Both are above zero.
+type Timing struct {
+	// Gossip is memberlist's GossipInterval, PushPull its PushPullInterval.
+	Gossip, PushPull time.Duration
+}
+
+// Interval returns the time between two push/pulls of a Serf agent: PushPull up to 32 members, and
+// once more for each doubling.
+func (t Timing) Interval(members int) time.Duration {
+	return t.PushPull * time.Duration(1+bits.Len(uint(max(members-1, 0)/32)))
+}
+
+// Result is the result of a comparison.
+type Result uint8
+
+// The results.
+const (
+	Equal         Result = iota
+	EventsDiffer         // but members do not
+	MembersDiffer        // or the peer did not answer, perhaps because it does not know this agent
+	Unsupported          // the peer cannot compare digests
+)
+
+// Schedule decides when an agent compares digests, and when it exchanges state. It is pure, so that
+// the simulator runs it too. It is not safe for concurrent use.
+type Schedule struct {
+	timing Timing
+	rand   *rand.Rand
+	budget rate.Bucket   // of exchanges
+	due    time.Time     // when Serf would exchange state
+	pause  time.Duration // below idlePause after a join
+	hash   uint64        // of this agent's members at the last comparison
+	differ bool          // the last comparison found a difference that needs a second one
+}
+
+// NewSchedule returns the schedule of an agent that knows the given number of live members.
+func NewSchedule(now time.Time, t Timing, members int, r *rand.Rand) *Schedule {
+	return &Schedule{
+		timing: t, rand: r, pause: idlePause, budget: rate.Bucket{Burst: burst},
+		due: now.Add(time.Duration(r.Int64N(int64(t.Interval(members))))),
+	}
+}
+
+// Joined shortens the pauses. In a burst of joins, a new member learns from its seed only about
+// earlier ones, and gossip carries only about ten joins a second.
+func (s *Schedule) Joined() { s.pause = min(s.timing.Gossip/2, idlePause) }
+
+func (s *Schedule) joining() bool { return s.pause < idlePause }
+
+// Pause returns the time until the next comparison. It is random, to spread the load.
+func (s *Schedule) Pause() time.Duration {
+	mean := s.pause
+	if s.differ {
+		mean = min(mean, recheckTicks*s.timing.Gossip)
+	}
+	return mean/2 + time.Duration(s.rand.Int64N(int64(mean)))
+}
+
+// IncludesSerf reports whether the next peer is chosen among all live members, and not only among
+// gossip agents.
+func (s *Schedule) IncludesSerf(now time.Time) bool { return s.joining() || !now.Before(s.due) }
+
+// Skipped records that there is no member to compare with.
+func (s *Schedule) Skipped() { s.pause, s.differ = min(2*s.pause, idlePause), false }
+
+// Compared records a result, and reports whether to exchange state with that peer now. members is
+// the number of live members that this agent knows, and hash their hash.
+func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (exchange bool) {
+	interval := s.timing.Interval(members)
+	s.budget.PerSecond = 1 / interval.Seconds()
+	allowed := s.budget.Wait(now, 1) == 0
+	changed := hash != s.hash
+	switch {
+	case !allowed:
+	case s.joining():
+		exchange = r == MembersDiffer || r == Unsupported && changed
+	default:
+		exchange = r == MembersDiffer && s.differ && !changed
+	}
+	if !exchange || r == Unsupported {
+		s.pause = min(2*s.pause, idlePause)
+	}
+	if !now.Before(s.due) {
+		full := max(fullMinimum, time.Duration(members)*fullPerMember)
+		exchange = r != Equal || s.rand.Int64N(int64(full)) < int64(interval)
+		s.due = now.Add(interval - now.Sub(s.due)%interval)
+	}
+	if exchange {
+		s.budget.Drain(now, 1)
+	}
+	s.hash, s.differ = hash, r == MembersDiffer && allowed && !exchange
+	return exchange
+}

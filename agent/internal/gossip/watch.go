@@ -1,0 +1,71 @@
+package gossip
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+const (
+	// watchType is the only byte that is sent on a watch connection, after the label. memberlist has
+	// no message of this type.
+	watchType = 243
+	// maxWatchers limits the accepted watch connections, which need no key. Normally there is one.
+	maxWatchers = 8
+)
+
+// Connect opens a connection to a gossip port and closes it. Config.Dialed is not called.
+func (g *Gossip) Connect(addr netip.AddrPort, timeout time.Duration) error {
+	conn, err := g.filter.Transport.DialTimeout(addr.String(), timeout)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err
+}
+
+// Watch opens an idle connection to a gossip agent. It returns when that fails, the connection
+// closes, or ctx ends. Config.Dialed receives the result of the attempt.
+func (g *Gossip) Watch(ctx context.Context, addr netip.AddrPort) {
+	conn, err := g.filter.DialTimeout(addr.String(), g.ml.ProbeTimeout)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if memberlist.AddLabelHeaderToStream(conn, g.ml.Label) != nil {
+		return
+	}
+	if _, err := conn.Write([]byte{watchType}); err == nil {
+		_, _ = conn.Read(make([]byte, 1))
+	}
+}
+
+// watchers are the accepted watch connections, the oldest first. Safe for concurrent use.
+type watchers struct {
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+// hold keeps a connection open until the peer closes it, ctx ends, or maxWatchers newer ones are open.
+func (w *watchers) hold(ctx context.Context, conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	w.mu.Lock()
+	if w.conns = append(w.conns, conn); len(w.conns) > maxWatchers {
+		_ = w.conns[0].Close()
+		w.conns = w.conns[1:]
+	}
+	w.mu.Unlock()
+
+	_ = conn.SetDeadline(time.Time{})
+	_, _ = conn.Read(make([]byte, 1))
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.conns = slices.DeleteFunc(w.conns, func(c net.Conn) bool { return c == conn })
+}

@@ -1,0 +1,93 @@
+package sim
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// comparer models antientropy.Comparer, with the real schedule. Missed user events are not fetched:
+// they wait for an exchange of state.
+type comparer struct {
+	schedule *antientropy.Schedule
+	timer    int  // number of the timer that counts
+	busy     bool // in a round
+}
+
+// startAntiEntropy schedules the first comparison, or else the first push/pull.
+func (n *node) startAntiEntropy(firstPushPull time.Duration) {
+	t := &n.w.cfg.Timing
+	if !t.Compare {
+		n.after(firstPushPull, pushPullTick, 0)
+		return
+	}
+	timing := antientropy.Timing{Gossip: t.GossipInterval, PushPull: t.PushPullInterval}
+	n.comparer = comparer{schedule: antientropy.NewSchedule(n.w.now.time(), timing, len(n.list), n.w.rand)}
+	n.awaitRound()
+}
+
+// join is a push/pull that is followed by early comparisons.
+func (n *node) join(peer int32, done func(ok bool)) {
+	n.pushPull(peer, func(ok bool) {
+		if ok && n.w.cfg.Timing.Compare {
+			if n.comparer.schedule.Joined(); !n.comparer.busy {
+				n.awaitRound()
+			}
+		}
+		done(ok)
+	})
+}
+
+func (n *node) awaitRound() {
+	c := &n.comparer
+	c.timer++
+	c.busy = false
+	timer := c.timer
+	n.call(c.schedule.Pause(), func() {
+		if timer == c.timer {
+			n.compareDigests()
+		}
+	})
+}
+
+func (n *node) compareDigests() {
+	c := &n.comparer
+	peers := n.pick(1, n.other)
+	if len(peers) == 0 {
+		c.schedule.Skipped()
+		n.awaitRound()
+		return
+	}
+	c.busy = true
+	peer, life := peers[0], n.life
+	members, hash := n.serf.live()
+	result := antientropy.MembersDiffer
+	finish := n.once(func() {
+		if c.schedule.Compared(n.w.now.time(), result, members, hash) {
+			n.pushPull(peer, func(bool) { n.awaitRound() })
+		} else {
+			n.awaitRound()
+		}
+	})
+	n.call(n.w.cfg.Timing.ProbeTimeout, finish)
+	n.request(peer, binary.Size(wire.DigestRequest{}), func(p *node) {
+		if p.conditions[n.id] == unknown {
+			return
+		}
+		p.request(n.id, binary.Size(wire.Digest{}), func(*node) {
+			if n.life == life {
+				result = antientropy.ResultOf(n.serf.compare(p.serf))
+				finish()
+			}
+		})
+	})
+}
+
+// request sends a request or an answer of package peer. handle is called at the receiver.
+func (n *node) request(to int32, bodySize int, handle func(*node)) {
+	p := n.w.newPacket()
+	p.purpose, p.handle = request, handle
+	n.w.send(n.id, to, p, userHead+wire.PeerOverhead+len(n.name)+bodySize)
+}

@@ -1,0 +1,47 @@
+package sim
+
+import "github.com/gossip/gossip/agent/internal/crash"
+
+// This file models package crash. Connection attempts of checks take no time and are not counted.
+
+// closeWatch closes the connection of the agent that watches a killed one.
+func (w *World) closeWatch(id int32) {
+	if w.cfg.Timing.RestartGrace == 0 {
+		return
+	}
+	for i := range w.nodes {
+		if n := &w.nodes[i]; n.up && n.successor() == id {
+			w.stream(id, n.id, 3, func(n *node) { n.refusedBy(id) })
+		}
+	}
+}
+
+// refusedBy checks a member that refused a connection.
+func (n *node) refusedBy(id int32) {
+	w, t := n.w, &n.w.cfg.Timing
+	if t.RestartGrace == 0 || !n.up || !n.live(id) || n.checking[id] {
+		return
+	}
+	n.checking[id] = true
+	target := &w.nodes[id]
+	inc, lives := n.incs[id], target.lives
+	refuses := func(from *node) bool {
+		return from.live(id) && w.connected(from.id, id) && !target.up && target.lives == lives
+	}
+	confirmed := map[int32]bool{}
+	n.call(t.RestartGrace-t.ProbeTimeout, func() {
+		for _, peer := range n.pick(crash.Asked, func(p int32) bool { return p != id && n.live(p) && n.live(id) }) {
+			n.request(peer, len(target.name), func(p *node) {
+				if refuses(p) {
+					p.request(n.id, 1, func(*node) { confirmed[peer] = true })
+				}
+			})
+		}
+	})
+	n.call(t.RestartGrace, func() {
+		delete(n.checking, id)
+		if members, _ := n.serf.live(); refuses(n) && len(confirmed) >= min(crash.Confirmations, members-2) {
+			n.heardDead(w.accuse(deadMessage, id, n.id, inc))
+		}
+	})
+}

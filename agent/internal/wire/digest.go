@@ -1,0 +1,62 @@
+package wire
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/fnv"
+
+	"github.com/gossip/gossip/agent/internal/lamport"
+)
+
+// DigestRequest is the body of a Request for a Digest. Both are encoded as their fields in order,
+// big-endian. Bytes after the last field are ignored, so that later versions can add fields.
+type DigestRequest struct {
+	// EventsFrom is the Lamport time of the oldest user events to compare.
+	EventsFrom lamport.Time
+	// Failed has hashes of the names of members that the sender lists as failed. 0 is unused.
+	Failed [12]uint32
+}
+
+// Digest summarises the state of an agent.
+type Digest struct {
+	// Members is a hash of the name, address, tags and status of all live members.
+	Members uint64
+	// Entries is the digest of the key-value store.
+	Entries uint64
+	// LTime, EventLTime and QueryLTime are the Lamport clocks, as in a PushPull.
+	LTime, EventLTime, QueryLTime lamport.Time
+	// Events is a hash of the user events since EventsFrom.
+	EventsFrom lamport.Time
+	Events     uint32
+	// Left is true if a member in DigestRequest.Failed has left.
+	Left bool
+}
+
+// EncodeDigest returns the body of a request or an answer.
+func EncodeDigest[T DigestRequest | Digest](d T) []byte {
+	b, _ := binary.Append(nil, binary.BigEndian, d) // never fails: all fields have a fixed size
+	return b
+}
+
+// DecodeDigest decodes the body of a request or an answer. The error is ErrPeerMessage.
+func DecodeDigest[T DigestRequest | Digest](body []byte) (d T, err error) {
+	if _, err := binary.Decode(body, binary.BigEndian, &d); err != nil {
+		return d, fmt.Errorf("%w: %d bytes are too few for a digest", ErrPeerMessage, len(body))
+	}
+	return d, nil
+}
+
+// Hash returns a hash of the time and the events. It does not depend on their order.
+func (s *EventSlot) Hash() (sum uint32) {
+	for _, e := range s.Events {
+		h := fnv.New32a()
+		var head [16]byte
+		binary.BigEndian.PutUint64(head[:8], uint64(s.LTime))
+		binary.BigEndian.PutUint64(head[8:], uint64(len(e.Name)))
+		_, _ = h.Write(head[:])
+		_, _ = h.Write([]byte(e.Name))
+		_, _ = h.Write(e.Payload)
+		sum += max(1, h.Sum32())
+	}
+	return sum
+}
