@@ -22,6 +22,9 @@ const (
 	quietProbes = 10
 	// ticksPerQuiet is how often the assessment is updated in that time.
 	ticksPerQuiet = 10
+	// calmTicksPerQuiet replaces it while time alone cannot change the assessment soon, so that an
+	// idle agent wakes up less often. Tracker.Tick requires more than 2.
+	calmTicksPerQuiet = 3
 )
 
 // trustTracker is the tracker of package trust with a lock and a clock.
@@ -142,7 +145,14 @@ func (a *Agent) watchTrust() {
 		}
 		a.trustTracker.tick()
 		a.view.Reassess()
-		c := a.view.Load().Confidence
+		snap := a.view.Load()
+		c := snap.Confidence
+		silent := len(snap.Members) > 1 && time.Since(a.gossip.LastPacket()) > quiet/2
+		if silent || !c.Synced || c.Isolated || c.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
+			tick.Reset(quiet / ticksPerQuiet)
+		} else {
+			tick.Reset(quiet / calmTicksPerQuiet)
+		}
 		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(c.VisibleShare))
 		if c.Isolated == isolated {
 			continue

@@ -14,8 +14,11 @@ import (
 )
 
 const (
-	// tickInterval is the time between checks of the member clock.
+	// tickInterval is the time until the member clock is checked after an event, and between
+	// attempts to repair the file. Otherwise idleInterval applies, because waking up is what costs an
+	// idle agent processor time. The clock seldom advances without an event.
 	tickInterval = 500 * time.Millisecond
+	idleInterval = 10 * time.Second
 	// queueSize is the maximum number of waiting events, as in Serf.
 	queueSize = 2048
 )
@@ -132,9 +135,13 @@ func (w *Writer) run() {
 	defer close(w.done)
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
-	for {
+	for idle := false; ; {
 		select {
 		case e := <-w.events:
+			if idle {
+				idle = false
+				tick.Reset(tickInterval)
+			}
 			w.journal.record(time.Now(), e, w.clock())
 			if len(w.events) == 0 { // flush now, so that a crash loses no event
 				w.journal.flush(time.Now())
@@ -143,6 +150,11 @@ func (w *Writer) run() {
 			now := time.Now()
 			w.journal.recordClock(now, w.clock())
 			w.journal.flush(now)
+			if idle = !w.journal.broken; idle {
+				tick.Reset(idleInterval)
+			} else {
+				tick.Reset(tickInterval)
+			}
 		case answer := <-w.leaving:
 			w.drain()
 			answer <- w.journal.leave(time.Now())
