@@ -3,8 +3,7 @@ package agent
 import (
 	"context"
 	"encoding/base64"
-	"slices"
-	"strings"
+	"sort"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/keycheck"
@@ -111,6 +110,6 @@ func keyReports(members *view.Snapshot, answers map[string]*wire.KeyResponse) []
 	for name, why := range absent {
 		reports = append(reports, keycheck.Report{Member: name, Absent: why})
 	}
-	slices.SortFunc(reports, func(a, b keycheck.Report) int { return strings.Compare(a.Member, b.Member) })
+	sort.Slice(reports, func(i, j int) bool { return reports[i].Member < reports[j].Member })
 	return reports
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -69,7 +70,7 @@ func (l savedMembers) wait(now time.Time) time.Duration {
 func (l savedMembers) contacts() savedMembers {
 	list := slices.Clone(l)
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	slices.SortStableFunc(list, func(a, b savedMember) int { return b.lost.Compare(a.lost) })
+	sort.SliceStable(list, func(i, j int) bool { return list[j].lost.Before(list[i].lost) })
 	most := rejoinBatch
 	for _, m := range list {
 		if m.status == view.StatusAlive {

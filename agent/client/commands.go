@@ -4,8 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
-	"strings"
+	"sort"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -209,6 +208,6 @@ func (c *Client) checkKeyWithSerf(ctx context.Context, command, key string) ([]a
 			risks = append(risks, api.KeyRisk{Member: m.Name, Reason: api.KeyStorageUnknown, Text: "does not report whether it has a keyring file"})
 		}
 	}
-	slices.SortFunc(risks, func(a, b api.KeyRisk) int { return strings.Compare(a.Member, b.Member) })
+	sort.Slice(risks, func(i, j int) bool { return risks[i].Member < risks[j].Member })
 	return risks, nil
 }

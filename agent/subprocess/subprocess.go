@@ -41,7 +41,7 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 	// open for programs that it leaves behind.
 	p.cmd.Env, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = env, stdin, stdout, stdout
 	ownGroup(p.cmd)
-	if err := p.cmd.Start(); err != nil {
+	if err := start(p.cmd); err != nil {
 		p.close()
 		return nil, err
 	}

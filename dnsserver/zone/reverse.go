@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 )
@@ -21,7 +22,7 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 		clean = append(clean, netip.PrefixFrom(p.Addr().WithZone(""), p.Bits()).Masked())
 	}
 	// Larger networks first, so that networks inside them are found.
-	slices.SortFunc(clean, func(a, b netip.Prefix) int { return a.Bits() - b.Bits() })
+	sort.Slice(clean, func(i, j int) bool { return clean[i].Bits() < clean[j].Bits() })
 	var zones []*Zone
 	var kept []netip.Prefix
 	for _, p := range clean {

@@ -24,6 +24,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/telemetry"
+	"github.com/gossip/gossip/agent/subprocess"
 	"github.com/gossip/gossip/agent/systemd"
 )
 
@@ -33,8 +34,7 @@ const (
 	leaveSpare = 5 * time.Second
 	// gcPercent is how much the heap may grow between two collections, instead of Go's 100. Small
 	// agents have less than 1 MiB of live data, but Go lets any heap grow to 4 MiB, scaled by this
-	// value. In a cluster of 30, it saves 2 of 16 MiB, without measurable processor time
-	// (docs/internals/performance.md).
+	// value. In a cluster of 30, it saves 2 of 16 MiB, without measurable processor time.
 	gcPercent = 50
 	// startGCPercent replaces it for startGCTime. An agent that joins receives much data at once,
 	// and would collect garbage all the time while others wait for it.
@@ -138,6 +138,7 @@ func collectGarbage() (stop func()) {
 }
 
 func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) error {
+	subprocess.RelaxTimers()
 	if os.Getenv("GOGC") == "" {
 		defer collectGarbage()()
 	}

@@ -1,14 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -341,6 +340,6 @@ func addDeletions(ctx context.Context, cl *client.Client, known map[string]api.E
 			entries = append(entries, history[0])
 		}
 	}
-	slices.SortFunc(entries, func(a, b api.Entry) int { return cmp.Compare(a.Version, b.Version) })
+	sort.Slice(entries, func(i, j int) bool { return entries[i].Version < entries[j].Version })
 	return entries, nil
 }

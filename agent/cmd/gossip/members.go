@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -59,7 +60,7 @@ Regular expressions must match the whole value.`,
 
 // selectMembers sorts members by name. If names are given, it returns those members only, and the names that none of them has.
 func selectMembers(members []api.Member, names []string) (selected []api.Member, missing []string) {
-	slices.SortFunc(members, func(a, b api.Member) int { return strings.Compare(a.Name, b.Name) })
+	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
 	if len(names) == 0 {
 		return members, nil
 	}

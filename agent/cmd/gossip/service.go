@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -292,7 +292,7 @@ func ownServices(ctx context.Context, cl *client.Client) (list []memberService, 
 
 func allServices(ctx context.Context, cl *client.Client) (list []memberService, err error) {
 	members, err := cl.Members(ctx)
-	slices.SortFunc(members, func(a, b api.Member) int { return strings.Compare(a.Name, b.Name) })
+	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
 	for _, m := range members {
 		instances, _ := m.Instances() // invalid tags publish nothing
 		for _, i := range instances {

@@ -7,7 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
+	"sort"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -107,6 +107,6 @@ func (r *Runner) Status(key string) []Result {
 			out = append(out, w.status(key))
 		}
 	}
-	slices.SortFunc(out, func(a, b Result) int { return strings.Compare(a.Command, b.Command) })
+	sort.Slice(out, func(i, j int) bool { return out[i].Command < out[j].Command })
 	return out
 }

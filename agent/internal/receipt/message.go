@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/lamport"
@@ -33,7 +34,7 @@ func Encode(r api.EventReceipt, limit int) ([]byte, error) {
 	}
 	b, err := json.Marshal(r)
 	if err == nil && len(b) > limit {
-		slices.SortStableFunc(r.Handlers, func(a, b api.HandlerRun) int { return rank(a.State) - rank(b.State) })
+		sort.SliceStable(r.Handlers, func(i, j int) bool { return rank(r.Handlers[i].State) < rank(r.Handlers[j].State) })
 	}
 	for err == nil && len(b) > limit && len(r.Handlers) > 0 {
 		r.Handlers = r.Handlers[:len(r.Handlers)-1]

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+	"sort"
 	"sync"
 	"time"
 
@@ -227,7 +227,7 @@ func (r *Registry) allChecks() []definition.Check {
 	for _, s := range r.all() {
 		checks = append(checks, s.Checks...)
 	}
-	slices.SortFunc(checks, func(a, b definition.Check) int { return strings.Compare(a.ID, b.ID) })
+	sort.Slice(checks, func(i, j int) bool { return checks[i].ID < checks[j].ID })
 	return checks
 }
 

@@ -141,9 +141,11 @@ func TestFlush(t *testing.T) {
 		b.clock.Store(5) // changed by an intent, without an event
 		time.Sleep(2 * tickInterval)
 		b.wantFile("alive: a 127.0.0.1:7946\nclock: 4\n")
+		b.clock.Store(6)
+		time.Sleep(idleInterval)
 		b.clock.Store(8)
 		b.closes()
-		b.wantFile("alive: a 127.0.0.1:7946\nclock: 4\nclock: 7\n")
+		b.wantFile("alive: a 127.0.0.1:7946\nclock: 4\nclock: 5\nclock: 7\n")
 		b.closes()
 		b.Record(members(join, "b"))
 		if err := b.Leave(t.Context()); !errors.Is(err, ErrClosed) {

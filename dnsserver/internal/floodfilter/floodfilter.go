@@ -13,6 +13,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
+	"sort"
 	"time"
 
 	"golang.org/x/net/bpf"
@@ -96,7 +97,7 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 	for network, f := range p.filters {
 		filters = append(filters, Filter{network, f.pass})
 	}
-	slices.SortFunc(filters, func(a, b Filter) int { return a.Network.Addr().Compare(b.Network.Addr()) })
+	sort.Slice(filters, func(i, j int) bool { return filters[i].Network.Addr().Less(filters[j].Network.Addr()) })
 	return filters, changed
 }
 

@@ -73,7 +73,10 @@ type Limiter struct {
 	seed     [2]uint64 // random, so that clients cannot predict shared counters
 	// A counter is the "theoretical arrival time" in ns of the generic cell rate algorithm: when
 	// all replies so far would have been sent at the rate.
-	rows [2][rowSize]atomic.Int64
+	// The rows are allocated on first use: most agents have only exempt clients, and the garbage
+	// collector lets the heap grow in proportion even to memory that is never touched.
+	rows     *[2][rowSize]atomic.Int64
+	allocate sync.Once
 
 	// OverLimit has the networks over their limit, with the replies above it. Unlimited has the
 	// clients without a limit (a /64 for IPv6).
@@ -169,6 +172,7 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 		}
 		network |= mark6
 	}
+	l.allocate.Do(func() { l.rows = new([2][rowSize]atomic.Int64) })
 	high, low := bits.Mul64(network^l.seed[0], l.seed[1]^uint64(kind)<<56|1)
 	hash := high ^ low
 	places := [2]uint64{hash % rowSize, hash >> 32 % rowSize}
