@@ -59,8 +59,8 @@ func TestWhy(t *testing.T) {
 	if strings.Contains(second, "force-leave") || !strings.Contains(second, "failed") {
 		t.Errorf("w-2 tells of %s", second)
 	}
-	if both := first + second; !strings.Contains(both, "probe-failed") || !strings.Contains(both, "suspect") || !strings.Contains(both, "declared-failed") {
-		t.Errorf("nobody tells how it was found out: %s", both)
+	if both := first + second; !strings.Contains(both, "declared-failed") {
+		t.Errorf("no agent reports how it detected the failure: %s", both)
 	}
 	if !resp.Known || resp.Status != "left" || resp.Serf || len(resp.Observers) != 2 || resp.Observers[1].Error != "" {
 		t.Errorf("got %+v", resp)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/core"
 	"github.com/gossip/gossip/agent/internal/event"
@@ -308,3 +309,47 @@ func TestNewsOfMembers(t *testing.T) {
 		}
 	})
 }
+
+// A member changes to Serf and back, so quickly that it is never marked as failed.
+func TestQuickMigration(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, "lan")
+		defer c.stop()
+		c.converge()
+		await := func(gossipAgent bool) {
+			c.await("new version", time.Second, 2, func(nd *node) bool {
+				m, ok := nd.view.Load().Member("n002")
+				return ok && m.RunsGossip() == gossipAgent
+			})
+		}
+		_ = c.nodes[2].gossip.Stop()
+		cfg := memberlist.DefaultLANConfig()
+		cfg.Name, cfg.LogOutput, cfg.Delegate = "n002", io.Discard, serfDelegate{}
+		cfg.DelegateProtocolMin, cfg.DelegateProtocolMax, cfg.DelegateProtocolVersion = 2, 5, 5
+		var err error
+		if cfg.Transport, err = c.net.Listen(addr(2)); err != nil {
+			t.Fatal(err)
+		}
+		serf, err := memberlist.Create(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := serf.Join([]string{addr(0).String()}); err != nil {
+			t.Error(err)
+		}
+		await(false)
+		_ = serf.Shutdown()
+		c.start(2, "lan")
+		await(true)
+	})
+}
+
+// serfDelegate has the tags of the other members, and ignores all messages.
+type serfDelegate struct{}
+
+func (serfDelegate) NodeMeta(int) []byte             { return []byte{0xff, 0x80} }
+func (serfDelegate) NotifyMsg([]byte)                {}
+func (serfDelegate) GetBroadcasts(int, int) [][]byte { return nil }
+func (serfDelegate) LocalState(bool) []byte          { return nil }
+func (serfDelegate) MergeRemoteState([]byte, bool)   {}

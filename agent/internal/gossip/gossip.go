@@ -128,6 +128,7 @@ type Gossip struct {
 	// ignoreOld is above zero during a join that leaves out old events.
 	ignoreOld atomic.Int32
 	joined    chan struct{} // capacity 1
+	versions  chan struct{} // capacity 1; see versionWatch
 	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
 
 	mu      sync.Mutex // guards the step from running to stopping
@@ -150,7 +151,7 @@ func Start(cfg Config) (*Gossip, error) {
 	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
-	g.joined = make(chan struct{}, 1)
+	g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1)
 	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
@@ -178,7 +179,7 @@ func Start(cfg Config) (*Gossip, error) {
 	if cfg.Ping != nil {
 		ml.Ping = d
 	}
-	ml.Alive = newNameFilter(cfg.CheckName, cfg.Log)
+	ml.Alive = versionWatch{newNameFilter(cfg.CheckName, cfg.Log), g}
 	if ml.Transport = cfg.Transport; ml.Transport == nil {
 		var direct func([]byte)
 		if !g.throughMemberlist() {
@@ -206,20 +207,22 @@ func Start(cfg Config) (*Gossip, error) {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	g.spawn(g.watchQueues)
+	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
 	return g, nil
 }
 
-// watchQueues samples the queues until Stop.
-func (g *Gossip) watchQueues() {
+// maintain samples the queues and reports new versions of members until Stop.
+func (g *Gossip) maintain() {
 	tick := time.NewTicker(queueCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			g.queues.check(g.cfg.Log)
+		case <-g.versions:
+			g.reportVersions()
 		case <-g.stop:
 			return
 		}

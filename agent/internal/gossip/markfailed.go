@@ -4,8 +4,6 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"net"
-	"reflect"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -21,27 +19,6 @@ import (
 
 // The type of that message, and the first byte of an encrypted packet (Serf reference 1.2, 1.3).
 const deadMessage, encryptionVersion = 5, 1
-
-// Incarnation returns the incarnation number of a member, which grows with each refutation.
-//
-// memberlist does not export it, so it is read by reflection. If another version of memberlist has
-// other fields, the result is false, and the tests of crash detection fail.
-func (g *Gossip) Incarnation(name string) (uint32, bool) {
-	list := reflect.ValueOf(g.list).Elem()
-	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodeMap")
-	if !lock.IsValid() || lock.Type() != reflect.TypeFor[sync.RWMutex]() || nodes.Kind() != reflect.Map {
-		return 0, false
-	}
-	mu := (*sync.RWMutex)(lock.Addr().UnsafePointer())
-	mu.RLock()
-	defer mu.RUnlock()
-	if node := reflect.Indirect(nodes.MapIndex(reflect.ValueOf(name))); node.Kind() == reflect.Struct {
-		if n := node.FieldByName("Incarnation"); n.Kind() == reflect.Uint32 {
-			return uint32(n.Uint()), true
-		}
-	}
-	return 0, false
-}
 
 // MarkFailed marks a member as failed on all members, unless it has another incarnation by now. The
 // reason is for the log and for Config.Observe.

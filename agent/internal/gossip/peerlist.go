@@ -38,7 +38,7 @@ func (r *peerList) put(n *memberlist.Node) {
 	if n.Name == r.self || !ok {
 		return
 	}
-	p := peer{n.Name, netip.AddrPortFrom(addr.Unmap(), n.Port).String(), n.DMax >= delegateMax}
+	p := peer{n.Name, netip.AddrPortFrom(addr.Unmap(), n.Port).String(), runsGossip(n)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i, known := search(r.list, p.name)

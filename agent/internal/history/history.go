@@ -36,7 +36,7 @@ const (
 	ProbeFailed    = "probe-failed"    // no answer to a UDP probe of this agent
 	TCPOnly        = "tcp-only"        // answers by TCP but not by UDP
 	Suspect        = "suspect"         // this agent suspects the member and gossips that
-	DeclaredFailed = "declared-failed" // the member did not refute the suspicion in time
+	DeclaredFailed = "declared-failed" // the member did not refute the suspicion in time, or its host refuses connections
 	Refuted        = "refuted"         // other members suspected this agent, or marked it as failed, and it refuted that
 	Conflict       = "conflict"        // two agents use the same name
 	ExchangeFailed = "exchange-failed" // a push/pull with the member failed
@@ -186,8 +186,7 @@ func (m *member) evict() {
 	m.entries = slices.Delete(m.entries, i, i+1)
 }
 
-// confirmWindow is how long after this agent's own suspicion timed out a failure is explained by
-// it.
+// confirmWindow is how long after this agent's own declaration a failure is explained by it.
 const confirmWindow = 5 * time.Second
 
 func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
@@ -215,7 +214,7 @@ func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
 		e.Kind, e.Text = Failed, "other members declared it failed"
 		for i := len(m.entries) - 1; i >= 0 && now.Sub(m.entries[i].Last) < confirmWindow; i-- {
 			if m.entries[i].Kind == DeclaredFailed {
-				e.Text = "suspicion timeout reached"
+				e.Text = "this agent declared it failed"
 				break
 			}
 		}
@@ -241,6 +240,9 @@ func diff(old, v *view.Member) string {
 	var parts []string
 	if old.AddrPort() != v.AddrPort() {
 		parts = append(parts, fmt.Sprintf("address %s, was %s", v.AddrPort(), old.AddrPort()))
+	}
+	if old.RunsGossip() != v.RunsGossip() {
+		parts = append(parts, map[bool]string{true: "runs gossip, ran Serf", false: "runs Serf, ran gossip"}[v.RunsGossip()])
 	}
 	keys := maps.Clone(v.Tags)
 	if keys == nil {

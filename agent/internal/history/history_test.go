@@ -68,7 +68,7 @@ func TestStoryOfAMember(t *testing.T) {
 10 probe-failed no answer to UDP probe x3 until 12
 13 suspect no answer to any probe
 17 declared-failed confirmed by other members: 2
-17 failed suspicion timeout reached
+17 failed this agent declared it failed
 29.5 join back after it was failed for 12.5s; address 10.0.0.2:7946, was 10.0.0.1:7946; tag new=""; tag role deleted, was "web"; tag v="2", was "1"
 30 failed other members declared it failed
 31 join back after it was failed for 1s; 10.0.0.2:7946

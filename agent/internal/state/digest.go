@@ -37,6 +37,9 @@ func (t *table) rehash(m *member) {
 		addr := p.Addr.As16()
 		b := append(make([]byte, 0, 256), addr[:]...)
 		b = append(binary.BigEndian.AppendUint16(b, p.Port), byte(p.Status), byte(len(p.Name)))
+		if p.RunsGossip() {
+			b = append(b, view.GossipVersion)
+		}
 		sum := sha256.Sum256(append(append(b, p.Name...), m.meta...))
 		m.hash = binary.BigEndian.Uint64(sum[:])
 	}
