@@ -65,7 +65,7 @@ func TestMain(m *testing.M) {
 
 // tab is a tab of the browser with the page.
 type tab struct {
-	t   *testing.T
+	t   testing.TB
 	ctx context.Context
 
 	mu     sync.Mutex
@@ -73,7 +73,7 @@ type tab struct {
 }
 
 // open opens the page of an agent in a new session.
-func open(t *testing.T, url string, setup ...chromedp.Action[chromedp.Void]) *tab {
+func open(t testing.TB, url string, setup ...chromedp.Action[chromedp.Void]) *tab {
 	t.Helper()
 	parent, err := browser()
 	if err != nil {

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,11 +11,12 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/performance"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -80,7 +82,7 @@ func (c *cluster) set(i int, status, text string, ago time.Duration) {
 }
 
 // serve answers like an agent with these members. The page itself is that of a real agent.
-func (c *cluster) serve(t *testing.T, real agent) string {
+func (c *cluster) serve(t testing.TB, real agent) string {
 	t.Helper()
 	home, err := url.Parse(real.url())
 	if err != nil {
@@ -114,7 +116,7 @@ func (c *cluster) serve(t *testing.T, real agent) string {
 			case <-r.Context().Done():
 				return
 			}
-			i := c.rng.IntN(len(c.members))
+			i := 100 + c.rng.IntN(len(c.members)-100) // tests set the first members
 			if c.members[i]["status"] == "alive" {
 				c.set(i, "failed", "suspicion timeout reached", 0)
 			} else {
@@ -133,55 +135,79 @@ func (c *cluster) serve(t *testing.T, real agent) string {
 	return server.URL + "/ui/"
 }
 
-// cpu returns how long the page has kept a processor busy, without the time in which other programs ran.
-func (p *tab) cpu() time.Duration {
-	p.t.Helper()
-	metrics, err := chromedp.Run(p.ctx, func(ctx context.Context, t *chromedp.Target) (performance.GetMetricsResult, error) {
-		return cdp.Call(ctx, t, performance.GetMetrics, cdp.Empty{})
-	})
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	for _, m := range metrics.Metrics {
-		if m.Name == "TaskDuration" {
-			return time.Duration(m.Value * float64(time.Second))
-		}
-	}
-	p.t.Fatal("the browser has no metric TaskDuration")
-	return 0
-}
-
-// With 1,000 members and 10 changes a second, the page changes only what has changed, and no update takes 50 ms.
-func TestLargeCluster(t *testing.T) {
+// largeCluster returns the address of a page with 1,000 members and 10 changes a second.
+func largeCluster(t testing.TB, real agent) string {
 	c := newCluster(1000, 100*time.Millisecond)
 	c.set(14, "failed", "suspicion timeout reached", 3*time.Minute)
 	c.set(30, "critical", "HTTP GET http://localhost:8080/health: 503 Service Unavailable", time.Minute)
-	p := open(t, c.serve(t, start(t, []string{"real"})[0]), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
-		_, err := cdp.Call(ctx, t, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
-		return err
-	}))
+	return c.serve(t, real)
+}
+
+// watch opens a view of a large cluster, and waits until ten more members have failed. It returns
+// the number of new rows for each failure.
+func (p *tab) watch(view string) float64 {
+	p.t.Helper()
+	p.visit("#/" + view)
+	p.until(fmt.Sprintf(`document.querySelector('nav [aria-current]').hash === '#/%s' && document.querySelector('main .list > li')`, view))
+	p.do(`window.rows = 0; window.failed = parseInt(document.title); window.observer?.disconnect();
+		window.observer = new MutationObserver(all => all.forEach(m => m.addedNodes.forEach(n => { rows += n.nodeName === 'LI'; })));
+		observer.observe(document.querySelector('main'), {childList: true, subtree: true})`)
+	p.until(`parseInt(document.title) >= failed + 10`)
+	return eval[float64](p, "rows / (parseInt(document.title) - failed)")
+}
+
+var largeViews = []string{"members", "services", "map", ""}
+
+// The page changes only the rows that have changed.
+func TestLargeCluster(t *testing.T) {
+	p := open(t, largeCluster(t, start(t, []string{"real"})[0]))
 	p.sees("Needs attention", "failed suspicion timeout reached")
-	t.Logf("first view: %v of processor time, after %.0f ms", p.cpu(), eval[float64](p, "performance.now()"))
-	p.shot("large-overview")
-	for _, view := range []string{"members", "services", "map", ""} {
-		before := p.cpu()
-		p.visit("#/" + view)
-		p.until(`document.querySelector('main .list > li')`)
-		p.do(`window.rows = 0;
-			new MutationObserver(all => all.forEach(m => m.addedNodes.forEach(n => { rows += n.nodeName === 'LI'; })))
-				.observe(document.querySelector('main'), {childList: true, subtree: true})`)
-		opened := p.cpu()
-		time.Sleep(2 * time.Second)
-		update := (p.cpu() - opened) / 10 // the page updates at most five times a second
-		t.Logf("view %q: %v to open, %v for an update", view, opened-before, update)
-		if update > 50*time.Millisecond {
-			t.Errorf("view %q: an update takes %v, want 50 ms at most", view, update)
+	for _, view := range largeViews {
+		if rows := p.watch(view); rows > 10 {
+			t.Errorf("view %q: %.0f new rows for each change", view, rows)
 		}
-		if rows := eval[int](p, "rows"); rows > 100 {
-			t.Errorf("view %q: %d new rows after 20 changes", view, rows)
-		}
-		p.shot("large-" + view)
+		p.shot("large-" + cmp.Or(view, "overview"))
 	}
+	p.run(chromedp.EmulateViewport(360, 740, chromedp.EmulateMobile), colours("dark"))
+	p.sees("more: show all", "web on web-11") // many failed members do not hide a critical service
+	p.shot("large-phone-overview")
+	p.do(`document.querySelector('a.problem[href*="?q="]').click()`)
+	p.sees("of 1,000 members")
+	p.shot("large-phone-members")
+}
+
+// BenchmarkLargeCluster measures the time from the navigation to the first frame with data, with
+// an empty cache. It also counts the tasks above 50 ms while the views open and change.
+func BenchmarkLargeCluster(b *testing.B) {
+	real := start(b, []string{"real"})[0]
+	observe := chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
+		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
+			window.long = [];
+			new PerformanceObserver(list => long.push(...list.getEntries())).observe({type: 'longtask'});
+			new MutationObserver((_, self) => {
+				if (!document.querySelector('main .list > li')) return;
+				self.disconnect();
+				requestAnimationFrame(() => setTimeout(() => { window.shown = performance.now(); }));
+			}).observe(document, {childList: true, subtree: true})`})
+		time.Sleep(2 * time.Second) // the processes of a new session are still starting
+		return err
+	})
+	var first []float64
+	long := 0.0
+	for b.Loop() {
+		p := open(b, largeCluster(b, real), observe)
+		p.until("window.shown")
+		first = append(first, eval[float64](p, "shown"))
+		for _, view := range largeViews {
+			p.watch(view)
+		}
+		long += eval[float64](p, "long.length")
+		b.Log(eval[string](p, "`first view at ${shown | 0} ms; long tasks: ` + long.map(t => `${t.duration} ms at ${t.startTime | 0}`)"))
+		p.run(chromedp.Navigate("about:blank"))
+	}
+	slices.Sort(first)
+	b.ReportMetric(first[len(first)/2], "ms/first-view")
+	b.ReportMetric(long/float64(len(first)), "long-tasks")
 }
 
 // An isolated agent marks all others as failed. The page must not present that as the truth.

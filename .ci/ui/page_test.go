@@ -27,7 +27,7 @@ type agent struct {
 var hosts int // so that each agent has an address of its own
 
 // start runs agents that know each other. args are further options of each.
-func start(t *testing.T, names []string, args ...string) []agent {
+func start(t testing.TB, names []string, args ...string) []agent {
 	t.Helper()
 	bin := os.Getenv("GOSSIP_BIN")
 	if bin == "" {

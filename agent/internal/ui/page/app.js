@@ -35,9 +35,11 @@ function navigate() {
   current = item && view.item ? view.item(item) : view.list(new URLSearchParams(query));
   current.tab = view;
   if (state.link !== 'denied') main.replaceChildren(current.node); // else the form for the token stays
+  if (!first) { // both cause a layout, which is fast while the view is empty
+    window.scrollTo(0, 0);
+    main.focus({preventScroll: true}); // screen readers continue here
+  }
   update();
-  window.scrollTo(0, 0);
-  if (!first) main.focus({preventScroll: true}); // screen readers continue here
 }
 
 function update() {
@@ -117,5 +119,5 @@ document.addEventListener('keydown', event => {
 window.addEventListener('hashchange', navigate);
 subscribe(update);
 setInterval(() => { refreshTimes(); update(); }, 5000);
-navigate();
 follow();
+navigate();

@@ -123,7 +123,7 @@ export const clock = {skew: 0};
 
 function age(time) {
   const s = Math.max(0, (Date.now() + clock.skew - time) / 1000);
-  if (s < 5) return 'now';
+  if (s < 5) return 'just now';
   if (s < 60) return `${Math.floor(s / 5) * 5} s ago`;
   if (s < 3600) return `${Math.floor(s / 60)} min ago`;
   return s < 2 * 86400 ? `${Math.floor(s / 3600)} h ago` : `${Math.floor(s / 86400)} days ago`;
@@ -133,7 +133,7 @@ function age(time) {
 export function ago(time) {
   const date = new Date(time);
   if (!time || Number.isNaN(date.getTime())) return null;
-  return el('time', {datetime: date.toISOString(), title: date.toLocaleString()}, age(date));
+  return el('time', {datetime: date.toISOString(), title: String(date)}, age(date));
 }
 
 export function refreshTimes() {
@@ -145,7 +145,7 @@ export function refreshTimes() {
 
 /** Shows a time of the day. */
 export const clockTime = time =>
-  el('span.clock', {title: new Date(time).toLocaleString()}, new Date(time).toLocaleTimeString([], {hour12: false}));
+  el('span.clock', {title: String(new Date(time))}, new Date(time).toTimeString().slice(0, 8));
 
 /** Returns a button that runs an action, and shows its error. */
 export function action(label, run, props) {

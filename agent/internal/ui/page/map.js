@@ -33,6 +33,8 @@ export function map(params) {
     if (placed?.coordinates !== state.coordinates || placed.stamp !== stamp) {
       placed = {coordinates: state.coordinates, stamp};
       dots = draw(picture, members);
+      requestAnimationFrame(update); // colours follow in another task, so that neither blocks the page
+      return;
     }
     const own = state.coordinates.get(state.node);
     const rtt = m => m.name === state.node ? 0 : distance(own, state.coordinates.get(m.name));
@@ -95,8 +97,8 @@ function draw(picture, members) {
   const [[left, right], [top, bottom]] = [range(0), range(1)];
   const fit = (room, size) => (room - 2 * margin) / Math.max(size, smallest / 1000);
   const scale = Math.min(fit(width, right - left), fit(height, bottom - top));
-  const radius = members.length <= 150 ? 8 : members.length <= 1500 ? 5 : 2.5;
-  const free = places(2 * radius + 2);
+  const radius = members.length <= 150 ? 8 : members.length <= 1500 ? 4 : 2.5;
+  const free = places(2 * radius + 2, members.length);
   const dots = new Map();
   const box = [0, 0, width, height]; // grows if the dots need more space
   const nodes = members.map((m, i) => {
@@ -154,21 +156,20 @@ function project(points) {
   return centred.map(p => axes.map(axis => dot(p, axis)));
 }
 
-const spiral = []; // places of a grid by their distance from the centre
-
 /** Returns a function that finds the nearest free place of a grid, so that no dot hides another. */
-function places(cell) {
+function places(cell, count) {
   const taken = new Set(), next = new Map();
-  if (!spiral.length) {
-    for (let x = -60; x <= 60; x++) for (let y = -60; y <= 60; y++) spiral.push([x, y]);
-    spiral.sort(([a, b], [c, d]) => a * a + b * b - c * c - d * d);
-  }
+  const spiral = []; // places of the grid by their distance from the centre
+  const reach = Math.ceil(Math.sqrt(count / Math.PI));
+  for (let x = -reach; x <= reach; x++) for (let y = -reach; y <= reach; y++) spiral.push([x, y, x * x + y * y]);
+  spiral.sort((a, b) => a[2] - b[2]);
+  const id = (column, line) => column * 4096 + line;
   return (x, y) => {
-    const column = Math.round(x / cell), line = Math.round(y / cell), start = `${column} ${line}`;
+    const column = Math.round(x / cell), line = Math.round(y / cell), start = id(column, line);
     for (let i = next.get(start) ?? 0; i < spiral.length; i++) {
       const place = [column + spiral[i][0], line + spiral[i][1]];
-      if (taken.has(place.join(' '))) continue;
-      taken.add(place.join(' '));
+      if (taken.has(id(place[0], place[1]))) continue;
+      taken.add(id(place[0], place[1]));
       next.set(start, i + 1);
       return [place[0] * cell, place[1] * cell];
     }

@@ -39,7 +39,7 @@ export function members(params) {
   const input = filterField('members', params.get('q') ?? '', hint, () => update(true));
   const chips = el('span.chips'), count = el('span.hint', {role: 'status'});
   const list = new List({
-    key: m => m.name, data: m => ({...m, rtt: milliseconds(roundTrip(m.name))}), row,
+    key: m => m.name, data: m => ({...m, rtt: m.status === 'alive' && milliseconds(roundTrip(m.name))}), row,
     empty: 'No member matches the filter.',
   });
   let sorted = [];

@@ -19,7 +19,7 @@ export const statusOf = m => m.status === 'alive' && m.flapping ? 'flapping' : m
 export const plural = (n, one, many = one + 's') => `${n.toLocaleString('en')} ${n === 1 ? one : many}`;
 
 export function countBy(items, key) {
-  const counts = {};
+  const counts = Object.create(null); // keys come from members
   for (const item of items) counts[key(item)] = (counts[key(item)] ?? 0) + 1;
   return counts;
 }

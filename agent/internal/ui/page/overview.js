@@ -6,6 +6,7 @@ import {recentChanges, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const minutes = 60;
+const mostOfStatus = 4; // rows, so that a failed zone does not hide other problems
 
 export function overview() {
   const head = el('section.hero'), tiles = el('div.tiles'), chart = el('div.chart');
@@ -97,7 +98,16 @@ function attention(members, found) {
     if (status !== 'failed' && status !== 'flapping') continue;
     add(status, {key: 'm/' + m.name, name: m.name, href: link('members', m.name), text: m.note, since: m.since});
   }
-  return list.sort((a, b) => a.rank - b.rank || compare(a.name, b.name));
+  list.sort((a, b) => a.rank - b.rank || compare(a.name, b.name));
+  return [...Map.groupBy(list, p => p.rank).values()].flatMap(shorten);
+}
+
+/** Replaces the end of a long list of equal problems by a link to all of them. */
+function shorten(problems) {
+  const [{rank, status}] = problems, rest = problems.length - mostOfStatus;
+  if (rest < 2) return problems;
+  const href = rank === 0 ? link('services') : `${link('members')}?q=${status}`;
+  return [...problems.slice(0, mostOfStatus), {key: `more/${rank}`, status, href, name: `and ${rest} more: show all`}];
 }
 
 const problem = p => el('li', null, el('a.row.problem', {href: p.href},
@@ -142,7 +152,7 @@ function histogram({end, found}) {
       return svg('rect.' + kind, {x: i * 10 + 1, y, width: 8, height: h, rx: 1});
     });
     const time = new Date((end - minutes + 1 + i) * 60_000);
-    const label = [time.toLocaleTimeString([], {hour: '2-digit', minute: '2-digit', hour12: false}),
+    const label = [time.toTimeString().slice(0, 5),
       plural(bucket.bad, 'failure'), plural(bucket.warn + bucket.off + bucket.ok, 'other change')].join(', ');
     return parts.length > 0 && svg('g', null, svg('title', null, label), parts);
   });

@@ -23,7 +23,7 @@ export const state = {
 };
 
 const listeners = [];
-let timer;
+let timer, notified = -Infinity;
 
 /** Calls a function after changes, at most five times a second. */
 export const subscribe = listener => listeners.push(listener);
@@ -31,8 +31,9 @@ export const subscribe = listener => listeners.push(listener);
 export function notify() {
   timer ??= setTimeout(() => {
     timer = undefined;
+    notified = performance.now();
     for (const listener of listeners) listener();
-  }, 200);
+  }, Math.max(0, notified + 200 - performance.now()));
 }
 
 class Denied extends Error {}
@@ -162,16 +163,16 @@ async function connect() {
     timeout = setTimeout(() => abort.abort(), silence);
   };
   try {
-    const response = await send('gossip/changes', {signal: abort.signal});
+    const [response, recent, info, level] = await Promise.all([
+      send('gossip/changes', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'), findLevel()]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds
     alive();
-    const [recent, info, level] = await Promise.all([get('gossip/recent'), get('gossip/info'), findLevel()]);
     const changes = recent.map(c => ({time: Date.parse(c.last), kind: c.kind, name: c.name, text: c.text ?? ''}));
     Object.assign(state, {changes, info, level, entries: null});
     for await (const {kind, data} of messages(response, alive)) {
       receive[kind]?.(data);
-      state.link = 'live';
+      if (state.link !== 'denied') state.link = 'live'; // else the user is signing in
       notify();
     }
   } finally {
