@@ -186,7 +186,7 @@ func TestWatch(t *testing.T) {
 func TestLocks(t *testing.T) {
 	a := start(t)
 	_, _, err := a.client(0).Session().Create(nil, nil)
-	if err == nil || !api.IsRetryableError(err) && err.Error() != "Unexpected response code: 501 (sessions and locks need a leader, which this cluster does not have)" {
+	if err == nil || api.IsRetryableError(err) || err.Error() != "Unexpected response code: 501 (sessions and locks need a leader, which this cluster does not have)" {
 		t.Errorf("session: got %v", err)
 	}
 	ok, _, err := a.client(0).KV().CAS(&api.KVPair{Key: "a", Value: []byte("x")}, nil)

@@ -115,10 +115,10 @@ func TestPython(t *testing.T) {
 		t.Skip("python3-consul is not installed")
 	}
 	a := start(t)
-	host, port, _ := strings.Cut(a.http[0], ":")
+	a.requests[1].Store(0)
 	out, err := exec.CommandContext(t.Context(), python, "-c", `
-import consul, sys
-c = consul.Consul(host=sys.argv[1], port=int(sys.argv[2]))
+import consul, sys, threading
+c, watcher, writer = [consul.Consul(*addr.split(':')) for addr in sys.argv[1:]]
 assert c.agent.service.register('web', service_id='web-1', port=80, tags=['eu'], check=consul.Check.ttl('30s'))
 assert 'web-1' in c.agent.services()
 index, nodes = c.health.service('web', passing=True)
@@ -129,13 +129,47 @@ assert c.kv.put('app/a', 'one')
 index, data = c.kv.get('app/', recurse=True)
 assert data[0]['Value'] == b'one', data
 assert c.kv.delete('app/a')
+index, data = watcher.kv.get('later')
+threading.Timer(0.5, writer.kv.put, ['later', 'x']).start()
+while data is None:
+    index, data = watcher.kv.get('later', index=index)
 try:
     c.session.create()
     assert False, 'a session was created'
 except consul.ConsulException as e:
     assert 'leader' in str(e), e
-`, host, port).CombinedOutput()
+`, a.http[0], a.http[1], a.http[2]).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+	if got := a.requests[1].Load(); got != 2 {
+		t.Errorf("%d requests for one change", got)
+	}
+}
+
+// TestNode uses the npm package consul, in the version of testdata/npm/package-lock.json.
+func TestNode(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS("testdata/npm")))
+	run := func(program string, args ...string) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, program, args...)
+		cmd.Dir = dir
+		return cmd.CombinedOutput()
+	}
+	if out, err := run("npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-update-notifier"); err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatalf("install the client: %v\n%s", err, out)
+		}
+		t.Skipf("install the client: %v\n%s", err, out)
+	}
+	a := start(t)
+	a.requests[2].Store(0)
+	if out, err := run("node", "client.js", a.http[0], a.http[1], a.http[2]); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+	if got := a.requests[2].Load(); got > 2*2+4 {
+		t.Errorf("%d requests for two watches and four changes", got)
 	}
 }
