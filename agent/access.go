@@ -2,6 +2,10 @@ package agent
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/httpserver"
@@ -16,9 +20,25 @@ func (a *Agent) openAccess() (err error) {
 	if level, err = access.ParseLevel(cmp.Or(a.cfg.DefaultLevel, level.String())); err != nil {
 		return err
 	}
+	if _, _, err := a.socketAccess(); err != nil {
+		return err
+	}
+	names := map[string]access.Level{}
+	for name, text := range a.cfg.TLSClientLevels {
+		if name == "" || a.cfg.TLSClientCA == "" {
+			return errors.New("tls_client_levels requires tls_client_ca, and a name for each level")
+		}
+		if names[name], err = access.ParseLevel(text); err != nil {
+			return fmt.Errorf("tls_client_levels of %q: %w", name, err)
+		}
+	}
 	a.access, err = access.New(access.Config{
-		TokensFile: a.cfg.TokensFile, Secret: string(a.cfg.RPCAuth), Default: level,
+		TokensFile: a.cfg.TokensFile, Secret: string(a.cfg.RPCAuth), Names: names, Default: level,
 		Failed: func(err error) {
+			if errors.Is(err, fs.ErrNotExist) {
+				a.log.Error("the tokens file is missing; its tokens are rejected", "err", err)
+				return
+			}
 			a.log.Error("the tokens cannot be read again; those from before stay valid", "err", err)
 		},
 	})
@@ -31,15 +51,27 @@ func (a *Agent) openAccess() (err error) {
 	return err
 }
 
-// hasTokens reports whether there is a token for any client.
-func (a *Agent) hasTokens() bool { return a.cfg.RPCAuth != "" || a.cfg.TokensFile != "" }
+// checkExposure rejects a listener for other hosts if their clients cannot have credentials.
+func (a *Agent) checkExposure(what string, addr net.Addr) error {
+	if isLocal(addr) || a.access.HasCredentials() {
+		return nil
+	}
+	return fmt.Errorf("%s on %s is open to the network, and no client has a token: set tokens_file "+
+		"(with TLS, tls_client_levels is an alternative), or listen on 127.0.0.1", what, addr)
+}
 
-// rpcLevel returns what an RPC client may do. As with Serf, every client may do everything if there are no tokens.
-func (a *Agent) rpcLevel(token string, local bool) access.Level {
+// rpcRestricted reports whether any setting restricts clients. If not, every RPC client may do
+// everything, as with Serf.
+func (a *Agent) rpcRestricted() bool {
+	return a.cfg.RPCAuth != "" || a.cfg.TokensFile != "" || len(a.cfg.TLSClientLevels) > 0 || a.cfg.DefaultLevel != ""
+}
+
+// rpcLevel returns what an RPC client may do.
+func (a *Agent) rpcLevel(c access.Client) access.Level {
 	switch {
-	case a.hasTokens():
-		return a.access.Level(token, local)
-	case token != "":
+	case a.rpcRestricted():
+		return a.access.Level(c)
+	case c.Token != "":
 		return access.None
 	default:
 		return access.Operate

@@ -81,6 +81,7 @@ type Agent struct {
 	services     *registry.Registry // of this agent
 	rpc          *rpc.Server
 	rpcAddr      string
+	checkRuns    func() uint64
 	httpAddr     net.Addr // nil: no HTTP
 	access       *access.Guard
 	tls          *tls.Config       // nil: no TLS

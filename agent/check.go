@@ -10,8 +10,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
-// Check validates what Start would use: addresses, the size of the tags, folders, and the keys and files of DNS. It does not listen,
-// write, or contact other members, so it can run beside an agent with the same configuration. It takes the place of Start.
+// Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
+// It does not listen, write, or contact other members, so it can run beside an agent with the same configuration. It takes the place of Start.
 func (a *Agent) Check(ctx context.Context) error {
 	defer a.endLife()
 	var err error
@@ -39,6 +39,9 @@ func (a *Agent) Check(ctx context.Context) error {
 		if _, err := os.Stat(filepath.Dir(file.path)); err != nil {
 			return fmt.Errorf("the folder of %s must exist: %w", file.setting, err)
 		}
+	}
+	if err := a.openAccess(); err != nil {
+		return err
 	}
 	if a.addrs.DNS == "" {
 		return nil

@@ -68,7 +68,7 @@ func (a *Agent) tester() *doctor.Tester {
 func (a *Agent) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.Local {
 	handled := a.handlers.Stats()
 	l := doctor.Local{
-		Name: a.cfg.NodeName, Addr: a.gossip.Addr(), RPCAddr: a.rpcAddr, RPCAuth: a.cfg.RPCAuth != "", Queues: a.queueDepths(),
+		Name: a.cfg.NodeName, Addr: a.gossip.Addr(), RPCAddr: a.rpcAddr, RPCAuth: a.rpcRestricted(), Queues: a.queueDepths(),
 		Score: a.gossip.HealthScore(), Alive: snap.Count(view.StatusAlive), Failed: snap.Count(view.StatusFailed),
 		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, a.cfg.NodeName, a.gossip.Addr()),
 		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting,

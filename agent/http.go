@@ -77,13 +77,13 @@ func (a *Agent) listenHTTP() (net.Listener, error) {
 
 // openListener refuses to open the agent to the network if no client has a token.
 func (a *Agent) openListener(what, addr string) (net.Listener, error) {
-	l, err := httpserver.Listen(a.life, addr)
+	l, err := a.listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for %s: %w; choose another address with -%s-addr", what, err, strings.ToLower(what))
 	}
-	if l.Addr().Network() != "unix" && !isLoopback(l.Addr()) && !a.hasTokens() {
-		_ = l.Close() // nothing was accepted
-		return nil, fmt.Errorf("%s on %s is open to the network, and no client has a token: set tokens_file, or listen on 127.0.0.1", what, addr)
+	if err := a.checkExposure(what, l.Addr()); err != nil {
+		_ = l.Close()
+		return nil, err
 	}
 	return l, nil
 }

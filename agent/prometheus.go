@@ -50,6 +50,9 @@ func (a *Agent) collect(p *monitoring.Page) {
 	p.Gauge("gossip_entries_size_bytes", "Size of the key-value store.", monitoring.Value(entries.Size))
 	p.Gauge("gossip_entries_limit_bytes", "Maximum size of the key-value store.", monitoring.Value(entries.Limit))
 	p.Counter("gossip_entries_conflicts_total", "Entries that were overwritten by an agent that did not know them.", monitoring.Value(entries.Conflicts))
+	if synced := a.kv.Presence().Synced; !synced.IsZero() {
+		p.Gauge("gossip_entries_synced_timestamp_seconds", "When the store last had all entries of another agent.", monitoring.Value(float64(synced.Unix())))
+	}
 	if a.kv.file != nil {
 		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(a.kv.file.Err() == nil))
 	}
@@ -63,6 +66,7 @@ func (a *Agent) collect(p *monitoring.Page) {
 		samples = append(samples, one(float64(checks[status]), "status", string(status)))
 	}
 	p.Gauge("gossip_checks", "Health checks of this agent.", samples...)
+	p.Counter("gossip_check_runs_total", "Runs of health checks.", monitoring.Value(a.checkRuns()))
 
 	if a.dns != nil {
 		counts, gauges := a.dns.Metrics()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"time"
@@ -51,6 +52,7 @@ func (a *Agent) startServices() {
 	})
 	a.onStop("checks", checks.Stop)
 	a.services.Configure(a.cfg.Services, a.cfg.Checks)
+	a.checkRuns = checks.Runs
 	a.services.Start(checks)
 	a.spawn(a.catalog)
 	a.spawn(func() {
@@ -122,5 +124,13 @@ func target(c definition.Check) string {
 	if c.Type == definition.TypeTTL {
 		return c.TTL.String()
 	}
-	return cmp.Or(c.HTTP, c.GRPC, c.TCP, c.UDP, c.H2Ping, c.AliasService, strings.Join(c.Args, " "))
+	// Clients of level read see this text. Arguments and the other parts of a URL may be secret.
+	if u, err := url.Parse(c.HTTP); err == nil && c.HTTP != "" {
+		return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+	}
+	command := strings.Join(c.Args, " ")
+	if len(c.Args) > 1 {
+		command = c.Args[0] + " ..."
+	}
+	return cmp.Or(c.GRPC, c.TCP, c.UDP, c.H2Ping, c.AliasService, command)
 }

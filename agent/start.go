@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"syscall"
 	"time"
@@ -337,15 +336,10 @@ func (a *Agent) startDNS() error {
 	return nil
 }
 
-func isLoopback(addr net.Addr) bool {
-	tcp, ok := addr.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
-}
-
 // startRPC starts the RPC listener. An RPC client can stop the agent.
 func (a *Agent) startRPC() error {
 	log := a.logs.Logger("agent.ipc")
-	l, err := net.Listen("tcp", a.addrs.RPC)
+	l, err := a.listen(a.addrs.RPC)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr", a.addrs.RPC, err)
 	}
@@ -353,11 +347,11 @@ func (a *Agent) startRPC() error {
 		return fmt.Errorf("cannot listen for RPC: %w; choose another address with -rpc-addr", err)
 	}
 	a.rpcAddr = l.Addr().String()
-	if !a.hasTokens() && !isLoopback(l.Addr()) {
+	if !a.rpcRestricted() && !isLocal(l.Addr()) {
 		log.Warn("RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
 			"addr", a.rpcAddr)
 	}
-	a.rpc = rpc.New(rpc.Config{Access: a.rpcLevel, Logger: log}, a, a.events, a.logs.Ring())
+	a.rpc = rpc.New(rpc.Config{Access: a.rpcLevel, Watch: a.access.Watch, Logger: log}, a, a.events, a.logs.Ring())
 	a.spawn(func() {
 		if err := a.rpc.Serve(l); err != nil {
 			a.quit(fmt.Errorf("RPC listener failed: %w", err))

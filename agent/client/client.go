@@ -9,6 +9,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -34,9 +35,12 @@ const (
 
 // Config has the address of the agent and the time limits.
 type Config struct {
-	// Addr is host:port, tcp://host:port or unix:///path; empty means api.DefaultAddr.
+	// Addr is host:port, tcp://host:port, tls://host:port or unix:///path; empty means
+	// api.DefaultAddr.
 	Addr string
-	// AuthKey is the agent's rpc_auth token; empty means none.
+	// TLS is for an address with tls://.
+	TLS TLSFiles
+	// AuthKey is a token, or the agent's rpc_auth; empty means none.
 	AuthKey string
 	// Timeout limits dialling with the handshake, each write, and each call whose context has no
 	// deadline. Calls that wait for other members (join, leave, force-leave and the key commands)
@@ -93,6 +97,10 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	network, addr := splitAddr(cfg.Addr)
+	secure, err := cfg.TLS.Load(cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
 	dial := cfg.Dialer
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -102,6 +110,14 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	conn, err := dial(ctx, network, addr)
 	if err != nil {
 		return nil, err // net's errors name operation and address
+	}
+	if secure != nil {
+		encrypted := tls.Client(conn, secure)
+		if err := encrypted.HandshakeContext(ctx); err != nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
+		}
+		conn = encrypted
 	}
 	c := &Client{
 		addr:    addr,
@@ -128,7 +144,7 @@ func splitAddr(s string) (network, addr string) {
 	if path, ok := strings.CutPrefix(s, "unix://"); ok {
 		return "unix", path
 	}
-	return "tcp", strings.TrimPrefix(s, "tcp://")
+	return "tcp", strings.TrimPrefix(strings.TrimPrefix(s, "tls://"), "tcp://")
 }
 
 func (c *Client) greet(ctx context.Context, authKey string) error {

@@ -1,38 +1,46 @@
-// Package certificate has a TLS certificate for tests.
+// Package certificate creates TLS certificates for tests.
 package certificate
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
-	"net/http"
-	"net/http/httptest"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
-// Files writes a certificate for 127.0.0.1 and its key to PEM files. It returns their paths, and the settings of a client that trusts
-// the certificate.
+// Files writes a self-signed certificate and its key to PEM files. It has the common name "test",
+// and is valid for clients and for a server at 127.0.0.1. Files returns the paths, and the settings
+// of a client that trusts the certificate and presents it.
 func Files(t testing.TB) (cert, key string, client *tls.Config) {
 	t.Helper()
-	server := httptest.NewTLSServer(nil) // has a certificate
-	defer server.Close()
-	pair := server.TLS.Certificates[0]
-	private, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for path, block := range map[string]*pem.Block{
-		cert: {Type: "CERTIFICATE", Bytes: pair.Certificate[0]}, key: {Type: "PRIVATE KEY", Bytes: private},
-	} {
-		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
+	check := func(err error) {
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	client = server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
-	client.ServerName = "127.0.0.1"
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	check(err)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "test"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(time.Hour),
+	}
+	certDER, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	check(err)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	check(err)
+	dir := t.TempDir()
+	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	check(os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o600))
+	check(os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	check(err)
+	client = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
+	client.RootCAs.AddCert(pair.Leaf)
 	return cert, key, client
 }

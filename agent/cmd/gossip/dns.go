@@ -97,7 +97,10 @@ func (s *zoneSource) load(c *cli) (config.Config, client.Config, error) {
 	for _, w := range warnings {
 		fmt.Fprintln(c.stderr, w)
 	}
-	agent := s.rpc.config()
+	if err != nil {
+		return cfg, client.Config{}, err
+	}
+	agent, err := s.rpc.config()
 	if err != nil {
 		return cfg, agent, err
 	}

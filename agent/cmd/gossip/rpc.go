@@ -42,29 +42,38 @@ func (r request) run(ctx context.Context, fault string, f func(*client.Client) (
 type rpcOptions struct {
 	cli        *cli
 	addr, auth string
+	tokenFile  string
 }
 
-// rpcFlags defines -rpc-addr, -rpc-auth and -rpc-auth-file. Their defaults come from the environment.
+// rpcFlags defines -rpc-addr, -rpc-auth and -token-file. Their defaults come from the environment.
 func (c *cli) rpcFlags(fs *flag.FlagSet) *rpcOptions {
 	o := &rpcOptions{cli: c}
-	fs.StringVar(&o.addr, "rpc-addr", "", "`HOST:PORT`: RPC address of the agent (default $GOSSIP_RPC_ADDR, $SERF_RPC_ADDR, else "+api.DefaultAddr+")")
+	fs.StringVar(&o.addr, "rpc-addr", "", "`HOST:PORT`: RPC address of the agent, also tls://HOST:PORT or unix://PATH "+
+		"(default $GOSSIP_RPC_ADDR, $SERF_RPC_ADDR, else "+api.DefaultAddr+")")
 	fs.StringVar(&o.auth, "rpc-auth", "", "`TOKEN`: token for the RPC of the agent (default $GOSSIP_RPC_AUTH, else $SERF_RPC_AUTH)")
-	fs.Func("rpc-auth-file", "`FILE`: file with the token; unlike -rpc-auth, this does not show the token in the list of processes", func(path string) error {
-		token, err := os.ReadFile(path)
-		if o.auth = strings.TrimSpace(string(token)); o.auth == "" {
-			return cmp.Or(err, fmt.Errorf("%s is empty", path))
-		}
-		return nil
-	})
+	fs.StringVar(&o.tokenFile, "token-file", "", "`FILE`: file with the token, which keeps it out of the list of processes (default $GOSSIP_TOKEN_FILE)")
+	fs.StringVar(&o.tokenFile, "rpc-auth-file", "", "`FILE`: same as -token-file")
 	return o
 }
 
-// config returns the address of the agent and the token.
-func (o *rpcOptions) config() client.Config {
-	return client.Config{
-		Addr:    cmp.Or(o.addr, o.cli.getenv("GOSSIP_RPC_ADDR"), o.cli.getenv("SERF_RPC_ADDR"), api.DefaultAddr),
-		AuthKey: cmp.Or(o.auth, o.cli.getenv("GOSSIP_RPC_AUTH"), o.cli.getenv("SERF_RPC_AUTH")),
+// config returns the address of the agent and the credentials. Flags override the environment.
+func (o *rpcOptions) config() (client.Config, error) {
+	env := o.cli.getenv
+	cfg := client.Config{
+		Addr:    cmp.Or(o.addr, env("GOSSIP_RPC_ADDR"), env("SERF_RPC_ADDR"), api.DefaultAddr),
+		AuthKey: cmp.Or(o.auth, env("GOSSIP_RPC_AUTH"), env("SERF_RPC_AUTH")),
 	}
+	if path := cmp.Or(o.tokenFile, env("GOSSIP_TOKEN_FILE")); path != "" && o.auth == "" {
+		token, err := os.ReadFile(path)
+		if cfg.AuthKey = strings.TrimSpace(string(token)); cfg.AuthKey == "" {
+			return cfg, fmt.Errorf("cannot read the token: %w", cmp.Or(err, fmt.Errorf("%s is empty", path)))
+		}
+	}
+	if strings.HasPrefix(cfg.Addr, "tls://") {
+		cfg.TLS = client.TLSFiles{CA: env("GOSSIP_CA_FILE"), Cert: env("GOSSIP_CLIENT_CERT_FILE"), Key: env("GOSSIP_CLIENT_KEY_FILE")}
+	}
+	_, err := cfg.TLS.Load(cfg.Addr)
+	return cfg, err
 }
 
 // dialAgent connects to the agent. Its errors begin with Serf's text, which client libraries match.
@@ -77,6 +86,8 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 		err = withAuthHint(err)
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
+	case strings.HasPrefix(cfg.Addr, "tls://"):
+		err = fmt.Errorf("%w (check rpc_tls_addr of the agent, GOSSIP_CA_FILE, GOSSIP_CLIENT_CERT_FILE and GOSSIP_CLIENT_KEY_FILE)", err)
 	default:
 		err = fmt.Errorf("%w (is a gossip or Serf agent running there? Set another address with -rpc-addr or GOSSIP_RPC_ADDR)", err)
 	}
@@ -85,7 +96,11 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 
 // with is withAgent for the agent that the flags and the environment name.
 func (o *rpcOptions) with(ctx context.Context, f func(*client.Client) error) error {
-	return withAgent(ctx, o.config(), f)
+	cfg, err := o.config()
+	if err != nil {
+		return err
+	}
+	return withAgent(ctx, cfg, f)
 }
 
 // withAgent connects, calls f and closes the connection. An agent that requires a token rejects
@@ -104,5 +119,5 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 }
 
 func withAuthHint(err error) error {
-	return fmt.Errorf("%w (give the agent's rpc_auth with -rpc-auth or GOSSIP_RPC_AUTH)", err)
+	return fmt.Errorf("%w (give a token whose level allows this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH)", err)
 }

@@ -12,7 +12,7 @@ func tokenCommand() *command {
 	return &command{
 		name:     "token",
 		args:     "<command>",
-		synopsis: "Manage the tokens of HTTP clients",
+		synopsis: "Manage the tokens of HTTP and RPC clients",
 		help: `Manage the tokens of HTTP and RPC clients, in the file of 'gossip agent -tokens-file'. The file
 contains only hashes of the tokens. Copy it to every host. Agents notice changes within a second.`,
 		subs: []*command{tokenListCommand(), tokenNewCommand(), tokenRemoveCommand()},
@@ -53,7 +53,7 @@ Levels:
 
     read      see members, services and entries
     write     also register services, and change entries and tags
-    operate   also send events and queries, join, leave, and change keys`,
+    operate   also send events and queries, join, leave, change keys, and read the log`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			path := tokensFile(c, fs)
 			name := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")

@@ -1,6 +1,10 @@
 package access
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,7 +42,7 @@ func TestTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	for secret, want := range map[string]Level{"": Read, reader: Read, operator: Operate, "rpc-secret": Operate, reader + "x": None, "grafana": None} {
-		if got := g.Level(secret, true); got != want {
+		if got := g.Level(Client{Token: secret, Local: true}); got != want {
 			t.Errorf("level of %.4q...: got %v, want %v", secret, got, want)
 		}
 	}
@@ -47,8 +51,8 @@ func TestTokens(t *testing.T) {
 func TestNoTokens(t *testing.T) {
 	t.Parallel()
 	g, err := New(Config{Default: Operate})
-	if err != nil || g.Level("", true) != Operate || g.Level("any", true) != Operate || g.Level("", false) != None {
-		t.Errorf("without tokens, local clients should have the default level, got %v %v", g.Level("any", true), err)
+	if err != nil || g.Level(Client{Token: "", Local: true}) != Operate || g.Level(Client{Token: "any", Local: true}) != Operate || g.Level(Client{Token: "", Local: false}) != None {
+		t.Errorf("without tokens, local clients should have the default level, got %v %v", g.Level(Client{Token: "any", Local: true}), err)
 	}
 }
 
@@ -71,7 +75,7 @@ func TestReload(t *testing.T) {
 		}
 		time.Sleep(2 * checkInterval)
 		for range 3 {
-			if got := g.Level(secret, true); got != Write {
+			if got := g.Level(Client{Token: secret, Local: true}); got != Write {
 				t.Errorf("with a damaged file: got %v, want write", got)
 			}
 		}
@@ -82,7 +86,7 @@ func TestReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * checkInterval)
-		if got := g.Level(secret, true); got != None {
+		if got := g.Level(Client{Token: secret, Local: true}); got != None {
 			t.Errorf("after the deletion: got %v, want none", got)
 		}
 	})
@@ -96,6 +100,7 @@ func TestFormat(t *testing.T) {
 		"a admin " + hash:                     `line 1: unknown level "admin": use none, read, write or operate`,
 		"\na read":                            "line 2: " + errFormat.Error(),
 		"a read " + hash[2:]:                  "line 1: " + errFormat.Error(),
+		"a read " + hash + "00":               "line 1: " + errFormat.Error(),
 		"a read " + hash + "0":                "line 1: " + errFormat.Error(),
 		"a read " + hash + "\na read " + hash: `line 2: two tokens have the name "a"`,
 	} {
@@ -107,6 +112,61 @@ func TestFormat(t *testing.T) {
 			}
 		} else if want != got {
 			t.Errorf("%q: got no error, want %q", text, want)
+		}
+	}
+}
+
+func TestWatch(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	a, errA := Add(path, "a", Read)
+	b, errB := Add(path, "b", Read)
+	synctest.Test(t, func(t *testing.T) {
+		g, err := New(Config{TokensFile: path})
+		if err := errors.Join(errA, errB, err); err != nil {
+			t.Fatal(err)
+		}
+		revoked := make(chan string, 3)
+		g.Watch(a, Read, func() { revoked <- "stopped" })()
+		defer g.Watch(a, Read, func() { revoked <- "a" })()
+		defer g.Watch(b, Read, func() { revoked <- "b" })()
+		expect := func(name string, err error) {
+			time.Sleep(checkInterval)
+			synctest.Wait()
+			if err != nil || len(revoked) != 1 || <-revoked != name {
+				t.Fatalf("want only token %s revoked; error: %v", name, err)
+			}
+		}
+		expect("a", Remove(path, "a"))
+		expect("b", os.Remove(path))
+	})
+}
+
+func TestCertificates(t *testing.T) {
+	t.Parallel()
+	g, err := New(Config{Secret: "s", Default: Operate, Names: map[string]Level{"r": Read, "w": Write}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	verified := func(name string, dns ...string) *tls.ConnectionState {
+		return &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{
+			{Subject: pkix.Name{CommonName: name}, DNSNames: dns}, {Subject: pkix.Name{CommonName: "w"}},
+		}}}
+	}
+	for name, c := range map[string]struct {
+		client Client
+		want   Level
+	}{
+		"common name":  {Client{TLS: verified("r")}, Read},
+		"DNS name":     {Client{TLS: verified("r", "x", "w")}, Write},
+		"other name":   {Client{TLS: verified("x", "*")}, None},
+		"on this host": {Client{TLS: verified("r"), Local: true}, Read},
+		"with a token": {Client{TLS: verified("r"), Token: "s"}, Operate},
+		"wrong token":  {Client{TLS: verified("r"), Token: "x"}, None},
+		"not verified": {Client{TLS: &tls.ConnectionState{PeerCertificates: verified("r").VerifiedChains[0]}}, None},
+	} {
+		if got := g.Level(c.client); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -34,3 +34,7 @@ func ParseLevel(name string) (Level, error) {
 
 // Levels returns the names of the levels.
 func Levels() []string { return slices.Clone(names) }
+
+// CheckHeader marks the HTTP requests of health checks. A client of level Write can register a check
+// that calls the agent from its own host, so these requests get at most Read without a token.
+const CheckHeader = "X-Gossip-Check"

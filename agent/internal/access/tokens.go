@@ -12,13 +12,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/gossip/gossip/agent/internal/atomicfile"
 )
 
-// Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 160 random bits, so a plain hash
+// Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 130 random bits, so a plain hash
 // is enough.
 type Token struct {
 	Name  string
@@ -42,14 +40,13 @@ func parse(data []byte) ([]Token, error) {
 		if len(fields) != 3 {
 			return nil, fmt.Errorf("line %d: %w", n, errFormat)
 		}
-		t := Token{Name: fields[0]}
-		level, err := ParseLevel(fields[1])
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", n, err)
-		}
-		t.Level = level
-		if size, err := hex.Decode(t.hash[:], []byte(fields[2])); err != nil || size != len(t.hash) || len(fields[2]) != 2*len(t.hash) {
+		hash, err := hex.DecodeString(fields[2])
+		if err != nil || len(hash) != sha256.Size {
 			return nil, fmt.Errorf("line %d: %w", n, errFormat)
+		}
+		t := Token{Name: fields[0], hash: [sha256.Size]byte(hash)}
+		if t.Level, err = ParseLevel(fields[1]); err != nil {
+			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.Name == t.Name }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)
@@ -110,100 +107,4 @@ func Remove(path, name string) error {
 		return fmt.Errorf("there is no token %q in %s", name, path)
 	}
 	return write(path, rest)
-}
-
-// Config sets up a Guard.
-type Config struct {
-	TokensFile string // "": no tokens
-	// Secret has the level Operate; "": none.
-	Secret string
-	// Default is the level of clients on this host without a token. Clients on other hosts need one.
-	Default Level
-	// Failed is called if the file cannot be read any more. The tokens before stay valid.
-	Failed func(error)
-}
-
-// Guard knows the levels of clients. Safe for concurrent use.
-type Guard struct {
-	cfg Config
-
-	mu      sync.Mutex
-	tokens  []Token
-	checked time.Time // when the file was last looked at
-	state   fileState
-}
-
-// fileState tells versions of a file apart.
-type fileState struct {
-	modified time.Time
-	size     int64
-}
-
-// checkInterval is how often the file is looked at, at most.
-const checkInterval = time.Second
-
-// New reads the tokens file.
-func New(cfg Config) (*Guard, error) {
-	g := &Guard{cfg: cfg}
-	if cfg.TokensFile == "" {
-		return g, nil
-	}
-	info, err := os.Stat(cfg.TokensFile)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the tokens: %w", err)
-	}
-	g.state = fileState{info.ModTime(), info.Size()}
-	g.checked = time.Now()
-	g.tokens, err = ReadFile(cfg.TokensFile)
-	return g, err
-}
-
-// Level returns the level of a client; local tells whether it runs on this host. An invalid token has the level None, and not the
-// default, so that mistakes are noticed.
-func (g *Guard) Level(secret string, local bool) Level {
-	if secret == "" || g.cfg.TokensFile == "" && g.cfg.Secret == "" {
-		if local {
-			return g.cfg.Default
-		}
-		return None
-	}
-	hash := sha256.Sum256([]byte(secret))
-	level := None
-	if g.cfg.Secret != "" && hash == sha256.Sum256([]byte(g.cfg.Secret)) { // the comparison of hashes reveals nothing about the secret
-		level = Operate
-	}
-	for _, t := range g.current() {
-		if t.hash == hash {
-			level = max(level, t.Level)
-		}
-	}
-	return level
-}
-
-// current returns the tokens, after reading the file again if it has changed.
-func (g *Guard) current() []Token {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.cfg.TokensFile == "" || time.Since(g.checked) < checkInterval {
-		return g.tokens
-	}
-	g.checked = time.Now()
-	info, err := os.Stat(g.cfg.TokensFile)
-	var tokens []Token
-	if err == nil {
-		now := fileState{info.ModTime(), info.Size()}
-		if now == g.state {
-			return g.tokens
-		}
-		g.state = now
-		tokens, err = ReadFile(g.cfg.TokensFile)
-	}
-	if err != nil {
-		if g.cfg.Failed != nil {
-			g.cfg.Failed(err)
-		}
-		return g.tokens
-	}
-	g.tokens = tokens
-	return tokens
 }

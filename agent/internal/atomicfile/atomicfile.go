@@ -10,14 +10,11 @@ import (
 	"path/filepath"
 )
 
-// Write puts data at path. A file that is there keeps its mode; a new one gets perm. A symbolic link is
+// Write puts data at path. A file that is there keeps its mode and owner; a new one gets perm. A symbolic link is
 // followed, so that the file it names is replaced and not the link. On error the old file is untouched.
 func Write(path string, data []byte, perm fs.FileMode) (err error) {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
-	}
-	if old, err := os.Stat(path); err == nil {
-		perm = old.Mode().Perm()
 	}
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
@@ -29,6 +26,10 @@ func Write(path string, data []byte, perm fs.FileMode) (err error) {
 			_ = os.Remove(tmp.Name()) // nothing is lost if it stays
 		}
 	}()
+	if old, err := os.Stat(path); err == nil {
+		perm = old.Mode().Perm()
+		keepOwner(tmp, old)
+	}
 	_, err = tmp.Write(data)
 	if err = errors.Join(err, tmp.Chmod(perm), tmp.Sync(), tmp.Close()); err != nil {
 		return err

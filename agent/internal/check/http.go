@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -31,6 +32,7 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	for name, values := range c.Header {
 		req.Header[http.CanonicalHeaderKey(name)] = values
 	}
+	req.Header.Set(access.CheckHeader, "1")
 	req.Host = req.Header.Get("Host")
 	for name, value := range map[string]string{"User-Agent": "Gossip Health Check", "Accept": "text/plain, text/*, */*"} {
 		if req.Header.Get(name) == "" {
@@ -108,6 +110,7 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 		return failed(ctx, what, withoutURL(err))
 	}
 	req.Header.Set("Content-Type", "application/grpc")
+	req.Header.Set(access.CheckHeader, "1")
 	req.Header.Set("Te", "trailers")
 	req.Header.Set("User-Agent", "Gossip Health Check")
 	client := newClient(c, protocols)

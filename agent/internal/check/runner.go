@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -82,6 +83,7 @@ type Runner struct {
 	stop    context.CancelFunc
 	places  map[lane]chan struct{}
 	running sync.WaitGroup
+	runs    atomic.Uint64
 
 	mu        sync.Mutex
 	stopped   bool
@@ -222,6 +224,9 @@ func (r *Runner) Stop(ctx context.Context) error {
 	}
 }
 
+// Runs returns how many runs of checks have ended.
+func (r *Runner) Runs() uint64 { return r.runs.Load() }
+
 // start runs a check once, when its timer has fired.
 func (r *Runner) start(c *check) {
 	r.mu.Lock()
@@ -260,6 +265,7 @@ func (r *Runner) start(c *check) {
 		return
 	}
 	c.runs++
+	r.runs.Add(1)
 	c.cancel, c.slow, c.result.Took = nil, took > slowRun, took
 	r.set(c, out.status, out.output)
 	c.timer.Reset(c.next(time.Now(), took))

@@ -51,8 +51,10 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 			return Addresses{}, fmt.Errorf("invalid advertise address: %s is not an address that others can reach (give another with -advertise)", c.Advertise)
 		}
 	}
-	if a.RPC, err = listenAddr("RPC", c.RPCAddr); err != nil {
-		return Addresses{}, err
+	if a.RPC = c.RPCAddr; !strings.HasPrefix(a.RPC, "unix://") {
+		if a.RPC, err = listenAddr("RPC", c.RPCAddr); err != nil {
+			return Addresses{}, err
+		}
 	}
 	if a.HTTP = c.HTTPAddr; a.HTTP != "" && !strings.HasPrefix(a.HTTP, "unix://") {
 		if a.HTTP, err = listenAddr("HTTP", c.HTTPAddr); err != nil {

@@ -132,15 +132,18 @@ type Config struct {
 	ValidateNodeNames  bool
 	EnableCompression  bool
 
-	HTTPAddr     string // "": no HTTP
-	HTTPAddrSet  bool   // HTTPAddr was configured: the agent must not run without HTTP if the port is in use
-	HTTPSAddr    string // "": no HTTPS
-	RPCTLSAddr   string // "": no RPC with TLS
-	TLSClientCA  string
-	TLSCert      string // Complete uses both for DNS as well, unless DNS has its own
-	TLSKey       string
-	TokensFile   string
-	DefaultLevel string // see package access
+	HTTPAddr        string // "": no HTTP
+	HTTPAddrSet     bool   // HTTPAddr was configured: the agent must not run without HTTP if the port is in use
+	HTTPSAddr       string // "": no HTTPS
+	RPCTLSAddr      string // "": no RPC with TLS
+	TLSClientCA     string
+	TLSClientLevels map[string]string // by the name in a certificate
+	TLSCert         string            // Complete uses both for DNS as well, unless DNS has its own
+	TLSKey          string
+	TokensFile      string
+	DefaultLevel    string // see package access
+	SocketMode      string // of Unix sockets, octal
+	SocketGroup     string
 
 	DNSAddr        string // "": no DNS
 	DNSAddrSet     bool   // DNSAddr was configured: the agent must not run without DNS if the port is in use

@@ -35,6 +35,7 @@ type serviceNodes struct {
 // node is a member as clients see it. It is immutable.
 type node struct {
 	addr      netip.Addr
+	index     uint64 // of the last change of the node or its instances
 	shape     nodeShape
 	check     checkShape // serfHealth
 	instances []*instance
@@ -131,6 +132,9 @@ func (c *catalog) replace(name string, from source, nodes, services map[string]b
 		}
 	}
 	if next != nil {
+		if next.index = index; !changed {
+			next.index = old.index
+		}
 		c.nodes[name] = next
 	} else {
 		delete(c.nodes, name)
@@ -231,11 +235,7 @@ func (c *catalog) node(name string) (*node, uint64) {
 	if n == nil {
 		return nil, c.removed
 	}
-	index := n.shape.ModifyIndex
-	for _, i := range n.instances {
-		index = max(index, i.index)
-	}
-	return n, index
+	return n, n.index
 }
 
 // all returns the nodes, sorted by name, and the index of the last change.

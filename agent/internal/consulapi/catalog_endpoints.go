@@ -25,8 +25,21 @@ var catalogEndpoints = map[string]endpoint{
 	"GET health/state/":       {serve: (*Server).healthState},
 }
 
+// joined returns an error until the agent has reached its cluster. With an empty answer, clients
+// would remove all servers. Status 500 is what Consul answers without a leader: clients keep their
+// data and try again.
+func (s *Server) joined() error {
+	if c := s.cfg.View.Load().Confidence; !c.Synced {
+		return &statusError{http.StatusInternalServerError, c.Distrust()}
+	}
+	return nil
+}
+
 // view waits until the index of a part of the catalog is above that of the query.
 func (s *Server) view(q *query, index func() uint64) (uint64, error) {
+	if err := s.joined(); err != nil {
+		return 0, err
+	}
 	return q.block(subject{
 		index: func() uint64 {
 			s.catalog.update(s.cfg.View.Load())
@@ -111,13 +124,22 @@ func (s *Server) healthService(q *query) (answer, error) {
 		return answer{}, err
 	}
 	instances, index, err := s.instances(q)
-	texts := make([][]byte, 0, len(instances))
-	for _, i := range instances {
-		if !passing || i.passing() {
-			texts = append(texts, i.healthText())
+	return answer{body: healthList{instances, passing}, index: index}, err
+}
+
+type healthList struct {
+	instances   []*instance
+	onlyPassing bool
+}
+
+func (l healthList) appendJSON(text []byte) []byte {
+	text = append(text, '[')
+	for _, i := range l.instances {
+		if !l.onlyPassing || i.passing() {
+			text = append(append(text, i.healthText()...), ',')
 		}
 	}
-	return answer{body: texts, index: index}, err
+	return append(bytes.TrimSuffix(text, []byte(",")), ']')
 }
 
 func (i *instance) healthText() []byte {

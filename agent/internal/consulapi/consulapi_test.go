@@ -65,6 +65,7 @@ func (backend) Coordinate(string) (api.Coordinate, bool) { return api.Coordinate
 
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, view: view.NewStore("n1"), entries: kv.New(kv.Config{Writer: "n1", Limit: 8 << 20, TombstoneTTL: time.Hour}), members: map[string]*view.Member{}}
+	f.synced(true)
 	services := registry.New(registry.Config{Publish: func(list []service.Instance) {
 		f.view.Register(map[string][]service.Instance{"n1": list})
 	}, Log: hclog.NewNullLogger()})
@@ -74,6 +75,13 @@ func newFixture(t testing.TB) *fixture {
 	f.Server = New(Config{Backend: backend{f.entries}, View: f.view, Entries: f.entries, Services: services, DNSAddr: "127.0.0.1:8600", Version: "1"})
 	f.member("n1", view.StatusAlive, nil)
 	return f
+}
+
+// synced sets whether the agent has joined its cluster, from the next change on.
+func (f *fixture) synced(yes bool) {
+	f.view.SetAssessor(assessor(func() view.Assessment {
+		return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: yes}}}
+	}))
 }
 
 // member adds or changes a member.

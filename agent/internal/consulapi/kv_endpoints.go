@@ -2,6 +2,7 @@ package consulapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -34,7 +36,7 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	index, err := q.block(subject{
 		index: func() uint64 {
 			if many {
-				return uint64(s.cfg.Entries.Index(q.arg))
+				return s.prefixes.index(s.cfg.Entries, q.arg)
 			}
 			if e := s.cfg.Entries.Get(q.arg); e != nil {
 				return uint64(e.Version)
@@ -63,6 +65,9 @@ func (s *Server) kvGet(q *query) (answer, error) {
 			return true
 		})
 	}
+	if err := s.joined(); err != nil && len(entries) == 0 {
+		return answer{}, err
+	}
 	switch {
 	case keys && (len(entries) > 0 || q.arg == ""):
 		return answer{body: keyNames(entries, q.arg, q.values.Get("separator")), index: index}, nil
@@ -79,6 +84,42 @@ func (s *Server) kvGet(q *query) (answer, error) {
 		}
 	}
 	return answer{body: list, index: index}, nil
+}
+
+// prefixes has the indexes of prefixes that clients have asked for. An index is the newest version
+// below the prefix, which is the same on all agents. But an entry can arrive after a newer one of
+// another writer. Then the index must rise, too, or clients would ignore the change.
+type prefixes struct {
+	mu   sync.Mutex
+	seen map[[sha256.Size]byte]prefixState
+}
+
+type prefixState struct{ index, versions uint64 } // versions is their sum
+
+// maxPrefixes limits the memory of prefixes.
+const maxPrefixes = 16384
+
+func (p *prefixes) index(store *kv.Store, prefix string) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var now prefixState
+	store.Each(prefix, "", func(e *kv.Entry) bool {
+		if !e.Deleted {
+			now.versions += uint64(e.Version)
+		}
+		return true
+	})
+	key := sha256.Sum256([]byte(prefix))
+	last, known := p.seen[key]
+	if now.versions != last.versions {
+		last.index++
+	}
+	now.index = max(last.index, uint64(store.Index(prefix)))
+	if p.seen == nil || !known && len(p.seen) >= maxPrefixes {
+		p.seen = map[[sha256.Size]byte]prefixState{}
+	}
+	p.seen[key] = now
+	return now.index
 }
 
 // keyNames returns the keys, cut behind the first separator after the prefix.

@@ -2,7 +2,6 @@ package consulapi
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -54,9 +53,9 @@ func newQuery(r *http.Request, arg string) (*query, error) {
 	if dc := values.Get("dc"); dc != "" && dc != Datacenter {
 		return nil, &statusError{http.StatusInternalServerError, "No path to datacenter"}
 	}
-	for _, name := range []string{"ns", "partition"} {
-		header := r.Header.Get(map[string]string{"ns": "X-Consul-Namespace", "partition": "X-Consul-Partition"}[name])
-		for _, value := range []string{values.Get(name), header} {
+	for _, scope := range [][2]string{{"ns", "X-Consul-Namespace"}, {"partition", "X-Consul-Partition"}} {
+		name := scope[0]
+		for _, value := range []string{values.Get(name), r.Header.Get(scope[1])} {
 			if value != "" && value != "default" {
 				return nil, badRequest(`Invalid query parameter: "` + name + `" - Namespaces and partitions are a Consul Enterprise feature`)
 			}
@@ -140,5 +139,5 @@ func (q *query) block(s subject) (uint64, error) {
 	}
 }
 
-// errGone means that the client has disconnected.
-var errGone = errors.New("the client has disconnected")
+// errGone ends a blocking query early. If the client is still connected, the agent is stopping.
+var errGone = &statusError{http.StatusServiceUnavailable, "the agent is stopping"}

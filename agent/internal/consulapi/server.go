@@ -45,8 +45,9 @@ type Config struct {
 
 // Server answers requests. It needs memory only after the first one. Safe for concurrent use.
 type Server struct {
-	cfg     Config
-	catalog *catalog
+	cfg      Config
+	catalog  *catalog
+	prefixes prefixes
 }
 
 // New returns a Server.
@@ -60,7 +61,7 @@ type endpoint struct {
 
 // answer is a successful response.
 type answer struct {
-	body  any    // JSON; []byte is sent as it is; [][]byte are the elements of a JSON list; nil is an empty body
+	body  any    // JSON; []byte is sent as it is; healthList is a list of cached texts; nil is an empty body
 	index uint64 // 0: the endpoint has no index
 	code  int    // 0: 200
 	plain bool   // the body is text
@@ -112,12 +113,17 @@ func method(r *http.Request) string {
 // lists are buffers for long answers. Load balancers ask for them often.
 var lists = sync.Pool{New: func() any { return new([]byte) }}
 
+// Values of headers, which all answers share.
+var (
+	knownLeader = []string{"true"}
+	lastContact = []string{"0"}
+	consistency = []string{"stale"}
+	jsonType    = []string{"application/json"}
+)
+
 // ServeHTTP answers a request below Prefix.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a, err := s.answer(r)
-	if errors.Is(err, errGone) {
-		return
-	}
 	if err != nil {
 		code := http.StatusInternalServerError
 		if e, ok := errors.AsType[*statusError](err); ok {
@@ -135,26 +141,19 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	if a.index != 0 {
 		header.Set("X-Consul-Index", strconv.FormatUint(a.index, 10))
-		header.Set("X-Consul-Knownleader", "true") // some clients do not use the answer otherwise
-		header.Set("X-Consul-Lastcontact", "0")
-		header.Set("X-Consul-Effective-Consistency", "stale")
+		header["X-Consul-Knownleader"] = knownLeader // some clients do not use the answer otherwise
+		header["X-Consul-Lastcontact"] = lastContact
+		header["X-Consul-Effective-Consistency"] = consistency
 	}
 	var body []byte
 	switch b := a.body.(type) {
 	case nil:
 	case []byte:
 		body = b
-	case [][]byte:
+	case healthList:
 		buffer := lists.Get().(*[]byte)
 		defer lists.Put(buffer)
-		body = append((*buffer)[:0], '[')
-		for i, element := range b {
-			if i > 0 {
-				body = append(body, ',')
-			}
-			body = append(body, element...)
-		}
-		body = append(body, ']')
+		body = b.appendJSON((*buffer)[:0])
 		*buffer = body
 	default:
 		if body, err = json.Marshal(b); err != nil {
@@ -162,7 +161,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	header.Set("Content-Type", "application/json")
+	header["Content-Type"] = jsonType
 	if a.plain {
 		header.Set("Content-Type", "text/plain; charset=utf-8")
 	}

@@ -4,6 +4,7 @@ package httpserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,7 +16,6 @@ import (
 	"net/netip"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
@@ -23,15 +23,13 @@ import (
 
 // Limits of the listener.
 const (
-	headerTimeout = 10 * time.Second // for the header of a request, and for its body
-	idleTimeout   = 2 * time.Minute  // between two requests
-	closeTimeout  = time.Second      // for clients that do not read their answer
-	maxHeader     = 16 << 10         // bytes
-	maxBody       = 1 << 20          // bytes
-	// defaultConns limits the connections of all clients. At the limit, the connection that has waited for a request for longest is
-	// closed. maxClientConns limits those of one address. Programs on this host share an address, so it does not apply to them.
-	defaultConns   = 4096
-	maxClientConns = 200
+	readTimeout  = 10 * time.Second // for a request with its body
+	writeTimeout = 12 * time.Minute // above the longest blocking query; streams set their own
+	idleTimeout  = 2 * time.Minute  // between two requests
+	closeTimeout = time.Second      // for clients that do not read their answer
+	maxHeader    = 16 << 10         // bytes
+	maxBody      = 1 << 20          // bytes
+	maxReadBody  = 64 << 10         // bytes, of requests that change nothing
 )
 
 // Handler answers the requests below a path.
@@ -59,26 +57,14 @@ type Server struct {
 	hosts  map[string]bool // names of this host
 	cross  *http.CrossOriginProtection
 	cancel context.CancelFunc // of all requests
-
-	mu    sync.Mutex
-	conns map[net.Conn]*conn
-	count map[netip.Addr]int
-}
-
-// conn is an open connection.
-type conn struct {
-	addr    netip.Addr
-	waiting time.Time // for a request since then; zero if there is one
+	conns  conns
 }
 
 // New returns a Server. Serve starts it.
 func New(cfg Config) *Server {
-	if cfg.MaxConns == 0 {
-		cfg.MaxConns = defaultConns
-	}
 	s := &Server{
 		cfg: cfg, hosts: map[string]bool{"localhost": true}, cross: http.NewCrossOriginProtection(),
-		conns: map[net.Conn]*conn{}, count: map[netip.Addr]int{},
+		conns: conns{limit: cmp.Or(cfg.MaxConns, defaultConns), open: map[net.Conn]*conn{}, count: map[netip.Addr]int{}},
 	}
 	if name, err := os.Hostname(); err == nil {
 		s.hosts[strings.ToLower(name)] = true
@@ -87,19 +73,38 @@ func New(cfg Config) *Server {
 	life, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		BaseContext: func(net.Listener) context.Context { return life },
-		Handler:     http.HandlerFunc(s.serve), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
-		ErrorLog: cfg.Log, ConnState: s.connState, TLSConfig: cfg.TLS,
+		Handler:     http.HandlerFunc(s.serve), ErrorLog: log.New(&quietLog{out: cfg.Log}, "", 0), MaxHeaderBytes: maxHeader,
+		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		ConnContext: s.conns.accept, ConnState: s.conns.changed,
 	}
 	return s
 }
 
-// Serve accepts connections until Close, and returns nil then. It can be called for several listeners.
-func (s *Server) Serve(l net.Listener, tls bool) error {
-	serve := s.http.Serve
-	if tls {
-		serve = func(l net.Listener) error { return s.http.ServeTLS(l, "", "") } // with TLSConfig
+// quietLog logs one failed TLS handshake a minute, because any host can cause them.
+type quietLog struct {
+	out  *log.Logger
+	last time.Time // log.Logger serializes the writes
+}
+
+func (q *quietLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("TLS handshake error")) {
+		if time.Since(q.last) < time.Minute {
+			return len(line), nil
+		}
+		q.last = time.Now()
 	}
-	if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
+	return q.out.Writer().Write(line)
+}
+
+// Serve accepts connections until Close, and returns nil then. It can be called for several
+// listeners. There is no HTTP/2, so that the limits for connections also limit the requests.
+func (s *Server) Serve(l net.Listener, secure bool) error {
+	if secure {
+		l = tls.NewListener(l, s.cfg.TLS)
+	} else {
+		l = batchListener{l}
+	}
+	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("HTTP listener %s: %w", l.Addr(), err)
 	}
 	return nil
@@ -116,82 +121,55 @@ func (s *Server) Close() error {
 	return s.http.Close()
 }
 
-// connState enforces the limits for connections.
-func (s *Server) connState(c net.Conn, state http.ConnState) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch state {
-	case http.StateNew:
-		addr := client(c.RemoteAddr().String())
-		if len(s.conns) >= s.cfg.MaxConns {
-			s.closeOldest()
-		}
-		s.conns[c] = &conn{addr, time.Now()}
-		if s.count[addr]++; s.count[addr] > maxClientConns && !addr.IsLoopback() {
-			_ = c.Close() // its next use fails
-		}
-	case http.StateActive:
-		s.conns[c].waiting = time.Time{}
-	case http.StateIdle:
-		s.conns[c].waiting = time.Now()
-	case http.StateClosed, http.StateHijacked:
-		addr := s.conns[c].addr
-		delete(s.conns, c)
-		if s.count[addr]--; s.count[addr] <= 0 {
-			delete(s.count, addr)
-		}
-	}
-}
-
-// closeOldest closes the connection that has waited for longest. The caller holds mu.
-func (s *Server) closeOldest() {
-	var oldest net.Conn
-	var since time.Time
-	for c, info := range s.conns {
-		if !info.waiting.IsZero() && (oldest == nil || info.waiting.Before(since)) {
-			oldest, since = c, info.waiting
-		}
-	}
-	if oldest != nil {
-		s.conns[oldest].waiting = time.Time{} // not twice
-		_ = oldest.Close()                    // its next use fails
-	}
-}
-
-// client returns the address of a client. Clients of a Unix socket have no address, and are on this host.
-func client(remote string) netip.Addr {
-	addr, err := netip.ParseAddrPort(remote)
-	if err != nil {
-		return netip.IPv6Loopback()
-	}
-	return addr.Addr().Unmap()
-}
-
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("X-Content-Type-Options", "nosniff") // a browser must not run a value as a script
 	h := s.handler(r.URL.Path)
 	if h == nil {
 		http.NotFound(w, r)
 		return
 	}
-	if err := s.cross.Check(r); err != nil {
+	if s.cross.Check(r) != nil || embedded(r) {
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
-	// A request with a foreign name in its Host header can come from any web page, so it needs a token like one from another host.
-	own := s.local(r.Host)
-	if needs := h.Level(r); s.cfg.Guard.Level(token(r), own && client(r.RemoteAddr).IsLoopback()) < needs {
-		text := fmt.Sprintf("Permission denied: this needs a token of level %s", needs)
-		if !own {
-			text += ", because the Host header does not name this host; or use its IP address"
-		}
-		http.Error(w, text, http.StatusForbidden)
+	needs := h.Level(r)
+	if needs == access.None {
+		h.ServeHTTP(w, r)
 		return
 	}
-	if err := readBody(w, r); err != nil {
-		http.Error(w, err.Error(), http.StatusRequestEntityTooLarge)
+	c := r.Context().Value(connKey{}).(*conn)
+	client, reason := access.Client{Token: token(r), TLS: r.TLS}, ""
+	switch {
+	case !c.addr.IsLoopback():
+	case !s.local(r.Host):
+		reason = ", because the Host header does not name this host; or use its IP address"
+	case needs > access.Read && r.Header[access.CheckHeader] != nil:
+		reason = ", because the request comes from a health check"
+	default:
+		client.Local = true
+	}
+	if s.cfg.Guard.Level(client) < needs {
+		http.Error(w, fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, reason), http.StatusForbidden)
 		return
+	}
+	if !readBody(w, r, needs) {
+		return
+	}
+	s.conns.use(c)
+	if client.Token != "" {
+		defer s.cfg.Guard.Watch(client.Token, needs, c.close)()
+	}
+	if batch, ok := c.nc.(*batchConn); ok {
+		w = batchWriter{w, batch}
 	}
 	h.ServeHTTP(w, r)
+}
+
+// embedded reports whether a page of another site has sent the request, other than by a link. Even
+// a GET can make the agent ask all members, and its status shows whether an entry exists.
+func embedded(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
 }
 
 func (s *Server) handler(path string) Handler {
@@ -213,6 +191,9 @@ func token(r *http.Request) string {
 	if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
 		return secret
 	}
+	if !strings.Contains(r.URL.RawQuery, "token=") {
+		return ""
+	}
 	return r.URL.Query().Get("token")
 }
 
@@ -227,39 +208,23 @@ func (s *Server) local(host string) bool {
 	return err == nil || host == "" || s.hosts[strings.ToLower(host)]
 }
 
-// readBody reads the body into memory, so that a slow client holds only a connection.
-func readBody(w http.ResponseWriter, r *http.Request) error {
+// readBody reads the body into memory, so that a slow client holds only a connection. If that
+// fails, it answers the request and returns false.
+func readBody(w http.ResponseWriter, r *http.Request, needs access.Level) bool {
 	if r.ContentLength == 0 {
-		return nil
+		return true
 	}
-	conn := http.NewResponseController(w)
-	if err := conn.SetReadDeadline(time.Now().Add(headerTimeout)); err != nil {
-		return err
+	limit := int64(maxBody)
+	if needs == access.Read {
+		limit = maxReadBody
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-	if err != nil {
-		return fmt.Errorf("cannot read the body: %w", err)
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		http.Error(w, fmt.Sprintf("the body is too large: the limit is %d bytes", limit), http.StatusRequestEntityTooLarge)
+	case err != nil:
+		http.Error(w, "cannot read the body: "+err.Error(), http.StatusBadRequest)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	return conn.SetReadDeadline(time.Time{})
-}
-
-// Listen listens on HOST:PORT, or with unix://PATH on a socket that only the user of the agent can open.
-func Listen(ctx context.Context, addr string) (net.Listener, error) {
-	path, unix := strings.CutPrefix(addr, "unix://")
-	if !unix {
-		return new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	}
-	if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
-		_ = os.Remove(path) // of an earlier run; the next error says more
-	}
-	l, err := new(net.ListenConfig).Listen(ctx, "unix", path)
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		_ = l.Close() // the error at hand says more
-		return nil, err
-	}
-	return l, nil
+	return err == nil
 }

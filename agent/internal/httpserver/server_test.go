@@ -2,16 +2,18 @@ package httpserver
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/certificate"
@@ -49,7 +51,7 @@ func startTLS(t *testing.T, guard access.Config, secure *tls.Config) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := Listen(t.Context(), "127.0.0.1:0")
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,6 +97,7 @@ func TestProtection(t *testing.T) {
 		{name: "write", addr: open, method: "PUT", want: 200},
 		{name: "cross-site write", addr: open, method: "PUT", header: [2]string{"Origin", "https://evil.example"}, want: 403},
 		{name: "cross-site write of a new browser", addr: open, method: "PUT", header: [2]string{"Sec-Fetch-Site", "cross-site"}, want: 403},
+		{name: "cross-site read", addr: open, header: [2]string{"Sec-Fetch-Site", "cross-site"}, want: 403},
 		{name: "unused token", addr: open, token: "any", want: 200},
 		{name: "no token", addr: closed, want: 403},
 		{name: "wrong token", addr: closed, token: "wrong", want: 403},
@@ -129,13 +132,14 @@ func TestProtection(t *testing.T) {
 		}
 		body, _ := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
-		if resp.StatusCode != tc.want || resp.Header.Get("Access-Control-Allow-Origin") != "" || strings.Contains(string(body), writer) {
+		if resp.StatusCode != tc.want || resp.Header.Get("X-Content-Type-Options") != "nosniff" ||
+			resp.Header.Get("Access-Control-Allow-Origin") != "" || strings.Contains(string(body), writer) {
 			t.Errorf("%s: got %d %s, want %d", tc.name, resp.StatusCode, body, tc.want)
 		}
 	}
 }
 
-// A client that sends its body slowly, or too much, does not reach the handler.
+// A client that sends too much does not reach the handler.
 func TestBody(t *testing.T) {
 	t.Parallel()
 	addr := start(t, access.Config{Default: access.Operate})
@@ -150,6 +154,27 @@ func TestBody(t *testing.T) {
 	_ = resp.Body.Close()
 	if resp.StatusCode != http.StatusRequestEntityTooLarge {
 		t.Errorf("large body: got %d, want 413", resp.StatusCode)
+	}
+}
+
+// Answers of all lengths arrive unchanged, although writes are combined.
+func TestLongAnswers(t *testing.T) {
+	t.Parallel()
+	addr := start(t, access.Config{Default: access.Operate})
+	for text := ""; len(text) < 5*bufferSize; text += strings.Repeat(fmt.Sprint(len(text)), 50) {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+addr+"/v1/x", strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+		if err != nil || string(got) != text {
+			t.Fatalf("the answer of %d bytes differs: got %d bytes, %v", len(text), len(got), err)
+		}
 	}
 }
 
@@ -174,67 +199,129 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// Connections without a request do not keep others out.
-func TestHalfOpen(t *testing.T) {
+// pipes is a listener in memory.
+type pipes chan net.Conn
+
+func (p pipes) Accept() (net.Conn, error) {
+	if c, ok := <-p; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+func (p pipes) Close() error { close(p); return nil }
+func (pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+// remote is a connection from 10.0.0.host.
+type remote struct {
+	net.Conn
+	host byte
+}
+
+func (r remote) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, r.host)} }
+
+const blocking = "GET /v1/x?wait&token=s HTTP/1.1\r\nHost: a\r\n\r\n"
+
+// virtual starts a server in virtual time. send opens a connection, and returns a function that
+// reports whether it is still open.
+func virtual(t *testing.T, limit int) (send func(host byte, text string) (open func() bool)) {
+	g, err := access.New(access.Config{Secret: "s"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, l := New(Config{Guard: g, MaxConns: limit, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.Default()}), make(pipes)
+	go func() { _ = s.Serve(l, false) }()
+	t.Cleanup(func() {
+		_ = s.Close()
+		time.Sleep(time.Second) // net/http lingers after an unread body
+	})
+	return func(host byte, text string) func() bool {
+		client, server := net.Pipe()
+		l <- remote{server, host}
+		var closed atomic.Bool
+		go func() {
+			_, _ = io.WriteString(client, text)
+			_, _ = io.Copy(io.Discard, client)
+			closed.Store(true)
+		}()
+		synctest.Wait()
+		return func() bool { return !closed.Load() }
+	}
+}
+
+func TestSlowClients(t *testing.T) {
 	t.Parallel()
-	addr := start(t, access.Config{Default: access.Operate})
-	for i := range 100 {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
+	const body = " HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nx"
+	for _, text := range []string{"", "GET /", "PUT /v1/x" + body, "PUT /v1/x?token=s" + body, "PUT /v1/public" + body, "PUT /none" + body} {
+		synctest.Test(t, func(t *testing.T) {
+			send := virtual(t, 2)
+			first, slow := send(1, blocking), send(2, text)
+			time.Sleep(readTimeout + time.Second)
+			if slow() || !first() {
+				t.Errorf("%q: after the time limit, open is %v, and %v for a blocking query", text, slow(), first())
+			}
+			slow = send(2, text)
+			if second := send(1, blocking); slow() || !first() || !second() {
+				t.Errorf("%q does not make room for a blocking query", text)
+			}
+			if send(1, blocking)() {
+				t.Error("a connection above the limit stays open")
+			}
+		})
+	}
+}
+
+func TestLimitOfOneClient(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		send := virtual(t, 0)
+		other, oldest, next := send(1, "G"), send(2, "G"), send(2, "G")
+		for range maxClientConns - 1 {
+			send(2, "G")
+		}
+		if !other() || oldest() || !next() {
+			t.Errorf("open: %v, %v, %v; want only the client's oldest connection closed", other(), oldest(), next())
+		}
+	})
+}
+
+func TestClientCertificates(t *testing.T) {
+	t.Parallel()
+	cert, key, server := certificate.Files(t)
+	ca, _, old := certificate.Files(t)
+	nextCA, _, next := certificate.Files(t)
+	cfg, err := LoadTLS(cert, key, ca, func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := startTLS(t, access.Config{Names: map[string]access.Level{"test": access.Read}}, cfg)
+	status := func(method string, of []tls.Certificate) int { // 0: no connection
+		r, err := http.NewRequestWithContext(t.Context(), method, "https://"+addr+"/v1/x", http.NoBody)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = conn.Close() }()
-		if i%10 > 0 {
-			continue
-		}
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/v1/x", http.NoBody)
+		trusting := server.Clone()
+		trusting.Certificates = of
+		resp, err := (&http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}).RoundTrip(r)
 		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := http.DefaultClient.Do(r)
-		if err != nil {
-			t.Fatalf("with %d half-open connections: %v", i, err)
+			return 0
 		}
 		_ = resp.Body.Close()
+		return resp.StatusCode
 	}
-}
-
-func TestUnixSocket(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "http.sock")
-	for range 2 { // the second time, the socket of the first run is in the way
-		l, err := Listen(context.Background(), "unix://"+path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		l.(*net.UnixListener).SetUnlinkOnClose(false)
-		if err := l.Close(); err != nil {
-			t.Fatal(err)
+	got := [...]int{status("GET", old.Certificates), status("PUT", old.Certificates), status("GET", next.Certificates), status("GET", nil)}
+	if want := [...]int{200, 403, 0, 0}; got != want {
+		t.Errorf("read, write, other authority, no certificate: got %v, want %v", got, want)
+	}
+	if err := os.Rename(nextCA, ca); err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(time.Minute); status("GET", next.Certificates) != 200; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the new authority is not accepted")
 		}
 	}
-}
-
-func TestTLS(t *testing.T) {
-	t.Parallel()
-	cert, key, trusting := certificate.Files(t)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: trusting}}
-	for _, clientCA := range []string{"", cert} {
-		cfg, err := LoadTLS(cert, key, clientCA, func(error) {})
-		if err != nil {
-			t.Fatal(err)
-		}
-		addr := startTLS(t, access.Config{Default: access.Read}, cfg)
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+addr+"/v1/x", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
-		resp, err := client.Do(r)
-		if err == nil {
-			_ = resp.Body.Close()
-		}
-		if (err == nil) != (clientCA == "") {
-			t.Errorf("a client without a certificate, authority %q: got %v", clientCA, err)
-		}
+	if got := status("GET", old.Certificates); got != 0 {
+		t.Errorf("the removed authority: got status %d", got)
 	}
 	if _, err := LoadTLS(cert, key, key, nil); err == nil || !strings.Contains(err.Error(), "no certificate") {
 		t.Errorf("a key as authority: got %v", err)

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 
@@ -8,10 +9,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
-// levels has what clients need for a command. All other commands need access.Operate.
+// levels has what clients need for a command. All other commands need access.Operate. That
+// includes monitor, because the log has the commands and the output of handlers.
 var levels = map[string]access.Level{
 	api.CommandMembers: access.Read, api.CommandMembersFiltered: access.Read, api.CommandStats: access.Read,
-	api.CommandGetCoordinate: access.Read, api.CommandStream: access.Read, api.CommandMonitor: access.Read, api.CommandStop: access.Read,
+	api.CommandGetCoordinate: access.Read, api.CommandStream: access.Read, api.CommandStop: access.Read,
 	api.CommandWhy: access.Read, api.CommandDoctor: access.Read, api.CommandServices: access.Read,
 	api.CommandKVList: access.Read, api.CommandKVWatch: access.Read, api.CommandKVHistory: access.Read, api.CommandKVStatus: access.Read,
 
@@ -31,7 +33,11 @@ func needs(command string) access.Level {
 func (c *conn) allowed(token string) access.Level {
 	if c.srv.cfg.Access != nil {
 		tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
-		return c.srv.cfg.Access(token, !ok || tcp.IP.IsLoopback())
+		client := access.Client{Token: token, Local: !ok || tcp.IP.IsLoopback()}
+		if secure, ok := c.nc.(*tls.Conn); ok {
+			client.TLS = new(secure.ConnectionState())
+		}
+		return c.srv.cfg.Access(client)
 	}
 	if token != "" {
 		return access.None

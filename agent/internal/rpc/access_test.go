@@ -12,8 +12,8 @@ import (
 )
 
 // secret accepts one token.
-func secret(token string, _ bool) access.Level {
-	if token == "secret" {
+func secret(c access.Client) access.Level {
+	if c.Token == "secret" {
 		return access.Operate
 	}
 	return access.None
@@ -23,11 +23,11 @@ func secret(token string, _ bool) access.Level {
 func TestLevels(t *testing.T) {
 	t.Parallel()
 	levels := map[string]access.Level{"": access.Read, "w": access.Write, "o": access.Operate}
-	s := serve(t, rpc.Config{Access: func(token string, local bool) access.Level {
-		if !local {
+	s := serve(t, rpc.Config{Access: func(c access.Client) access.Level {
+		if !c.Local {
 			return access.None
 		}
-		return levels[token]
+		return levels[c.Token]
 	}}, newBackend())
 	for token, level := range levels {
 		c := dial(t, s, token)

@@ -141,6 +141,10 @@ func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
 		return answer{err: api.ErrInvalidToken}
 	}
 	c.level = level
+	if watch := c.srv.cfg.Watch; watch != nil {
+		c.unwatch()
+		c.unwatch = watch(req.AuthKey, level, c.abort)
+	}
 	return answer{}
 }
 

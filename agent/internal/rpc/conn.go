@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -37,6 +38,7 @@ type conn struct {
 	in       *frame.Reader
 	greeted  bool         // the handshake is done
 	level    access.Level // what the client may do after the handshake
+	unwatch  func()       // stops watching the token
 	bodyless bool         // the last command has no body, but the client may send one
 
 	writing sync.Mutex // keeps header and body together
@@ -52,6 +54,7 @@ type conn struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, nc: nc, name: nc.RemoteAddr().String(), client: clientOf(nc), idle: time.Now(), in: frame.NewReader(nc)}
+	c.unwatch = func() {}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	return c
 }
@@ -62,6 +65,7 @@ func (c *conn) serve() {
 	c.readDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
 	for c.ctx.Err() == nil && c.request() {
 	}
+	c.unwatch()
 	c.cancel()
 	c.tasks.Wait()
 	c.linger()
@@ -71,7 +75,11 @@ func (c *conn) serve() {
 // abort ends the connection at once.
 func (c *conn) abort() {
 	c.cancel()
-	_ = c.nc.Close() // nothing can be lost
+	nc := c.nc
+	if secure, ok := nc.(*tls.Conn); ok { // its Close can wait for the client
+		nc = secure.NetConn()
+	}
+	_ = nc.Close()
 }
 
 // shutdown ends serve soon.
@@ -116,7 +124,8 @@ func (c *conn) request() bool {
 		c.hungUp(err)
 		return false
 	}
-	if !c.setIdle(false) {
+	// Clients without a level stay idle, so that their unfinished requests cannot lock out others.
+	if !c.setIdle(c.level == access.None) {
 		return false
 	}
 	if c.level > access.None {

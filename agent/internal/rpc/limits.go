@@ -98,7 +98,6 @@ func (c *conn) closeIfIdle() bool {
 		return false
 	}
 	c.closing = true
-	c.cancel()
-	_ = c.nc.Close() // no answer is on its way
+	c.abort()
 	return true
 }

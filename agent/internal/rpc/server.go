@@ -27,9 +27,11 @@ import (
 
 // Config sets up a Server. Zero values mean the defaults.
 type Config struct {
-	// Access returns what a client may do with a token, or without one (""). local means that it runs on this host. nil allows
-	// everything without a token, and accepts no token.
-	Access func(token string, local bool) access.Level
+	// Access returns what a client may do. nil allows everything without a token, and accepts no
+	// token.
+	Access func(access.Client) access.Level
+	// Watch is that of access.Guard. If a token is revoked, its connections are closed. Optional.
+	Watch func(token string, level access.Level, revoked func()) (stop func())
 	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a limit, the longest idle connection is
 	// closed to make room. If none is idle, the new connection is refused. Defaults 1024, and half of MaxConns.
 	MaxConns, MaxPerClient int

@@ -23,6 +23,9 @@ func (s *Server) targets(r *http.Request) (any, error) {
 	if name == "" {
 		return nil, errors.New("name a service: ?service=NAME")
 	}
+	if c := s.cfg.View.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
+		return nil, errors.New(c.Distrust())
+	}
 	groups := []targetGroup{}
 	for _, m := range s.cfg.View.Load().Members {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {

@@ -36,6 +36,12 @@ func (backend) FollowEvent(
 	return api.EventReceiptsResponse{OK: req.Name == "deploy" && string(req.Payload) == "v 2" && req.Wait == 3*time.Second}, nil
 }
 
+type synced struct{}
+
+func (synced) Assess([]*view.Member) view.Assessment {
+	return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: true}}}
+}
+
 func fixture() Config {
 	return Config{
 		Backend: backend{}, View: view.NewStore("n1"), Events: event.NewLog(10), History: history.New("n1", time.Now()),
@@ -52,6 +58,7 @@ func TestRequests(t *testing.T) {
 	cfg := fixture()
 	one := testMember("n1", view.StatusAlive)
 	one.Tags["svc:api"] = "81"
+	cfg.View.SetAssessor(synced{})
 	cfg.View.Publish([]*view.Member{one})
 	s := New(cfg)
 	for _, tc := range []struct {

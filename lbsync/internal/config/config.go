@@ -37,6 +37,11 @@ type Source struct {
 	Timeout time.Duration `hcl:"timeout" range:"100ms 1h"`
 	Resync  time.Duration `hcl:"resync" range:"1s 24h"` // interval to compare everything without an event
 	Settle  time.Duration `hcl:"settle" range:"0s 1h"`  // how long a new connection is not trusted with removals
+
+	// PEM files for an address with tls://.
+	CA         string `hcl:"ca_file" as:"path"`
+	ClientCert string `hcl:"client_cert_file" as:"path"`
+	ClientKey  string `hcl:"client_key_file" as:"path"`
 }
 
 // Service selects the servers of a service, and says how to apply changes.

@@ -234,10 +234,10 @@ func (b block) text(name, format string) (string, bool) {
 		if host == "" && s != "" {
 			s = net.JoinHostPort("127.0.0.1", port)
 		}
-	case "agent": // host:port, or unix:///path
-		_, port, err := net.SplitHostPort(s)
+	case "agent": // host:port, tls://host:port or unix:///path
+		_, port, err := net.SplitHostPort(strings.TrimPrefix(s, "tls://"))
 		if !strings.HasPrefix(s, "unix:///") && (err != nil || !isPort(port)) {
-			b.fault(name, "%s is %q; want host:port such as \"127.0.0.1:7373\", or unix:///path", name, s)
+			b.fault(name, "%s is %q; want host:port such as \"127.0.0.1:7373\", tls://host:port or unix:///path", name, s)
 		}
 	case "hostport":
 		if _, port, err := net.SplitHostPort(s); s != "" && (err != nil || !isPort(port)) {

@@ -23,6 +23,12 @@ func (d *decoder) source(blk *hcl.Block) Source {
 		Settle:  10 * time.Second, // after that, an agent that has just started knows all members
 	}
 	d.read(blk.Body, blk.DefRange, nil, &src)
+	if src.CA+src.ClientCert+src.ClientKey != "" && !strings.HasPrefix(src.Address, "tls://") {
+		d.fault(blk.DefRange, "TLS files are set, but the address %s does not begin with tls://", src.Address)
+	}
+	if (src.ClientCert == "") != (src.ClientKey == "") {
+		d.fault(blk.DefRange, "set both client_cert_file and client_key_file")
+	}
 	return src
 }
 

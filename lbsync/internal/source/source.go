@@ -26,7 +26,10 @@ func New(cfg config.Source, log *slog.Logger) *client.Watcher {
 }
 
 func clientConfig(cfg config.Source) client.Config {
-	return client.Config{Addr: cfg.Address, AuthKey: cfg.Key, Timeout: cfg.Timeout}
+	return client.Config{
+		Addr: cfg.Address, AuthKey: cfg.Key, Timeout: cfg.Timeout,
+		TLS: client.TLSFiles{CA: cfg.CA, Cert: cfg.ClientCert, Key: cfg.ClientKey},
+	}
 }
 
 // Trust returns why failed members must not be removed now, as a clause; empty if they may.

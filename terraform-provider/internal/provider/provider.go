@@ -134,8 +134,8 @@ func providerAttributes() map[string]rsschema.Attribute {
 	token.Sensitive = true
 	attributes := map[string]rsschema.Attribute{
 		"address": optionalString("RPC address of the agent: `host:port`, `tcp://host:port` or "+
-			"`unix:///path`. Use `tls://host:port` for a TLS proxy in front of the agent, since agents do "+
-			"not support TLS themselves. Defaults to the environment variable `"+envAddress+"`, then to `"+
+			"`unix:///path`. Use `tls://host:port` for the `rpc_tls_addr` of the agent. "+
+			"Defaults to the environment variable `"+envAddress+"`, then to `"+
 			api.DefaultAddr+"`.", validate.Address()),
 		"addresses": rsschema.ListAttribute{
 			ElementType: types.StringType,

@@ -85,7 +85,7 @@ func TestAccProviderTLS(t *testing.T) {
 	trusted := fmt.Sprintf("ca_pem = %q\n", cert)
 	apply(t,
 		resource.TestStep{Config: with(open, ""), ExpectError: saying("trusted certificates")},
-		resource.TestStep{Config: with("tls://"+agent.Addr(), trusted), ExpectError: saying("requires a TLS proxy")},
+		resource.TestStep{Config: with("tls://"+agent.Addr(), trusted), ExpectError: saying("rpc_tls_addr")},
 		resource.TestStep{Config: with(open, trusted+`tls_server_name = "other.invalid"`), ExpectError: saying("trusted certificates")},
 		resource.TestStep{Config: with(agent.Addr(), trusted), ExpectError: saying("No address uses TLS")},
 		resource.TestStep{Config: with(open, `ca_pem = "rubbish"`), ExpectError: saying("no PEM certificate found")},

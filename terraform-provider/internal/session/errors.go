@@ -108,8 +108,7 @@ func (e *Error) Hint() string {
 	case tls:
 		return "Check the TLS settings: `ca_pem` or `ca_file` (trusted certificates), " +
 			"`tls_server_name` (expected name), and `client_cert_...` and `client_key_...` " +
-			"(client certificate). Agents do not support TLS themselves, so tls:// requires a " +
-			"TLS proxy in front of the agent."
+			"(client certificate). The address must be the `rpc_tls_addr` of the agent."
 	case errors.As(e.Err, &risks):
 		hint := "Wait until the failed nodes are back, or run `gossip force-leave NAME` for " +
 			"nodes that will not return. Start nodes without a keyring file with `keyring_file`. " +

@@ -1,0 +1,53 @@
+package client
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+)
+
+// TLSFiles are the paths of PEM files. Dial reads them for each connection, so they can be renewed.
+type TLSFiles struct {
+	CA        string // authorities of the agent's certificate; "": those of the system
+	Cert, Key string // client certificate; "": none
+}
+
+// Load returns the TLS settings for a Config.Addr, or nil if it does not begin with tls://. Files
+// for such an address are an error, because the user expects encryption.
+func (f TLSFiles) Load(addr string) (*tls.Config, error) {
+	addr, secure := strings.CutPrefix(addr, "tls://")
+	switch {
+	case !secure && f == TLSFiles{}:
+		return nil, nil //nolint:nilnil // no TLS is not a fault
+	case !secure:
+		return nil, fmt.Errorf("TLS files are set, but the address %s does not begin with tls://", addr)
+	case (f.Cert == "") != (f.Key == ""):
+		return nil, errors.New("a client certificate requires both its file and that of its key")
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
+	if f.CA != "" {
+		text, err := os.ReadFile(f.CA)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the CA certificates: %w", err)
+		}
+		if cfg.RootCAs = x509.NewCertPool(); !cfg.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s has no certificate in PEM format", f.CA)
+		}
+	}
+	if f.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+		if err != nil {
+			return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, f.Key, err)
+		}
+		cfg.Certificates = []tls.Certificate{pair}
+	}
+	return cfg, nil
+}

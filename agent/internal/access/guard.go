@@ -1,0 +1,175 @@
+package access
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Config sets up a Guard.
+type Config struct {
+	TokensFile string // "": no tokens
+	// Secret has the level Operate; "": none.
+	Secret string
+	// Names has the levels of client certificates, by common name or DNS name.
+	Names map[string]Level
+	// Default is the level of clients on this host without credentials. Other clients have None.
+	Default Level
+	// Failed is called once for each new error of the file; it may be nil. If the file is missing,
+	// its tokens are revoked. After other errors, they stay valid.
+	Failed func(error)
+}
+
+// Client is what the agent knows of a client.
+type Client struct {
+	Token string               // "": none
+	TLS   *tls.ConnectionState // nil without TLS
+	Local bool                 // runs on this host
+}
+
+// Guard knows the levels of clients. Safe for concurrent use.
+type Guard struct {
+	cfg Config
+
+	mu      sync.Mutex
+	tokens  []Token
+	read    time.Time // when the file was last read
+	failure string    // the last reported error
+	watches map[*watch]struct{}
+	timer   *time.Timer // runs while there are watches
+}
+
+// watch is a connection or request that depends on a token.
+type watch struct {
+	hash    [sha256.Size]byte
+	level   Level
+	revoked func()
+}
+
+// checkInterval is the minimum time between two reads of the file.
+const checkInterval = time.Second
+
+// New reads the tokens file.
+func New(cfg Config) (*Guard, error) {
+	g := &Guard{cfg: cfg, read: time.Now(), watches: map[*watch]struct{}{}}
+	var err error
+	if cfg.TokensFile != "" {
+		g.tokens, err = ReadFile(cfg.TokensFile)
+	}
+	return g, err
+}
+
+// HasCredentials reports whether any client can have a level by a token or a certificate.
+func (g *Guard) HasCredentials() bool { return g.hasTokens() || len(g.cfg.Names) > 0 }
+
+func (g *Guard) hasTokens() bool { return g.cfg.TokensFile != "" || g.cfg.Secret != "" }
+
+// Level returns the level of the client's token, else that of its certificate, else the default. An
+// invalid token has the level None, so that mistakes are noticed. An agent without tokens ignores
+// them, because many clients of Consul always send one.
+func (g *Guard) Level(c Client) Level {
+	if c.Token != "" && g.hasTokens() {
+		hash := sha256.Sum256([]byte(c.Token))
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.cfg.TokensFile != "" && time.Since(g.read) >= checkInterval {
+			g.reload()
+		}
+		return g.tokenLevel(hash)
+	}
+	if level, ok := g.certificateLevel(c.TLS); ok {
+		return level
+	}
+	if c.Local {
+		return g.cfg.Default
+	}
+	return None
+}
+
+// certificateLevel returns the highest level of the names in a verified certificate.
+func (g *Guard) certificateLevel(state *tls.ConnectionState) (level Level, found bool) {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return None, false
+	}
+	cert := state.VerifiedChains[0][0]
+	for name, l := range g.cfg.Names {
+		if name == cert.Subject.CommonName || slices.Contains(cert.DNSNames, name) {
+			level, found = max(level, l), true
+		}
+	}
+	return level, found
+}
+
+// tokenLevel compares hashes, so its duration reveals nothing about a token. The caller holds mu.
+func (g *Guard) tokenLevel(hash [sha256.Size]byte) Level {
+	if g.cfg.Secret != "" && hash == sha256.Sum256([]byte(g.cfg.Secret)) {
+		return Operate
+	}
+	level := None
+	for _, t := range g.tokens {
+		if t.hash == hash {
+			level = max(level, t.Level)
+		}
+	}
+	return level
+}
+
+// reload reads the file again. The caller holds mu.
+func (g *Guard) reload() {
+	g.read = time.Now()
+	tokens, err := ReadFile(g.cfg.TokensFile)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		g.tokens = tokens
+	}
+	switch {
+	case err == nil:
+		g.failure = ""
+	case err.Error() != g.failure && g.cfg.Failed != nil:
+		g.failure = err.Error()
+		g.cfg.Failed(err)
+	}
+}
+
+// Watch calls revoked within a second after a token has lost a level, unless stop was called.
+// revoked must not block or call the Guard.
+func (g *Guard) Watch(token string, level Level, revoked func()) (stop func()) {
+	if token == "" || g.cfg.TokensFile == "" {
+		return func() {}
+	}
+	w := &watch{sha256.Sum256([]byte(token)), level, revoked}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.timer == nil {
+		g.timer = time.AfterFunc(checkInterval, g.checkWatches)
+	} else if len(g.watches) == 0 {
+		g.timer.Reset(checkInterval)
+	}
+	g.watches[w] = struct{}{}
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if delete(g.watches, w); len(g.watches) == 0 {
+			g.timer.Stop()
+		}
+	}
+}
+
+func (g *Guard) checkWatches() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.watches) == 0 {
+		return
+	}
+	g.reload()
+	for w := range g.watches {
+		if g.tokenLevel(w.hash) < w.level {
+			delete(g.watches, w)
+			w.revoked()
+		}
+	}
+	g.timer.Reset(checkInterval)
+}

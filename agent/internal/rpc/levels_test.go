@@ -1,0 +1,37 @@
+package rpc
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+)
+
+// All commands that are not listed here require the level Operate.
+func TestLevelOfEachCommand(t *testing.T) {
+	t.Parallel()
+	var allowed []string
+	for level, more := range [][]string{
+		access.None: {api.CommandHandshake, api.CommandAuth},
+		access.Read: {
+			api.CommandMembers, api.CommandMembersFiltered, api.CommandStats, api.CommandGetCoordinate, api.CommandStream,
+			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
+			api.CommandKVHistory, api.CommandKVStatus,
+		},
+		access.Write: {
+			api.CommandTags, api.CommandKVWrite, api.CommandServiceRegister, api.CommandServiceDeregister,
+			api.CommandServiceMaintenance, api.CommandCheckUpdate,
+		},
+	} {
+		allowed = append(allowed, more...)
+		c := &conn{srv: &Server{cfg: Config{Logger: hclog.NewNullLogger()}}, greeted: true, level: access.Level(level)}
+		for command := range commands {
+			if got := c.gate(command) == ""; got != slices.Contains(allowed, command) {
+				t.Errorf("level %v, %s: allowed is %v", c.level, command, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package agent
+
+import (
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
+func (a *Agent) listen(addr string) (net.Listener, error) {
+	path, unix := strings.CutPrefix(addr, "unix://")
+	if !unix {
+		return new(net.ListenConfig).Listen(a.life, "tcp", addr)
+	}
+	mode, group, err := a.socketAccess()
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return nil, fmt.Errorf("%s exists and is not a socket", path)
+	}
+	if conn, err := new(net.Dialer).DialContext(a.life, "unix", path); err == nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("%s: %w", path, syscall.EADDRINUSE)
+	}
+	// The socket starts in a private folder, so that no client can connect before it has its mode.
+	dir, err := os.MkdirTemp(filepath.Dir(path), "")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	private := filepath.Join(dir, "s")
+	l, err := new(net.ListenConfig).Listen(a.life, "unix", private)
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Chmod(private, mode); err == nil && group >= 0 {
+		if err = os.Chown(private, -1, group); err != nil {
+			err = fmt.Errorf("the user of the agent must be a member of socket_group %q: %w", a.cfg.SocketGroup, err)
+		}
+	}
+	if err == nil {
+		err = os.Rename(private, path)
+	}
+	if err != nil {
+		_ = l.Close()
+		return nil, err
+	}
+	return socket{l, path}, nil
+}
+
+// socketAccess returns the mode of Unix sockets, and the ID of their group or -1.
+func (a *Agent) socketAccess() (mode fs.FileMode, group int, err error) {
+	mode, group = 0o600, -1
+	if id := a.cfg.SocketGroup; id != "" {
+		if g, err := user.LookupGroup(id); err == nil {
+			id = g.Gid
+		}
+		if group, err = strconv.Atoi(id); err != nil || group < 0 {
+			return 0, 0, fmt.Errorf("socket_group %q is not in /etc/group; create the group, or use its number", id)
+		}
+		mode = 0o660
+	}
+	if a.cfg.SocketMode != "" {
+		bits, err := strconv.ParseUint(a.cfg.SocketMode, 8, 9)
+		if err != nil {
+			return 0, 0, fmt.Errorf("socket_mode is %q, but must be an octal mode such as 0660", a.cfg.SocketMode)
+		}
+		mode = fs.FileMode(bits)
+	}
+	return mode, group, nil
+}
+
+// socket is a Unix socket that was moved to path.
+type socket struct {
+	net.Listener
+	path string
+}
+
+func (s socket) Addr() net.Addr { return &net.UnixAddr{Net: "unix", Name: "unix://" + s.path} }
+
+func (s socket) Close() error {
+	if err := s.Listener.Close(); err != nil {
+		return err
+	}
+	_ = os.Remove(s.path) // else the next start replaces it
+	return nil
+}
+
+// isLocal reports whether only this host can reach an address.
+func isLocal(addr net.Addr) bool {
+	tcp, ok := addr.(*net.TCPAddr)
+	return !ok || tcp.IP.IsLoopback()
+}
