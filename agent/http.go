@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/gossip/gossip/agent/internal/consulapi"
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/httpserver"
 	"github.com/gossip/gossip/agent/internal/monitoring"
 	"github.com/gossip/gossip/agent/internal/ui"
@@ -67,7 +67,7 @@ func (a *Agent) listenHTTP() (net.Listener, error) {
 		return nil, nil //nolint:nilnil // no listener is not a fault
 	}
 	l, err := a.openListener("HTTP", a.addrs.HTTP)
-	if errors.Is(err, syscall.EADDRINUSE) && !a.cfg.HTTPAddrSet {
+	if errors.Is(err, errno.AddrInUse) && !a.cfg.HTTPAddrSet {
 		a.logs.Logger("http").Warn("no HTTP: the default address is taken, perhaps by Consul or another agent; choose one with -http-addr",
 			"addr", a.addrs.HTTP)
 		return nil, nil //nolint:nilnil // as above

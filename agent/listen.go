@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"github.com/gossip/gossip/agent/internal/errno"
 )
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
@@ -27,7 +28,7 @@ func (a *Agent) listen(addr string) (net.Listener, error) {
 	}
 	if conn, err := new(net.Dialer).DialContext(a.life, "unix", path); err == nil {
 		_ = conn.Close()
-		return nil, fmt.Errorf("%s: %w", path, syscall.EADDRINUSE)
+		return nil, fmt.Errorf("%s: %w", path, errno.AddrInUse)
 	}
 	// The socket starts in a private folder, so that no client can connect before it has its mode.
 	dir, err := os.MkdirTemp(filepath.Dir(path), "")

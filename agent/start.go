@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -15,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/core"
 	"github.com/gossip/gossip/agent/internal/crash"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/handler"
@@ -323,7 +323,7 @@ func (a *Agent) startDNS() error {
 		return err
 	}
 	err = bridge.Start()
-	if errors.Is(err, syscall.EADDRINUSE) && !a.cfg.DNSAddrSet && a.addrs.DNSTLS == "" {
+	if errors.Is(err, errno.AddrInUse) && !a.cfg.DNSAddrSet && a.addrs.DNSTLS == "" {
 		a.logs.Logger("dns").Warn("no DNS: the default address is taken, perhaps by another agent; choose one with -dns-addr",
 			"addr", a.addrs.DNS)
 		return nil
@@ -340,7 +340,7 @@ func (a *Agent) startDNS() error {
 func (a *Agent) startRPC() error {
 	log := a.logs.Logger("agent.ipc")
 	l, err := a.listen(a.addrs.RPC)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if errors.Is(err, errno.AddrInUse) {
 		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr", a.addrs.RPC, err)
 	}
 	if err != nil {

@@ -5,12 +5,12 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -89,7 +89,7 @@ func (j *trustTracker) dialed(to netip.AddrPort, err error) {
 	switch {
 	case err == nil:
 		j.contact("")
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, errno.ConnRefused):
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.tracker.Refused(time.Now(), to)

@@ -32,6 +32,9 @@ func (r *release) archive(p platform) error {
 		{"gossip.1", r.text("gossip.1"), 0o644},
 		{"gossip-lbsync.1", r.text("gossip-lbsync.1"), 0o644},
 	}
+	if p.system == "darwin" {
+		entries = append(entries, entry{"gossip.plist", "packages/gossip.plist", 0o644})
+	}
 	for i := range entries {
 		entries[i].name = dir + "/" + entries[i].name
 	}

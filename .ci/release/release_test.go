@@ -1,8 +1,7 @@
 package main
 
 import (
-	"context"
-	"io/fs"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,79 +29,64 @@ func TestRelease(t *testing.T) {
 	if sums[0] != sums[1] {
 		t.Errorf("two builds differ:\n%s\n%s", sums[0], sums[1])
 	}
-	t.Run("cluster", func(t *testing.T) { testCluster(t, dir, p) })
+	next, err := newRelease("0.2.0", t.TempDir())
+	check(t, err)
+	defer func() { _ = os.RemoveAll(next.work) }()
+	next.out = dir
+	check(t, next.compile(p))
+	check(t, next.writeTexts(p))
+	check(t, next.writeText(thirdParty, ""))
+	check(t, next.pack(p, "gossip", "deb"))
+	t.Run("image", func(t *testing.T) { testImage(t, next.dir(p)) })
+	t.Run("guide", func(t *testing.T) { testGuide(t, dir) })
 }
 
-func testCluster(t *testing.T, dir string, p platform) {
-	for _, tool := range []string{"dpkg", "unshare", "ip", "/lib/systemd/systemd"} {
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// poll repeats try until it succeeds, for at most a minute.
+func poll(t *testing.T, try func() error) {
+	t.Helper()
+	limit := time.Now().Add(time.Minute)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(limit) {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// expect runs a command. It returns an error unless the command succeeds and prints want. The amount
+// of white space does not matter.
+func expect(cmd *exec.Cmd, want string) (string, error) {
+	cmd.WaitDelay = 5 * time.Second
+	out, err := cmd.CombinedOutput()
+	if err == nil && !strings.Contains(normalize(string(out)), normalize(want)) {
+		err = fmt.Errorf("the output does not contain %q", want)
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", cmd, err, out)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+func normalize(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// needRoot skips the test unless it runs as root and finds the tools.
+func needRoot(t *testing.T, tools ...string) {
+	t.Helper()
+	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			skip(t, err.Error())
 		}
 	}
 	if os.Geteuid() != 0 {
-		skip(t, "containers need root")
+		skip(t, "namespaces need root")
 	}
-	next, err := newRelease("0.1.1", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = os.RemoveAll(next.work) }()
-	next.out = dir
-	for _, step := range []func() error{
-		func() error { return next.compile(p) },
-		func() error { return next.writeTexts(p) },
-		func() error { return next.writeText(thirdParty, "") },
-		func() error { return next.packages(p) },
-		func() error { return os.CopyFS(dir, os.DirFS("testdata")) },
-	} {
-		if err := step(); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	cgroup := newCgroup(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", "-mn", "--fork", "--kill-child", "sh", filepath.Join(dir, "cluster.sh"), cgroup, dir)
-	out, err := cmd.CombinedOutput()
-	if err == nil {
-		return
-	}
-	t.Errorf("%v\n%s", err, out)
-	for _, pattern := range []string{"*.console", "*.log", "*.agent"} {
-		names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the pattern is valid
-		for _, name := range names {
-			text, err := os.ReadFile(name)
-			t.Logf("%s: %v\n%s", filepath.Base(name), err, text)
-		}
-	}
-}
-
-// newCgroup returns a control group for the containers, which ends with the test.
-func newCgroup(t *testing.T) string {
-	t.Helper()
-	out, err := exec.Command("findmnt", "-n", "-o", "TARGET", "-t", "cgroup2").Output()
-	top, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	if err != nil || top == "" {
-		skip(t, "there are no control groups of version 2")
-	}
-	group, err := os.MkdirTemp(top, "gossip-release-")
-	if err != nil {
-		skip(t, err.Error())
-	}
-	t.Cleanup(func() {
-		var dirs []string
-		_ = filepath.WalkDir(group, func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() {
-				dirs = append([]string{path}, dirs...)
-			}
-			return nil
-		})
-		for _, dir := range dirs {
-			_ = os.Remove(dir)
-		}
-	})
-	return group
 }
 
 func skip(t *testing.T, reason string) {

@@ -1,8 +1,8 @@
 # Configuration of the gossip agent. The agent reads all files in this directory that end in .hcl or
 # .json. "man gossip" and docs/settings.md describe the settings.
 #
-#   test changes:   gossip agent -check -config-dir=/etc/gossip/agent.d
-#   apply changes:  systemctl reload gossip
+#   test changes:   sudo gossip agent -check -config-dir=/etc/gossip/agent.d
+#   apply changes:  sudo systemctl reload gossip
 
 # Encryption key. All hosts of a cluster need the same file. The installation creates a new key: copy
 # the file of the first host to the others.

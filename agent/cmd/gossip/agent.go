@@ -191,6 +191,9 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if err := systemd.Notify(systemd.Ready); err != nil {
 		p.complain("%w", err)
 	}
+	if c.ready != nil {
+		c.ready(p.signals)
+	}
 	return p.end(p.wait(ctx))
 }
 

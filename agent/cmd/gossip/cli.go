@@ -20,6 +20,9 @@ type cli struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
+	// ready, if not nil, is called when the agent has started. The Windows service sends its requests
+	// to the channel.
+	ready func(signals chan<- os.Signal)
 }
 
 // exitNoCommand is the exit code if the command is missing or unknown (Serf reference 5.1).

@@ -4,14 +4,9 @@
 // on one line, and that lists are sorted.
 package main
 
-import (
-	"context"
-	"os"
-
-	"github.com/gossip/gossip/agent/subprocess"
-)
+import "os"
 
 func main() {
 	c := &cli{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
-	os.Exit(subprocess.ReapOrphans(func() int { return c.run(context.Background(), os.Args[1:]) }))
+	os.Exit(c.main(os.Args[1:]))
 }

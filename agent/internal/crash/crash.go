@@ -20,9 +20,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -78,7 +78,7 @@ func outcomeOf(err error) outcome {
 	switch {
 	case err == nil:
 		return accepted
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, errno.ConnRefused):
 		return refused
 	}
 	return unknown

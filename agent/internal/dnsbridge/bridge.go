@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/dnssec"
@@ -141,7 +141,7 @@ func (b *Bridge) copied() *zone.Zone {
 func (b *Bridge) ready() bool { return !b.unsynced.Load() && (b.cfg.Ready == nil || b.cfg.Ready()) }
 
 // Start builds the first zone and serves it. If the address is in use, the error wraps
-// syscall.EADDRINUSE. After an error, nothing is left running. It must be called at most once.
+// errno.AddrInUse. After an error, nothing is left running. It must be called at most once.
 func (b *Bridge) Start() error {
 	snap, newer := b.store.Watch()
 	again := b.apply(snap)
@@ -149,7 +149,7 @@ func (b *Bridge) Start() error {
 		if errors.Is(err, dnsserver.ErrTLS) {
 			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr", b.cfg.Server.TLSAddr, err)
 		}
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if errors.Is(err, errno.AddrInUse) {
 			return fmt.Errorf("cannot serve DNS on %s: the address is taken (%w); choose another with -dns-addr, or disable DNS with -dns-addr=\"\"",
 				b.cfg.Server.Addr, err)
 		}

@@ -140,7 +140,8 @@ func systemdResolved(v values) string {
 		}
 		fmt.Fprintf(&b, "[Unit]\nDescription=Forward DNS queries for %s. to the gossip agent\nAfter=systemd-resolved.service\nPartOf=systemd-resolved.service\n\n", v.name)
 		b.WriteString("[Service]\nType=oneshot\nRemainAfterExit=yes\n")
-		fmt.Fprintf(&b, "ExecStart=-ip link add %s type dummy\nExecStart=ip address replace 192.0.2.1/32 dev %[1]s\nExecStart=ip link set %[1]s up\n", link)
+		fmt.Fprintf(&b, "ExecStart=-ip link add %s type dummy\n# For kernels without dummy links.\nExecStart=-ip link add %[1]s type bridge\n"+
+			"ExecStart=ip address replace 192.0.2.1/32 dev %[1]s\nExecStart=ip link set %[1]s up\n", link)
 		fmt.Fprintf(&b, "ExecStart=resolvectl dns %s %s\nExecStart=resolvectl domain %[1]s ~%[3]s\nExecStart=resolvectl default-route %[1]s no\n",
 			link, v.join(netip.AddrPort.String, " "), v.name)
 		if len(v.Anchor) == 0 {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"syscall"
 
 	"github.com/hashicorp/go-multierror"
 
+	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/history"
 )
 
@@ -131,7 +131,7 @@ func explain(err error, encrypted bool, cluster string) error {
 		hint = "the peer encrypts its gossip; start with the cluster's key (-encrypt or -keyring-file)"
 	case strings.Contains(text, "encryption is configured but remote state is not encrypted"):
 		hint = "the peer does not encrypt its gossip; start without a key, or configure the key of this cluster there"
-	case strings.HasSuffix(text, "EOF"), strings.Contains(text, syscall.ECONNRESET.Error()):
+	case strings.HasSuffix(text, "EOF"), strings.Contains(text, errno.ConnReset.Error()):
 		hard = false
 		switch {
 		case cluster != "":
@@ -141,7 +141,7 @@ func explain(err error, encrypted bool, cluster string) error {
 		default:
 			hint = "the peer hung up without an answer; it may want an encryption key, or not be an agent"
 		}
-	case strings.Contains(text, syscall.ECONNREFUSED.Error()):
+	case strings.Contains(text, errno.ConnRefused.Error()):
 		hint, hard = "nothing listens there; is the agent running?", false
 	case strings.Contains(text, "strconv.Parse"), strings.Contains(text, "lookup : "):
 		hint, hard = "write HOST or HOST:PORT, with a port up to 65535", false

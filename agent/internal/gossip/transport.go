@@ -10,12 +10,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/errno"
 )
 
 const (
@@ -66,7 +67,7 @@ func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func
 	}
 	err := t.listen(bindAddr, bindPort)
 	for range portTries - 1 {
-		if bindPort != 0 || !errors.Is(err, syscall.EADDRINUSE) {
+		if bindPort != 0 || !errors.Is(err, errno.AddrInUse) {
 			break
 		}
 		err = t.listen(bindAddr, bindPort)
@@ -110,13 +111,13 @@ type BindError struct {
 
 func (e *BindError) Error() string {
 	cause := e.Err
-	if errors.Is(cause, syscall.EADDRINUSE) {
-		cause = fmt.Errorf("the address is taken by another program (%w)", syscall.EADDRINUSE)
+	if errors.Is(cause, errno.AddrInUse) {
+		cause = fmt.Errorf("the address is taken by another program (%w)", errno.AddrInUse)
 	}
 	return fmt.Sprintf("cannot listen for gossip on %s: %v; choose another address with -bind", e.Addr, cause)
 }
 
-// Unwrap returns the cause, such as syscall.EADDRINUSE.
+// Unwrap returns the cause, such as errno.AddrInUse.
 func (e *BindError) Unwrap() error { return e.Err }
 
 // port returns the bound port, which is the same for UDP and TCP.

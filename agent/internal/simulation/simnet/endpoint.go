@@ -8,10 +8,11 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/errno"
 )
 
 // ErrAddrInUse means that the address already has an endpoint.
@@ -124,7 +125,7 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	peer, rejected := n.endpoints[to], n.rejects("tcp", e.addr, to)
 	n.mu.Unlock()
 	if peer == nil || rejected {
-		return nil, syscall.ECONNREFUSED
+		return nil, errno.ConnRefused
 	}
 	near, here := net.Pipe()
 	far, there := net.Pipe()
@@ -137,7 +138,7 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	}
 	if !peer.keep(remote) {
 		_, _ = local.Close(), remote.Close()
-		return nil, syscall.ECONNREFUSED
+		return nil, errno.ConnRefused
 	}
 	select {
 	case peer.streams <- remote:
@@ -147,7 +148,7 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 		n.counters.Overflowed++
 		n.mu.Unlock()
 		_, _ = local.Close(), remote.Close()
-		return nil, syscall.ECONNREFUSED
+		return nil, errno.ConnRefused
 	}
 }
 

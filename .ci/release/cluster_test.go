@@ -1,0 +1,311 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+const web1, web2, edge = "web-1", "web-2", "edge"
+
+var allHosts = []string{web1, web2, edge}
+
+// testGuide follows the operations guide on three fresh hosts, with the packages in dir. It fails if
+// the guide has a command that was not executed.
+func testGuide(t *testing.T, dir string) {
+	c := boot(t, dir)
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"setup", c.setup}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
+		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
+		{"replace", c.replace}, {"purge", c.purge},
+	} {
+		start := time.Now()
+		step.run()
+		t.Logf("%s: %.1f s", step.name, time.Since(start).Seconds())
+	}
+	for _, command := range c.guide.missing(c.executed) {
+		t.Errorf("neither executed nor marked with \"# Not executed by tests: REASON\": %s", command)
+	}
+}
+
+// setup uses only commands of the guide.
+func (c *cluster) setup() {
+	c.follow("SECURITY", "nft -f", allHosts...)
+	c.follow("service", "./gossip_", allHosts...)
+	c.follow("service", "ssh web-2", web1)
+	c.follow("service", "retry_join", allHosts...)
+	c.follow("service", "web.hcl", web1, web2)
+	c.healthy()
+	c.await(edge, "gossip info", "encrypted = true")
+	c.await(edge, "gossip dns check || true", "do not find")
+	c.follow("service", "gossip-dns", allHosts...)
+	c.follow("service", "install haproxy", edge)
+	c.follow("service", "-no-reload", edge)
+}
+
+// healthy waits until all hosts see each other and both web servers.
+func (c *cluster) healthy() {
+	c.Helper()
+	for _, host := range allHosts {
+		c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
+		c.shows("service", "gossip members", host)
+		c.shows("service", "gossip service ls", host)
+	}
+}
+
+// underLoad runs change while edge sends requests through HAProxy, resolves both web servers, and
+// writes entries. No request may fail, and no member may be marked as failed.
+func (c *cluster) underLoad(change func()) {
+	c.Helper()
+	c.run(edge, `rm -f stop rounds; (n=0; set +e; until [ -e stop ]; do
+		n=$((n + 1))
+		curl -fsS http://10.0.0.13/ >/dev/null
+		[ "$(gossip resolve web.service | grep -c 10.0.0)" = 2 ] || echo "DNS has lost a server"
+		gossip kv put load $n >/dev/null
+	done; echo $n >rounds) >errors 2>&1 </dev/null &`)
+	change()
+	c.await(edge, "touch stop; test -s rounds", "")
+	if errors := c.run(edge, "cat errors"); errors != "" {
+		c.Errorf("under load: %s", errors)
+	}
+	rounds := c.run(edge, "cat rounds")
+	c.await(web2, "gossip kv get load", rounds)
+	c.Logf("%s rounds of load", rounds)
+	if log := c.run(edge, "sudo journalctl -u gossip"); !strings.Contains(log, "EventMemberJoin") ||
+		strings.Contains(log, "EventMemberFailed") || strings.Contains(log, "EventMemberLeave") {
+		c.Errorf("edge should have seen only joins:\n%s", log)
+	}
+}
+
+func (c *cluster) upgrade() {
+	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
+	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
+	before := c.run(web2, files)
+	c.underLoad(func() {
+		c.follow("upgrade", "gossip_0.2.0", web2)
+		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.2.0"`)
+		c.follow("upgrade", "--allow-downgrades", web2)
+		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.1.0"`)
+	})
+	c.await(web2, files, before)
+	c.await(web2, "gossip version", runtime.Version())
+	c.await(web2, "man gossip", "-retry-join")
+	c.run(web2, "gossip completion bash | diff -B - /usr/share/bash-completion/completions/gossip")
+}
+
+func (c *cluster) encryption() {
+	for _, host := range allHosts {
+		c.run(host, "sudo systemctl stop gossip; sudo sed -i 's/^keyring_file/#&/' /etc/gossip/agent.d/agent.hcl")
+	}
+	for _, host := range allHosts {
+		c.run(host, "sudo systemctl start gossip")
+	}
+	c.healthy()
+	c.await(edge, "gossip info", "encrypted = false")
+	c.follow("encryption", "gossip.keyring", web1)
+	key := c.run(web1, "gossip keygen")
+	for _, host := range allHosts {
+		c.run(host, "KEY="+key+"\n"+c.script("encryption", "init -key"))
+		c.run(host, "sudo sed -i 's/^#keyring_file/keyring_file/' /etc/gossip/agent.d/agent.hcl")
+	}
+	for _, mode := range []string{"accept", "send", "require"} {
+		for _, host := range allHosts {
+			c.run(host, "MODE="+mode+"\n"+c.script("encryption", "encrypt_mode"))
+			c.await(host, "gossip reachability", "live members: 3")
+		}
+		if mode != "require" {
+			c.await(edge, "! gossip keys -list", `encrypt_mode is "`+mode)
+		}
+	}
+	c.await(edge, "gossip info", "encrypted = true")
+	c.follow("encryption", "OLD=", web1)
+	if strings.Contains(c.run(edge, "sudo cat /var/lib/gossip/keyring"), key) {
+		c.Error("edge still has the old key after the rotation")
+	}
+}
+
+func (c *cluster) permissions() {
+	c.run(web1, "echo 'no_such_setting = 1' | sudo tee /etc/gossip/agent.d/handlers.hcl; ! sudo systemctl reload gossip")
+	c.run(web1, `sudo install -d -o gossip /srv/app
+		echo 'gossip ALL=NOPASSWD: /usr/bin/id' | sudo tee /etc/sudoers.d/gossip
+		echo 'event_handlers = ["query:write=touch /srv/app/x && echo written; true", "query:id=sudo id; true", "user:deploy=exit 3"]' |
+			sudo tee /etc/gossip/agent.d/handlers.hcl
+		sudo systemctl reload gossip`)
+	c.await(web1, "gossip query -node web-1 write", "Read-only file system")
+	c.follow("service", "ReadWritePaths", web1)
+	c.await(web1, "gossip query -node web-1 write", "written")
+	c.await(web1, "gossip query -node web-1 id", "no new privileges")
+	c.follow("service", "handlers.conf", web1)
+	c.await(web1, "gossip query -node web-1 id", "uid=0")
+	c.run(edge, "systemd-analyze verify gossip.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
+}
+
+func (c *cluster) monitoring() {
+	c.run(web1, c.script("monitoring", "token new")+"\necho $TOKEN >token")
+	c.follow("monitoring", "metrics.hcl", web2)
+	c.await(web1, "TOKEN=$(cat token)\n"+c.script("monitoring", "Bearer"), `gossip_members{status="alive"} 3`)
+	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
+	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
+	c.run(web2, "sudo rm /etc/gossip/agent.d/metrics.hcl; sudo systemctl restart gossip")
+	c.healthy()
+}
+
+func (c *cluster) backup() {
+	c.run(web1, "gossip kv put color blue")
+	c.follow("operations", "kv export", web1)
+	c.run(web1, "gossip kv rm color; gossip kv history color")
+	c.await(edge, "! gossip kv get color", "")
+	c.run(web1, "gossip kv import entries.json")
+	c.await(edge, "gossip kv get color", "blue")
+}
+
+// troubleshooting causes the problems of the page.
+func (c *cluster) troubleshooting() {
+	const page = "troubleshooting"
+	c.shows(page, "does not exist (NXDOMAIN)", edge)
+	c.run(edge, "gossip tags -set svc:db=5432; gossip tags -set svc:db=5432,drain -set role=edge")
+	c.shows(page, "no A record", edge)
+	c.shows(page, "no SRV record", edge)
+	c.await(edge, "gossip service ls -all db", "drain")
+	c.run(edge, "gossip tags -delete svc:db -delete role")
+	c.await(edge, "! "+c.script(page, "deploy broken"), "exit status 3")
+	c.run(edge, `payload=-1; gossip event -- deploy "$payload"`)
+	c.follow(page, "gossip-lbsync why", edge)
+	c.await(web1, "gossip why web-2; gossip why -all web-2; gossip members -detailed; gossip rtt web-2", "rtt")
+	c.await(web1, "timeout 0.5 gossip monitor -log-level debug || true", "[INFO]")
+
+	c.run(web2, "sudo nft insert rule inet gossip input udp dport 7946 drop")
+	c.await(web1, "! "+c.script(page, "gossip doctor"), "allow UDP port 7946 on 10.0.0.12")
+	c.run(web2, "sudo nft flush ruleset")
+
+	key := c.run(web1, "gossip keygen")
+	c.await(web1, "gossip keys -install "+key, "")
+	c.run(edge, "sudo systemctl stop gossip")
+	c.shows(page, "connection refused", edge)
+	c.await(web1, "gossip members -status failed", edge)
+	refusal := c.guide.find(c.T, "encryption", "has failed")
+	c.await(web1, "NEW="+key+"; ! "+refusal.script, refusal.output)
+	c.run(edge, "sudo systemctl start gossip; gossip join web-1")
+	c.healthy()
+}
+
+// replace loses web-1 with its data, and installs it again from the backup of the keyring.
+func (c *cluster) replace() {
+	c.run(web1, "sudo systemctl stop gossip")
+	c.await(edge, "gossip members -status failed", web1)
+	c.follow("install", "purge", web1)
+	c.follow("operations", "force-leave", edge)
+	c.follow("install", "apt install", web1)
+	c.run(web1, "sudo cp keyring /var/lib/gossip/keyring")
+	c.follow("service", "retry_join", web1)
+	c.follow("service", "web.hcl", web1)
+	c.healthy()
+	c.follow("operations", "reachability", web1)
+	c.await(web1, "gossip kv get color", "blue")
+}
+
+func (c *cluster) purge() {
+	c.run(edge, "sudo cp /usr/bin/gossip /usr/local/bin/; sudo systemctl disable --now gossip-dns; sudo apt purge gossip-lbsync")
+	c.follow("install", "purge", edge)
+	c.await(web1, "gossip members -status left", edge)
+	if left := c.run(edge, `sudo find /etc /usr /var -name '*gossip*' ! -name gossip-dns.service ! -path '/usr/local/*'
+		grep gossip /etc/passwd /etc/group /proc/[0-9]*/comm -s || true`); left != "" {
+		c.Errorf("after the purge, edge still has:\n%s", left)
+	}
+	c.follow("service", "useradd", edge)
+
+	c.run(web2, "gossip leave; sudo systemctl disable gossip")
+	c.await(web2, "! systemctl is-active gossip", "inactive")
+	c.follow("troubleshooting", "-prune", web1)
+	c.await(web1, "! gossip members web-2", "")
+}
+
+// cluster is the hosts of .ci/hosts.
+type cluster struct {
+	*testing.T
+	dir      string
+	guide    guide
+	executed []string
+}
+
+func boot(t *testing.T, dir string) *cluster {
+	needRoot(t, "mmdebstrap", "unshare", "ip")
+	c := &cluster{T: t, dir: dir, guide: readGuide(t)}
+	cmd := exec.Command("../hosts", "up", dir)
+	cmd.Stderr = t.Output()
+	stdin, err := cmd.StdinPipe()
+	check(t, err)
+	stdout, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	t.Cleanup(func() {
+		for _, host := range allHosts {
+			if t.Failed() {
+				log, _ := c.try(host, "sudo journalctl -n 30 -u 'gossip*'", "")
+				t.Log(log)
+			}
+		}
+		_ = stdin.Close()
+		check(t, cmd.Wait())
+	})
+	if !bufio.NewScanner(stdout).Scan() {
+		t.Fatal("the hosts did not boot")
+	}
+	for _, host := range allHosts {
+		c.run(host, `echo 'APT::Get::Assume-Yes "true";' | sudo tee /etc/apt/apt.conf.d/yes`)
+	}
+	return c
+}
+
+func (c *cluster) try(host, script, want string) (string, error) {
+	c.executed = append(c.executed, script)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
+	return expect(exec.CommandContext(ctx, "../hosts", "on", c.dir, host, script), want)
+}
+
+// run runs a script once, and returns its output.
+func (c *cluster) run(host, script string) string {
+	c.Helper()
+	out, err := c.try(host, script, "")
+	check(c.T, err)
+	return out
+}
+
+// await repeats a script until it succeeds and prints want.
+func (c *cluster) await(host, script, want string) {
+	c.Helper()
+	poll(c.T, func() error {
+		_, err := c.try(host, script, want)
+		return err
+	})
+}
+
+// script returns the commands of the block that contains the text.
+func (c *cluster) script(page, text string) string {
+	c.Helper()
+	return c.guide.find(c.T, page, text).script
+}
+
+// follow runs the block that contains the text.
+func (c *cluster) follow(page, text string, hosts ...string) {
+	c.Helper()
+	for _, host := range hosts {
+		c.run(host, c.script(page, text))
+	}
+}
+
+// shows repeats a command of the guide until it prints the output that the guide shows.
+func (c *cluster) shows(page, text, host string) {
+	c.Helper()
+	e := c.guide.find(c.T, page, text)
+	c.await(host, e.script+" || true", e.output)
+}

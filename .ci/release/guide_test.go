@@ -1,0 +1,110 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// guidePages are the pages of the operations guide.
+var guidePages = []string{
+	"install", "service", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
+	"troubleshooting", "SECURITY",
+}
+
+// example is a code block with commands, one command behind a prompt, or a command in a sentence.
+type example struct {
+	page, script string
+	output       string // of a command behind a prompt
+	inline       bool
+	executedBy   string // the name of a test other than TestRelease
+}
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^(?:<!-- Executed by (\\w+)\\. -->\n)?( *)```(\\w*)\n(.*?)^ *```")
+	command     = regexp.MustCompile(`^(sudo|gossip|gossip-lbsync|systemctl|journalctl|curl|docker|man)\s`)
+	codeSpan    = regexp.MustCompile("`([^`]+)`")
+	notExecuted = regexp.MustCompile(`^(#|rem) Not executed by tests: \w`)
+	placeholder = regexp.MustCompile(`\b(NAME|KEY)\b`)
+)
+
+// parsePage returns the commands of a page, except those that are marked as not executed.
+func parsePage(page, text string) (list []example) {
+	for _, m := range codeBlock.FindAllStringSubmatch(text, -1) {
+		test, language, code := m[1], m[3], strings.ReplaceAll("\n"+m[4], "\n"+m[2], "\n")
+		switch script := strings.TrimSpace(code); {
+		case notExecuted.MatchString(script):
+		case slices.Contains([]string{"sh", "bash", "shell", "bat", "powershell"}, language) || command.MatchString(script):
+			list = append(list, example{page: page, script: script, executedBy: test})
+		default:
+			for _, session := range strings.Split(code, "\n$ ")[1:] {
+				script, output, _ := strings.Cut(session, "\n")
+				list = append(list, example{page: page, script: script, output: output, executedBy: test})
+			}
+		}
+	}
+	for _, m := range codeSpan.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		if command.MatchString(m[1]) {
+			list = append(list, example{page: page, script: normalize(m[1]), inline: true})
+		}
+	}
+	return list
+}
+
+type guide []example
+
+func readGuide(t *testing.T) (g guide) {
+	t.Helper()
+	for _, page := range guidePages {
+		text, err := os.ReadFile(filepath.Join(root, "docs", page+".md"))
+		check(t, err)
+		g = append(g, parsePage(page, string(text))...)
+	}
+	return g
+}
+
+// find returns the first block of a page that contains the text.
+func (g guide) find(t *testing.T, page, text string) example {
+	t.Helper()
+	i := slices.IndexFunc(g, func(e example) bool {
+		return e.page == page && !e.inline && strings.Contains(e.script+"\n"+e.output, text)
+	})
+	if i < 0 {
+		t.Fatalf("docs/%s.md has no block with %q", page, text)
+	}
+	return g[i]
+}
+
+// missing returns the commands that are not part of an executed script.
+func (g guide) missing(executed []string) (list []string) {
+	for _, e := range g {
+		pattern := regexp.MustCompile(placeholder.ReplaceAllString(regexp.QuoteMeta(e.script), `\S+`) + `($|[\s;)])`)
+		if e.executedBy == "" && !slices.ContainsFunc(executed, pattern.MatchString) {
+			list = append(list, e.page+": "+e.script)
+		}
+	}
+	return list
+}
+
+func TestMissingCommands(t *testing.T) {
+	page := strings.ReplaceAll("'gossip why NAME', 'gossip key', 'bind'\n  '''sh\n  a\n  b\n  '''\n'''sh\nc\n'''\n"+
+		"'''\n$ d\noutput\n'''\n'''sh\n# Not executed by tests: reason.\ne\n'''\n'''hcl\nf = 1\n'''\n", "'", "`")
+	got := guide(parsePage("p", page)).missing([]string{"a\nb", "gossip why web-1", "gossip keys"})
+	if want := []string{"p: c", "p: d", "p: gossip key"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestExecutedByOtherTests checks that the tests that the guide names exist, and read the page.
+func TestExecutedByOtherTests(t *testing.T) {
+	for _, e := range readGuide(t) {
+		if e.executedBy != "" &&
+			exec.Command("git", "-C", root, "grep", "-qF", "--untracked", "--all-match", "-e", "func "+e.executedBy+"(", "-e", e.page, "*_test.go").Run() != nil {
+			t.Errorf("docs/%s.md names %s, but no such test reads the page", e.page, e.executedBy)
+		}
+	}
+}

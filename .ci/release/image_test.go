@@ -1,0 +1,38 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// imageScript runs in its own namespaces, so its processes and mounts end with it.
+const imageScript = `
+example=$1 programs=$2 storage=$3
+b() { buildah --root "$storage/root" --runroot "$storage/run" --storage-driver vfs "$@"; }
+field() { b inspect --type image --format "{{range $1}}{{.}} {{end}}" gossip; }
+export BUILDAH_ISOLATION=chroot
+ip link set lo up
+b build --format docker -t gossip --build-arg PROGRAM=gossip -f "$example/Containerfile" "$programs"
+b from --name agent --pull=false gossip
+health=$(field "slice .Docker.Config.Healthcheck.Test 1")
+if b run agent $health; then exit 1; fi
+
+b run -v "$example:/etc/gossip:ro" agent $(field .Docker.Config.Entrypoint) $(field .Docker.Config.Cmd) \
+	-bind=127.0.0.1 -config-dir=/etc/gossip &
+until b run agent $health >/dev/null; do kill -0 $!; sleep 0.1; done
+b run agent gossip service ls | grep web
+haproxy -c -f "$example/haproxy.cfg"
+find "$storage" -name kv.db -printf 'data of user %U'
+`
+
+// testImage builds the Containerfile, and runs the image with the configuration of the Compose file.
+// The health check must fail without an agent, and the agent must save its data without being root.
+func testImage(t *testing.T, programs string) {
+	needRoot(t, "buildah", "haproxy", "unshare", "ip")
+	example, err := filepath.Abs(filepath.Join(root, "examples", "containers"))
+	check(t, err)
+	_, err = expect(exec.Command("timeout", "-s", "KILL", "120", "unshare", "-mnp", "--mount-proc", "--kill-child",
+		"sh", "-euc", imageScript, "sh", example, programs, t.TempDir()), "data of user 65532")
+	check(t, err)
+}

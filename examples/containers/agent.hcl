@@ -1,0 +1,5 @@
+retry_join     = ["edge", "web-1", "web-2"]
+retry_interval = "1s"
+
+# A stopped container often does not return, or returns with another address.
+leave_on_terminate = true
