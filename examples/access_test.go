@@ -101,7 +101,7 @@ func TestTokens(t *testing.T) {
 	env := []string{"GOSSIP_RPC_ADDR=" + a.RPC, "GOSSIP_TOKEN_FILE=" + must(s.Write("token", token))(t)}
 	prints(ctx, t, s, env, 0, "", "gossip", "tags", "-set", "a=b")
 	prints(ctx, t, s, env, 1, "level", "gossip", "keys", "-list")
-	stream := request(ctx, t, "GET", addr+"/v1/gossip/changes?token="+token, "")
+	stream := request(ctx, t, "GET", addr+"/v1/gossip/events?token="+token, "")
 	rpc := must(client.Dial(ctx, client.Config{Addr: a.RPC, AuthKey: token}))(t)
 	defer rpc.Close()
 	read := func(path string) string { return string(must(io.ReadAll(request(ctx, t, "GET", addr+path, "")))(t)) }

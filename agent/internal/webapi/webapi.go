@@ -60,7 +60,7 @@ const replicationWait = 3 * time.Second
 // maxRecent limits the changes of the last hour in an answer.
 const maxRecent = 1000
 
-// endpoints by path. Names of members and keys are parameters, because they can contain any character.
+// endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
 var endpoints = map[string]endpoint{
 	"view": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return viewOf(s.cfg.View.Load()), nil }},
 	"info": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return s.cfg.Backend.Stats(), nil }},
@@ -68,7 +68,8 @@ var endpoints = map[string]endpoint{
 		return s.cfg.History.Changes(time.Now().Add(-time.Hour), maxRecent), nil
 	}},
 	"why": {http.MethodGet, access.Read, func(s *Server, r *http.Request) (any, error) {
-		return s.cfg.Backend.Why(r.Context(), api.WhyRequest{Node: r.FormValue("node"), All: r.Form.Has("all")})
+		_, node := route(r)
+		return s.cfg.Backend.Why(r.Context(), api.WhyRequest{Node: node, All: r.URL.Query().Has("all")})
 	}},
 	"doctor": {http.MethodPost, access.Read, func(s *Server, r *http.Request) (any, error) { // sends packets to all members
 		return s.cfg.Backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
@@ -92,17 +93,27 @@ var endpoints = map[string]endpoint{
 
 func done(*Server, *http.Request) (any, error) { return api.Done{}, nil }
 
+// route returns the path of the endpoint, and the NODE of why/NODE, which can contain slashes.
+func route(r *http.Request) (path, node string) {
+	path = strings.TrimPrefix(r.URL.Path, Prefix)
+	if node, ok := strings.CutPrefix(path, "why/"); ok {
+		return "why", node
+	}
+	return path, ""
+}
+
 // Level returns what a request needs.
 func (s *Server) Level(r *http.Request) access.Level {
-	return max(access.Read, endpoints[strings.TrimPrefix(r.URL.Path, Prefix)].level)
+	path, _ := route(r)
+	return max(access.Read, endpoints[path].level)
 }
 
 // ServeHTTP answers a request below Prefix.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	path, _ := route(r)
 	e, ok := endpoints[path]
 	switch {
-	case path == "changes" && r.Method == http.MethodGet:
+	case path == "events" && r.Method == http.MethodGet:
 		stream(w, r, s.members, s.entries, s.events)
 		return
 	case !ok:

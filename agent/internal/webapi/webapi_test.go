@@ -68,7 +68,7 @@ func TestRequests(t *testing.T) {
 		level        access.Level
 	}{
 		{"GET", "view", 200, `"name":"n1","addr":"10.0.0.1:1","status":"alive"`, access.Read},
-		{"GET", "why?node=%3Cb%3E", 200, `"note":"\u003cb\u003e"`, access.Read},
+		{"GET", "why/%3C%2Fb%3E", 200, `"note":"\u003c/b\u003e"`, access.Read},
 		{"GET", "why", 400, "name a node", access.Read},
 		{"POST", "event?name=deploy&payload=v+2&wait=3", 200, `"ok":true`, access.Operate},
 		{"GET", "targets?service=web", 200, "[]", access.Read}, // without a port
@@ -122,7 +122,7 @@ func TestStream(t *testing.T) {
 	defer server.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+Prefix+"changes", http.NoBody)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+Prefix+"events", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,7 @@ export function member(name) {
   const source = el('p.hint');
   let all = false, seen, loading = false, since;
   const load = async () => {
-    const story = await get('gossip/why?' + new URLSearchParams(all ? {node: name, all: ''} : {node: name}));
+    const story = await get(`gossip/why/${encodeURIComponent(name)}${all ? '?all' : ''}`);
     log.update(story.entries.toReversed().map(e => ({...e, by: all && e.by})));
     since = story.since;
     const silent = story.observers.filter(o => o.error).length;
