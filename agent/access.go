@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/httpserver"
@@ -21,6 +22,9 @@ func (a *Agent) openAccess() (err error) {
 		return err
 	}
 	if _, _, err := a.socketAccess(); err != nil {
+		return err
+	}
+	if err := a.checkExposure(); err != nil {
 		return err
 	}
 	names := map[string]access.Level{}
@@ -51,13 +55,32 @@ func (a *Agent) openAccess() (err error) {
 	return err
 }
 
-// checkExposure rejects a listener for other hosts if their clients cannot have credentials.
-func (a *Agent) checkExposure(what string, addr net.Addr) error {
-	if isLocal(addr) || a.access.HasCredentials() {
+// checkExposure rejects listeners for other hosts if their clients cannot have credentials.
+func (a *Agent) checkExposure() error {
+	if a.cfg.RPCAuth != "" || a.cfg.TokensFile != "" {
 		return nil
 	}
-	return fmt.Errorf("%s on %s is open to the network, and no client has a token: set tokens_file "+
-		"(with TLS, tls_client_levels is an alternative), or listen on 127.0.0.1", what, addr)
+	for _, l := range []struct {
+		setting, addr string
+		tls           bool
+	}{{"http_addr", a.addrs.HTTP, false}, {"https_addr", a.addrs.HTTPS, true}, {"rpc_tls_addr", a.addrs.RPCTLS, true}} {
+		if l.addr == "" || strings.HasPrefix(l.addr, "unix://") || l.tls && len(a.cfg.TLSClientLevels) > 0 {
+			continue
+		}
+		addr, err := net.ResolveTCPAddr("tcp", l.addr)
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.setting, err)
+		}
+		if isLocal(addr) {
+			continue
+		}
+		missing := "tokens_file"
+		if l.tls {
+			missing += " or tls_client_levels"
+		}
+		return fmt.Errorf("%s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1", l.setting, l.addr, missing)
+	}
+	return nil
 }
 
 // rpcRestricted reports whether any setting restricts clients. If not, every RPC client may do

@@ -83,6 +83,7 @@ type Agent struct {
 	rpcAddr      string
 	checkRuns    func() uint64
 	httpAddr     net.Addr // nil: no HTTP
+	httpsAddr    net.Addr // nil: no HTTPS
 	access       *access.Guard
 	tls          *tls.Config       // nil: no TLS
 	dns          *dnsbridge.Bridge // nil if off

@@ -56,6 +56,7 @@ func (a *Agent) startHTTP() error {
 	if l, err = a.openListener("HTTPS", a.addrs.HTTPS); err != nil {
 		return err
 	}
+	a.httpsAddr = l.Addr()
 	serve(l, true)
 	return nil
 }
@@ -75,18 +76,27 @@ func (a *Agent) listenHTTP() (net.Listener, error) {
 	return l, err
 }
 
-// openListener refuses to open the agent to the network if no client has a token.
+// openListener is listen with an error that names the flag.
 func (a *Agent) openListener(what, addr string) (net.Listener, error) {
 	l, err := a.listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for %s: %w; choose another address with -%s-addr", what, err, strings.ToLower(what))
-	}
-	if err := a.checkExposure(what, l.Addr()); err != nil {
-		_ = l.Close()
-		return nil, err
 	}
 	return l, nil
 }
 
 // HTTPAddr returns the address of the HTTP server, or nil if there is none.
 func (a *Agent) HTTPAddr() net.Addr { return a.httpAddr }
+
+// WebPage returns the address of the web page, or "" if there is none.
+func (a *Agent) WebPage() string {
+	switch {
+	case a.httpAddr != nil && a.httpAddr.Network() == "tcp":
+		return "http://" + a.httpAddr.String()
+	case a.httpsAddr != nil:
+		return "https://" + a.httpsAddr.String()
+	case a.httpAddr != nil:
+		return a.httpAddr.String()
+	}
+	return ""
+}

@@ -51,7 +51,7 @@ func TestClientCertificate(t *testing.T) {
 	ca, agentKey, _ := certificate.Files(t)
 	cert, key, _ := certificate.Files(t)
 	addr := must(loopback.FreeAddr("127.0.0.1"))(t)
-	startAgent(ctx, t, s, harness.AgentConfig{Name: "secure", Auth: "unused", Args: []string{
+	a := startAgent(ctx, t, s, harness.AgentConfig{Name: "secure", Auth: "unused", Args: []string{
 		"-config-file=" + must(s.Write("auth.json", `{"rpc_auth": "unused"}`))(t), "-tag=svc:web=8123",
 		"-rpc-tls-addr=" + addr, "-tls-cert=" + ca, "-tls-key=" + agentKey, "-tls-client-ca=" + cert, "-tls-client-level=test=read",
 	}})
@@ -60,6 +60,14 @@ func TestClientCertificate(t *testing.T) {
 	prints(ctx, t, s, env, 1, "level", "gossip", "event", "deploy")
 	prints(ctx, t, s, env[:2], 1, "GOSSIP_CLIENT_CERT_FILE", "gossip", "members")
 	prints(ctx, t, s, env[:1], 1, "unknown authority", "gossip", "members")
+	if err := harness.Eventually(ctx, func() error {
+		if log := a.Log(); strings.Count(log, "TLS handshake failed") != 1 {
+			return fmt.Errorf("want one warning for the failed handshakes, got:\n%s", log)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
 
 	settings := fmt.Sprintf("{\naddress = %q\nca_file = %q\nclient_cert_file = %q\nclient_key_file = %q\n}\n", "tls://"+addr, ca, cert, key)
 	lb := `source "gossip" ` + settings + `state_dir = "state"
@@ -152,7 +160,11 @@ func TestListeners(t *testing.T) {
 	cert, key, _ := certificate.Files(t)
 	for _, flag := range []string{"-http-addr", "-https-addr", "-rpc-tls-addr"} {
 		prints(ctx, t, s, nil, 1, "set tokens_file", agent(flag+"=0.0.0.0:0", "-tls-cert="+cert, "-tls-key="+key)...)
+		prints(ctx, t, s, nil, 1, "set tokens_file", agent("-check", flag+"=0.0.0.0:0", "-tls-cert="+cert, "-tls-key="+key)...)
 	}
+	levels := agent("-check", "-tls-cert="+cert, "-tls-key="+key, "-tls-client-ca="+cert, "-tls-client-level=a=read")
+	prints(ctx, t, s, nil, 0, "is valid", append(levels, "-https-addr=0.0.0.0:0")...)
+	prints(ctx, t, s, nil, 1, "set tokens_file", append(levels, "-http-addr=0.0.0.0:0")...) // has no certificates
 	for flag, text := range map[string]string{
 		"-tokens-file=/nowhere": "/nowhere", "-socket-mode=rw": "octal", "-socket-group=no such": "no such", "-tls-client-level=a=read": "tls_client_ca",
 	} {

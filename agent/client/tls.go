@@ -47,7 +47,8 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
-		cfg.Certificates = []tls.Certificate{pair}
+		// With Certificates, a certificate of another authority is not sent, and is reported as missing.
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return cfg, nil
 }

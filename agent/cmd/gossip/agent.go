@@ -301,13 +301,9 @@ func (p *process) banner() {
 	if addr := p.agent.DNSAddr(); addr != "" {
 		dns = quoted(addr)
 	}
-	page := "off"
-	if addr := p.agent.HTTPAddr(); addr != nil && addr.Network() == "tcp" {
-		page = "http://" + addr.String()
-	}
 	rows = append(rows,
 		[2]string{"DNS addr", dns},
-		[2]string{"Web page", page},
+		[2]string{"Web page", cmp.Or(p.agent.WebPage(), "off")},
 		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "") && !p.cfg.AcceptsPlaintext())},
 		[2]string{"Snapshot", fmt.Sprint(p.agent.HasSnapshot())},
 		[2]string{"Profile", p.cfg.Profile},

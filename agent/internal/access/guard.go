@@ -63,9 +63,6 @@ func New(cfg Config) (*Guard, error) {
 	return g, err
 }
 
-// HasCredentials reports whether any client can have a level by a token or a certificate.
-func (g *Guard) HasCredentials() bool { return g.hasTokens() || len(g.cfg.Names) > 0 }
-
 func (g *Guard) hasTokens() bool { return g.cfg.TokensFile != "" || g.cfg.Secret != "" }
 
 // Level returns the level of the client's token, else that of its certificate, else the default. An

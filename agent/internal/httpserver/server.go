@@ -93,7 +93,8 @@ func (q *quietLog) Write(line []byte) (int, error) {
 		}
 		q.last = time.Now()
 	}
-	return q.out.Writer().Write(line)
+	q.out.Printf("[WARN] %s", line)
+	return len(line), nil
 }
 
 // Serve accepts connections until Close, and returns nil then. It can be called for several
@@ -142,7 +143,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !c.addr.IsLoopback():
 	case !s.local(r.Host):
-		reason = ", because the Host header does not name this host; or use its IP address"
+		reason = ", because the Host header does not name this host; or use localhost"
 	case needs > access.Read && r.Header[access.CheckHeader] != nil:
 		reason = ", because the request comes from a health check"
 	default:

@@ -2,8 +2,11 @@ package rpc
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -27,6 +30,26 @@ func needs(command string) access.Level {
 		return level
 	}
 	return access.Operate
+}
+
+// handshakeTLS reports whether the connection is ready for requests. It logs one failure a minute,
+// because any host can cause them.
+func (c *conn) handshakeTLS() bool {
+	secure, ok := c.nc.(*tls.Conn)
+	if !ok {
+		return true
+	}
+	err := secure.HandshakeContext(c.ctx)
+	if err == nil || errors.Is(err, io.EOF) || c.ctx.Err() != nil { // EOF: a check of the port
+		return err == nil
+	}
+	c.srv.mu.Lock()
+	defer c.srv.mu.Unlock()
+	if time.Since(c.srv.tlsLogged) >= time.Minute {
+		c.srv.tlsLogged = time.Now()
+		c.srv.cfg.Logger.Warn("TLS handshake failed", "client", c.name, "err", err)
+	}
+	return false
 }
 
 // allowed returns what the client may do with a token, or without one.

@@ -54,6 +54,9 @@ type conn struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, nc: nc, name: nc.RemoteAddr().String(), client: clientOf(nc), idle: time.Now(), in: frame.NewReader(nc)}
+	if nc.LocalAddr().Network() == "unix" { // its clients have no address
+		c.name = "Unix socket"
+	}
 	c.unwatch = func() {}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	return c
@@ -63,7 +66,10 @@ func newConn(s *Server, nc net.Conn) *conn {
 // closes.
 func (c *conn) serve() {
 	c.readDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
-	for c.ctx.Err() == nil && c.request() {
+	if c.handshakeTLS() {
+		c.srv.cfg.Logger.Info("Accepted client: " + c.name)
+		for c.ctx.Err() == nil && c.request() {
+		}
 	}
 	c.unwatch()
 	c.cancel()

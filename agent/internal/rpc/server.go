@@ -67,6 +67,7 @@ type Server struct {
 
 	evicted        int       // idle connections closed since evictionLogged
 	evictionLogged time.Time // when the log last had a message about them
+	tlsLogged      time.Time // when the log last had a failed TLS handshake
 }
 
 // New returns a server. Streams read events and log lines from the given sources.
@@ -183,7 +184,6 @@ func (s *Server) accept(nc net.Conn) {
 		s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name, "limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
 		c.abort()
 	default:
-		s.cfg.Logger.Info("Accepted client: " + c.name)
 		go func() {
 			defer s.wg.Done()
 			c.serve()
