@@ -78,7 +78,7 @@ func (a *Agent) checkExposure() error {
 		if l.tls {
 			missing += " or tls_client_levels"
 		}
-		return fmt.Errorf("%s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1", l.setting, l.addr, missing)
+		return fmt.Errorf("the %s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1", l.setting, l.addr, missing)
 	}
 	return nil
 }

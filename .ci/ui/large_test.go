@@ -97,7 +97,7 @@ func (c *cluster) serve(t testing.TB, real agent) string {
 	answer("gossip/info", object{"dns": object{"addr": "127.0.0.1:8600", "zone": "gossip."}})
 	answer("gossip/level/", object{})
 	answer("coordinate/nodes", c.coords)
-	mux.HandleFunc("/v1/gossip/changes", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("/v1/gossip/events", func(w http.ResponseWriter, r *http.Request) {
 		send := func(kind string, members []object) bool {
 			data, err := json.Marshal(object{"node": c.members[0]["name"], "revision": 1, "doubt": c.doubt, "members": members})
 			if err != nil {
@@ -166,6 +166,13 @@ func TestLargeCluster(t *testing.T) {
 		if rows := p.watch(view); rows > 10 {
 			t.Errorf("view %q: %.0f new rows for each change", view, rows)
 		}
+		switch view {
+		case "members": // the first members never fail
+			p.fill("input[type=search]", "alive cache-")
+			p.until(`[...document.querySelectorAll('.member .name')].slice(8, 11).map(n => n.textContent).join() === 'cache-9,cache-10,cache-11'`)
+		case "map":
+			p.until(`document.querySelectorAll('.map circle').length === 1000 && document.querySelector('.map circle.failed')`)
+		}
 		p.shot("large-" + cmp.Or(view, "overview"))
 	}
 	p.run(chromedp.EmulateViewport(360, 740, chromedp.EmulateMobile), colours("dark"))
@@ -177,13 +184,12 @@ func TestLargeCluster(t *testing.T) {
 }
 
 // BenchmarkLargeCluster measures the time from the navigation to the first frame with data, with
-// an empty cache. It also counts the tasks above 50 ms while the views open and change.
+// an empty cache. It also measures the longest task while the views open and change. On a busy
+// machine, only its processor time is meaningful.
 func BenchmarkLargeCluster(b *testing.B) {
 	real := start(b, []string{"real"})[0]
 	observe := chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: `
-			window.long = [];
-			new PerformanceObserver(list => long.push(...list.getEntries())).observe({type: 'longtask'});
 			new MutationObserver((_, self) => {
 				if (!document.querySelector('main .list > li')) return;
 				self.disconnect();
@@ -192,22 +198,23 @@ func BenchmarkLargeCluster(b *testing.B) {
 		time.Sleep(2 * time.Second) // the processes of a new session are still starting
 		return err
 	})
-	var first []float64
-	long := 0.0
+	var first, elapsed, cpu []float64
 	for b.Loop() {
-		p := open(b, largeCluster(b, real), observe)
+		p := open(b, largeCluster(b, real), observe, chromedp.Func(startTrace))
 		p.until("window.shown")
 		first = append(first, eval[float64](p, "shown"))
 		for _, view := range largeViews {
 			p.watch(view)
 		}
-		long += eval[float64](p, "long.length")
-		b.Log(eval[string](p, "`first view at ${shown | 0} ms; long tasks: ` + long.map(t => `${t.duration} ms at ${t.startTime | 0}`)"))
+		e, c := p.longestTask()
+		elapsed, cpu = append(elapsed, e), append(cpu, c)
 		p.run(chromedp.Navigate("about:blank"))
 	}
-	slices.Sort(first)
-	b.ReportMetric(first[len(first)/2], "ms/first-view")
-	b.ReportMetric(long/float64(len(first)), "long-tasks")
+	for unit, times := range map[string][]float64{"ms/first-view": first, "ms/longest-task": elapsed, "cpu-ms/longest-task": cpu} {
+		b.Logf("%s: %.0f", unit, times)
+		slices.Sort(times)
+		b.ReportMetric(times[len(times)/2], unit)
+	}
 }
 
 // An isolated agent marks all others as failed. The page must not present that as the truth.
@@ -248,6 +255,7 @@ func TestScreenshots(t *testing.T) {
 	p.shot("web-service")
 	p.visit("#/map?tag=zone")
 	p.sees("Farthest members", "us-east")
+	p.until(`document.querySelectorAll('.map circle').length === 120`)
 	p.shot("web-map")
 	dark := open(t, home, chromedp.EmulateViewport(1180, 800), colours("dark"))
 	dark.sees("1 member has failed")

@@ -105,12 +105,15 @@ func TestViews(t *testing.T) {
 	p.fill("input[type=search]", "script")
 	p.sees("1 of 3 members")
 	p.click(malicious)
-	p.sees("As observed by web-1", "join", "zone=<b>eu</b>", "the name is too long", "Since ")
+	p.sees("As observed by web-1", "join", "zone=<b>eu</b>", "the name is too long", "Since ", "gossip, protocol 5")
 	p.click("Ask all agents")
 	p.sees("As observed by 3 agents", "seen by web-2")
 	p.click("Test the connection")
 	p.sees("The test took")
 	p.shot("member")
+
+	p.visit("#/members/removed")
+	p.sees("knows no member with this name", "As observed by web-1")
 
 	p.visit("#/services")
 	p.sees("web 2 of 2")

@@ -40,6 +40,7 @@ type Member struct {
 	Tags     map[string]string  `json:"tags"`
 	Services []service.Instance `json:"services"`
 	Serf     bool               `json:"serf,omitempty"` // runs Serf
+	Protocol uint8              `json:"protocol"`       // the version that it speaks
 }
 
 func viewOf(snap *view.Snapshot) View {
@@ -50,14 +51,11 @@ func viewOf(snap *view.Snapshot) View {
 	return v
 }
 
-// gossipDelegate is the delegate protocol from which on a member runs gossip.
-const gossipDelegate = 6
-
 func member(snap *view.Snapshot, m *view.Member) Member {
 	mark := snap.Marks.Of(m.Name)
 	out := Member{
 		Name: m.Name, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since, Note: mark.Reason,
-		Flapping: mark.Suppressed, Tags: m.Tags, Services: []service.Instance{}, Serf: m.DelegateMax < gossipDelegate,
+		Flapping: mark.Suppressed, Tags: m.Tags, Services: []service.Instance{}, Serf: !m.RunsGossip(), Protocol: m.DelegateCur,
 	}
 	if services, _ := m.Instances(); services != nil { // the DNS server logs tags that cannot be read
 		out.Services = services

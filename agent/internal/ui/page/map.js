@@ -7,6 +7,7 @@ import {refreshCoordinates, state} from './state.js';
 const width = 1000, height = 680, margin = 30;
 const smallest = 2; // milliseconds across the map at least, so that noise in a fast network stays small
 const colours = 8;  // further values of a tag are grey
+const batch = 200;  // dots in a frame: 1,000 take up to 50 ms
 
 export function map(params) {
   const nameOf = event => event.target.dataset.name;
@@ -22,7 +23,8 @@ export function map(params) {
   }});
   const hint = el('p.hint', {role: 'status'}), legend = new List({key: g => g.value, row: legendRow, size: 20});
   const far = new List({key: m => m.name, row: farRow, size: 10});
-  let tag = params.get('tag') ?? '', dots = new Map(), placed;
+  let tag = params.get('tag') ?? '', placed;
+  const paint = painter(picture);
 
   const update = () => {
     refreshCoordinates();
@@ -31,9 +33,8 @@ export function map(params) {
       el('option', {value: key, selected: key === tag}, key ? `tag ${key}` : 'status')));
     const stamp = members.map(m => m.name).join('\n');
     if (placed?.coordinates !== state.coordinates || placed.stamp !== stamp) {
-      placed = {coordinates: state.coordinates, stamp};
-      dots = draw(picture, members);
-      requestAnimationFrame(update); // colours follow in another task, so that neither blocks the page
+      placed = {coordinates: state.coordinates, stamp, circles: arrange(picture, members)};
+      setTimeout(update); // the dots follow in another task, so that neither blocks the page
       return;
     }
     const own = state.coordinates.get(state.node);
@@ -41,17 +42,16 @@ export function map(params) {
     const value = m => tag ? m.tags?.[tag] ?? '(none)' : statusOf(m);
     const groups = Object.entries(countBy(members, value)).sort(([a, n], [b, k]) => k - n || compare(a, b));
     const colour = new Map(groups.map(([name], i) => [name, tag ? (i < colours ? 'c' + i : 'off') : tone(name)]));
-    for (const m of members) {
-      const dot = dots.get(m.name);
+    paint(new Map(members.map((m, i) => {
       const look = colour.get(value(m)) + (m.status === 'failed' ? ' failed' : '') + (m.name === state.node ? ' self' : '');
-      if (dot.getAttribute('class') !== look) dot.setAttribute('class', look);
-    }
+      return [m.name, {circle: placed.circles[i], look}];
+    })));
     const times = Map.groupBy(members, value);
     const query = name => !tag ? name : name === '(none)' ? '' : `${tag}=${name}`;
     legend.update(groups.map(([name, n]) => ({
       value: name, n, colour: colour.get(name), query: query(name), rtt: milliseconds(median(times.get(name).map(rtt))),
     })));
-    far.update(members.map(m => ({name: m.name, status: statusOf(m), ms: rtt(m)}))
+    far.update(members.map(m => ({name: m.name, colour: colour.get(value(m)), ms: rtt(m)}))
       .sort((a, b) => b.ms - a.ms).slice(0, 10));
     const missing = [...state.members.values()].filter(m => m.status !== 'left').length - members.length;
     const text = members.length < 2 ? 'The agents have not measured their distances yet.'
@@ -72,7 +72,7 @@ const legendRow = g => el('li', null, el('a.row.legend', {href: link('members') 
   el('span.number', null, g.rtt)));
 
 const farRow = m => el('li', null, el('a.row.legend', {href: link('members', m.name)},
-  el('span.swatch.' + tone(m.status)), el('span.name', null, m.name), el('span'),
+  el('span.swatch.' + m.colour), el('span.name', null, m.name), el('span'),
   el('span.number', null, milliseconds(m.ms))));
 
 const median = list => list.sort((a, b) => a - b)[Math.floor(list.length / 2)];
@@ -87,8 +87,36 @@ function tagKeys(members) {
   return [...values].filter(([, set]) => set.size > 1 && set.size <= most).map(([key]) => key).sort(compare);
 }
 
-/** Draws a dot for each member, and returns the dots by name. */
-function draw(picture, members) {
+/** Returns a function that shows dots by name. It changes only those that differ, a batch in each frame. */
+function painter(picture) {
+  const dots = new Map();
+  let frame;
+  const step = wanted => {
+    for (const [name, {node}] of dots) {
+      if (wanted.has(name)) continue;
+      node.remove();
+      dots.delete(name);
+    }
+    let changed = 0;
+    for (const [name, {circle, look}] of wanted) {
+      const old = dots.get(name);
+      if (old?.circle === circle && old.look === look) continue;
+      if (++changed > batch) return paint(wanted);
+      const node = svg('circle', {...circle, class: look, 'data-name': name});
+      if (old) old.node.replaceWith(node);
+      else picture.append(node);
+      dots.set(name, {circle, look, node});
+    }
+  };
+  const paint = wanted => {
+    cancelAnimationFrame(frame);
+    frame = requestAnimationFrame(() => step(wanted));
+  };
+  return paint;
+}
+
+/** Sets the scale of the picture, and returns the attributes of a circle for each member. */
+function arrange(picture, members) {
   const points = project(members.map(m => state.coordinates.get(m.name).Vec));
   const range = axis => {
     const all = points.map(p => p[axis]);
@@ -99,24 +127,22 @@ function draw(picture, members) {
   const scale = Math.min(fit(width, right - left), fit(height, bottom - top));
   const radius = members.length <= 150 ? 8 : members.length <= 1500 ? 4 : 2.5;
   const free = places(2 * radius + 2, members.length);
-  const dots = new Map();
   const box = [0, 0, width, height]; // grows if the dots need more space
-  const nodes = members.map((m, i) => {
+  const circles = points.map(point => {
     const [x, y] = free(
-      width / 2 + (points[i][0] - (left + right) / 2) * scale,
-      height / 2 + (points[i][1] - (top + bottom) / 2) * scale);
+      width / 2 + (point[0] - (left + right) / 2) * scale,
+      height / 2 + (point[1] - (top + bottom) / 2) * scale);
     const edge = radius + margin;
     box[0] = Math.min(box[0], x - edge);
     box[1] = Math.min(box[1], y - edge);
     box[2] = Math.max(box[2], x + edge);
     box[3] = Math.max(box[3], y + edge);
-    const dot = svg('circle', {cx: x, cy: y, r: radius, 'data-name': m.name});
-    dots.set(m.name, dot);
-    return dot;
+    return {cx: x, cy: y, r: radius};
   });
   picture.setAttribute('viewBox', [box[0], box[1], box[2] - box[0], box[3] - box[1]].join(' '));
-  picture.replaceChildren(ruler(scale, box[0] + margin, box[3] - margin / 2), ...nodes);
-  return dots;
+  picture.querySelector('.ruler')?.remove();
+  picture.prepend(ruler(scale, box[0] + margin, box[3] - margin / 2));
+  return circles;
 }
 
 /** Draws a line with its length in milliseconds: a round number. */

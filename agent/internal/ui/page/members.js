@@ -40,7 +40,7 @@ export function members(params) {
   const chips = el('span.chips'), count = el('span.hint', {role: 'status'});
   const list = new List({
     key: m => m.name, data: m => ({...m, rtt: m.status === 'alive' && milliseconds(roundTrip(m.name))}), row,
-    empty: 'No member matches the filter.',
+    empty: 'No member matches the filter.', size: 28, // the layout of a row takes up to 1 ms
   });
   let sorted = [];
   const update = restart => {
@@ -102,12 +102,12 @@ export function member(name) {
     fill(head, m ? [statusOf(m), m.since ?? since, m.note] : null, title);
     facts.hidden = offers.hidden = !m;
     if (m) {
-      fill(facts, [m.addr, m.tags, m.serf, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
+      fill(facts, [m.addr, m.tags, m.serf, m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
       fill(offers, m.services.map(s => ({...s, status: instanceStatus(m, s)})), services => [
         el('h2', null, 'Services and checks'),
         services.length ? el('ul.list', null, services.map(instance)) : el('p.empty', null, 'This member offers no service.')]);
     }
-    const stamp = JSON.stringify(m);
+    const stamp = JSON.stringify(m ?? null); // a removed member has a history, too
     if (stamp === seen || loading) return;
     loading = true;
     load().then(() => { seen = stamp; notify(); }, () => {}).finally(() => { loading = false; });
@@ -121,11 +121,11 @@ export function member(name) {
         : 'This agent knows no member with this name.')];
   }
 
-  function details([addr, tags, serf, rtt, zone]) {
+  function details([addr, tags, serf, protocol, rtt, zone]) {
     const texts = tagTexts(tags);
     return [['Address', el('span.mono', null, addr)],
       ['Round trip', rtt || (name === state.node ? 'this agent' : 'not measured yet')],
-      ['Agent', serf ? 'Serf' : 'gossip'], zone && ['DNS name', dnsLabel(name)
+      ['Agent', `${serf ? 'Serf' : 'gossip'}, protocol ${protocol}`], zone && ['DNS name', dnsLabel(name)
         ? el('span.mono', null, `${dnsLabel(name)}.node.${zone.replace(/\.$/, '')}`) : 'none, because the name is too long'],
       ['Tags', texts.length ? texts.map(text => el('span.tag', null, text)) : 'none'],
     ].filter(Boolean).map(([label, value]) => el('div', null, el('dt', null, label), el('dd', null, value)));

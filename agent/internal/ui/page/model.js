@@ -1,7 +1,26 @@
 // What the views derive from the members. These functions have no state.
 
-const collator = new Intl.Collator('en', {numeric: true});
-export const compare = collator.compare;
+// The next two functions avoid Intl, whose first use blocks the page while it loads its tables.
+
+/** Writes a count with commas: 1,000. */
+export const number = n => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
+
+/** Orders names without regard to case, and web-9 before web-10. */
+export function compare(first, second) {
+  const a = first.toLowerCase(), b = second.toLowerCase();
+  let i = 0;
+  while (i < a.length && a[i] === b[i]) i++;
+  if (i > 0 && digits(a, i - 1)) i--;
+  const m = digits(a, i), n = digits(b, i);
+  return (m && n && m - n) || (a > b) - (a < b);
+}
+
+/** Counts the consecutive digits at a position. */
+function digits(text, start) {
+  let end = start;
+  while (end < text.length && text[end] >= '0' && text[end] <= '9') end++;
+  return end - start;
+}
 
 /** The tone of each status: ok, warn, bad, busy or off. */
 const tones = {
@@ -16,7 +35,7 @@ export const tone = status => tones[status] ?? 'off';
 
 export const statusOf = m => m.status === 'alive' && m.flapping ? 'flapping' : m.status;
 
-export const plural = (n, one, many = one + 's') => `${n.toLocaleString('en')} ${n === 1 ? one : many}`;
+export const plural = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
 
 export function countBy(items, key) {
   const counts = Object.create(null); // keys come from members

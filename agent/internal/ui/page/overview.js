@@ -1,7 +1,7 @@
 // The state of the cluster at a glance: what needs attention, and what has changed.
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
-import {commonTag, compare, countBy, group, plural, services, statusOf, tone} from './model.js';
+import {commonTag, compare, countBy, group, number, plural, services, statusOf, tone} from './model.js';
 import {recentChanges, state} from './state.js';
 import {networkTest} from './networktest.js';
 
@@ -40,7 +40,7 @@ function headline({status, down, instances, common, doubt, services}) {
   const unhealthy = critical + warning;
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
-  const fine = alive === 1 ? 'This agent is the only member' : `All ${alive.toLocaleString('en')} members are alive`;
+  const fine = alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
   const title = parts.join(', ') || fine + (services ? ', all services are healthy' : '');
   return el('div.headline.' + (doubt ? 'warn' : tone), null,
     el('h1', null, doubt ? 'This list may be wrong' : title),
@@ -65,10 +65,10 @@ function summary({status, instances, services, node, doubt}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);
   return [
     el('a.tile.card', {href: link('members')}, el('h2', null, 'Members'),
-      el('strong', null, total(status).toLocaleString('en')),
+      el('strong', null, number(total(status))),
       meter(status, ['failed', 'flapping', 'leaving', 'alive', 'left'])),
     el('a.tile.card', {href: link('services')}, el('h2', null, 'Services'),
-      el('strong', null, services.toLocaleString('en'),
+      el('strong', null, number(services),
         el('small', null, ` with ${plural(total(instances), 'instance')}`)),
       services ? meter(instances, ['critical', 'failed', 'warning', 'flapping', 'maintenance', 'drain', 'passing'])
         : el('p.counts', null, 'No member offers a service.')),
