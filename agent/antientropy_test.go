@@ -2,6 +2,7 @@ package agent
 
 import (
 	"flag"
+	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -73,6 +74,28 @@ func TestDifferencesAreRepaired(t *testing.T) {
 		}
 		if to.kv.Get("key") == nil {
 			t.Error("the entry is missing")
+		}
+	})
+}
+
+// An agent learns a new incarnation number that gossip did not bring, although the tags are the same.
+func TestMissedIncarnationIsRepaired(t *testing.T) {
+	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
+		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
+		meta, err := wire.EncodeTags(from.Tags(), uint8(from.cfg.Protocol))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.net.Reject(func(network string, _, _ netip.AddrPort) bool { return network == "udp" })
+		if err := from.gossip.UpdateMeta(meta, time.Second); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+		time.Sleep(30 * time.Second)
+		want, _ := from.gossip.Incarnation(nthName(0))
+		if got, _ := to.gossip.Incarnation(nthName(0)); got != want || got < 2 {
+			t.Errorf("incarnation %d, want %d", got, want)
 		}
 	})
 }

@@ -35,6 +35,7 @@ type Core interface {
 // Network is the gossip layer; see package gossip.
 type Network interface {
 	Exchange(name, addr string)
+	IncarnationSum() uint32
 	Joined() <-chan struct{}
 	Intervals() (gossip, pushPull time.Duration)
 	ProbeTimeout() time.Duration
@@ -67,7 +68,7 @@ func (c *Comparer) Answer(_ string, body []byte, _ int) ([]byte, error) {
 	if !c.Core.Inspect(func(s *state.State) { d = s.Digest(request) }) {
 		return nil, peer.ErrStopped
 	}
-	d.Entries = c.Entries()
+	d.Incarnations, d.Entries = c.Network.IncarnationSum(), c.Entries()
 	return wire.EncodeDigest(d), nil
 }
 
@@ -106,15 +107,15 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 	}) {
 		return
 	}
-	m := picked[0]
-	result := c.compare(ctx, m.Name, request)
-	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash) {
+	m, incarnations := picked[0], c.Network.IncarnationSum()
+	result := c.compare(ctx, m.Name, request, incarnations)
+	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
 		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
 		c.Network.Exchange(m.Name, m.AddrPort().String())
 	}
 }
 
-func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest) Result {
+func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32) Result {
 	body := wire.EncodeDigest(request)
 	reply, err := c.Peers.Ask(ctx, member, c.Kind, body, peer.Options{
 		Tries: 1, Wait: c.Network.ProbeTimeout(),
@@ -141,6 +142,7 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 	if diff.Events {
 		c.EventsDiffer(member, d.EventsFrom, d.EventLTime)
 	}
+	diff.Members = diff.Members || d.Incarnations != incarnations
 	return ResultOf(diff)
 }
 

@@ -7,14 +7,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// withNodes calls f with memberlist's map of nodes, and with its lock held for reading.
+// withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.
 //
 // memberlist exports neither, so they are found by reflection. If another version of memberlist has
-// other fields, f is not called, and the tests of the callers fail.
+// other fields, the tests of the callers fail.
 func (g *Gossip) withNodes(f func(nodes reflect.Value)) {
 	list := reflect.ValueOf(g.list).Elem()
-	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodeMap")
-	if !lock.IsValid() || lock.Type() != reflect.TypeFor[sync.RWMutex]() || nodes.Kind() != reflect.Map {
+	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodes")
+	if !lock.IsValid() || lock.Type() != reflect.TypeFor[sync.RWMutex]() || nodes.Kind() != reflect.Slice {
 		return
 	}
 	mu := (*sync.RWMutex)(lock.Addr().UnsafePointer())
@@ -23,16 +23,36 @@ func (g *Gossip) withNodes(f func(nodes reflect.Value)) {
 	f(nodes)
 }
 
-// Incarnation returns the incarnation number of a member, which grows with each refutation.
-func (g *Gossip) Incarnation(name string) (incarnation uint32, ok bool) {
+// incarnations calls f with the name and the incarnation number of each live member.
+func (g *Gossip) incarnations(f func(name string, incarnation uint32)) {
 	g.withNodes(func(nodes reflect.Value) {
-		if node := reflect.Indirect(nodes.MapIndex(reflect.ValueOf(name))); node.Kind() == reflect.Struct {
-			if n := node.FieldByName("Incarnation"); n.Kind() == reflect.Uint32 {
-				incarnation, ok = uint32(n.Uint()), true
+		fields := nodes.Type().Elem().Elem()
+		name, _ := fields.FieldByName("Name")
+		state, _ := fields.FieldByName("State")
+		number, _ := fields.FieldByName("Incarnation")
+		for i := range nodes.Len() {
+			node := nodes.Index(i).Elem()
+			if s := memberlist.NodeStateType(node.FieldByIndex(state.Index).Int()); s == memberlist.StateAlive || s == memberlist.StateSuspect {
+				f(node.FieldByIndex(name.Index).String(), uint32(node.FieldByIndex(number.Index).Uint()))
 			}
 		}
 	})
+}
+
+// Incarnation returns the incarnation number of a live member, which grows with each refutation.
+func (g *Gossip) Incarnation(member string) (incarnation uint32, ok bool) {
+	g.incarnations(func(name string, n uint32) {
+		if name == member {
+			incarnation, ok = n, true
+		}
+	})
 	return incarnation, ok
+}
+
+// IncarnationSum returns the sum of the incarnation numbers of all live members.
+func (g *Gossip) IncarnationSum() (sum uint32) {
+	g.incarnations(func(_ string, n uint32) { sum += n })
+	return sum
 }
 
 // versionWatch notices members that may have changed from Serf to a gossip agent, or back. If the

@@ -85,7 +85,7 @@ func (s *State) DigestRequest() wire.DigestRequest {
 	return r
 }
 
-// Digest answers a request. The caller sets the field Entries.
+// Digest answers a request. The caller sets the fields Incarnations and Entries.
 func (s *State) Digest(r wire.DigestRequest) wire.Digest {
 	c := s.Clocks()
 	from := max(r.EventsFrom, s.sharedEventsFrom())

@@ -321,7 +321,7 @@ func (t *Tracker) mark(now time.Time, p *peer) view.Mark {
 		return view.Mark{}
 	case p.status == view.StatusFailed && !p.refused.IsZero():
 		m := p.mark
-		m.Reason = "no answer to probes; its host refuses connections, so only the agent is gone"
+		m.Reason = "its host refuses connections, so only the agent is gone"
 		return m
 	case p.status == view.StatusAlive:
 		since, until, out := p.penalty.Suppressed(now, t.cfg.Damping)

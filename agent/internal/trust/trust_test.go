@@ -202,7 +202,7 @@ func TestMarks(t *testing.T) {
 	got := w.assess().Marks
 	want := view.NewMarks(map[string]view.Mark{
 		name(1): {Since: at, Reason: "it had failed, and was removed with force-leave"},
-		name(2): {Since: at, Reason: "no answer to probes; its host refuses connections, so only the agent is gone"},
+		name(2): {Since: at, Reason: "its host refuses connections, so only the agent is gone"},
 		name(3): {Since: at, Reason: "it announced its leave"},
 		name(4): {Since: at, Reason: "it announced its leave"},
 	})

@@ -14,13 +14,16 @@ type DigestRequest struct {
 	// EventsFrom is the Lamport time of the oldest user events to compare.
 	EventsFrom lamport.Time
 	// Failed has hashes of the names of members that the sender lists as failed. 0 is unused.
-	Failed [12]uint32
+	Failed [13]uint32
 }
 
 // Digest summarises the state of an agent.
 type Digest struct {
 	// Members is a hash of the name, address, tags and status of all live members.
 	Members uint64
+	// Incarnations is the sum of their incarnation numbers. If an agent suspects a member with an
+	// outdated number, the member does not refute that.
+	Incarnations uint32
 	// Entries is the digest of the key-value store.
 	Entries uint64
 	// LTime, EventLTime and QueryLTime are the Lamport clocks, as in a PushPull.

@@ -63,6 +63,7 @@ func (n *node) compareDigests() {
 	c.busy = true
 	peer, life := peers[0], n.life
 	members, hash := n.serf.live()
+	hash += uint64(n.incSum)
 	result := antientropy.MembersDiffer
 	finish := n.once(func() {
 		if c.schedule.Compared(n.w.now.time(), result, members, hash) {
@@ -78,7 +79,9 @@ func (n *node) compareDigests() {
 		}
 		p.request(n.id, binary.Size(wire.Digest{}), func(*node) {
 			if n.life == life {
-				result = antientropy.ResultOf(n.serf.compare(p.serf))
+				diff := n.serf.compare(p.serf)
+				diff.Members = diff.Members || n.incSum != p.incSum
+				result = antientropy.ResultOf(diff)
 				finish()
 			}
 		})

@@ -24,7 +24,7 @@ func (w *World) StartAll(spare int) {
 		n.list = slices.Grow(n.list, size)
 		for id := range int32(size) {
 			if id != n.id {
-				n.conditions[id], n.incs[id] = alive, 1
+				n.set(id, alive, 1)
 				n.list = append(n.list, id)
 				n.serf.join(id)
 			}

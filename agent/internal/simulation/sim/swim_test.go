@@ -43,6 +43,7 @@ type node struct {
 	health     int
 	conditions []condition
 	incs       []uint32
+	incSum     uint32  // of live members
 	list       []int32 // members, in the order of probes
 	probeNext  int
 	changed    map[int32]instant // when a member became suspect or dead
@@ -73,6 +74,16 @@ type suspicion struct {
 	from     []int32 // members that suspect; the first does not count as a confirmation
 }
 
+// set stores the condition and the incarnation number of a member.
+func (n *node) set(id int32, c condition, inc uint32) {
+	if !n.conditions[id].gone() {
+		n.incSum -= n.incs[id]
+	}
+	if n.conditions[id], n.incs[id] = c, inc; !c.gone() {
+		n.incSum += inc
+	}
+}
+
 // start starts the agent, which knows only itself.
 func (n *node) start() {
 	n.reset()
@@ -93,6 +104,7 @@ func (n *node) reset() {
 	}
 	clear(n.conditions)
 	clear(n.incs)
+	n.incSum = 0
 	n.list = append(n.list[:0], n.id)
 	n.probeNext, n.probing = 0, probing{}
 	n.changed, n.suspicions = map[int32]instant{}, map[int32]*suspicion{}
@@ -101,7 +113,7 @@ func (n *node) reset() {
 	n.piggyback, n.payloadAt = newPiggyback(), 0
 	n.checking = map[int32]bool{}
 	n.serf = w.newSerf(n)
-	n.conditions[n.id], n.incs[n.id] = alive, n.inc
+	n.set(n.id, alive, n.inc)
 	n.serf.join(n.id)
 }
 
@@ -209,7 +221,7 @@ func (n *node) refute(suspected uint32) {
 	if suspected >= n.inc {
 		n.inc = suspected + 1
 	}
-	n.incs[n.id] = n.inc
+	n.set(n.id, n.conditions[n.id], n.inc)
 	n.aware(1)
 	n.queueMessage(n.w.alive(n.id, n.inc), nil)
 }
@@ -239,7 +251,7 @@ func (n *node) heardAlive(m *message) {
 	} else if m.inc <= n.incs[id] {
 		return
 	}
-	n.conditions[id], n.incs[id] = alive, m.inc
+	n.set(id, alive, m.inc)
 	if was != alive {
 		delete(n.suspicions, id)
 		delete(n.changed, id)
@@ -274,7 +286,7 @@ func (n *node) heardSuspect(m *message) {
 		return
 	}
 	n.queueMessage(m, nil)
-	n.conditions[id], n.incs[id] = suspect, m.inc
+	n.set(id, suspect, m.inc)
 	n.changed[id] = n.w.now
 	t := &n.w.cfg.Timing
 	k := t.SuspicionMult - 2
@@ -333,7 +345,7 @@ func (n *node) heardDead(m *message) {
 		return
 	}
 	n.queueMessage(m, n.leaveSent(id))
-	n.conditions[id], n.incs[id] = dead, m.inc
+	n.set(id, dead, m.inc)
 	if m.from == id {
 		n.conditions[id] = left
 	}
@@ -350,7 +362,7 @@ func (n *node) forgetDead() {
 		if !n.conditions[id].gone() || now.minus(n.changed[id]) <= keep {
 			return false
 		}
-		n.conditions[id], n.incs[id] = unknown, 0
+		n.set(id, unknown, 0)
 		delete(n.changed, id)
 		return true
 	})
