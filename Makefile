@@ -38,30 +38,14 @@ lint: ## Run only the linter, which is built on first use
 	@.ci/lint
 
 .PHONY: bench
-bench: bench-go bench-dns bench-gossip bench-lbsync ## Run all measurements (about an hour; run nothing else on the machine)
+bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (25 minutes; ARGS=-h)
+	@.ci/deps bench
+	CGO_ENABLED=0 go test -trimpath -c -o bin/.bench ./agent/internal/simulation/bench
+	bin/.bench measure $(ARGS)
 
 .PHONY: bench-go
 bench-go: ## Run the Go benchmarks (BENCH=regexp selects some)
 	go test -run '^$$' -bench '$(BENCH)' -benchmem $$(go list -m -f '{{.Dir}}/...')
-
-.PHONY: bench-gossip
-bench-gossip: build ## Measure clusters of real agents, and of Serf if it is installed (ARGS="event kill")
-	go test -trimpath -c -o bin/.bench ./agent/internal/simulation/bench && exec bin/.bench measure $(ARGS)
-
-BENCH_DNS = -test.run ^$$ -test.bench Servers -peers nsd,knot,bind,coredns
-.PHONY: bench-dns
-bench-dns: ## Compare the DNS server with NSD, Knot, BIND and CoreDNS, if they are installed (Linux; minutes)
-	go test -trimpath -c -o bin/.bench-dns ./dnsserver/internal/bench
-	bin/.bench-dns $(BENCH_DNS)
-	bin/.bench-dns $(BENCH_DNS) -free
-	bin/.bench-dns $(BENCH_DNS) -sockets 256 -outstanding 1
-	bin/.bench-dns $(BENCH_DNS) -rate 10000 -mix service
-
-.PHONY: bench-lbsync
-bench-lbsync: build ## Measure HAProxy and nginx under load while members join and leave (minutes)
-	go test -run '^$$' -bench 'Churn|Services|DeadProcess' -benchtime 1x -timeout 30m ./examples/internal/lbbench -length 1m $(ARGS)
-	go test -run '^$$' -bench EventToHAProxy -benchtime 200x ./lbsync/internal/reconcile
-	go test -run '^$$' -bench Churn -benchtime 1x -count 3 ./lbsync/internal/reconcile
 
 .PHONY: simulate
 simulate: ## Measure simulated clusters with the timing of Serf and of gossip (N=10000 or N=10,100,1000)

@@ -2,7 +2,7 @@
 // queries.
 //
 // Results of one program vary more between runs than good servers differ. So all servers run at the
-// same time, get short bursts of queries in turn, and the ratio of two bursts in one round counts.
+// same time and get short bursts of queries in turn.
 // The results are processor time per answered query, as the kernel accounts it for the server's
 // processes, and answered queries per second.
 //
@@ -15,7 +15,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -55,11 +54,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// BenchmarkServers prints a table for each kind of queries. It takes minutes, so it runs only if
+// BenchmarkServers prints a result line for each burst. It takes minutes, so it runs only if
 // there are servers to compare with.
 func BenchmarkServers(b *testing.B) {
 	if flags.peers == "" {
-		b.Skip("no servers to compare with: set -peers, as 'make bench-dns' does")
+		b.Skip("no servers to compare with: set -peers, as 'make bench' does")
 	}
 	if flags.sockets < 2 || flags.inFlight < 1 || flags.inFlight > maxInFlight || flags.rounds < 1 {
 		b.Fatal("-sockets, -outstanding or -rounds is out of range")
@@ -73,14 +72,13 @@ func BenchmarkServers(b *testing.B) {
 		b.Fatal(err)
 	}
 	servers := []server{self()}
-	fmt.Printf("\n%s; %s; kernel %s\n", machine(), runtime.Version(), kernel())
 	for _, name := range list(flags.peers) {
 		s, err := findPeer(b.Context(), name, dir)
 		if err != nil {
 			b.Logf("without %s: %v", name, err)
 			continue
 		}
-		fmt.Printf("%s: %s\n", s.name, s.version)
+		fmt.Printf("version of %s: %s\n", s.name, s.version)
 		servers = append(servers, s)
 	}
 	fmt.Printf("%s; %+v\n\n", plan, flags)
@@ -89,7 +87,7 @@ func BenchmarkServers(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		compare(b, plan, dir, m, servers).print()
+		compare(b, plan, dir, m, servers)
 	}
 }
 
@@ -98,7 +96,7 @@ func list(s string) []string {
 }
 
 // compare measures all servers with one kind of queries.
-func compare(b *testing.B, p placement, dir string, m *mix, servers []server) *table {
+func compare(b *testing.B, p placement, dir string, m *mix, servers []server) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var running []*process
 	defer func() {
@@ -118,9 +116,7 @@ func compare(b *testing.B, p placement, dir string, m *mix, servers []server) *t
 		}
 		running = append(running, r)
 	}
-	t := newTable(m.name)
 	for range flags.rounds {
-		t.next()
 		for _, r := range running {
 			before, err := r.cpu()
 			if err != nil {
@@ -135,9 +131,10 @@ func compare(b *testing.B, p placement, dir string, m *mix, servers []server) *t
 				b.Fatalf("%s: %v", r.name, err)
 			}
 			if got.answered > 0 {
-				t.add(r.name, got, after-before)
+				n := float64(got.answered)
+				fmt.Printf("BenchmarkServers/%s/%s %d %.3f µs/query %.0f queries/s %.0f B/reply %d lost %d wrong\n", m.name, r.name, got.answered,
+					(after-before).Seconds()*1e6/n, n/got.took.Seconds(), float64(got.octets)/n, got.lost, got.wrong)
 			}
 		}
 	}
-	return t
 }

@@ -1,6 +1,6 @@
 // Package lbbench measures what clients of HAProxy and nginx notice while members join and leave every
 // second: with gossip-lbsync, and with an event handler that renders a file and reloads at each change.
-// Agents, balancers and clients are real. `make bench-lbsync` runs it.
+// Agents, balancers and clients are real. `make bench ARGS=balancers` runs it.
 package lbbench
 
 import (
@@ -36,7 +36,6 @@ type trial struct {
 	advice   bool   // HAProxy with the option for reloads that gossip-lbsync advises
 	kept     bool   // half of the clients keep their connections
 	often    bool   // nginx reloads once a second
-	slow     bool   // HAProxy's own checks run every 3 seconds
 }
 
 var trials = []trial{
@@ -137,9 +136,6 @@ func (t trial) start(ctx context.Context, stage *harness.Stage) (*balancer, erro
 	replace := map[string]string{"127.0.0.1:8080": addr, "127.0.0.1:7373": rpc, "$GOSSIP": stage.Program("gossip")}
 	if t.often {
 		replace["13s"] = "1s"
-	}
-	if t.slow {
-		replace["inter 500ms"] = "inter 3s"
 	}
 	if t.balancer == "haproxy" {
 		replace["/run/lb"] = stage.Dir

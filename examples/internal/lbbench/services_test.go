@@ -202,63 +202,6 @@ func BenchmarkServices(b *testing.B) {
 	}
 }
 
-// BenchmarkDeadProcess reports the time from the end of a process, whose port is checked every second, until HAProxy sends it no
-// requests. HAProxy's own checks do not help.
-func BenchmarkDeadProcess(b *testing.B) {
-	if *length == 0 {
-		b.Skip("set -length to run this benchmark")
-	}
-	ctx := b.Context()
-	stage, err := harness.New(*bin)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer stage.Close()
-	lb, err := trial{balancer: "haproxy", advice: true, slow: true}.start(ctx, stage)
-	if err != nil {
-		b.Fatal(err)
-	}
-	all, err := lb.instances(ctx)
-	if err != nil {
-		b.Fatal(err)
-	}
-	var worst, sum time.Duration
-	n := 0
-	for start := time.Now(); time.Since(start) < *length; n++ {
-		i := all[0]
-		i.web.Kill()
-		dead := time.Now()
-		for {
-			servers, err := harness.HAProxyServers(stage.Path("admin.sock"), "web")
-			if err != nil {
-				b.Fatal(err)
-			}
-			if servers["host-1"] != "UP" {
-				break
-			}
-			pause(ctx, time.Millisecond)
-		}
-		took := time.Since(dead)
-		worst, sum = max(worst, took), sum+took
-		if err := i.register(ctx); err != nil {
-			b.Fatal(err)
-		}
-		if err := harness.Eventually(ctx, func() error {
-			servers, err := harness.HAProxyServers(stage.Path("admin.sock"), "web")
-			if err == nil && servers["host-1"] != "UP" {
-				err = fmt.Errorf("host-1 is %s", servers["host-1"])
-			}
-			return err
-		}); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(n), "deaths")
-	b.ReportMetric(sum.Seconds()*1000/float64(n), "mean-ms")
-	b.ReportMetric(worst.Seconds()*1000, "max-ms")
-	b.ReportMetric(0, "ns/op")
-}
-
 // TestServices: no request fails while instances enter maintenance, fail their health checks,
 // return, and change their ports.
 func TestServices(t *testing.T) {

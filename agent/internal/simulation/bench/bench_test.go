@@ -3,9 +3,15 @@
 package bench
 
 import (
+	"bytes"
 	"errors"
+	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
@@ -59,5 +65,60 @@ func TestLossyNetwork(t *testing.T) {
 	c.net.Lose(0.1)
 	if _, late, err := c.fire(10, 0, limit); err != nil || late > 0 {
 		t.Errorf("%d events did not reach all agents: %v", late, err)
+	}
+}
+
+// TestPage: a section replaces only its own results, a single test none, and a failure ends nothing.
+func TestPage(t *testing.T) {
+	t.Parallel()
+	calls := 0.0
+	count := func(b *bench) error {
+		calls++
+		b.add("call", "", noTarget, calls)
+		return nil
+	}
+	all := []section{
+		{"idle", []test{{"broken", func(*bench) error { return io.EOF }}, {"first", count}}},
+		{"dns", []test{{"second", count}}},
+	}
+	page := filepath.Join(t.TempDir(), "page.md")
+	for _, step := range []struct {
+		names string
+		fails bool
+		dns   string
+	}{{"", true, "2"}, {"dns", false, "3"}, {"first second", false, "3"}, {"dns unknown", true, "3"}} {
+		err := run(t.Context(), all, append([]string{"-page", page}, strings.Fields(step.names)...), io.Discard)
+		if (err != nil) != step.fails {
+			t.Errorf("%q: %v", step.names, err)
+		}
+		text, _ := os.ReadFile(page)
+		want := `(?s)call \| 1 .*Failed.*broken.*Measured on .*Not measured.*## DNS.*call \| ` + step.dns
+		if !regexp.MustCompile(want).Match(text) || bytes.Count(text, []byte("| call |")) != 2 {
+			t.Errorf("after %q:\n%s", step.names, text)
+		}
+	}
+}
+
+func TestPageMatchesTemplate(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../../" + defaultPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if render(string(page), nil) != string(page) {
+		t.Errorf("the text of %s differs from page.md.tmpl; edit the template and run 'make bench ARGS=rpc'", defaultPage)
+	}
+	for _, s := range sections {
+		if !strings.Contains(pageTemplate, "\n{{"+s.name+"}}\n") {
+			t.Errorf("page.md.tmpl has no line {{%s}}", s.name)
+		}
+	}
+}
+
+func TestGoResults(t *testing.T) {
+	t.Parallel()
+	r := goResults("BenchmarkA/b_c-2 \t1\t2.5 ms 7 failed\nBenchmarkA/b_c,_d-2 1 9 ms\nBenchmarkA/b_c 1 3 ms\n")
+	if got := r.values("A/b c", "ms"); !slices.Equal(got, []float64{2.5, 3}) {
+		t.Errorf("got %v", got)
 	}
 }

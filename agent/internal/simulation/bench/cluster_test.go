@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -29,12 +28,6 @@ const limit = 2 * time.Minute
 const pollEvery = 20 * time.Millisecond
 
 const rpcPort, dnsPort = 7373, 8600
-
-// Agents have the addresses 127.subnet.cluster.agent, so that clusters and runs do not collide.
-var (
-	subnet       = 100 + os.Getpid()%100
-	clusterCount atomic.Int64
-)
 
 // cluster is a cluster of running agents of one kind.
 type cluster struct {
@@ -86,7 +79,7 @@ func (b *bench) start(kind agentKind, n int) (*cluster, error) {
 
 // launch starts n agents, all but the first at the same time, and waits until they know each other.
 func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
-	c := &cluster{bench: b, kind: kind, id: int(clusterCount.Add(1))}
+	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
 	defer func() {
 		if err != nil {
 			c.stop()
@@ -136,7 +129,7 @@ func (c *cluster) grow() (*agent, error) {
 }
 
 // port returns the gossip port. Each cluster has its own, by which its traffic is counted.
-func (c *cluster) port() uint16 { return uint16(100*subnet + c.id) } //nolint:gosec // few clusters
+func (c *cluster) port() uint16 { return uint16(10_000 + 100*c.subnet + c.id) } //nolint:gosec // few clusters
 
 func (c *cluster) spawn(i int, name string) (*agent, error) {
 	a := &agent{name: name, rpcAddr: netip.AddrPortFrom(c.addr(i), rpcPort)}
@@ -177,7 +170,7 @@ func (c *cluster) addr(i int) netip.Addr {
 	if c.net != nil {
 		return c.net.Addr(i)
 	}
-	return netip.AddrFrom4([4]byte{127, byte(subnet), byte(c.id), byte(1 + i)}) //nolint:gosec // few agents
+	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(c.id), byte(1 + i)}) //nolint:gosec // few agents
 }
 
 // newClient opens another RPC connection to the agent.

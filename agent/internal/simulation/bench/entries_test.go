@@ -65,6 +65,9 @@ func (c *cluster) equal(agents []*agent, entries int, began time.Time) (time.Dur
 		if time.Since(began) > limit {
 			return 0, fmt.Errorf("%s has %s of %d entries after %v, digest %s; others have %s", agents[i].name, kv["entries"], entries, limit, kv["digest"], digest)
 		}
+		if kv["entries"] == fmt.Sprint(entries) {
+			i = 0 // the digest of the first agent may have changed, too
+		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	return time.Since(began), nil
@@ -117,7 +120,7 @@ func (b *bench) testSpread() error {
 	}
 	var etcd *etcdCluster
 	if b.set.peers && b.installed("etcd", "--version") != "" && b.installed("etcdctl", "version") != "" {
-		if etcd, err = startEtcd(ctx, "etcd", b.dir, subnet); err != nil {
+		if etcd, err = startEtcd(ctx, "etcd", b.dir, b.subnet); err != nil {
 			return err
 		}
 		defer etcd.stop()

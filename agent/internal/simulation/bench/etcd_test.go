@@ -41,7 +41,7 @@ func startEtcd(ctx context.Context, path, dir string, net int) (*etcdCluster, er
 	}
 	for i, url := range e.urls {
 		_, peer, _ := strings.Cut(peers[i], "=")
-		cmd := exec.Command(path, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(data, fmt.Sprint(i)), "--log-level", "error", //nolint:gosec // the program that the user named
+		cmd := exec.Command(path, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(data, fmt.Sprint(i)), "--logger", "zap", "--log-level", "error", //nolint:gosec // the program that the user named
 			"--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(peers, ","))
 		cmd.Stderr = os.Stderr

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -17,6 +18,19 @@ const settled = 15 * time.Second
 // testIdle runs all clusters at the same time, so that other programs affect them equally.
 func (b *bench) testIdle() error {
 	kinds := append(b.both(agentKind{data: true, dns: true, http: true}), b.serf(staticSerf, agentKind{})...)
+	// How much of a program is resident depends on how and when its file was written. So all are
+	// copied, as by an installation.
+	dir, err := os.MkdirTemp("", "gossip-bench")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	for i, k := range kinds {
+		kinds[i].path = filepath.Join(dir, k.label)
+		if out, err := exec.CommandContext(b.ctx, "cp", k.path, kinds[i].path).CombinedOutput(); err != nil { //nolint:gosec // the measured program
+			return fmt.Errorf("%w: %s", err, out)
+		}
+	}
 	var clusters []*cluster
 	for _, n := range []int{1, b.set.small} {
 		for _, k := range kinds {
@@ -54,7 +68,6 @@ func (b *bench) testIdle() error {
 		})
 	}
 	b.sleep(settled)
-	err := memory(fmt.Sprintf("resident memory after %.0f s", settled.Seconds()), "VmRSS", relative(1, serf))
 	before := map[*agent]time.Duration{}
 	for _, c := range clusters {
 		err = errors.Join(err, inTurn(c.agents, func(a *agent) (err error) {

@@ -13,11 +13,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/signal"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -66,7 +68,18 @@ var sections = []section{
 	}},
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
+	{"dns", []test{
+		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},
+		{"cores", testDNS("two workers", true, "A,SRV", "-free")},
+		{"sockets", testDNS("256 sockets, one open query in each", false, "A,service,SRV,NXDOMAIN", "-sockets=256", "-outstanding=1")},
+		{"light", testDNS("10,000 queries a second", false, "service", "-rate=10000")},
+	}},
+	{"balancers", []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}, {"reconcile", (*bench).testReconcile}}},
+	{"terraform", []test{{"plan", (*bench).testTerraform}}},
+	{"operations", []test{{"functions", (*bench).testFunctions}}},
 }
+
+const defaultPage = "docs/internals/performance.md"
 
 // settings are the options of the command line.
 type settings struct {
@@ -83,6 +96,10 @@ type bench struct {
 	ctx context.Context
 	set settings
 	dir string // removed after the test
+
+	// Agents have the addresses 127.subnet.cluster.agent.
+	subnet   int
+	clusters atomic.Int64
 }
 
 func TestMain(m *testing.M) {
@@ -104,6 +121,7 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	if err != nil {
 		return err
 	}
+	measured := stamp(ctx)
 	var failures []error
 	for _, s := range all {
 		whole := len(names) == 0 || slices.Contains(names, s.name)
@@ -126,6 +144,10 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 			}
 		}
 		fmt.Fprint(out, results)
+		if whole && set.page != "" {
+			results.note("%s", measured)
+			failures = append(failures, publish(set.page, s.name, results.String()))
+		}
 	}
 	return errors.Join(failures...)
 }
@@ -141,19 +163,28 @@ func (t test) measure(ctx context.Context, set settings, results *table) error {
 		}
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	return cmp.Or(t.run(&bench{table: results, ctx: ctx, set: set, dir: dir}), ctx.Err())
+	// A listener reserves the subnet, so that several runs do not collide.
+	for subnet := 100; subnet < 200; subnet++ {
+		var reserved net.Listener
+		if reserved, err = net.Listen("tcp", fmt.Sprintf("127.%d.0.1:%d", subnet, rpcPort+1)); err == nil {
+			err = t.run(&bench{table: results, ctx: ctx, set: set, dir: dir, subnet: subnet})
+			return cmp.Or(err, ctx.Err(), reserved.Close())
+		}
+	}
+	return err
 }
 
 func parse(all []section, args []string) (s settings, names []string, err error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the agent to measure")
+	f.StringVar(&s.page, "page", defaultPage, "the page for the results of whole sections; empty: only print them")
 	f.BoolVar(&s.peers, "peers", true, "also measure Serf and etcd")
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
 	f.IntVar(&s.events, "events", 50, "number of events")
 	f.IntVar(&s.trials, "trials", 7, "number of killed agents and of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
-	f.DurationVar(&s.idle, "idle", 2*time.Minute, "how long to measure idle agents")
+	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
 	f.DurationVar(&s.pauseEvery, "pause-every", 700*time.Millisecond, "time between the starts of two pauses; below 3s they overlap")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
 	var known []string

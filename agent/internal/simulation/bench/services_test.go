@@ -145,7 +145,7 @@ func (b *bench) startBalancer(c *cluster) (*balancer, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", subnet)}
+	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", b.subnet)}
 	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n", c.agents[0].rpcAddr)
 	target := "target \"haproxy\" \"edge\" {\n  config = \"haproxy.cfg\"\n  file {\n    dest = \"backend.cfg\"\n  }\n" +
 		"  reload {\n    master = \"admin-master\"\n  }\n  runtime {\n    socket = \"admin\"\n  }\n"
@@ -166,14 +166,14 @@ func (b *bench) startBalancer(c *cluster) (*balancer, error) {
 	}
 	run := func(program string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(b.ctx, program, args...) //nolint:gosec // the programs that the user named
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, os.Stderr, os.Stderr
+		cmd.Dir = dir
 		return cmd
 	}
 	if lbsync, err = filepath.Abs(lbsync); err != nil {
 		return nil, err
 	}
-	if err := run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl").Run(); err != nil {
-		return nil, fmt.Errorf("gossip-lbsync once: %w", err)
+	if out, err := run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl").CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("gossip-lbsync once: %w: %s", err, out)
 	}
 	for _, cmd := range []*exec.Cmd{
 		run(haproxy, "-W", "-S", l.socket+"-master", "-f", "haproxy.cfg", "-f", "backend.cfg"), run(lbsync, "run", "-config", "lbsync.hcl"),
@@ -303,7 +303,7 @@ func (b *bench) testFlap() error {
 	if err != nil {
 		return err
 	}
-	c, err := b.services(b.set.small, "-config-file="+config)
+	c, err := b.services(b.set.large, "-config-file="+config)
 	if err != nil {
 		return err
 	}

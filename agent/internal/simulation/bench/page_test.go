@@ -1,0 +1,67 @@
+//go:build linux
+
+package bench
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// pageTemplate has the prose of the page, and a line {{name}} for the results of each section.
+//
+//go:embed page.md.tmpl
+var pageTemplate string
+
+var placeholder = regexp.MustCompile(`(?m)^\{\{\w+\}\}$`)
+
+// render fills the template with results by section. Other sections keep those of the old page.
+func render(old string, results map[string]string) string {
+	return placeholder.ReplaceAllStringFunc(pageTemplate, func(name string) string {
+		name = strings.Trim(name, "{}")
+		begin, end := "<!-- "+name+" -->\n\n", "\n<!-- end of "+name+" -->"
+		text, ok := results[name]
+		if !ok {
+			_, rest, _ := strings.Cut(old, begin)
+			text, _, ok = strings.Cut(rest, end)
+		}
+		if !ok {
+			text = "**Not measured** yet.\n"
+		}
+		return begin + text + end
+	})
+}
+
+// publish replaces the results of one section of the page.
+func publish(page, section, results string) error {
+	old, err := os.ReadFile(page) //nolint:gosec // the file that the user named
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return os.WriteFile(page, []byte(render(string(old), map[string]string{section: results})), 0o644) //nolint:gosec // documentation
+}
+
+// stamp returns the date, the commit and the machine.
+func stamp(ctx context.Context) string {
+	output := func(program string, args ...string) string {
+		out, _ := exec.CommandContext(ctx, program, args...).Output() //nolint:gosec // constants
+		return strings.TrimSpace(string(out))
+	}
+	commit := cmp.Or(output("git", "rev-parse", "--short", "HEAD"), "unknown")
+	if output("git", "status", "--porcelain", "--", ":!*.md") != "" {
+		commit += " with local changes"
+	}
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
+	model, _, _ = strings.Cut(model, "\n")
+	return fmt.Sprintf("Measured on %s at commit %s: %d cores (%s), Linux %s, %s.", time.Now().UTC().Format(time.DateOnly), commit,
+		runtime.NumCPU(), cmp.Or(model, runtime.GOARCH), versionPattern.FindString(output("uname", "-r")), runtime.Version())
+}
