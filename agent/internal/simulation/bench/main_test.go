@@ -55,6 +55,7 @@ var sections = []section{
 		{"silent", (*bench).testSilence},
 		{"restart", (*bench).testRestarts},
 		{"pause", (*bench).testPauses},
+		{"overlap", (*bench).testOverlap},
 		{"stall", (*bench).testStall},
 	}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
@@ -83,11 +84,11 @@ const defaultPage = "docs/internals/performance.md"
 
 // settings are the options of the command line.
 type settings struct {
-	gossip, page              string
-	peers                     bool
-	large, small              int
-	events, trials, repeated  int
-	idle, timeout, pauseEvery time.Duration
+	gossip, page             string
+	peers                    bool
+	large, small             int
+	events, trials, repeated int
+	idle, timeout            time.Duration
 }
 
 // bench is the environment of a test.
@@ -185,7 +186,6 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.trials, "trials", 7, "number of killed agents and of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
 	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
-	f.DurationVar(&s.pauseEvery, "pause-every", 700*time.Millisecond, "time between the starts of two pauses; below 3s they overlap")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
 	var known []string
 	var list strings.Builder

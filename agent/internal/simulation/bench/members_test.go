@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
@@ -134,11 +135,20 @@ func (c *cluster) detect(what string, goal target, fault func(i int)) error {
 	return nil
 }
 
-// harmless counts the members that any agent marks as failed because of what f does.
+// harmless adds a row with the result of failedBy.
 func (c *cluster) harmless(what string, f func() error) error {
+	n, err := c.failedBy(f)
+	if err == nil {
+		c.add(what+": members marked as failed", "", atMost(0), float64(n))
+	}
+	return err
+}
+
+// failedBy counts the members that any agent marks as failed because of what f does.
+func (c *cluster) failedBy(f func() error) (int, error) {
 	began := time.Now()
 	if err := f(); err != nil {
-		return err
+		return 0, err
 	}
 	c.sleep(5 * time.Second) // until suspicions have ended
 	members := map[string]bool{}
@@ -148,16 +158,15 @@ func (c *cluster) harmless(what string, f func() error) error {
 		}
 		members[f.member] = true
 	}
-	c.add(what+": members marked as failed", "", atMost(0), float64(len(members)))
-	return nil
+	return len(members), nil
 }
 
-// repeat starts f for another agent at each interval. To save time, it does not wait for the calls
-// for other agents.
-func (c *cluster) repeat(interval time.Duration, f func(i int) error) error {
+// repeat starts f for another agent at each of n intervals. It does not wait for the calls for
+// other agents.
+func (c *cluster) repeat(n int, interval time.Duration, f func(i int) error) error {
 	began := time.Now()
 	turns := make([][]int, len(c.agents))
-	for k := range c.set.repeated {
+	for k := range n {
 		turns[c.victim(k)] = append(turns[c.victim(k)], k)
 	}
 	return each(turns, func(turn []int) error {
@@ -175,7 +184,7 @@ func (b *bench) testRestarts() error {
 		var mu sync.Mutex
 		var took []float64
 		err := c.harmless(what, func() error {
-			return c.repeat(interval, func(i int) error {
+			return c.repeat(c.set.repeated, interval, func(i int) error {
 				began := time.Now()
 				err := c.restart(i, down)
 				mu.Lock()
@@ -191,13 +200,30 @@ func (b *bench) testRestarts() error {
 
 const pause = 3 * time.Second
 
+// testPauses pauses one agent at a time. It uses several clusters to save time.
 func (b *bench) testPauses() error {
-	interval := b.set.pauseEvery
+	const clusters, interval = 5, 5 * time.Second
+	n := (b.set.repeated + clusters - 1) / clusters
+	var failed atomic.Int64
+	err := each(slices.Repeat([]agentKind{b.gossip(agentKind{failures: true})}, clusters), b.with(b.set.small, func(c *cluster) error {
+		members, err := c.failedBy(func() error { return c.repeat(n, interval, c.freeze) })
+		failed.Add(int64(members))
+		return err
+	}))
+	if err == nil {
+		what := fmt.Sprintf("one of %d agents pauses for %g s (SIGSTOP), %d times: members marked as failed", b.set.small, pause.Seconds(), n*clusters)
+		b.add(what, "", atMost(0), float64(failed.Load()))
+	}
+	return err
+}
+
+func (c *cluster) freeze(i int) error { return netns.Freeze(c.agents[i].cmd.Process, pause) }
+
+func (b *bench) testOverlap() error {
+	const n, interval = 7, 700 * time.Millisecond
 	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		what := fmt.Sprintf("one of %d agents pauses for %g s (SIGSTOP), %d times, every %g s", len(c.agents), pause.Seconds(), c.set.repeated, interval.Seconds())
-		return c.harmless(what, func() error {
-			return c.repeat(interval, func(i int) error { return netns.Freeze(c.agents[i].cmd.Process, pause) })
-		})
+		what := fmt.Sprintf("%d such pauses overlap, one starts every %g s", n, interval.Seconds())
+		return c.harmless(what, func() error { return c.repeat(n, interval, c.freeze) })
 	}))
 }
 
