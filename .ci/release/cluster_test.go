@@ -46,7 +46,7 @@ func (c *cluster) setup() {
 	c.await(edge, "gossip info", "encrypted = true")
 	c.await(edge, "gossip dns check || true", "do not find")
 	c.follow("service", "gossip-dns", allHosts...)
-	c.follow("service", "install haproxy", edge)
+	c.follow("service", "install -y haproxy", edge)
 	c.follow("service", "-no-reload", edge)
 }
 
@@ -85,6 +85,10 @@ func (c *cluster) underLoad(change func()) {
 }
 
 func (c *cluster) upgrade() {
+	// Not earlier: the setup must work without answers to questions.
+	for _, host := range allHosts {
+		c.run(host, `echo 'APT::Get::Assume-Yes "true";' | sudo tee /etc/apt/apt.conf.d/yes`)
+	}
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
 	before := c.run(web2, files)
@@ -150,6 +154,7 @@ func (c *cluster) permissions() {
 func (c *cluster) monitoring() {
 	c.run(web1, c.script("monitoring", "token new")+"\necho $TOKEN >token")
 	c.follow("monitoring", "metrics.hcl", web2)
+	c.run(edge, "sudo -u gossip test -s /var/lib/gossip/tokens")
 	c.await(web1, "TOKEN=$(cat token)\n"+c.script("monitoring", "Bearer"), `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
 	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
@@ -257,9 +262,6 @@ func boot(t *testing.T, dir string) *cluster {
 	})
 	if !bufio.NewScanner(stdout).Scan() {
 		t.Fatal("the hosts did not boot")
-	}
-	for _, host := range allHosts {
-		c.run(host, `echo 'APT::Get::Assume-Yes "true";' | sudo tee /etc/apt/apt.conf.d/yes`)
 	}
 	return c
 }
