@@ -292,3 +292,30 @@ func TestManyLargeValues(t *testing.T) {
 		t.Errorf("600 values took %v", took)
 	}
 }
+
+// TestRestartDuringWrites: entries can arrive before the start is complete. Without -race, the test
+// rarely finds a fault.
+func TestRestartDuringWrites(t *testing.T) {
+	t.Parallel()
+	agents := agenttest.Cluster(t, "restart", 2, func(_ int, cfg *agent.Config) { cfg.KVWriteRate = 100000 })
+	writer, a := agents[0], agents[1]
+	addr := a.GossipAddr()
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			_, _ = writer.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "k", Value: fmt.Append(nil, i)}}})
+		}
+	})
+	for range 5 {
+		agenttest.Stop(t, a)
+		a = agenttest.Start(t, "restart-2", func(cfg *agent.Config) {
+			cfg.Bind, cfg.StartJoin = addr, []string{writer.GossipAddr()}
+		})
+	}
+	cancel()
+	wg.Wait()
+	waitEntries(t, a, entries(t, writer))
+}

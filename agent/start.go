@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -188,6 +189,14 @@ func (a *Agent) startGossip() error {
 		a.trustTracker.dialed(to, err)
 		refusals.Dialed(to, err)
 	}
+	// Packets arrive before a.gossip is set, and forwarding an entry needs it. The first comparison
+	// of stores fetches the entries that are dropped until then.
+	var started atomic.Bool
+	receiveEntry := func(raw []byte) {
+		if started.Load() {
+			a.kv.sync.Receive(raw)
+		}
+	}
 	a.gossip, err = gossip.Start(gossip.Config{
 		Name:          a.cfg.NodeName,
 		BindAddr:      a.addrs.Bind.Addr().String(),
@@ -206,7 +215,7 @@ func (a *Agent) startGossip() error {
 		Ping:          ping,
 		Dialed:        dialed,
 		PeerMessage:   a.peers.Receive,
-		Entry:         a.kv.sync.Receive,
+		Entry:         receiveEntry,
 		Inbox:         a.core,
 		Log:           a.logs.Logger("gossip"),
 		Std:           a.logs.Std(),
@@ -221,6 +230,7 @@ func (a *Agent) startGossip() error {
 	a.onStop("gossip", func(context.Context) error { return a.gossip.Stop() })
 	a.startPeers(refusals)
 	a.core.Start(a.gossip)
+	started.Store(true)
 	a.spawn(a.watchTrust)
 	a.onStop("core", func(context.Context) error {
 		a.core.Stop()
