@@ -17,6 +17,9 @@ import (
 // bytes.
 const parts = 32
 
+// ShortAnswer is the maximum length of an answer without events, in bytes.
+const ShortAnswer = 4 + binary.MaxVarintLen64 + 2
+
 // Range contains the Lamport times from From to To, without To.
 type Range struct{ From, To lamport.Time }
 
