@@ -28,6 +28,9 @@ const (
 	// directRate limits the packets a second of this kind, and their number at once.
 	directMembers = 128
 	directRate    = 1000
+	// copyDelay, times the number of members, is how long the copy for the next member waits. It only
+	// repairs losses, and would compete with the first sender's packets on hosts that share processors.
+	copyDelay = 250 * time.Microsecond
 )
 
 // smallCluster is the size up to which Serf's retransmission factor, the number of digits of the
@@ -58,6 +61,8 @@ type eagerPush struct {
 	busy    bool          // a goroutine is sending
 	due     time.Time     // not before this
 	wake    chan struct{} // capacity 1
+	waiting bool          // pending has only copies for the next member
+	copies  *time.Timer   // ends that wait
 }
 
 func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eagerPush {
@@ -69,6 +74,7 @@ func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eage
 		stock:  rate.Bucket{PerSecond: stockRate, Burst: stockBurst},
 		direct: rate.Bucket{PerSecond: directRate, Burst: directRate},
 		wake:   make(chan struct{}, 1),
+		copies: time.NewTimer(0),
 	}
 }
 
@@ -96,7 +102,15 @@ func (p *eagerPush) push(msg []byte, by route) {
 	} else {
 		p.dropped++
 	}
-	first := len(p.pending) == 1
+	first := len(p.pending) == 1 || p.waiting
+	if p.waiting = first && by == routeDirect; p.waiting {
+		if len(p.pending) == 1 {
+			others, _ := p.peerList.size()
+			p.copies.Reset(time.Duration(others) * copyDelay)
+		}
+		p.mu.Unlock()
+		return
+	}
 	p.mu.Unlock()
 	// The first message is sent by its caller: waking another goroutine costs more than sending.
 	if first && p.sendPending() == 0 {
@@ -118,6 +132,7 @@ func (p *eagerPush) run(stop <-chan struct{}) {
 	for {
 		select {
 		case <-p.wake:
+		case <-p.copies.C:
 		case <-stop:
 			return
 		}
