@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -55,7 +56,7 @@ func (s *fakeSource) set(change func(v *client.View)) {
 func (s *fakeSource) members(members ...api.Member) {
 	s.set(func(v *client.View) {
 		self := api.Member{Name: "lb", Addr: net.IPv4(10, 9, 9, 9), Status: "alive"}
-		v.Members, v.Connected, v.Since, v.Updated = append(members, self), true, time.Now().Add(-time.Hour), time.Now()
+		v.Members, v.Connected, v.Since, v.Updated = append(slices.Clone(members), self), true, time.Now().Add(-time.Hour), time.Now()
 	})
 }
 
