@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -30,6 +31,7 @@ type cluster struct {
 	t     *testing.T
 	net   *simnet.Network
 	nodes []*node
+	done  chan struct{} // closed by stop
 
 	mu    sync.Mutex
 	heard map[string][]time.Time // of each user event, when members got it
@@ -49,7 +51,7 @@ func addr(i int) netip.AddrPort {
 func startCluster(t *testing.T, n int, profile string) *cluster {
 	t.Helper()
 	c := &cluster{
-		t: t, heard: map[string][]time.Time{},
+		t: t, done: make(chan struct{}), heard: map[string][]time.Time{},
 		net: simnet.New(simnet.Options{Seed: 1, Delay: 300 * time.Microsecond, Jitter: 400 * time.Microsecond}),
 	}
 	for i := range n {
@@ -92,6 +94,21 @@ func (c *cluster) start(i int, profile string) {
 		}
 	}
 	c.nodes = append(c.nodes, nd)
+	go nd.exchangeState(c.done)
+}
+
+// exchangeState repairs what gossip has missed, in place of package antientropy.
+func (nd *node) exchangeState(done <-chan struct{}) {
+	for {
+		select {
+		case <-time.After(15*time.Second + rand.N(30*time.Second)):
+		case <-done:
+			return
+		}
+		for _, m := range nd.view.Load().RandomPeers(1, (*view.Member).RunsGossip) {
+			nd.gossip.Exchange(m.Name, m.AddrPort().String())
+		}
+	}
 }
 
 func (c *cluster) emit(at string, e event.Event) {
@@ -110,6 +127,7 @@ func (c *cluster) emit(at string, e event.Event) {
 }
 
 func (c *cluster) stop() {
+	close(c.done)
 	for _, nd := range c.nodes {
 		if err := nd.gossip.Stop(); err != nil {
 			c.t.Error(err)
@@ -273,7 +291,7 @@ func TestNewsOfMembers(t *testing.T) {
 		c := startCluster(t, 30, "lan")
 		defer c.stop()
 		c.converge()
-		const failures = 7
+		const failures = 13
 		var took []time.Duration
 		for i := range failures {
 			victim := 29 - i
