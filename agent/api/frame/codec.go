@@ -30,6 +30,10 @@ var nothing = []byte{}
 // Append appends v, a struct of package api, to b.
 func Append(b []byte, v any) ([]byte, error) {
 	switch v := v.(type) {
+	case api.ResponseHeader:
+		return appendResponseHeader(b, &v), nil
+	case api.UserEventRecord:
+		return appendUserEvent(b, &v), nil
 	case api.MembersResponse:
 		return appendMembersResponse(b, &v), nil
 	case api.MemberEventRecord:

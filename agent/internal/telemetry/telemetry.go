@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"sync"
 	"time"
 
@@ -44,7 +45,7 @@ type Config struct {
 // Telemetry collects the metrics of a process.
 type Telemetry struct {
 	metrics *metrics.Metrics
-	signal  *metrics.InmemSignal
+	signal  chan os.Signal
 
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -75,7 +76,7 @@ func Start(cfg Config) (*Telemetry, error) {
 	conf.EnableRuntimeMetrics = false // that collector cannot be stopped; watchRuntime replaces it
 	conf.EnableHostname = cfg.StatsiteAddr != "" || cfg.StatsdAddr != ""
 
-	memory := metrics.NewInmemSink(bucket, retain)
+	memory := &memorySink{}
 	sinks := metrics.FanoutSink{memory}
 	if cfg.StatsiteAddr != "" {
 		sink, err := metrics.NewStatsiteSinkWithLogger(cfg.StatsiteAddr, cfg.Log)
@@ -97,10 +98,17 @@ func Start(cfg Config) (*Telemetry, error) {
 	}
 	t := &Telemetry{
 		metrics: m,
-		signal:  metrics.NewInmemSignal(memory, metrics.DefaultSignal, cfg.Dump),
+		signal:  make(chan os.Signal, 1),
 		stop:    make(chan struct{}),
 	}
 	t.running.Go(t.watchRuntime)
+	signal.Notify(t.signal, metrics.DefaultSignal)
+	// Stop does not wait for this goroutine: if the output is a full pipe, the agent must still exit.
+	go func() {
+		for range t.signal {
+			_, _ = cfg.Dump.Write(memory.dump())
+		}
+	}()
 	return t, nil
 }
 
@@ -122,7 +130,8 @@ func (t *Telemetry) watchRuntime() {
 // statsite and statsd, because their sinks panic if a metric arrives after they were closed.
 func (t *Telemetry) Stop() {
 	metrics.Shutdown()
-	t.signal.Stop()
+	signal.Stop(t.signal)
+	close(t.signal)
 	close(t.stop)
 	t.running.Wait()
 }

@@ -66,6 +66,21 @@ func TestMembersWithoutReflection(t *testing.T) {
 	}
 }
 
+func TestRecordsWithoutReflection(t *testing.T) {
+	t.Parallel()
+	records := []any{api.UserEventRecord{}}
+	for i, n := range []int{0, 1, 31, 32, 127, 128, 255, 256, 65535, 65536} {
+		text := strings.Repeat("x", n)
+		records = append(records, api.ResponseHeader{Seq: uint64(n), Error: text},
+			api.UserEventRecord{Event: "user", LTime: 1 << (7 * i), Name: text, Payload: []byte(text), Coalesce: i%2 == 0})
+	}
+	for _, r := range records {
+		if got, err := Append(nil, r); err != nil || !bytes.Equal(got, byReflection(t, r)) {
+			t.Errorf("got %.40x, %v, want %.40x", got, err, byReflection(t, r))
+		}
+	}
+}
+
 // Fields that agents do not send are also decoded.
 func TestMembersDecodeOtherForms(t *testing.T) {
 	t.Parallel()

@@ -7,11 +7,33 @@ import (
 	"github.com/gossip/gossip/agent/internal/msgpack"
 )
 
-// Lists of members are the only large messages. This file encodes and decodes them without
-// reflection, which takes a tenth and a quarter of the time. The bytes are the same.
+// Lists of members are the only large messages; headers and user events are the most frequent. This
+// file handles them without reflection: encoding takes a tenth of the time, and decoding a quarter.
+// The bytes are the same.
 
 // typical is the number of bytes of a member with some tags.
 const typical = 256
+
+func appendResponseHeader(b []byte, h *api.ResponseHeader) []byte {
+	c := msgpack.Encoder(b)
+	c.Object(func(c *msgpack.Codec) {
+		msgpack.Field(c, "Error", &h.Error, msgpack.Text)
+		msgpack.Field(c, "Seq", &h.Seq, msgpack.Number)
+	})
+	return c.Bytes()
+}
+
+func appendUserEvent(b []byte, e *api.UserEventRecord) []byte {
+	c := msgpack.Encoder(b)
+	c.Object(func(c *msgpack.Codec) {
+		msgpack.Field(c, "Coalesce", &e.Coalesce, msgpack.Flag)
+		msgpack.Field(c, "Event", &e.Event, msgpack.Text)
+		msgpack.Field(c, "LTime", &e.LTime, msgpack.Number)
+		msgpack.Field(c, "Name", &e.Name, msgpack.Text)
+		msgpack.Field(c, "Payload", &e.Payload, msgpack.Blob)
+	})
+	return c.Bytes()
+}
 
 func appendMembersResponse(b []byte, resp *api.MembersResponse) []byte {
 	c := msgpack.Encoder(slices.Grow(b, typical*len(resp.Members)))
