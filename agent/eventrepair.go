@@ -2,6 +2,7 @@ package agent
 
 import (
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -15,8 +16,8 @@ import (
 )
 
 const (
-	// repairInterval is how often an agent compares its recent user events with those of a random member, while there are
-	// new ones. An event that is younger may still be on its way.
+	// repairInterval is the average time between two comparisons of recent user events with a random
+	// member, while there are new ones. An event that is younger may still be on its way.
 	repairInterval = 300 * time.Millisecond
 	// repairRounds is with how many members each event is compared, since one of them may have missed it as well.
 	repairRounds = 3
@@ -107,7 +108,8 @@ func (a *Agent) compareEvents(checked lamport.Time) lamport.Time {
 
 // awaitRepair waits for the next comparison, and handles hints in the meantime. It returns false when the agent stops.
 func (a *Agent) awaitRepair() bool {
-	next := time.After(repairInterval)
+	// All members receive an event at the same time. Without jitter, they would also compare at once.
+	next := time.After(repairInterval/2 + rand.N(repairInterval)) //nolint:gosec // protects nothing
 	for {
 		select {
 		case <-next:

@@ -238,6 +238,46 @@ func TestEventsAtOnce(t *testing.T) {
 	}
 }
 
+// A member receives an event from the sender and from the previous member in the ring. Further copies
+// share packets with probes.
+func TestEventNeedsTwoPackets(t *testing.T) {
+	t.Parallel()
+	const members, events = 20, 20
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, members, "lan")
+		defer c.stop()
+		c.converge()
+		start := c.net.Counters().Packets
+		time.Sleep(events * time.Second)
+		before := c.net.Counters().Packets
+		c.fire(events, time.Second, time.Minute)
+		if n := float64(c.net.Counters().Packets-before-(before-start)) / members / events; n > 2.5 {
+			t.Errorf("%.1f packets for each event and member", n)
+		}
+	})
+}
+
+// A member misses both packets of an event, and the sender ends before its next gossip round.
+func TestProbesCarryEvents(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 20, "lan")
+		defer c.stop()
+		c.converge()
+		c.net.Partition(func(a netip.AddrPort) int {
+			if a == addr(9) {
+				return 1
+			}
+			return 0
+		})
+		time.AfterFunc(20*time.Millisecond, func() {
+			_ = c.nodes[0].gossip.Stop()
+			c.net.Partition(func(netip.AddrPort) int { return 0 })
+		})
+		c.fire(1, time.Second, 2*time.Second)
+	})
+}
+
 func TestEventsDespiteLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -280,6 +320,29 @@ func TestStallIsNoFailure(t *testing.T) {
 		}
 		if failed > *stalls/5 {
 			t.Errorf("%d of %d stalls of %v were taken for failures", failed, *stalls, *stall)
+		}
+	})
+}
+
+// After a pause, an agent reports the failure of a member only if the member does not refute it.
+func TestFailureAfterPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 2, "lan")
+		defer c.stop()
+		c.converge()
+		observer := c.nodes[0].gossip
+		for want := range 2 {
+			incarnation, _ := observer.Incarnation("n001")
+			observer.EndPause()
+			observer.MarkFailed("n001", incarnation, "test")
+			time.Sleep(time.Second)
+			c.mu.Lock()
+			if len(c.gone) != want {
+				t.Errorf("got the failures %q, want %d", c.gone, want)
+			}
+			c.mu.Unlock()
+			_ = c.nodes[1].gossip.Stop()
 		}
 	})
 }

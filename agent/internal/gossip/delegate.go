@@ -59,7 +59,7 @@ func (d *delegate) NotifyMsg(buf []byte) {
 			by = routeDirect
 		}
 	}
-	inputs := make([]state.Input, 0, len(msgs))
+	var inputs []state.Input
 	for _, raw := range msgs {
 		if !d.seen.receive(raw, by) {
 			continue
@@ -78,12 +78,18 @@ func (d *delegate) NotifyMsg(buf []byte) {
 		}
 		inputs = append(inputs, state.Receive{Msg: msg, Raw: raw})
 	}
-	d.cfg.Inbox.Post(inputs...)
+	if len(inputs) > 0 {
+		d.cfg.Inbox.Post(inputs...)
+	}
 }
 
 // GetBroadcasts fills a packet.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
+	d.pauses.tick()
 	msgs := d.queues.drain(overhead, limit)
+	if empty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead; !empty {
+		msgs = d.lazy.fill(msgs, overhead, limit)
+	}
 	for _, msg := range msgs {
 		metrics.AddSample([]string{"serf", "msgs", "sent"}, float32(len(msg)))
 	}
@@ -105,16 +111,17 @@ func (d *delegate) MergeRemoteState(buf []byte, join bool) {
 
 // NotifyJoin reports a node that is now alive.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
+	others, _ := d.peerList.size()
 	d.peerList.put(n)
 	d.piggyback.heard()
-	d.cfg.Inbox.Post(state.NodeJoin{Node: node(n)})
+	d.pauses.join(node(n), others == 0)
 }
 
 // NotifyLeave reports a node that failed or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.peerList.remove(n.Name)
 	d.piggyback.heard()
-	d.cfg.Inbox.Post(state.NodeLeave{Node: node(n)})
+	d.pauses.leave(node(n))
 }
 
 // NotifyUpdate reports a node with a new address, meta or version.

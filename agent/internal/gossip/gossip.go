@@ -112,9 +112,11 @@ type Gossip struct {
 	filter    *labelFilter
 	pushPull  time.Duration // PushPullInterval of the profile
 	queues    queues
+	lazy      lazyQueue
 	peerList  peerList
 	eagerPush *eagerPush
 	piggyback *piggyback
+	pauses    *pauseFilter
 	seen      *seen
 	meta      atomic.Pointer[[]byte]
 	// payload is when an acknowledgement last carried a payload, in Unix nanoseconds. payloadPause
@@ -158,6 +160,7 @@ func Start(cfg Config) (*Gossip, error) {
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
+	g.pauses = newPauseFilter(ml, cfg.Inbox.Post, cfg.Log)
 
 	ml.Name = cfg.Name
 	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
@@ -210,6 +213,8 @@ func Start(cfg Config) (*Gossip, error) {
 	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
+	exchange := func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) }
+	g.spawn(func() { g.pauses.run(exchange, g.stop) })
 	return g, nil
 }
 
@@ -256,7 +261,15 @@ func (g *Gossip) spawn(f func()) bool {
 // gossip, which repairs losses. sent, if not nil, is closed after the last retransmission. That
 // never happens while no other member is alive.
 func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
-	g.eagerPush.push(msg, g.seen.forward(msg))
+	by := g.seen.forward(msg)
+	g.eagerPush.push(msg, by)
+	if q == state.QueueEvent && by == routeDirect && sent == nil && g.eagerPush.fanout > 0 {
+		// Serf agents depend on gossip rounds, because they do not fetch missed events.
+		others, extended := g.peerList.size()
+		if others == extended && g.lazy.add(msg, time.Duration(others)*copyDelay) {
+			return
+		}
+	}
 	b := &broadcast{msg: msg, sent: sent}
 	if sent != nil {
 		b.done = g.piggyback.expedite()
