@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/repair"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/wire"
@@ -126,6 +127,25 @@ func TestMissedEventAfterInterruption(t *testing.T) {
 		synctest.Wait()
 		if want := []string{"second", "first"}; !slices.Equal(got.names, want) {
 			t.Errorf("delivered %q, want %q", got.names, want)
+		}
+	})
+}
+
+// A fetched event must keep its flag. Otherwise a newer event of its name could not replace it.
+func TestFetchedEventKeepsCoalesce(t *testing.T) {
+	withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
+		sender, a := b.agents[nthName(0)], b.agents[nthName(1)]
+		events := a.events.Subscribe()
+		sender.core.Inspect(func(s *state.State) { // its effects are dropped, so nothing is sent
+			_, _ = s.Step(time.Now(), state.UserEvent{Name: "deploy", Coalesce: true})
+		})
+		if _, err := a.fetchEvents(nthName(0), repair.Range{To: 10}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		e, _ := events.TryNext()
+		if u, ok := e.(*event.User); !ok || !u.Coalesce {
+			t.Errorf("got %#v, want an event with the flag Coalesce", e)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -33,14 +34,21 @@ func DefaultCoalesceConfig() CoalesceConfig {
 // lost.
 const maxHeldUserEvents = 4096
 
+// supersedeTime is how long a user event that was passed on replaces older ones of its name. Missed
+// events are fetched sooner. Later, a lower Lamport time rather means that its sender was isolated.
+const supersedeTime = 10 * time.Second
+
 // Coalescer reduces the number of events: of several member events of one node, and of several user
 // events of one name, only the newest is passed on (Serf reference 2.11). It is pure: time is an
 // argument. It is not safe for concurrent use.
 //
-// There are two intended differences from Serf. A member-update is not repeated by later flushes.
+// Member events differ from Serf in two ways. A member-update is not repeated by later flushes.
 // And if a node fails and rejoins while its events are held, Serf suppresses the join. The
 // Coalescer passes on a member-update instead if the address or the tags have changed. Otherwise
 // readers would miss the change.
+//
+// User events differ too, so that a member does not end with an old deployment: see supersedeTime and
+// Preceding.
 type Coalescer struct {
 	member memberHold
 	user   userHold
@@ -54,7 +62,7 @@ func NewCoalescer(cfg CoalesceConfig) *Coalescer {
 			latest: make(map[string]heldMember),
 			sent:   make(map[string]heldMember),
 		},
-		user: userHold{timer: timer{periods: cfg.User}, latest: make(map[string]heldUser)},
+		user: userHold{timer: timer{periods: cfg.User}, latest: make(map[string]heldUser), sent: make(map[string]sentUser)},
 	}
 }
 
@@ -69,6 +77,25 @@ func (c *Coalescer) Add(now time.Time, e Event) (held bool) {
 	default:
 		return false
 	}
+}
+
+// Preceding removes and returns the held events that e must not overtake: older user events of its
+// name. Events from an exchange of state have lost the flag Coalesce, and are never held.
+func (c *Coalescer) Preceding(e Event) (out []Event) {
+	u, ok := e.(*User)
+	if !ok {
+		return nil
+	}
+	held := c.user.latest[u.Name].events
+	if len(held) == 0 || held[0].LTime >= u.LTime {
+		return nil
+	}
+	delete(c.user.latest, u.Name)
+	c.user.held -= len(held)
+	for _, e := range held {
+		out = append(out, e)
+	}
+	return out
 }
 
 // Deadline returns when to call Flush. It returns false if no event is held.
@@ -187,10 +214,16 @@ type heldUser struct {
 	events []*User
 }
 
+type sentUser struct {
+	ltime lamport.Time
+	until time.Time
+}
+
 // userHold holds, for each name, the events with the highest Lamport time.
 type userHold struct {
 	timer
 	latest map[string]heldUser
+	sent   map[string]sentUser // the newest event of each name that was passed on
 	held   int
 	seq    int
 }
@@ -198,6 +231,9 @@ type userHold struct {
 func (h *userHold) add(now time.Time, e *User) bool {
 	if h.periods.Quantum <= 0 || !e.Coalesce {
 		return false
+	}
+	if sent := h.sent[e.Name]; e.LTime < sent.ltime && now.Before(sent.until) {
+		return true
 	}
 	h.touch(now)
 	old, ok := h.latest[e.Name]
@@ -223,6 +259,10 @@ func (h *userHold) add(now time.Time, e *User) bool {
 
 // flush appends the events, in the order of the first event of each name.
 func (h *userHold) flush(out []Event) []Event {
+	maps.DeleteFunc(h.sent, func(_ string, s sentUser) bool { return s.until.Before(h.deadline) })
+	for name, held := range h.latest {
+		h.sent[name] = sentUser{held.events[0].LTime, h.deadline.Add(supersedeTime)}
+	}
 	h.stop()
 	held := slices.Collect(maps.Values(h.latest))
 	sort.Slice(held, func(i, j int) bool { return held[i].seq < held[j].seq })

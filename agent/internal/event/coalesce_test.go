@@ -255,6 +255,45 @@ func TestPipelineCoalescesIntoTheLog(t *testing.T) {
 	})
 }
 
+func TestPipelineOrderOfOneName(t *testing.T) {
+	t.Parallel()
+	held := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t, Coalesce: true} }
+	plain := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t} }
+	for name, tt := range map[string]struct {
+		first, second *event.User
+		between       time.Duration
+		want          string
+	}{
+		"a newer one does not overtake": {held(1), plain(2), 0, "user a@1; user a@2"},
+		"an older one overtakes":        {held(2), plain(1), 0, "user a@1; user a@2"},
+		"another name overtakes":        {held(1), &event.User{Name: "b", LTime: 2}, 0, "user b@2; user a@1"},
+		"a late one is superseded":      {held(2), held(1), 10 * time.Second, "user a@2"},
+		"a very late one is not":        {held(2), held(1), 12 * time.Second, "user a@2; user a@1"},
+		"nor one of the same time":      {held(2), held(2), 2 * time.Second, "user a@2; user a@2"},
+		"nor one without coalescing":    {held(2), plain(1), 2 * time.Second, "user a@2; user a@1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				log := event.NewLog(0)
+				c := log.Subscribe()
+				p := event.StartPipeline(event.PipelineConfig{Out: log, Coalesce: event.DefaultCoalesceConfig()})
+				p.Emit(tt.first)
+				time.Sleep(tt.between)
+				p.Emit(tt.second)
+				p.Stop()
+				var got []event.Event
+				for e, _ := c.TryNext(); e != nil; e, _ = c.TryNext() {
+					got = append(got, e)
+				}
+				if show(got) != tt.want {
+					t.Errorf("got %q, want %q", show(got), tt.want)
+				}
+			})
+		})
+	}
+}
+
 // TestPipelineQuantum checks that a steady flow of events is passed on every 3 s.
 func TestPipelineQuantum(t *testing.T) {
 	t.Parallel()

@@ -41,6 +41,7 @@ func (p *Pipeline) Emit(e Event) bool {
 	if p.held.Add(time.Now(), e) {
 		p.arm()
 	} else {
+		p.append(p.held.Preceding(e))
 		p.out.Append(e)
 	}
 	return true

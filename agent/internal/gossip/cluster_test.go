@@ -177,6 +177,16 @@ func (c *cluster) converge() {
 	time.Sleep(30 * time.Second) // the news of joins is out
 }
 
+// isolate separates a node from the others. -1 ends that.
+func (c *cluster) isolate(i int) {
+	c.net.Partition(func(a netip.AddrPort) int {
+		if a == addr(i) {
+			return 1
+		}
+		return 0
+	})
+}
+
 // fire sends n user events with a pause between them, each from another member. It returns the time
 // until the last member got each event.
 func (c *cluster) fire(n int, pause, limit time.Duration) (reach []time.Duration) {
@@ -264,15 +274,10 @@ func TestProbesCarryEvents(t *testing.T) {
 		c := startCluster(t, 20, "lan")
 		defer c.stop()
 		c.converge()
-		c.net.Partition(func(a netip.AddrPort) int {
-			if a == addr(9) {
-				return 1
-			}
-			return 0
-		})
+		c.isolate(9)
 		time.AfterFunc(20*time.Millisecond, func() {
 			_ = c.nodes[0].gossip.Stop()
-			c.net.Partition(func(netip.AddrPort) int { return 0 })
+			c.isolate(-1)
 		})
 		c.fire(1, time.Second, 2*time.Second)
 	})
@@ -324,25 +329,35 @@ func TestStallIsNoFailure(t *testing.T) {
 	})
 }
 
-// After a pause, an agent reports the failure of a member only if the member does not refute it.
+// After a pause, an agent reports a failure only if the member has no newer incarnation.
 func TestFailureAfterPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 2, "lan")
+		c := startCluster(t, 3, "wan") // its probes tolerate the isolation
 		defer c.stop()
 		c.converge()
-		observer := c.nodes[0].gossip
-		for want := range 2 {
+		observer, member := c.nodes[0].gossip, c.nodes[1].gossip
+		failsAfterPause := func() bool {
 			incarnation, _ := observer.Incarnation("n001")
 			observer.EndPause()
 			observer.MarkFailed("n001", incarnation, "test")
-			time.Sleep(time.Second)
+			time.Sleep(5 * time.Second)
 			c.mu.Lock()
-			if len(c.gone) != want {
-				t.Errorf("got the failures %q, want %d", c.gone, want)
-			}
-			c.mu.Unlock()
-			_ = c.nodes[1].gossip.Stop()
+			defer c.mu.Unlock()
+			return slices.Contains(c.gone, "n000 saw n001 fail")
+		}
+		c.isolate(0)
+		if err := member.UpdateMeta([]byte{0xff, 0x80}, time.Second); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		c.isolate(-1)
+		if failsAfterPause() {
+			t.Error("a member whose refutation was lost is marked as failed")
+		}
+		_ = member.Stop()
+		if !failsAfterPause() {
+			t.Error("a stopped member is not marked as failed")
 		}
 	})
 }

@@ -111,10 +111,10 @@ func (d *delegate) MergeRemoteState(buf []byte, join bool) {
 
 // NotifyJoin reports a node that is now alive.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
-	others, _ := d.peerList.size()
+	d.pauses.tick()
 	d.peerList.put(n)
 	d.piggyback.heard()
-	d.pauses.join(node(n), others == 0)
+	d.pauses.join(node(n))
 }
 
 // NotifyLeave reports a node that failed or left.

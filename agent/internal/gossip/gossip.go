@@ -160,7 +160,7 @@ func Start(cfg Config) (*Gossip, error) {
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
-	g.pauses = newPauseFilter(ml, cfg.Inbox.Post, cfg.Log)
+	g.pauses = newPauseFilter(ml, &g.peerList, cfg.Inbox.Post, g.reportPause)
 
 	ml.Name = cfg.Name
 	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
@@ -172,7 +172,7 @@ func Start(cfg Config) (*Gossip, error) {
 	// compression.go.
 	ml.EnableCompression = cfg.Compression && cfg.Keyring != nil
 	ml.LogOutput = nil
-	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), cfg.Observe, g.piggyback.suspected}, "", 0)
+	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected}, "", 0)
 	if cfg.Keyring != nil {
 		ml.Keyring = cfg.Keyring.ring
 		ml.GossipVerifyOutgoing, ml.GossipVerifyIncoming = !cfg.SendPlaintext, !cfg.AcceptPlaintext

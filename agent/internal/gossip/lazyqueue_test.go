@@ -5,6 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/state"
 )
 
 func TestLazyQueue(t *testing.T) {
@@ -32,4 +36,29 @@ func TestLazyQueue(t *testing.T) {
 			t.Error("the empty queue has no room")
 		}
 	})
+}
+
+func TestWhichMessagesAreLazy(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		queue   state.Queue
+		by      route
+		version uint8 // of the peer
+		lazy    bool
+	}{
+		"event":             {state.QueueEvent, routeDirect, delegateMax, true},
+		"with a Serf agent": {state.QueueEvent, routeDirect, 5, false},
+		"relayed event":     {state.QueueEvent, routeRelayed, delegateMax, false},
+		"own event":         {state.QueueEvent, routeOwn, delegateMax, false},
+		"query":             {state.QueueQuery, routeDirect, delegateMax, false},
+		"leave":             {state.QueueIntent, routeDirect, delegateMax, false},
+	} {
+		g, _ := startNode(t, "a", nil)
+		g.peerList.put(&memberlist.Node{Name: "b", Addr: []byte{127, 0, 0, 1}, DMax: tt.version})
+		g.seen.receive(message(1), tt.by)
+		g.Broadcast(tt.queue, message(1), nil)
+		if lazy := g.QueueDepth(tt.queue) == 0; lazy != tt.lazy {
+			t.Errorf("%s: lazy is %v, want %v", name, lazy, tt.lazy)
+		}
+	}
 }

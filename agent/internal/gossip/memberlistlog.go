@@ -15,6 +15,9 @@ type Evidence struct {
 }
 
 func (g *Gossip) observe(e Evidence) {
+	if e.Kind == history.DeclaredFailed {
+		g.pauses.declared(e.Member)
+	}
 	if g.cfg.Observe != nil {
 		g.cfg.Observe(e)
 	}

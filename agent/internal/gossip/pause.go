@@ -1,63 +1,89 @@
 package gossip
 
 import (
-	"maps"
-	"net/netip"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
+	"github.com/gossip/gossip/agent/internal/history"
 	"github.com/gossip/gossip/agent/internal/state"
 )
 
-// pauseExchanges limits the exchanges of state after a pause. One that succeeds brings the
-// refutations of all members.
-const pauseExchanges = 3
+// pauseExchanges is the number of peers that are asked for refutations. One of them may be paused too.
+const pauseExchanges = 2
 
 // pauseFilter drops failures that only result from a pause of this agent. When a process continues,
 // memberlist's suspicion timers expire before it reads the refutations that arrived in the meantime.
 // Other members ignore these failures, because they know a newer incarnation.
 //
-// So failures in the first probe interval after a pause are held back, for at most a probe interval
-// and a probe timeout. Safe for concurrent use.
+// So failures that this agent declares in the first probe interval after a pause are held back, for at
+// most a probe interval and a probe timeout. Safe for concurrent use.
 type pauseFilter struct {
-	ml   *memberlist.Config // for the timing and the name of this agent
-	post func(...state.Input)
-	log  hclog.Logger
-	wake chan struct{} // capacity 1: held is no longer empty
+	ml     *memberlist.Config // for the timing
+	peers  *peerList
+	post   func(...state.Input)
+	report func(member, text string) // "" means this agent
+	wake   chan struct{}             // capacity 1: held is no longer empty
 
 	mu      sync.Mutex
-	last    time.Time // of the last call of tick
-	resumed time.Time // end of the last pause
+	last    time.Time       // of the last call of tick
+	resumed time.Time       // end of the last pause
+	own     map[string]bool // failures that this agent has just declared
 	held    map[string]state.Node
 }
 
-func newPauseFilter(ml *memberlist.Config, post func(...state.Input), log hclog.Logger) *pauseFilter {
-	return &pauseFilter{ml: ml, post: post, log: log, wake: make(chan struct{}, 1), held: map[string]state.Node{}}
+func newPauseFilter(ml *memberlist.Config, peers *peerList, post func(...state.Input), report func(member, text string)) *pauseFilter {
+	return &pauseFilter{
+		ml: ml, peers: peers, post: post, report: report,
+		wake: make(chan struct{}, 1), own: map[string]bool{}, held: map[string]state.Node{},
+	}
 }
 
-// tick notes that the process runs. While there are other members, it must be called in each gossip
-// interval. A timer of its own would wake an idle agent more often.
+// reportPause adds a pause, or its effect on a member, to the log and the history.
+func (g *Gossip) reportPause(member, text string) {
+	g.cfg.Log.Info(text, "member", cmp.Or(member, g.cfg.Name))
+	g.observe(Evidence{Member: member, Kind: history.Paused, Text: text})
+}
+
+// tick notes that the process runs. It must be called before a peer is added, and in each gossip
+// interval while there are peers. A timer of its own would wake an idle agent more often.
 func (f *pauseFilter) tick() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := time.Now()
-	if now.Sub(f.last) > f.ml.GossipInterval+f.ml.ProbeTimeout {
-		f.resumed = now
-	}
+	pause := now.Sub(f.last)
 	f.last = now
+	if others, _ := f.peers.size(); others == 0 || pause <= f.ml.GossipInterval+f.ml.ProbeTimeout {
+		return
+	}
+	f.resumed = now
+	clear(f.own)
+	if pause > 2*f.ml.ProbeInterval {
+		f.report("", fmt.Sprintf("the agent did not run for about %v; check whether its host was paused or overloaded", pause.Round(time.Second)))
+	}
+}
+
+// declared notes that this agent is about to mark a member as failed. memberlist reports that in the
+// same way as a leave, or as a failure that another member has found.
+func (f *pauseFilter) declared(name string) {
+	f.tick()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.own[name] = true
 }
 
 // leave reports a node that failed or left, or holds it back.
 func (f *pauseFilter) leave(n state.Node) {
-	f.tick()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if n.Name == f.ml.Name || f.last.Sub(f.resumed) >= f.ml.ProbeInterval {
+	own := f.own[n.Name]
+	delete(f.own, n.Name)
+	if !own || f.last.Sub(f.resumed) >= f.ml.ProbeInterval {
 		f.post(state.NodeLeave{Node: n})
 		return
 	}
@@ -68,14 +94,10 @@ func (f *pauseFilter) leave(n state.Node) {
 	}
 }
 
-// join reports a live node, unless its failure was held back. alone means that this agent had no
-// other member, and therefore no ticks.
-func (f *pauseFilter) join(n state.Node, alone bool) {
+// join reports a live node, unless its failure was held back.
+func (f *pauseFilter) join(n state.Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if alone {
-		f.last = time.Now()
-	}
 	old, held := f.held[n.Name]
 	delete(f.held, n.Name)
 	switch {
@@ -84,7 +106,7 @@ func (f *pauseFilter) join(n state.Node, alone bool) {
 	case n.Addr != old.Addr || n.Port != old.Port:
 		f.post(state.NodeLeave{Node: old}, state.NodeJoin{Node: n})
 	default:
-		f.log.Info("not marking a member as failed: it is alive, and this agent was paused", "member", n.Name)
+		f.report(n.Name, "not marked as failed: the member is alive, and the observer was paused")
 		if !reflect.DeepEqual(n, old) {
 			f.post(state.NodeUpdate{Node: n})
 		}
@@ -104,11 +126,14 @@ func (f *pauseFilter) run(exchange func(name, addr string), stop <-chan struct{}
 			return
 		}
 		// The packets that waited have been read by now. But a paused virtual machine loses packets.
+		// The failed members are not asked: their addresses may belong to another cluster by now.
 		f.mu.Lock()
-		nodes := slices.Collect(maps.Values(f.held))
+		unrefuted := len(f.held) > 0
 		f.mu.Unlock()
-		for _, n := range nodes[:min(len(nodes), pauseExchanges)] {
-			exchange(n.Name, netip.AddrPortFrom(n.Addr.Unmap(), n.Port).String())
+		if unrefuted {
+			for _, p := range f.peers.choose(pauseExchanges, rand.IntN) {
+				exchange(p.name, p.addr)
+			}
 		}
 		if !sleep(f.ml.ProbeInterval, stop) {
 			return

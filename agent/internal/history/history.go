@@ -38,6 +38,7 @@ const (
 	Suspect        = "suspect"         // this agent suspects the member and gossips that
 	DeclaredFailed = "declared-failed" // the member did not refute the suspicion in time, or its host refuses connections
 	Refuted        = "refuted"         // other members suspected this agent, or marked it as failed, and it refuted that
+	Paused         = "paused"          // this agent did not run for some time, or dropped a failure that resulted from that
 	Conflict       = "conflict"        // two agents use the same name
 	ExchangeFailed = "exchange-failed" // a push/pull with the member failed
 	Address        = "address"         // the member has a new address

@@ -51,7 +51,7 @@ func (r *EventRing) Add(m *wire.UserEvent) bool {
 			next.Events = slot.Events
 		}
 	}
-	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload})
+	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce})
 	*place = next
 	return true
 }

@@ -92,8 +92,9 @@ type EventSlot struct {
 
 // SlotEvent is a user event in a slot.
 type SlotEvent struct {
-	Name    string
-	Payload []byte
+	Name     string
+	Payload  []byte
+	Coalesce bool // not in a push/pull, and not in digests
 }
 
 // UserEvent is a user event.

@@ -186,7 +186,7 @@ func TestAgainstReferenceCodec(t *testing.T) {
 						rs.Events = []refSlotEvent{}
 					}
 					for _, e := range slot.Events {
-						rs.Events = append(rs.Events, refSlotEvent(e))
+						rs.Events = append(rs.Events, refSlotEvent{Name: e.Name, Payload: e.Payload})
 					}
 				}
 				r.Events = append(r.Events, rs)
