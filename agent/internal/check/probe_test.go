@@ -99,6 +99,7 @@ func TestHTTP(t *testing.T) {
 	secure := httptest.NewTLSServer(mux)
 	t.Cleanup(secure.Close)
 	headers := answer(t, func(c net.Conn) {
+		_, _ = c.Read(make([]byte, 1)) // the client rejects an answer that precedes its request
 		for _, err := io.WriteString(c, "HTTP/1.1 200 OK\r\n"); err == nil; {
 			_, err = io.WriteString(c, "X-Header: "+strings.Repeat("x", 1000)+"\r\n")
 		}
