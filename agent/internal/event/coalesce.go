@@ -66,8 +66,8 @@ func NewCoalescer(cfg CoalesceConfig) *Coalescer {
 	}
 }
 
-// Add holds e and returns true, or returns false if e must be passed on at once. Such events can
-// overtake held ones.
+// Add returns true if it holds e, or drops it for a newer event. It returns false if e must be passed
+// on at once, after the events of Preceding. It then overtakes the other held events.
 func (c *Coalescer) Add(now time.Time, e Event) (held bool) {
 	switch e := e.(type) {
 	case *Member:

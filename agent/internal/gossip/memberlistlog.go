@@ -27,7 +27,7 @@ func (g *Gossip) observe(e Evidence) {
 // they say about members, and passes them on.
 type memberlistLog struct {
 	next    io.Writer
-	observe func(Evidence) // may be nil
+	observe func(Evidence)
 	// suspected is called when memberlist refutes a suspicion. The refutation must reach the member that
 	// suspects this agent before that member marks it as failed.
 	suspected func(by string)
@@ -72,7 +72,7 @@ func (l memberlistLog) Write(line []byte) (int, error) {
 	if by, refuted := strings.CutPrefix(text, suspectRefuted); refuted {
 		l.suspected(strings.TrimSuffix(by, ")"))
 	}
-	if e, found := parseMessage(text); ok && found && l.observe != nil {
+	if e, found := parseMessage(text); ok && found {
 		l.observe(e)
 	}
 	return l.next.Write(line)
