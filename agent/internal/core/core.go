@@ -138,12 +138,8 @@ func (c *Core) Inspect(f func(*state.State)) bool {
 	if !c.inbox.put(item{call: func() { f(c.cfg.State) }, reply: done}) {
 		return false
 	}
-	select {
-	case r := <-done:
-		return r.err == nil
-	case <-c.stop:
-		return false
-	}
+	// Either loop or Stop replies. After an earlier return, f could still write the caller's variables.
+	return (<-done).err == nil
 }
 
 // LocalState returns this agent's half of a push/pull, or nil if the core has stopped.
