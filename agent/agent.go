@@ -25,6 +25,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/heal"
 	"github.com/gossip/gossip/agent/internal/history"
+	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/receipt"
@@ -94,7 +95,7 @@ type Agent struct {
 	coordinates *coordinate.Cache // nil if off
 	joined      int               // members contacted by start_join
 
-	transport gossip.Transport // for tests; nil means the real network
+	host host.Host
 	rejoinState
 	healer      healer
 	eventRepair eventRepair

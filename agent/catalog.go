@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
@@ -124,7 +123,7 @@ func (a *Agent) publishServices(instances []service.Instance) {
 	if len(writes) == 0 {
 		return
 	}
-	entries, err := a.kv.WriteReserved(time.Now(), writes...)
+	entries, err := a.kv.WriteReserved(a.host.Now(), writes...)
 	if err != nil {
 		a.log.Error("cannot publish the services of this agent", "err", err)
 		return

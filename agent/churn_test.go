@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/state"
 )
@@ -17,20 +16,7 @@ func BenchmarkChurn(b *testing.B) {
 		b.Run(fmt.Sprint(known), func(b *testing.B) {
 			cfg := DefaultConfig()
 			cfg.NodeName, cfg.LogLevel = "self", "ERR"
-			a, err := New(cfg, Options{})
-			if err != nil {
-				b.Fatal(err)
-			}
-			self := netip.MustParseAddrPort("10.255.0.1:7946")
-			if a.transport, err = simnet.New(simnet.Options{}).Listen(self); err != nil {
-				b.Fatal(err)
-			}
-			a.addrs = config.Addresses{Bind: self, DNS: "127.0.0.1:0"}
-			for _, step := range []func() error{a.startEvents, a.startGossip, a.startDNS} {
-				if err := step(); err != nil {
-					b.Fatal(err)
-				}
-			}
+			a := startSimulated(b, simnet.New(simnet.Options{}), netip.MustParseAddrPort("10.255.0.1:7946"), cfg)
 			defer func() { _ = a.Stop(b.Context()) }()
 			next := 0
 			comeAndFail := func() {

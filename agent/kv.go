@@ -44,7 +44,7 @@ func (a *Agent) openKV() error {
 		writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
 	log := a.logs.Logger("kv")
-	a.kv.SetPresence(kv.Presence{Since: time.Now()})
+	a.kv.SetPresence(kv.Presence{Since: a.host.Now()})
 	if a.dataDir != "" {
 		path := filepath.Join(a.dataDir, "kv.db")
 		file, err := kvfile.Open(kvfile.Config{Path: path, Store: a.kv.Store, Log: log})
@@ -56,6 +56,7 @@ func (a *Agent) openKV() error {
 	}
 	a.kv.sync = kvsync.New(a.life, kvsync.Config{
 		Self: a.cfg.NodeName, Store: a.kv.Store, Network: kvNetwork{a}, Forgotten: a.forgetEntries, Log: log,
+		ClockOffset: a.host.ClockOffset,
 	})
 	return a.startEntryHandlers()
 }

@@ -78,7 +78,7 @@ func (a *Agent) writeEntries(ctx context.Context, writes []kv.Write) (entries []
 		return nil, nil
 	}
 	if err = a.awaitTurn(ctx, writes); err == nil {
-		entries, err = a.kv.Write(time.Now(), writes...)
+		entries, err = a.kv.Write(a.host.Now(), writes...)
 	}
 	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
 		a.kv.mu.Lock()
@@ -221,9 +221,9 @@ func (a *Agent) KVHistory(_ context.Context, req api.KVHistoryRequest) (api.KVHi
 func (a *Agent) KVFreeze(_ context.Context, req api.KVFreezeRequest) (resp api.Done, err error) {
 	var entries []*kv.Entry
 	if req.Frozen {
-		entries, err = a.kv.Freeze(time.Now(), req.Reason)
+		entries, err = a.kv.Freeze(a.host.Now(), req.Reason)
 	} else {
-		entries, err = a.kv.Thaw(time.Now())
+		entries, err = a.kv.Thaw(a.host.Now())
 	}
 	a.kv.sync.Spread(entries...)
 	return resp, err

@@ -15,6 +15,9 @@ import (
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
 func (a *Agent) listen(addr string) (net.Listener, error) {
+	if a.host.Sockets != nil {
+		return a.host.Sockets.Listen(addr), nil
+	}
 	path, unix := strings.CutPrefix(addr, "unix://")
 	if !unix {
 		return new(net.ListenConfig).Listen(a.life, "tcp", addr)

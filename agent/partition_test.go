@@ -7,14 +7,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// bubble is a cluster of agents on a network in memory. They have no RPC and DNS, because open
-// sockets would stop virtual time.
+// bubble is a cluster of agents on a network in memory.
 type bubble struct {
 	t      *testing.T
 	net    *simnet.Network
@@ -29,26 +28,26 @@ func (b *bubble) start(name string, addr netip.AddrPort, change func(*Config)) *
 	if change != nil {
 		change(&cfg)
 	}
+	b.agents[name] = startSimulated(b.t, b.net, addr, cfg)
+	return b.agents[name]
+}
+
+// startSimulated starts an agent that opens no socket.
+func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg Config) *Agent {
+	tb.Helper()
+	cfg.Bind = addr.String()
 	a, err := New(cfg, Options{})
 	if err != nil {
-		b.t.Fatal(err)
+		tb.Fatal(err)
 	}
-	if a.transport, err = b.net.Listen(addr); err != nil {
-		b.t.Fatal(err)
+	endpoint, err := network.Listen(addr)
+	if err != nil {
+		tb.Fatal(err)
 	}
-	a.addrs = config.Addresses{Bind: addr}
-	a.openDataDir()
-	for _, step := range []func() error{a.startEvents, a.openKV, a.startGossip} {
-		if err := step(); err != nil {
-			b.t.Fatal(err)
-		}
+	on := host.Host{Transport: endpoint, Sockets: new(simnet.Loopback)}
+	if err := a.Start(host.With(tb.Context(), on)); err != nil {
+		tb.Fatal(err)
 	}
-	a.startServices()
-	if a.joined, err = a.startJoin(b.t.Context()); err != nil {
-		b.t.Fatal(err)
-	}
-	a.spawn(a.heal)
-	b.agents[name] = a
 	return a
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/handler"
+	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
 	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/state"
@@ -41,6 +42,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 			_ = a.Stop(ctx) // the first error matters more
 		}
 	}()
+	a.host = host.From(ctx)
 	if err := a.startSyslog(); err != nil {
 		return err
 	}
@@ -210,7 +212,7 @@ func (a *Agent) startGossip() error {
 		Keyring:       a.keyring,
 		Compression:   a.cfg.EnableCompression,
 		Meta:          meta,
-		Transport:     a.transport,
+		Transport:     a.host.Transport,
 		CheckName:     checkName,
 		Ping:          ping,
 		Dialed:        dialed,
@@ -314,6 +316,9 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 		return nil, err
 	}
 	cfg.Server.Addr, cfg.Server.TLSAddr, cfg.AwaitSync, cfg.Log = a.addrs.DNS, a.addrs.DNSTLS, true, log
+	if s := a.host.Sockets; s != nil {
+		cfg.Server.PacketConn, cfg.Server.Listener = s.ListenPacket(a.addrs.DNS), s.Listen(a.addrs.DNS)
+	}
 	cfg.Confidence = a.trustTracker.confidence
 	if a.coordinates != nil {
 		cfg.RTT = a.coordinates.Distances

@@ -51,6 +51,9 @@ type Network interface {
 
 // Config sets up a Syncer.
 type Config struct {
+	// ClockOffset is how far the wall clock of a simulated host is ahead.
+	ClockOffset time.Duration
+
 	Self    string
 	Store   *kv.Store
 	Network Network
@@ -110,7 +113,7 @@ func (s *Syncer) Receive(raw []byte) {
 		s.fetch(e, from)
 		return
 	}
-	s.Spread(s.merged("a member", s.cfg.Store.Merge(time.Now(), e))...)
+	s.Spread(s.merged("a member", s.cfg.Store.Merge(s.now(), e))...)
 }
 
 // merged logs and counts the result of a merge, and returns the new entries.
@@ -156,7 +159,7 @@ func (s *Syncer) fetch(e *kv.Entry, from string) {
 	s.fetching[e.Key] = e.Version
 	s.fetches.Go(func() {
 		err := s.cfg.Store.Fetch([]*kv.Entry{e}, s.ask(from), func(full []*kv.Entry) bool {
-			s.Spread(s.merged(from, s.cfg.Store.Merge(time.Now(), full...))...)
+			s.Spread(s.merged(from, s.cfg.Store.Merge(s.now(), full...))...)
 			return true
 		})
 		s.mu.Lock()
@@ -177,7 +180,7 @@ func (s *Syncer) ask(member string) kv.Ask {
 
 // Answer answers a question of another agent. See kv.Store.Answer for limit.
 func (s *Syncer) Answer(from string, question []byte, limit int) ([]byte, error) {
-	answer, behind, err := s.cfg.Store.Answer(time.Now(), question, limit)
+	answer, behind, err := s.cfg.Store.Answer(s.now(), question, limit)
 	if behind && from != s.cfg.Self {
 		s.Differs(from)
 	}
@@ -225,7 +228,7 @@ func (s *Syncer) Run() {
 			equal, futile = 0, 0
 			continue
 		case <-expire.C:
-			gone := s.cfg.Store.Expire(time.Now())
+			gone := s.cfg.Store.Expire(s.now())
 			if now := time.Now(); len(gone) > 0 || now.Sub(saved) > presenceInterval {
 				s.forget(gone)
 				saved = now
@@ -278,7 +281,7 @@ func (s *Syncer) forget(gone []*kv.Entry) {
 
 // compare copies the entries of a member that are missing or older in this store.
 func (s *Syncer) compare(member string) (c kv.Compared, err error) {
-	c, err = s.cfg.Store.Compare(time.Now(), s.ask(member))
+	c, err = s.cfg.Store.Compare(s.now(), s.ask(member))
 	s.merged(member, c.Merged)
 	if len(c.Dropped) > 0 {
 		s.cfg.Log.Info("deleted entries that other members had deleted while this agent was away", "entries", len(c.Dropped))
@@ -291,3 +294,6 @@ func (s *Syncer) compare(member string) (c kv.Compared, err error) {
 	}
 	return c, err
 }
+
+// now returns the wall clock for the store.
+func (s *Syncer) now() time.Time { return time.Now().Add(s.cfg.ClockOffset) }
