@@ -12,8 +12,7 @@ GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w -X ma
 
 .PHONY: build
 build: ## Build gossip, gossip-lbsync and terraform-provider-gossip into bin/ (the default)
-	$(GOBUILD) -o bin/ ./agent/cmd/gossip ./lbsync/cmd/gossip-lbsync
-	$(GOBUILD) -o bin/terraform-provider-gossip ./terraform-provider
+	$(GOBUILD) -o bin/ ./agent/cmd/gossip ./lbsync/cmd/gossip-lbsync ./terraform-provider/cmd/terraform-provider-gossip
 
 .PHONY: demo
 demo: build ## Show agents, DNS, HAProxy, Terraform and a failure, in under a minute (KEEP=1 leaves it running)

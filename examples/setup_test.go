@@ -31,7 +31,7 @@ func run(m *testing.M) int {
 		defer os.RemoveAll(dir)
 		programs = dir
 		for name, source := range map[string]string{
-			"gossip": "../agent/cmd/gossip", "gossip-lbsync": "../lbsync/cmd/gossip-lbsync", "terraform-provider-gossip": "../terraform-provider",
+			"gossip": "../agent/cmd/gossip", "gossip-lbsync": "../lbsync/cmd/gossip-lbsync", "terraform-provider-gossip": "../terraform-provider/cmd/terraform-provider-gossip",
 		} {
 			build := exec.Command("go", "build", "-o", filepath.Join(dir, name), ".")
 			build.Dir = source

@@ -54,7 +54,7 @@ func (r *release) provider(p platform) error {
 	entries := []entry{
 		{"LICENSE", filepath.Join(root, "LICENSE"), 0o644},
 		{thirdParty, r.text(thirdParty), 0o644},
-		{p.file("terraform-provider-gossip_v" + r.version), r.program(p, "terraform-provider"), 0o755},
+		{p.file("terraform-provider-gossip_v" + r.version), r.program(p, "terraform-provider-gossip"), 0o755},
 	}
 	return create(filepath.Join(r.providerDir(), name), func(w io.Writer) error { return r.zip(w, entries) })
 }

@@ -133,9 +133,9 @@ func (p platform) file(program string) string {
 
 // programs are the packages of the programs, by the names of their files.
 var programs = map[string]string{
-	"gossip":             "./agent/cmd/gossip",
-	"gossip-lbsync":      "./lbsync/cmd/gossip-lbsync",
-	"terraform-provider": "./terraform-provider",
+	"gossip":                    "./agent/cmd/gossip",
+	"gossip-lbsync":             "./lbsync/cmd/gossip-lbsync",
+	"terraform-provider-gossip": "./terraform-provider/cmd/terraform-provider-gossip",
 }
 
 // compile builds the programs for a platform. The flags are those of "make build", for one compiler cache.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"flag"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/buildinfo"
 	"github.com/gossip/gossip/agent/internal/config"
 )
 
@@ -15,15 +15,7 @@ import (
 var version, commit string
 
 // productVersion returns the version, never "".
-func productVersion() string {
-	if version != "" {
-		return version
-	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
-	}
-	return "v0.0.0-dev"
-}
+func productVersion() string { return buildinfo.Read(version, commit).Version }
 
 func versionCommand() *command {
 	return &command{
@@ -35,7 +27,7 @@ version.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			form := formatFlag(fs)
 			return func(context.Context, []string) error {
-				commit := cmp.Or(commit, "unknown")
+				commit := cmp.Or(buildinfo.Read(version, commit).Commit, "unknown")
 				if *form == formatJSON {
 					return c.printJSON(map[string]any{
 						"version":      productVersion(),

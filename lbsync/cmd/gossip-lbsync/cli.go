@@ -151,7 +151,7 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int
 	case "help":
 		return write(stdout, usage)
 	case "version":
-		return write(stdout, "gossip-lbsync "+productVersion()+"\n")
+		return write(stdout, "gossip-lbsync "+thisBuild().String()+"\n")
 	}
 	cfg, err := config.Load(opt.config...)
 	if err != nil {

@@ -77,7 +77,7 @@ func run(ctx context.Context, in invocation) (int, error) {
 		defer web.Close()
 		d.log.Info("metrics and health", "address", web.Addr())
 	}
-	d.log.Info("following", "agent", d.cfg.Source.Address, "services", len(d.cfg.Services), "targets", len(d.cfg.Targets), "version", productVersion())
+	d.log.Info("following", "agent", d.cfg.Source.Address, "services", len(d.cfg.Services), "targets", len(d.cfg.Targets), "version", thisBuild().Version)
 	if err := d.serve(ctx, signals); err != nil {
 		return exitError, err
 	}

@@ -5,26 +5,16 @@ import (
 	"context"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 
+	"github.com/gossip/gossip/agent/buildinfo"
 	"github.com/gossip/gossip/agent/subprocess"
 )
 
-// version is set at build time (-ldflags "-X main.version=v1.2.3"). Otherwise the build information
-// has it.
-var version = ""
+// The build sets version and commit (-ldflags "-X main.version=v1.2.3").
+var version, commit string
 
-// productVersion is never empty.
-func productVersion() string {
-	if version != "" {
-		return version
-	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
-	}
-	return "v0.0.0-dev"
-}
+func thisBuild() buildinfo.Info { return buildinfo.Read(version, commit) }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

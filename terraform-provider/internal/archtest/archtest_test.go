@@ -61,7 +61,7 @@ func TestProviderIsAClient(t *testing.T) {
 		"github.com/hashicorp/terraform-plugin-sdk":     "the plugin framework is what this provider is built on, alone",
 		"github.com/hashicorp/terraform-plugin-testing": "it is for tests",
 	}
-	for _, dep := range list(t, module)[0].Deps {
+	for _, dep := range list(t, module+"/cmd/terraform-provider-gossip")[0].Deps {
 		for path, reason := range forbidden {
 			if in(dep, path) {
 				t.Errorf("the provider depends on %s: %s", dep, reason)
@@ -73,7 +73,7 @@ func TestProviderIsAClient(t *testing.T) {
 // It may import only small, public packages of the agent.
 func TestImportsFromAgent(t *testing.T) {
 	t.Parallel()
-	allowed := []string{agent + "/api", agent + "/client", agent + "/guard", agent + "/service"}
+	allowed := []string{agent + "/api", agent + "/buildinfo", agent + "/client", agent + "/guard", agent + "/service"}
 	for _, p := range list(t, module+"/...") {
 		for _, path := range p.Imports {
 			if in(path, agent) && !slices.Contains(allowed, path) {

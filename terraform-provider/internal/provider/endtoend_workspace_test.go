@@ -110,7 +110,7 @@ func build(dir string) (string, error) {
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	cmd := exec.CommandContext(context.Background(), "go", "build", "-o", path, "github.com/gossip/gossip/terraform-provider")
+	cmd := exec.CommandContext(context.Background(), "go", "build", "-o", path, "github.com/gossip/gossip/terraform-provider/cmd/terraform-provider-gossip")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building the provider: %w\n%s", err, out)
 	}
