@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/crash"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/rollback"
 )
 
 // The kinds of requests between gossip agents. Numbers are never reused.
@@ -21,6 +22,8 @@ const (
 	kindEntry   uint8 = 6 // what the other agent has of a key, and its handlers: key, entryStatus
 	kindDigest  uint8 = 7 // digest of the state: package antientropy
 	kindConnect uint8 = 8 // whether a member refuses connections: package crash
+
+	kindRollback uint8 = 16 // a member has changed its release: package rollback
 )
 
 // streamWait is the time limit for a TCP request and its answer.
@@ -62,7 +65,19 @@ func (a *Agent) startPeers(refusals crash.Refusals) {
 	}
 	a.peers.Handle(kindDigest, comparer.Answer)
 	a.peers.Handle(kindConnect, detector.Answer)
+	rollbacks := rollback.New(rollback.Config{
+		View: a.view, ProbeKind: kindEntry, HintKind: kindRollback, Log: a.logs.Logger("services"),
+		Ask: func(ctx context.Context, member string, kind uint8, body []byte) error {
+			_, err := a.peers.Ask(ctx, member, kind, body, peer.Options{})
+			if errors.Is(err, peer.ErrNoAnswer) {
+				_, err = a.peers.AskLarge(ctx, member, kind, body)
+			}
+			return err
+		},
+	})
+	a.peers.Handle(kindRollback, rollbacks.Answer)
 	a.peers.Start(a.gossip)
+	a.spawn(func() { rollbacks.Run(a.life) })
 	a.spawn(func() { comparer.Run(a.life) })
 	a.spawn(func() { detector.Run(a.life) })
 }

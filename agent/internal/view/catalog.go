@@ -9,6 +9,32 @@ type catalog struct {
 	changed  map[string]bool               // members with new services since the last join
 	base     []*Member                     // as published by the core
 	joined   []*Member                     // base with services
+
+	unmaintained map[string]bool // see Store.SetUnmaintained
+}
+
+// SetUnmaintained sets whether a member runs a release of gossip that does not maintain registered
+// services. While it does, only the services of its tags count, as for a member that runs Serf.
+func (st *Store) SetUnmaintained(member string, unmaintained bool) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	c := &st.catalog
+	if c.unmaintained == nil {
+		c.unmaintained = map[string]bool{}
+	}
+	if c.unmaintained[member] = true; !unmaintained {
+		delete(c.unmaintained, member)
+	}
+	if snap := st.Load(); len(c.services[member]) > 0 {
+		c.changed[member] = true
+		st.publish(c.join(c.base), Assessment{snap.Confidence, snap.Marks})
+	}
+}
+
+// maintained reports whether the member's agent keeps registered services up to date. A member
+// whose version is not known yet is assumed to do so.
+func (c *catalog) maintained(m *Member) bool {
+	return (m.RunsGossip() || m.DelegateMax == 0) && !c.unmaintained[m.Name]
 }
 
 // register stores services. It reports whether there is anything to join.
@@ -41,7 +67,7 @@ func (c *catalog) join(members []*Member) []*Member {
 		switch {
 		case old < len(c.base) && c.base[old] == m && !c.changed[m.Name]:
 			joined[i] = c.joined[old]
-		case len(c.services[m.Name]) == 0:
+		case len(c.services[m.Name]) == 0 || !c.maintained(m):
 			joined[i] = m
 		default:
 			with := *m
