@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/internal/kv"
@@ -79,10 +80,19 @@ func (a *Agent) catalog() {
 // maxPublished limits the output of checks that this agent accepts from others, in bytes.
 const maxPublished = 1024
 
+// checkInstanceFormat refuses the entry of a service in a later format. Version 1 is written without
+// a marker, so that an upgrade neither rewrites the entries nor needs more room in the store.
+func checkInstanceFormat(value []byte) error {
+	return format.CheckJSON("the entry of the service", value, 1)
+}
+
 // parseInstance reads the entry of a service. It comes from another member, and its texts get into DNS, the configuration of load
 // balancers and terminals.
 func parseInstance(id string, value []byte) (service.Instance, error) {
 	var i service.Instance
+	if err := checkInstanceFormat(value); err != nil {
+		return i, err
+	}
 	if err := json.Unmarshal(value, &i); err != nil {
 		return i, err
 	}

@@ -45,6 +45,11 @@ func TestParseInstance(t *testing.T) {
 	if err != nil || strings.ContainsAny(got.Output, "\x1b\n") || len(got.Output) > maxPublished {
 		t.Errorf("got an output of %d bytes, %v: %.40q", len(got.Output), err, got.Output)
 	}
+	for version, ok := range map[string]bool{"1": true, "2": false} {
+		if _, err := parseInstance("web", []byte(`{"name":"web","status":"passing","format":`+version+`}`)); (err == nil) != ok {
+			t.Errorf("format %s: got %v", version, err)
+		}
+	}
 	if _, err := parseInstance("web", []byte("{")); err == nil {
 		t.Error("damaged JSON is accepted")
 	}

@@ -23,15 +23,20 @@ import (
 // expireServices is how often services are deregistered whose checks stay critical.
 const expireServices = 30 * time.Second
 
+// servicesFile returns the path of the file of the registry, or "" without a data directory.
+func (a *Agent) servicesFile() string {
+	if a.dataDir == "" {
+		return ""
+	}
+	return filepath.Join(a.dataDir, "services.json")
+}
+
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
-	cfg := registry.Config{Publish: a.publishServices, Log: a.logs.Logger("services")}
-	if a.dataDir != "" {
-		cfg.Path = filepath.Join(a.dataDir, "services.json")
-	}
+	cfg := registry.Config{Path: a.servicesFile(), Publish: a.publishServices, Log: a.logs.Logger("services")}
 	a.kv.Each(serviceKey(a.cfg.NodeName, ""), "", func(e *kv.Entry) bool {
 		var before service.Instance
-		if !e.Deleted && json.Unmarshal(e.Value, &before) == nil {
+		if !e.Deleted && checkInstanceFormat(e.Value) == nil && json.Unmarshal(e.Value, &before) == nil {
 			cfg.Before = append(cfg.Before, before)
 		}
 		return true

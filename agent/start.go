@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/syslog"
@@ -55,6 +56,9 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 		return err
 	}
 	a.openDataDir()
+	if err := registry.CheckFile(a.servicesFile()); err != nil {
+		return err
+	}
 	if err := a.startEvents(); err != nil {
 		return err
 	}

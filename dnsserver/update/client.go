@@ -60,6 +60,7 @@ func isRcode(err error, codes ...int) bool {
 // conn is a TCP connection to the primary. It is used by one goroutine, and only until the first
 // error that is not an RcodeError.
 type conn struct {
+	newer *newerMarkers // of the session
 	net.Conn
 	key  *tsig.Key
 	stop func() bool // cancels closing the connection with the updater
@@ -124,6 +125,7 @@ func (c *conn) readAll(zone, below, marker string) (content, error) {
 				continue
 			}
 			if marks, isMarker := isMarker(rr, owner, marker); isMarker {
+				c.newer.note(rr)
 				if marks != "" {
 					marked[marks] = struct{}{}
 				}
@@ -196,6 +198,7 @@ func (c *conn) readName(owner, marker string) (owned bool, have []record.Record,
 		return false, nil, err
 	}
 	for _, rr := range answer {
+		c.newer.note(rr)
 		if marks, _ := isMarker(rr, dns.CanonicalName(rr.Header().Name), marker); marks == owner {
 			owned = true
 		}

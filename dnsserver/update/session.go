@@ -18,6 +18,7 @@ import (
 // session is the state of an Updater's goroutine.
 type session struct {
 	*Updater
+	newer      newerMarkers
 	rec        *reconciler
 	zone       *zone.Zone // the zone that rec was last updated from
 	conn       *conn
@@ -145,6 +146,7 @@ func (s *session) reread(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
+	clear(s.newer)
 	found, err := s.conn.readAll(s.cfg.Zone, s.baseName(), s.marker)
 	if isRcode(err, dns.RcodeRefused, dns.RcodeNotImplemented) {
 		s.disconnect()
@@ -241,6 +243,11 @@ func (s *session) logConflicts() {
 			s.cfg.Log.Warn("more names are not published: they have other records", "names", len(s.rec.conflicts)-i, "server", s.cfg.Server)
 			break
 		}
+		if version := s.newer[markerLabel+owner]; version > 0 {
+			s.cfg.Log.Warn("a name is not published: its marker has a newer format; upgrade this program",
+				"marker", markerLabel+owner, "format", version, "supported", markerVersion, "server", s.cfg.Server)
+			continue
+		}
 		s.cfg.Log.Warn("a name is not published: it has other records", "name", owner, "server", s.cfg.Server)
 	}
 	s.rec.conflicts = nil
@@ -254,7 +261,7 @@ func (s *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.conn = c
+	s.conn, c.newer = c, &s.newer
 	// Close does not wait for the primary.
 	c.stop = context.AfterFunc(ctx, func() { _ = c.Close() })
 	return nil

@@ -2,6 +2,7 @@ package update
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/netip"
@@ -228,5 +229,32 @@ func TestRefusesForAWhile(t *testing.T) {
 	}
 	if _, pending, _, rejected := s.rec.count(); pending+rejected > 0 {
 		t.Errorf("%d names are pending, %d count as refused", pending, rejected)
+	}
+}
+
+func TestNewerMarker(t *testing.T) {
+	t.Parallel()
+	const name = "n0.node.svc.example.com."
+	marker := "_gossip." + name + "\t0\tIN\tTXT\t\"owner=x\" \"format=2\""
+	address := name + "\t0\tIN\tA\t192.0.2.1"
+	p := newPrimary(t)
+	p.set(func() { p.records[marker], p.records[address] = true, true })
+	s, _ := newSession(t, p, 2)
+	var log strings.Builder
+	s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	if err := steps(t, s); err != nil {
+		t.Fatal(err)
+	}
+	if p.count(name, "A") != 1 || p.count("n1.node.svc.example.com.", "A") != 1 {
+		t.Error("each node must have one address")
+	}
+	p.set(func() {
+		if !p.records[marker] || !p.records[address] {
+			t.Errorf("the name has changed: %v", p.records)
+		}
+	})
+	s.logConflicts()
+	if want := "marker=_gossip." + name + " format=2 supported=1"; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %q:\n%s", want, &log)
 	}
 }

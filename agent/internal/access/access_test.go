@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gossip/gossip/agent/format"
 )
 
 func TestTokens(t *testing.T) {
@@ -168,5 +170,31 @@ func TestCertificates(t *testing.T) {
 		if got := g.Level(c.client); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestNewerFormat(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	if _, err := Add(path, "ci", Read); err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	newer := strings.Replace(string(data), "format 1\n", "format 2\r\n", 1)
+	if err := os.WriteFile(path, []byte(newer), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, start := New(Config{TokensFile: path})
+	_, add := Add(path, "other", Read)
+	for name, err := range map[string]error{"New": start, "Add": add, "Remove": Remove(path, "ci")} {
+		if e, ok := errors.AsType[*format.NewerError](err); !ok || e.Name != path {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	if after, err := os.ReadFile(path); string(after) != newer {
+		t.Errorf("the file has changed: %q, %v", after, err)
 	}
 }

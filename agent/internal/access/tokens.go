@@ -11,8 +11,10 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/atomicfile"
 )
 
@@ -26,6 +28,20 @@ type Token struct {
 
 // errFormat does not show the line, which may contain a token that was pasted into the file.
 var errFormat = errors.New("expected NAME LEVEL HASH; create tokens with 'gossip token new'")
+
+// The version of the file is in a comment, which earlier releases skip.
+const (
+	formatVersion = 1
+	formatPrefix  = "# gossip tokens, format "
+)
+
+// version returns the version of a tokens file, or 0 if it has none.
+func version(data []byte) int {
+	_, rest, _ := strings.Cut(string(data), formatPrefix)
+	line, _, _ := strings.Cut(rest, "\n")
+	n, _ := strconv.Atoi(strings.TrimSpace(line))
+	return n
+}
 
 // parse reads a tokens file.
 func parse(data []byte) ([]Token, error) {
@@ -59,6 +75,7 @@ func parse(data []byte) ([]Token, error) {
 func write(path string, tokens []Token) error {
 	var text bytes.Buffer
 	text.WriteString("# Tokens for HTTP and RPC clients. Change this file with 'gossip token'.\n")
+	fmt.Fprintf(&text, "%s%d\n", formatPrefix, formatVersion)
 	for _, t := range tokens {
 		fmt.Fprintf(&text, "%s %s %x\n", t.Name, t.Level, t.hash)
 	}
@@ -70,6 +87,9 @@ func ReadFile(path string) ([]Token, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the tokens: %w", err)
+	}
+	if err := format.Check(path, version(data), formatVersion); err != nil {
+		return nil, err
 	}
 	tokens, err := parse(data)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"strconv"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -23,6 +24,9 @@ var (
 func load(db *bbolt.DB, store *kv.Store) error {
 	bad := 0
 	err := db.View(func(tx *bbolt.Tx) error {
+		if err := checkFormat(tx); err != nil {
+			return err
+		}
 		if meta := tx.Bucket(metaBucket); meta != nil {
 			if p := meta.Get(presenceKey); len(p) == 16 {
 				store.SetPresence(kv.Presence{Since: decodeTime(p), Synced: decodeTime(p[8:])})
@@ -77,7 +81,7 @@ func save(db *bbolt.DB, changes []*kv.Entry, all bool, p kv.Presence) error {
 				}
 				size += len(value)
 			}
-			return savePresence(tx, p)
+			return saveMeta(tx, p)
 		})
 		if err != nil {
 			return err
@@ -86,9 +90,12 @@ func save(db *bbolt.DB, changes []*kv.Entry, all bool, p kv.Presence) error {
 	return nil
 }
 
-func savePresence(tx *bbolt.Tx, p kv.Presence) error {
+func saveMeta(tx *bbolt.Tx, p kv.Presence) error {
 	meta, err := tx.CreateBucketIfNotExists(metaBucket)
 	if err != nil {
+		return err
+	}
+	if err := meta.Put(formatKey, []byte(strconv.Itoa(formatVersion))); err != nil {
 		return err
 	}
 	return meta.Put(presenceKey, encodeTime(encodeTime(nil, p.Since), p.Synced))
@@ -142,7 +149,7 @@ func (f *File) Forget(gone []*kv.Entry) error {
 					return err
 				}
 			}
-			return savePresence(tx, f.cfg.Store.Presence())
+			return saveMeta(tx, f.cfg.Store.Presence())
 		})
 	}, false)
 }

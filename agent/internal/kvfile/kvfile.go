@@ -56,7 +56,7 @@ type File struct {
 }
 
 // Open loads the file into the empty store. A damaged file is renamed and reported in the log, after loading what can be read.
-// Open fails if another agent uses the file, or if the file cannot be read at all.
+// Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
 	f := &File{cfg: cfg, watcher: cfg.Store.Watch(""), written: make(chan struct{}), hurry: make(chan struct{}, 1)}
 	f.watcher.MaxBytes = batchSize
@@ -71,11 +71,13 @@ func Open(cfg Config) (*File, error) {
 		f.watcher.Continue(cfg.Store.Changes())
 		return f, nil
 	}
+	if db != nil {
+		_ = guard(db.Close) // the first error matters more
+	} else if newer := checkBoltFormat(cfg.Path); newer != nil {
+		return nil, newer
+	}
 	if !isDamage(err) {
 		return nil, err
-	}
-	if db != nil {
-		_ = guard(db.Close) // the damage is reported below
 	}
 	if err = f.setAside(err); !errors.Is(err, errSetAside) {
 		return nil, err

@@ -6,12 +6,22 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/atomicfile"
 	"github.com/gossip/gossip/agent/internal/definition"
 )
 
+const formatVersion = 1
+
+// CheckFile refuses a file of a later release. Call it before New, which reports other errors.
+func CheckFile(path string) error {
+	data, _ := os.ReadFile(path)
+	return format.CheckJSON(path, data, formatVersion)
+}
+
 // saved is the content of the file.
 type saved struct {
+	Format   int                           `json:"format"`
 	Services map[string]definition.Service `json:"services,omitempty"` // by ID
 	Checks   map[string]definition.Check   `json:"checks,omitempty"`   // of the node, by ID
 	States   map[string]state              `json:"states,omitempty"`   // by service; "" is the node
@@ -58,7 +68,7 @@ func (r *Registry) save() {
 		}
 		return
 	}
-	data, err := json.Marshal(saved{r.registered, r.runtimeChecks, r.states, r.reports})
+	data, err := json.Marshal(saved{formatVersion, r.registered, r.runtimeChecks, r.states, r.reports})
 	if err == nil {
 		err = atomicfile.Write(r.cfg.Path, data, 0o600)
 	}
