@@ -96,7 +96,13 @@ type Config struct {
 	// PacketConn and Listener replace Addr if both are set. The server closes them.
 	PacketConn net.PacketConn
 	Listener   net.Listener
+	// TLSListener replaces TLSAddr. The server closes it.
+	//
+	// Deprecated: Use TLSAddr.
+	TLSListener net.Listener
 }
+
+func (cfg *Config) hasTLS() bool { return cfg.TLSAddr != "" || cfg.TLSListener != nil }
 
 // CookiePolicy selects how DNS cookies (RFC 7873) are used.
 type CookiePolicy string
@@ -122,13 +128,13 @@ func (cfg *Config) complete() error {
 			return err
 		}
 	}
-	if cfg.TLSAddr != "" {
+	if cfg.TLSAddr != "" && cfg.TLSListener == nil {
 		if _, _, err := splitAddr(cfg.TLSAddr); err != nil {
 			return err
 		}
-		if cfg.TLSCert == "" || cfg.TLSKey == "" {
-			return errors.New("dns server: TLS requires a certificate file and a key file")
-		}
+	}
+	if cfg.hasTLS() && (cfg.TLSCert == "" || cfg.TLSKey == "") {
+		return errors.New("dns server: TLS requires a certificate file and a key file")
 	}
 	if cfg.UDPSize != 0 && (cfg.UDPSize < minUDP || cfg.UDPSize > maxMessage) {
 		return fmt.Errorf("dns server: udp size %d is not between %d and %d octets", cfg.UDPSize, minUDP, maxMessage)

@@ -64,7 +64,8 @@ func New(cfg Config) (*Server, error) {
 			s.settings.cookies.Set(secrets)
 		}
 	}
-	if cfg.TLSAddr != "" {
+	if cfg.hasTLS() {
+		s.tls = cfg.TLSListener
 		var err error
 		if s.cert, err = certfile.Load(cfg.TLSCert, cfg.TLSKey, cfg.Report); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrTLS, err)
@@ -101,9 +102,9 @@ func (s *Server) Start() error {
 	if s.started || s.closed {
 		return errors.New("dns server: already started or closed")
 	}
-	var tlsListener net.Listener
+	tlsListener := s.tls
 	var err error
-	if s.cfg.TLSAddr != "" {
+	if tlsListener == nil && s.cfg.TLSAddr != "" {
 		if tlsListener, err = net.Listen("tcp", s.cfg.TLSAddr); err != nil {
 			return fmt.Errorf("%w: listen: %w", ErrTLS, err)
 		}
@@ -112,6 +113,7 @@ func (s *Server) Start() error {
 		if s.udp, s.listener, err = listen(s.cfg.Addr); err != nil {
 			if tlsListener != nil {
 				_ = tlsListener.Close()
+				s.tls = nil
 			}
 			return err
 		}
@@ -212,6 +214,7 @@ func (s *Server) Stats() Stats {
 	if s.udp != nil {
 		stats.Counts["lost"] = s.udp.overflows()
 	}
+	stats.fillDeprecated()
 	return stats
 }
 

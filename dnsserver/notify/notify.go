@@ -67,6 +67,10 @@ type Config struct {
 	// Dial connects to a secondary; nil means UDP. For tests.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	Log  Logger // nil: no logs
+	// Targets are added to Secondaries.
+	//
+	// Deprecated: Use Secondaries.
+	Targets []Target
 }
 
 // Stats are the counters of a Notifier.
@@ -111,7 +115,7 @@ func Start(cfg Config) *Notifier {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Notifier{cfg: cfg, ctx: ctx, cancel: cancel}
-	n.SetSecondaries(cfg.Secondaries)
+	n.SetSecondaries(slices.Concat(cfg.Secondaries, cfg.Targets))
 	return n
 }
 

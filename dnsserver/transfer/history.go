@@ -35,6 +35,7 @@ type history struct {
 type version struct {
 	zone    *zone.Zone
 	clients map[client]struct{}
+	octets  int // see noteIncrement
 }
 
 // addClient records that a client receives this version.
@@ -47,7 +48,7 @@ func (h *history) addClient(z *zone.Zone, c client) {
 			h.versions = slices.Delete(h.versions, 0, 1)
 		}
 		i = len(h.versions)
-		h.versions = append(h.versions, version{z, map[client]struct{}{}})
+		h.versions = append(h.versions, version{zone: z, clients: map[client]struct{}{}})
 	}
 	if v := h.versions[i]; len(v.clients) < maxClients {
 		v.clients[c] = struct{}{}

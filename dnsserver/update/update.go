@@ -71,6 +71,14 @@ type Config struct {
 	// Guard limits how many nodes are removed at once; nil: no limit.
 	Guard Guard
 	Log   Logger // nil: no logs
+	// Doubt is used if Distrust is nil.
+	//
+	// Deprecated: Use Distrust.
+	Doubt func() string
+	// Settle is how long after the start nothing is removed; 0 means DefaultSettle.
+	//
+	// Deprecated: Use Distrust to hold removals for longer.
+	Settle time.Duration
 }
 
 // Guard decides whether nodes may be removed. It is called by one goroutine before each update,
@@ -138,6 +146,7 @@ func New(cfg Config) (*Updater, error) {
 	if cfg.Log == nil {
 		cfg.Log = noLog{}
 	}
+	cfg.applyDeprecated()
 	u := &Updater{cfg: cfg, marker: record.Escape("owner=" + cfg.Owner), wake: make(chan struct{}, 1), keyChanged: make(chan struct{}, 1)}
 	u.key.Store(cfg.Key)
 	return u, nil
@@ -284,7 +293,7 @@ func (s *session) holdReason() string {
 
 // doubtReason returns why the member list may be incomplete.
 func (u *Updater) doubtReason() string {
-	if time.Since(u.started) < settle {
+	if time.Since(u.started) < u.cfg.Settle {
 		return "the agent has just started"
 	}
 	if u.cfg.Distrust != nil {
