@@ -32,6 +32,10 @@ test: build deps ## Run all tests, with the race detector if there is a C compil
 check: ## Check the code without tests: gofmt, go vet, linter, go mod tidy, builds for six platforms
 	@.ci/check
 
+.PHONY: pin
+pin: ## Make the modules require each other's current code, and commit that
+	@.ci/pin
+
 .PHONY: lint
 lint: ## Run only the linter, which is built on first use
 	@.ci/lint

@@ -33,5 +33,3 @@ require (
 	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/tools v0.51.0 // indirect
 )
-
-replace github.com/gossip/gossip/dnsserver => ../dnsserver

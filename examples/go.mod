@@ -5,8 +5,3 @@ go 1.26.0
 require github.com/gossip/gossip/agent v0.0.0
 
 require github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
-
-replace (
-	github.com/gossip/gossip/agent => ../agent
-	github.com/gossip/gossip/dnsserver => ../dnsserver
-)

@@ -32,8 +32,3 @@ require (
 	golang.org/x/tools v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
-
-replace (
-	github.com/gossip/gossip/agent => ../agent
-	github.com/gossip/gossip/dnsserver => ../dnsserver
-)

@@ -77,8 +77,3 @@ require (
 	google.golang.org/grpc v1.79.3 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
-
-replace (
-	github.com/gossip/gossip/agent => ../agent
-	github.com/gossip/gossip/dnsserver => ../dnsserver
-)
