@@ -3,9 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -65,16 +63,9 @@ func (a *Agent) FollowEvent(
 	asking.Wait()
 	resp.Took = api.Duration(time.Since(start))
 	for _, r := range resp.Receipts {
-		resp.OK = resp.OK && acceptable(r.Status)
+		resp.OK = resp.OK && r.Acceptable()
 	}
 	return resp, nil
-}
-
-// acceptable reports whether a status is no fault.
-func acceptable(status string) bool {
-	return slices.Contains([]string{
-		api.ReceiptOK, api.ReceiptNoHandler, api.ReceiptSuperseded, api.ReceiptGone, api.ReceiptUnknown,
-	}, status)
 }
 
 // repeat calls try until it returns true or ctx ends, with growing pauses.
@@ -117,10 +108,10 @@ func (a *Agent) askReceipt(ctx context.Context, id receipt.ID, out *api.EventRec
 	case err != nil:
 		return false
 	}
-	r := api.EventReceipt{Handlers: []api.HandlerRun{}}
-	if err := json.Unmarshal(reply.Body, &r); err != nil {
-		a.log.Debug("a member's receipt makes no sense", "member", out.Node, "err", err)
-		out.Status = api.ReceiptUnknown
+	r, err := receipt.Decode(reply.Body)
+	if err != nil {
+		a.log.Warn("cannot read the receipt of a member", "member", out.Node, "err", err)
+		out.Status = api.ReceiptSilent // clients of all releases count it as a failure
 		return true
 	}
 	r.Node = out.Node

@@ -2,7 +2,7 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"slices"
 	"sort"
 	"sync"
@@ -50,8 +50,8 @@ func (a *Agent) noteForceLeave(node string, prune bool) {
 }
 
 // answerHistory sends another agent the events of a member.
-func (a *Agent) answerHistory(_ string, name []byte, _ int) ([]byte, error) {
-	return json.Marshal(a.history.Of(time.Now(), string(name)))
+func (a *Agent) answerHistory(_ string, request []byte, room int) ([]byte, error) {
+	return a.history.Answer(time.Now(), request, room)
 }
 
 // Why returns the history of a member from this agent, or from all gossip agents.
@@ -84,10 +84,12 @@ func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, e
 		resp.Since = lastChange(histories[0].entries)
 	}
 	resp.Entries = []api.WhyEntry{} // never null in JSON
+	var asked []api.Observer
 	for _, s := range histories {
-		resp.Observers = append(resp.Observers, s.Observer)
+		asked = append(asked, s.Observer)
 		resp.Entries = append(resp.Entries, s.entries...)
 	}
+	resp.SetObservers(asked)
 	sort.SliceStable(resp.Entries, func(i, j int) bool { return resp.Entries[i].Time.Before(resp.Entries[j].Time) })
 	if n := len(resp.Entries) - maxStory; n > 0 {
 		resp.Entries, resp.Dropped = resp.Entries[n:], n
@@ -115,10 +117,14 @@ type memberHistory struct {
 // askWhy requests the history of a member from one agent.
 func (a *Agent) askWhy(ctx context.Context, observer, node string) memberHistory {
 	h := memberHistory{Observer: api.Observer{Node: observer}}
-	reply, err := a.askWithFallback(ctx, observer, kindHistory, []byte(node), peer.Options{Length: peer.MaxPacket})
-	var r history.Record
-	if err == nil {
-		err = json.Unmarshal(reply.Body, &r)
+	var reply peer.Reply
+	ask := func(request []byte) (_ []byte, err error) {
+		reply, err = a.askWithFallback(ctx, observer, kindHistory, request, peer.Options{Length: peer.MaxPacket})
+		return reply.Body, err
+	}
+	r, err := history.Fetch(node, ask)
+	if errors.Is(err, history.ErrFormat) || errors.As(err, new(*peer.RefusedError)) {
+		r, err = history.FetchPages(node, ask)
 	}
 	if err != nil {
 		h.Error = err.Error()

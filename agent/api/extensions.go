@@ -69,7 +69,7 @@ const (
 	ReceiptFailed     = "failed"     // received, but a handler failed or did not run
 	ReceiptLost       = "lost"       // received, but dropped before handlers because there were too many events
 	ReceiptMissing    = "missing"    // not received before the time limit
-	ReceiptSilent     = "silent"     // the member did not answer
+	ReceiptSilent     = "silent"     // the member did not answer, or its answer cannot be read
 	ReceiptGone       = "gone"       // the member left or failed in the meantime
 	ReceiptUnknown    = "unknown"    // the member runs Serf or another version of gossip
 )
@@ -81,6 +81,16 @@ type EventReceipt struct {
 	Took     Duration     `json:"seconds"` // from sending until the status was known
 	Handlers []HandlerRun `json:"handlers"`
 	More     int          `json:"more_handlers,omitempty"` // further handlers, which did not fit into the answer
+}
+
+// Acceptable reports whether the status is no fault. A status that this version does not know is
+// a fault.
+func (r EventReceipt) Acceptable() bool {
+	switch r.Status {
+	case ReceiptOK, ReceiptNoHandler, ReceiptSuperseded, ReceiptGone, ReceiptUnknown:
+		return true
+	}
+	return false
 }
 
 // HandlerRun is one run of an event handler.
@@ -154,6 +164,9 @@ type WhyResponse struct {
 	Observers []Observer `json:"observers"`
 	Entries   []WhyEntry `json:"entries"` // sorted by time
 	Dropped   int        `json:"dropped"` // older entries of other agents that are not in the list
+
+	// Deprecated: Use Observers.
+	Witnesses []Witness `json:"-"`
 }
 
 // Observer is an agent that was asked.

@@ -163,21 +163,22 @@ func (c *Client) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorR
 }
 
 // CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or CommandRemoveKey) would lock out of
-// the cluster, and changes nothing. See api.CheckKeyResponse. A Serf agent cannot name members that lack a key or do not answer:
-// KeyRisk.Member is then a number, such as "2 of 5 members".
+// the cluster, and changes nothing. See api.CheckKeyResponse. Serf and release 28bc16d cannot name members that lack a key or
+// do not answer: KeyRisk.Member is then a number, such as "2 of 5 members".
 func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	stats, err := c.Stats(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := stats["gossip"]; !ok { // a Serf agent, which would close the connection
-		return c.checkKeyWithSerf(ctx, command, key)
+	if !checksKeys(stats) {
+		return c.checkKeyByCounts(ctx, command, key)
 	}
 	resp, err := call[api.CheckKeyResponse](ctx, c, api.CommandCheckKey, api.CheckKeyRequest{Command: command, Key: key})
 	return resp.Risks, err
 }
 
-func (c *Client) checkKeyWithSerf(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
+// checkKeyByCounts derives the risks from the lists of members and keys, which all agents have.
+func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, err
@@ -199,6 +200,8 @@ func (c *Client) checkKeyWithSerf(ctx context.Context, command, key string) ([]a
 	some(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
 	if command != api.CommandRemoveKey {
 		some(list.NumResp-list.NumErr-have, api.KeyMissing, "do not have the key")
+	} else if n := list.PrimaryKeys[key]; n < have { // otherwise all members refuse
+		some(n, api.KeyInUse, "encrypt with the key")
 	}
 	for _, m := range members {
 		switch {

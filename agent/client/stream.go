@@ -69,6 +69,7 @@ func (s *Stream[T]) record(body []byte) (last bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.dropped += droppedByAgent(v)
 	switch {
 	case s.ended:
 	case len(s.c) < cap(s.c)-1 || last:
@@ -120,6 +121,8 @@ func decodeEvent(body []byte) (ev api.Event, ok, last bool) {
 		ev = new(api.QueryEventRecord)
 	case kind.Event == api.FilterRevision:
 		ev = new(api.RevisionRecord)
+	case kind.Event == filterDropped:
+		ev = new(droppedRecord)
 	default:
 		return nil, false, false
 	}

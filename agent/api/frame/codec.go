@@ -39,15 +39,24 @@ func Append(b []byte, v any) ([]byte, error) {
 	case api.MemberEventRecord:
 		return appendMemberEvent(b, &v), nil
 	}
-	return appendValue(b, v)
+	return appendValue(b, withOldKeys(v))
 }
 
 // Decode decodes a value that Reader.Next returned into v, a pointer to a struct of package api. v
 // shares no memory with b. Unknown keys are ignored, and missing ones leave their field unchanged,
 // as in Serf.
 func Decode(b []byte, v any) error {
-	if resp, ok := v.(*api.MembersResponse); ok {
-		return decodeMembersResponse(b, resp)
+	switch v := v.(type) {
+	case *api.MembersResponse:
+		return decodeMembersResponse(b, v)
+	case *api.EventReceiptsResponse:
+		return decodeEither(b, v, "ok", "OK", fromOldReceipts)
+	case *api.DoctorResponse:
+		return decodeEither(b, v, "healthy", "Healthy", fromOldDoctor)
+	case *api.WhyResponse:
+		err := decodeEither(b, v, "known", "Known", fromOldWhy)
+		v.SetObservers(v.Observers)
+		return err
 	}
 	_, err := decodeValue(b, v)
 	return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,7 @@ Serf do not report results. They are listed as unknown.`,
 						return map[string]any{"event": name, "coalesce": *coalesce}, sent, cl.UserEvent(ctx, name, payload, *coalesce)
 					}
 					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{Name: name, Payload: payload, Coalesce: *coalesce, Wait: *wait})
+					resp.OK = handled(resp)
 					if err == nil && !resp.OK {
 						err = errSilent
 					}
@@ -54,6 +56,12 @@ Serf do not report results. They are listed as unknown.`,
 			}
 		},
 	}
+}
+
+// handled reports whether both the agent and its receipts show success.
+func handled(resp api.EventReceiptsResponse) bool {
+	return resp.OK && len(resp.Receipts) > 0 &&
+		!slices.ContainsFunc(resp.Receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 }
 
 // optionalDuration is a flag with an optional value: -wait, -wait=30s.
@@ -108,7 +116,7 @@ var receiptWords = map[string]string{
 	api.ReceiptFailed:     "a handler failed",
 	api.ReceiptLost:       "received, but dropped: too many events",
 	api.ReceiptMissing:    "not received",
-	api.ReceiptSilent:     "does not answer",
+	api.ReceiptSilent:     "does not answer, or its answer cannot be read",
 	api.ReceiptGone:       "left or failed in the meantime",
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
@@ -126,7 +134,9 @@ func receiptsText(resp api.EventReceiptsResponse) string {
 			told++
 		default:
 			told++
-			got++
+			if receiptWords[r.Status] != "" {
+				got++
+			}
 		}
 	}
 	var b strings.Builder
@@ -165,7 +175,7 @@ func receiptDetail(r api.EventReceipt) string {
 	if r.More > 0 {
 		bad = append(bad, fmt.Sprintf("and %d more", r.More))
 	}
-	text := cmp.Or(receiptWords[r.Status], clean(r.Status))
+	text := cmp.Or(receiptWords[r.Status], "the result cannot be read; upgrade this program and its agent")
 	if well > 0 {
 		text += fmt.Sprintf("; %s", succeeded(well))
 	}

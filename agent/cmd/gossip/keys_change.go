@@ -50,9 +50,6 @@ func (k *keyChange) run(ctx context.Context) error {
 // check returns an error if members have a problem with the change. With -force, and if it is not certain, it warns.
 func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 	risks, err := k.cl.CheckKey(ctx, k.op.command, k.key)
-	if errors.Is(err, client.ErrUnsupported) {
-		err = errors.New("this older gossip agent cannot find members that would be locked out; ask a newer agent (-rpc-addr)")
-	}
 	if err != nil && k.force {
 		k.warnf("members that would be locked out are not known: %v", err)
 		return nil, nil
@@ -77,7 +74,8 @@ func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 		return risks, errors.New(k.refusal(certain, reasons))
 	}
 	if len(unknown) > 0 {
-		k.warnf("Serf members do not report whether they have a keyring file. Without one, a restart brings back the old key: %s",
+		k.warnf("Serf members do not report whether they have a keyring file. Old gossip agents do not either. "+
+			"Without one, a restart brings back the old key: %s",
 			strings.Join(unknown, ", "))
 	}
 	return risks, nil

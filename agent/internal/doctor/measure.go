@@ -262,6 +262,9 @@ func (e *memberTest) oneWay(ctx context.Context) {
 		if err != nil || json.Unmarshal(r.Body, &h) != nil {
 			continue
 		}
+		if h.Addr == m.AddrPort().String() {
+			break // release 28bc16d describes the relaying member instead of this agent
+		}
 		e.Via, e.UDPOut, e.UDPIn = m.Name, No, No
 		if h.Heard != nil && *h.Heard >= 0 && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
 			e.UDPOut = Yes

@@ -35,7 +35,7 @@ func IDOf(e *event.User) ID {
 
 // Final reports whether a receipt can no longer change.
 func Final(r api.EventReceipt) bool {
-	return r.Status != api.ReceiptMissing && r.Status != api.ReceiptWaiting &&
+	return r.Status != api.ReceiptMissing && r.Status != api.ReceiptWaiting && r.Status != api.ReceiptRunning &&
 		!slices.ContainsFunc(r.Handlers, func(run api.HandlerRun) bool {
 			return run.State == api.HandlerQueued || run.State == api.HandlerRunning
 		})
@@ -189,9 +189,6 @@ func (t *Store) Find(id ID) api.EventReceipt {
 		return api.EventReceipt{Status: api.ReceiptMissing, Handlers: []api.HandlerRun{}}
 	}
 	r := api.EventReceipt{Handlers: append([]api.HandlerRun{}, rec.runs...)}
-	in := func(states ...string) bool {
-		return slices.ContainsFunc(rec.runs, func(run api.HandlerRun) bool { return slices.Contains(states, run.State) })
-	}
 	switch {
 	case rec.lost, !rec.handed && !rec.coalesce && rec.number < t.handed:
 		r.Status = api.ReceiptLost
@@ -199,16 +196,27 @@ func (t *Store) Find(id ID) api.EventReceipt {
 		r.Status = api.ReceiptSuperseded
 	case !rec.handed:
 		r.Status = api.ReceiptWaiting
-	case in(api.HandlerFailed, api.HandlerDropped):
-		r.Status = api.ReceiptFailed
-	case in(api.HandlerQueued, api.HandlerRunning):
-		r.Status = api.ReceiptRunning
-	case len(rec.runs) == 0:
-		r.Status = api.ReceiptNoHandler
 	default:
-		r.Status = api.ReceiptOK
+		r.Status = statusOf(rec.runs)
 	}
 	return r
+}
+
+// statusOf returns the status of an event that reached the handlers.
+func statusOf(runs []api.HandlerRun) string {
+	in := func(states ...string) bool {
+		return slices.ContainsFunc(runs, func(run api.HandlerRun) bool { return slices.Contains(states, run.State) })
+	}
+	switch {
+	case in(api.HandlerFailed, api.HandlerDropped):
+		return api.ReceiptFailed
+	case in(api.HandlerQueued, api.HandlerRunning):
+		return api.ReceiptRunning
+	case len(runs) == 0:
+		return api.ReceiptNoHandler
+	default:
+		return api.ReceiptOK
+	}
 }
 
 // maxText is the maximum length of a command, an error or a line of output in a receipt, in bytes.

@@ -86,6 +86,7 @@ type streamFilter struct {
 	events    event.Filter
 	noEvents  bool // only extensions were requested
 	revisions bool
+	dropped   bool
 }
 
 func parseStreamFilter(text string) (f streamFilter, err error) {
@@ -94,6 +95,8 @@ func parseStreamFilter(text string) (f streamFilter, err error) {
 		switch element {
 		case api.FilterRevision:
 			f.revisions = true
+		case filterDropped:
+			f.dropped = true
 		default:
 			rest = append(rest, element)
 		}
@@ -164,6 +167,9 @@ func (c *conn) streamEvents(ctx context.Context, seq uint64, cursor *event.Curso
 		switch {
 		case errors.As(err, &lost):
 			told.add(lost.Lost)
+			if f.dropped && !c.record(seq, droppedRecord{Event: filterDropped, Dropped: lost.Lost}) {
+				return
+			}
 			continue
 		case err != nil: // the client, the stream or the agent ends
 			return

@@ -311,7 +311,8 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 			break
 		}
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
-		body = api.EventReceiptsResponse{LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
+		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
+		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
 	case *api.ForceLeaveRequest:
 		a.requests.Forced = append(a.requests.Forced, *r)
 	case *api.JoinRequest:
@@ -404,6 +405,7 @@ func (a *fakeAgent) stats() api.Stats {
 	}
 	if a.ours {
 		stats["gossip"] = map[string]string{"version": "1.2.3", "cluster": "prod"}
+		stats["kv"] = map[string]string{}
 		stats["view"] = map[string]string{"last_contact": "1m30s ago"}
 	}
 	return stats

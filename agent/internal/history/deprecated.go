@@ -1,0 +1,94 @@
+package history
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// page is a part of a Record, as agents of release 28bc16d send it. Times are Unix nanoseconds.
+// The request is a cursor as a varint, followed by the name of the member.
+type page struct {
+	Now     int64       `json:"t"`
+	Began   int64       `json:"b"`
+	Flaps   int         `json:"f,omitempty"`
+	Entries []pageEntry `json:"e,omitempty"`
+	Next    uint64      `json:"n,omitempty"` // cursor of the next page; 0 after the last
+}
+
+type pageEntry struct {
+	Time  int64  `json:"t"`
+	Kind  string `json:"k"`
+	Text  string `json:"x,omitempty"`
+	LTime uint64 `json:"l,omitempty"`
+	Count int    `json:"c,omitempty"` // 0 means once
+	Last  int64  `json:"u,omitempty"` // 0 means Time
+}
+
+// firstCursor requests the first page. The answering agent chooses the other cursors.
+const firstCursor = 1
+
+// cursorAt returns the cursor of an entry after the first. Its varint is 0xff and the index, so
+// the request cannot be mistaken for a name in UTF-8.
+func cursorAt(index int) uint64 { return uint64(index)<<7 | 0x7f }
+
+func parsePageRequest(b []byte) (name string, first int, ok bool) {
+	switch {
+	case len(b) >= 1 && b[0] == firstCursor:
+		return string(b[1:]), 0, true
+	case len(b) >= 2 && b[0] == 0xff:
+		return string(b[2:]), int(b[1]), true
+	}
+	return "", 0, false
+}
+
+// encodePage returns the entries from index first on that fit into room bytes.
+func encodePage(r Record, first, room int) ([]byte, error) {
+	p := page{Now: r.Now.UnixNano(), Began: r.Began.UnixNano(), Flaps: r.Flaps}
+	for _, e := range r.Entries[min(first, len(r.Entries)):] {
+		p.Entries = append(p.Entries, pageEntry{e.Time.UnixNano(), e.Kind, e.Text, e.LTime, e.Count, e.Last.UnixNano()})
+	}
+	for {
+		b, err := json.Marshal(p)
+		if err != nil || len(b) <= room {
+			return b, err
+		}
+		if len(p.Entries) <= 1 {
+			return nil, fmt.Errorf("an entry of the history needs more than %d bytes", room)
+		}
+		p.Entries = p.Entries[:len(p.Entries)/2]
+		p.Next = cursorAt(first + len(p.Entries))
+	}
+}
+
+// FetchPages is Fetch for an agent of release 28bc16d. Record.Now is from the last answer.
+func FetchPages(name string, ask func(request []byte) ([]byte, error)) (Record, error) {
+	var r Record
+	cursor := uint64(firstCursor)
+	for range PerMember {
+		b, err := ask(append(binary.AppendUvarint(nil, cursor), name...))
+		if err != nil {
+			return Record{}, err
+		}
+		var p page
+		if json.Unmarshal(b, &p) != nil || p.Now == 0 {
+			return Record{}, ErrFormat
+		}
+		r.Now, r.Began, r.Flaps = time.Unix(0, p.Now).UTC(), time.Unix(0, p.Began).UTC(), p.Flaps
+		for _, e := range p.Entries {
+			r.Entries = append(r.Entries, api.WhyEntry{
+				Time: time.Unix(0, e.Time).UTC(), Kind: e.Kind, Text: e.Text, LTime: e.LTime,
+				Count: max(e.Count, 1), Last: time.Unix(0, cmp.Or(e.Last, e.Time)).UTC(),
+			})
+		}
+		if p.Next <= cursor {
+			break
+		}
+		cursor = p.Next
+	}
+	return r, nil
+}
