@@ -102,11 +102,24 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event api.Eve
 	if node, receipts, err = sh.agent.Fire(ctx, event); err != nil || wait == nil {
 		return node, receipts, err
 	}
-	failed, accepted := failures(receipts), wait.AcceptFailures.ValueInt64()
-	if int64(len(failed)) > accepted {
-		err = &receiptsError{members: len(receipts.Receipts), accepted: accepted, failed: failed}
+	return node, receipts, checkReceipts(receipts, wait.AcceptFailures.ValueInt64())
+}
+
+// errNoResult reports that an event was fired, but that the response does not show its result.
+var errNoResult = errors.New("the response of the agent is incomplete")
+
+// checkReceipts returns nil only if the response shows that at most accepted members failed.
+func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
+	failed := failures(response)
+	switch {
+	case len(response.Receipts) == 0:
+		return fmt.Errorf("%w: it has no receipts", errNoResult)
+	case !response.OK && len(failed) == 0:
+		return fmt.Errorf("%w: it reports a failure, but names no member", errNoResult)
+	case int64(len(failed)) > accepted:
+		return &receiptsError{members: len(response.Receipts), accepted: accepted, failed: failed}
 	}
-	return node, receipts, err
+	return nil
 }
 
 // receiptsError reports that an event was fired, but that too many members did not handle it.
@@ -132,6 +145,9 @@ func addFireError(diags *diag.Diagnostics, event, next string, err error) {
 	case errors.As(err, &receipts):
 		summary = fmt.Sprintf("The event %q was fired, but members did not handle it", event)
 		detail += "\n\nFor details, run `gossip why NODE` or read the log of the agent."
+	case errors.Is(err, errNoResult):
+		summary = fmt.Sprintf("The event %q was fired, but its result is unknown", event)
+		detail += "\n\nCheck that the agent is a live member, and not newer than the provider."
 	case errors.As(err, &failure) && !failure.NotSent() && !failure.Refused():
 		detail += "\n\nThe event may have been fired."
 	}
@@ -147,16 +163,17 @@ func failures(response api.EventReceiptsResponse) []string {
 		api.ReceiptFailed:  "the handler failed",
 		api.ReceiptLost:    "the agent received the event, but was too slow to handle it",
 		api.ReceiptMissing: "did not receive the event in time",
-		api.ReceiptSilent:  "did not respond",
+		api.ReceiptSilent:  "did not respond, or its response cannot be read",
 		api.ReceiptWaiting: "did not handle the event in time",
 		api.ReceiptRunning: "the handler was still running",
 	}
 	var lines []string
 	for _, receipt := range response.Receipts {
-		reason, failed := reasons[receipt.Status]
-		if !failed {
+		if receipt.Acceptable() {
 			continue
 		}
+		reason := cmp.Or(reasons[receipt.Status],
+			fmt.Sprintf("the result %q cannot be read; upgrade the provider and its agent", receipt.Status))
 		var runs []string
 		for _, run := range receipt.Handlers {
 			if run.State != "ok" {

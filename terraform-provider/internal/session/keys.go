@@ -108,6 +108,9 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 		ring.Missing = map[string][]api.KeyRisk{}
 		for id, key := range ring.secrets {
 			risks, err := c.CheckKey(ctx, api.CommandInstallKey, key)
+			if errors.Is(err, client.ErrUnsupported) || errors.Is(err, client.ErrAuth) {
+				return err
+			}
 			if err != nil { // with a Serf agent, no node has responded in time
 				return keyError(api.KeyResponse{NumNodes: ring.Nodes}, err)
 			}
