@@ -12,8 +12,7 @@ GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w -X ma
 
 .PHONY: build
 build: ## Build gossip, gossip-lbsync and terraform-provider-gossip into bin/ (the default)
-	$(GOBUILD) -o bin/ ./agent/cmd/gossip ./lbsync/cmd/gossip-lbsync
-	$(GOBUILD) -o bin/terraform-provider-gossip ./terraform-provider
+	$(GOBUILD) -o bin/ ./agent/cmd/gossip ./lbsync/cmd/gossip-lbsync ./terraform-provider/cmd/terraform-provider-gossip
 
 .PHONY: demo
 demo: build ## Show agents, DNS, HAProxy, Terraform and a failure, in under a minute (KEEP=1 leaves it running)
@@ -32,6 +31,10 @@ test: build deps ## Run all tests, with the race detector if there is a C compil
 .PHONY: check
 check: ## Check the code without tests: gofmt, go vet, linter, go mod tidy, builds for six platforms
 	@.ci/check
+
+.PHONY: pin
+pin: ## Make the modules require each other's current code, and commit that
+	@.ci/pin
 
 .PHONY: lint
 lint: ## Run only the linter, which is built on first use

@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/syslog"
@@ -57,6 +58,9 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 		return err
 	}
 	a.openDataDir()
+	if err := registry.CheckFile(a.servicesFile()); err != nil {
+		return err
+	}
 	if err := a.startEvents(); err != nil {
 		return err
 	}
