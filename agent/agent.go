@@ -20,12 +20,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/coordinate"
 	"github.com/gossip/gossip/agent/internal/core"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/heal"
 	"github.com/gossip/gossip/agent/internal/history"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/life"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/receipt"
@@ -78,7 +80,7 @@ type Agent struct {
 	receipts     *receipt.Store   // results of recent user events
 	history      *history.History // events of each member
 	peers        *peer.Peer       // requests to and from other agents
-	kv           *kvStore
+	kv           *entries.Store
 	services     *registry.Registry // of this agent
 	rpc          *rpc.Server
 	rpcAddr      string
@@ -102,14 +104,7 @@ type Agent struct {
 	metricNames metricNames
 	replacing   atomic.Bool // this agent announces its new address
 
-	// life ends when Stop begins; background are the goroutines that end with it.
-	life       context.Context
-	endLife    context.CancelFunc
-	spawning   sync.Mutex // guards the step from life to its end
-	background sync.WaitGroup
-
-	// stops undo what Start did, to be called in reverse.
-	stops []stop
+	life *life.Group
 
 	quitOnce sync.Once
 	done     chan struct{}
@@ -153,7 +148,7 @@ func New(cfg Config, opts Options) (*Agent, error) {
 	a.synced.Store(len(cfg.StartJoin) == 0 && len(cfg.RetryJoin) == 0)
 	a.trustTracker = newTrustTracker(cfg, a.synced.Load)
 	a.view.SetAssessor(a.trustTracker)
-	a.life, a.endLife = context.WithCancel(context.Background())
+	a.life = life.New(context.Background())
 	for _, w := range warnings {
 		a.log.Warn(w)
 	}

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/kv"
 	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/wire"
@@ -61,9 +60,10 @@ func TestDifferencesAreRepaired(t *testing.T) {
 			LeftMembers: []string{nthName(2)}, StatusLTimes: map[string]lamport.Time{nthName(2): 100},
 			Events: []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "deploy"}}}},
 		}})
-		if _, err := from.kv.Write(time.Now(), kv.Write{Key: "key", Value: []byte("value")}); err != nil {
-			t.Fatal(err)
-		}
+		b.net.Loss(1)
+		b.write(nthName(0), "key", "value")
+		synctest.Wait()
+		b.net.Loss(0)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if status := b.status(nthName(1), nthName(2)); status != "left" {

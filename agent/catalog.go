@@ -31,13 +31,8 @@ func serviceOwner(key string) (node, id string, ok bool) {
 
 // catalog keeps the services of all members in the view up to date until the agent stops.
 func (a *Agent) catalog() {
-	watcher := a.kv.Watch(servicePrefix)
 	members := map[string]map[string]service.Instance{} // by name and ID
-	for {
-		changes, _, err := watcher.Next(a.life)
-		if err != nil {
-			return
-		}
+	a.kv.Follow(servicePrefix, func(changes []*kv.Entry, _ bool) {
 		changed := map[string][]service.Instance{}
 		own := false
 		for _, e := range changes {
@@ -73,7 +68,7 @@ func (a *Agent) catalog() {
 		if own { // another member may have deleted or overwritten an entry
 			a.services.Republish()
 		}
-	}
+	})
 }
 
 // maxPublished limits the output of checks that this agent accepts from others, in bytes.
@@ -133,10 +128,7 @@ func (a *Agent) publishServices(instances []service.Instance) {
 	if len(writes) == 0 {
 		return
 	}
-	entries, err := a.kv.WriteReserved(a.host.Now(), writes...)
-	if err != nil {
+	if err := a.kv.WriteReserved(writes...); err != nil {
 		a.log.Error("cannot publish the services of this agent", "err", err)
-		return
 	}
-	a.kv.sync.Spread(entries...)
 }

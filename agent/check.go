@@ -13,7 +13,7 @@ import (
 // Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
 // It does not listen, write, or contact other members, so it can run beside an agent with the same configuration. It takes the place of Start.
 func (a *Agent) Check(ctx context.Context) error {
-	defer a.endLife()
+	defer func() { _ = a.life.Stop(ctx) }() // nothing was started
 	var err error
 	if a.addrs, err = a.cfg.Addresses(ctx); err != nil {
 		return err

@@ -60,7 +60,7 @@ func (a *Agent) tester() *doctor.Tester {
 	return &doctor.Tester{
 		Self: a.cfg.NodeName, Network: a.gossip, View: a.view.Load, SendTest: a.peers.SendTest, Query: a.testQuery,
 		Ask: func(ctx context.Context, name string, body []byte, o peer.Options) (peer.Reply, error) {
-			return a.peers.Ask(ctx, name, kindHealth, body, o)
+			return a.peers.Ask(ctx, name, peer.KindHealth, body, o)
 		},
 	}
 }

@@ -143,13 +143,7 @@ func (a *Agent) fetchEvents(member string, r repair.Range) (clock lamport.Time, 
 	clock, err = repair.Fetch(a.eventSlots, r, func(question []byte) ([]byte, error) {
 		// A request is padded to the length of its answer, and most answers contain no events.
 		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
-		reply, err := a.peers.Ask(a.life, member, kindEvents, question, peer.Options{Tries: 1, Length: short})
-		if errors.Is(err, peer.ErrTooLong) {
-			reply, err = a.peers.Ask(a.life, member, kindEvents, question, peer.Options{Tries: 1, Length: peer.MaxPacket})
-		}
-		if errors.Is(err, peer.ErrTooLong) { // an event that is larger than a packet
-			reply, err = a.peers.AskLarge(a.life, member, kindEvents, question)
-		}
+		reply, err := a.peers.Call(a.life, member, peer.KindEvents, question, peer.Options{Tries: 1, Length: short})
 		return reply.Body, err
 	}, func(raw [][]byte) {
 		if had < 0 {

@@ -25,11 +25,11 @@ func (a *Agent) startHTTP() error {
 		Guard: a.access, TLS: a.tls,
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
-				Backend: a, View: a.view, Entries: a.kv.Store, Services: a.services, EnableScripts: a.cfg.EnableScriptChecks,
+				Backend: a, View: a.view, Entries: a.kv, Services: a.services, EnableScripts: a.cfg.EnableScriptChecks,
 				DNSAddr: a.DNSAddr(), Version: a.opts.Version,
 			}),
 			"/metrics": status, "/healthz": status, "/readyz": status,
-			webapi.Prefix: webapi.New(webapi.Config{Backend: a, View: a.view, Entries: a.kv.Store, Events: a.events, History: a.history}),
+			webapi.Prefix: webapi.New(webapi.Config{Backend: a, View: a.view, Entries: a.kv, Events: a.events, History: a.history}),
 			ui.Prefix:     ui.Handler{},
 		},
 		Log: a.logs.Std(),

@@ -18,8 +18,35 @@ var ErrRetryJoin = errors.New("maximum retry join attempts made, exiting")
 // Join contacts the members at addrs (host, host:port or nodename/host:port) and returns how many
 // were reached. It returns an error if none was. With replay, user events that the members remember
 // are delivered. After a restart, events since the stop are always delivered: the snapshot knows
-// which are new. An empty list is no error.
+// which are new. An empty list is no error. Join waits up to two seconds for the entries and
+// services of the cluster; Confidence reports whether they have arrived.
 func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	n, err := a.join(ctx, addrs, replay)
+	if n > 0 && a.seesOthers() {
+		a.awaitSynced(ctx)
+	}
+	return n, err
+}
+
+// syncWait is how long a join waits until the view can be answered from.
+const syncWait = 2 * time.Second
+
+func (a *Agent) awaitSynced(ctx context.Context) {
+	limit := time.After(syncWait)
+	for snap, changed := a.view.Watch(); !snap.Confidence.Synced; snap, changed = a.view.Watch() {
+		select {
+		case <-changed:
+		case <-limit:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	a.joins.Add(1)
+	defer a.joins.Add(-1)
 	replay = replay || len(a.last) > 0 && !a.met.Load()
 	a.log.Info("joining", "addrs", addrs, "replay", replay)
 	if err := a.checkAlive(); err != nil {

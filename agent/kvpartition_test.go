@@ -170,8 +170,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.agents["n0"].kv.Merge(time.Now(), e)
-		b.agents["n0"].kv.sync.Spread(e)
+		b.agents["n0"].kv.Receive(e.Append(nil))
 		time.Sleep(10 * time.Second)
 		for name, a := range b.agents {
 			if got := a.kv.Get(key); got.Writer != "n2" || got.Version <= forged.Version {

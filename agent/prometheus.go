@@ -45,7 +45,7 @@ func (a *Agent) collect(p *monitoring.Page) {
 	p.Counter("gossip_handler_dropped_total", "Events for which a handler did not run.", monitoring.Value(handlers.Dropped+handlers.Lost))
 	p.Gauge("gossip_handler_waiting", "Events that wait for a handler.", monitoring.Value(handlers.Waiting))
 
-	entries := a.kv.Store.Stats()
+	entries := a.kv.Stats()
 	p.Gauge("gossip_entries", "Entries of the key-value store.", monitoring.Value(entries.Entries))
 	p.Gauge("gossip_entries_size_bytes", "Size of the key-value store.", monitoring.Value(entries.Size))
 	p.Gauge("gossip_entries_limit_bytes", "Maximum size of the key-value store.", monitoring.Value(entries.Limit))
@@ -53,8 +53,8 @@ func (a *Agent) collect(p *monitoring.Page) {
 	if synced := a.kv.Presence().Synced; !synced.IsZero() {
 		p.Gauge("gossip_entries_synced_timestamp_seconds", "When the store last had all entries of another agent.", monitoring.Value(float64(synced.Unix())))
 	}
-	if a.kv.file != nil {
-		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(a.kv.file.Err() == nil))
+	if hasFile, saved := a.kv.Saved(); hasFile {
+		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(saved))
 	}
 
 	checks := map[service.Status]int{}

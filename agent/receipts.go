@@ -100,7 +100,7 @@ func (a *Agent) askReceipt(ctx context.Context, id receipt.ID, out *api.EventRec
 		out.Status = api.ReceiptGone
 		return true
 	}
-	reply, err := a.askWithFallback(ctx, out.Node, kindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: receiptAnswer})
+	reply, err := a.peers.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: receiptAnswer})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
 		out.Status = api.ReceiptUnknown

@@ -26,6 +26,7 @@ type rejoinState struct {
 	exchanged chan struct{} // capacity 1; receives after an exchange of state
 	probed    chan struct{} // capacity 1; receives when another agent probes this one
 	waitUntil time.Time     // how long DNS waits for peers of the last run; zero if there are none
+	joins     atomic.Int32  // in progress
 	seeded    atomic.Bool   // the joins of the configuration are done, even if they reached this agent only
 	met       atomic.Bool   // another member was reached in this run
 	synced    atomic.Bool   // the view is complete enough to answer from

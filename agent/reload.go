@@ -47,7 +47,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	}
 	a.logs.SetLevel(level)
 	a.handlers.Replace(specs)
-	a.kv.handlers.Replace(entrySpecs)
+	a.kv.SetHandlers(entrySpecs)
 	a.services.Configure(next.Services, next.Checks)
 	reloadDNS()
 	if err := a.reloadTags(next.Tags); err != nil {

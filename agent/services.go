@@ -59,7 +59,7 @@ func (a *Agent) startServices() {
 	a.services.Configure(a.cfg.Services, a.cfg.Checks)
 	a.checkRuns = checks.Runs
 	a.services.Start(checks)
-	a.spawn(a.catalog)
+	a.catalog()
 	a.spawn(func() {
 		tick := time.NewTicker(expireServices)
 		defer tick.Stop()

@@ -200,7 +200,7 @@ func (a *Agent) startGossip() error {
 	var started atomic.Bool
 	receiveEntry := func(raw []byte) {
 		if started.Load() {
-			a.kv.sync.Receive(raw)
+			a.kv.Receive(raw)
 		}
 	}
 	a.gossip, err = gossip.Start(gossip.Config{
@@ -244,7 +244,6 @@ func (a *Agent) startGossip() error {
 	})
 	a.spawn(a.rejoin)
 	a.spawn(a.repairEvents)
-	a.spawn(a.kv.sync.Run)
 	a.spawn(a.awaitPeers)
 	a.spawn(a.contactProbers)
 	return a.core.Sync(a.life) // from now on the list contains this agent
@@ -295,7 +294,7 @@ func (a *Agent) emit(e event.Event) {
 	if m, ok := e.(*event.Member); ok {
 		a.history.Event(time.Now(), m)
 		if m.Kind == event.TypeMemberJoin {
-			a.kv.sync.Wake()
+			a.kv.Wake()
 		}
 	}
 	if !a.pipeline.Emit(e) {

@@ -37,7 +37,7 @@ func (a *Agent) Stats() api.Stats {
 		},
 	}
 	stats["view"] = a.viewStats()
-	stats["kv"] = a.kv.stats()
+	stats["kv"] = a.kv.Info()
 	if a.dns != nil {
 		stats["dns"] = a.dns.Stats()
 	}

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/core"
@@ -17,33 +16,14 @@ const leavePropagateDelay = time.Second
 // without the agent.
 const handlerGrace = 250 * time.Millisecond
 
-// stop is one named step of taking an agent down.
-type stop struct {
-	name string
-	f    func(context.Context) error
-}
-
 // onStop registers a function that undoes a step of Start.
-func (a *Agent) onStop(name string, f func(context.Context) error) {
-	a.stops = append(a.stops, stop{name, f})
-}
+func (a *Agent) onStop(name string, f func(context.Context) error) { a.life.OnStop(name, f) }
 
 // Stop stops the agent immediately and waits for everything it started. Pending work is cancelled
 // when ctx ends. Without a Leave before, other members mark this one as failed.
 func (a *Agent) Stop(ctx context.Context) error {
 	a.quit(nil)
-	a.spawning.Lock()
-	a.endLife()
-	a.spawning.Unlock()
-	var errs []error
-	for len(a.stops) > 0 {
-		s := a.stops[len(a.stops)-1]
-		a.stops = a.stops[:len(a.stops)-1]
-		if err := s.f(ctx); err != nil {
-			errs = append(errs, fmt.Errorf("stop %s: %w", s.name, err))
-		}
-	}
-	a.background.Wait()
+	errs := []error{a.life.Stop(ctx)}
 	a.log.Info("shutdown complete")
 	a.logs.Release()
 	if a.syslog != nil {
@@ -52,17 +32,8 @@ func (a *Agent) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// spawn runs f in a goroutine that Stop waits for. f must end when a.life does. It returns false
-// after Stop has begun.
-func (a *Agent) spawn(f func()) bool {
-	a.spawning.Lock()
-	defer a.spawning.Unlock()
-	if a.life.Err() != nil {
-		return false
-	}
-	a.background.Go(f)
-	return true
-}
+// spawn runs f in a goroutine that Stop waits for.
+func (a *Agent) spawn(f func()) bool { return a.life.Go(f) }
 
 // Leave announces that this member leaves and waits for the message to spread: about a second, or
 // up to twice the broadcast timeout more if no member receives it. The agent runs until Stop.

@@ -34,6 +34,8 @@ type trustTracker struct {
 	mu      sync.Mutex
 	tracker *trust.Tracker
 	heard   func() time.Time // when a packet last came; nil before there is gossip
+	members []*view.Member
+	review  func([]*view.Member, *view.Confidence) // may be nil
 }
 
 var _ view.Assessor = (*trustTracker)(nil)
@@ -49,6 +51,7 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Now()
+	j.members = members
 	j.tracker.Members(now, members)
 	return j.assess(now)
 }
@@ -60,7 +63,18 @@ func (j *trustTracker) assess(now time.Time) view.Assessment {
 			j.tracker.Contact(at, "")
 		}
 	}
-	return j.tracker.Assess(now, j.synced())
+	assessment := j.tracker.Assess(now, j.synced())
+	if j.review != nil {
+		j.review(j.members, &assessment.Confidence)
+	}
+	return assessment
+}
+
+// setReview sets a function that can lower the confidence.
+func (j *trustTracker) setReview(review func([]*view.Member, *view.Confidence)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.review = review
 }
 
 // confidence returns the current confidence.

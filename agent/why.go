@@ -119,7 +119,7 @@ func (a *Agent) askWhy(ctx context.Context, observer, node string) memberHistory
 	h := memberHistory{Observer: api.Observer{Node: observer}}
 	var reply peer.Reply
 	ask := func(request []byte) (_ []byte, err error) {
-		reply, err = a.askWithFallback(ctx, observer, kindHistory, request, peer.Options{Length: peer.MaxPacket})
+		reply, err = a.peers.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
 		return reply.Body, err
 	}
 	r, err := history.Fetch(node, ask)

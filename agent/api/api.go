@@ -100,13 +100,14 @@ type MembersResponse struct {
 
 // Confidence is how reliable an agent's view of the members is.
 type Confidence struct {
-	// Evidence explains Isolated in words, or is empty.
+	// Evidence explains in words why the agent is isolated or not synced. It may be empty.
 	Evidence string
 	// Isolated means that this agent has probably lost its connection to the cluster, and that the
 	// other members have not failed.
 	Isolated bool
 	// Synced is false while the agent has not reached its cluster since it started, though it was
-	// asked to join one or had peers before. Then the list is incomplete.
+	// asked to join one or had peers before. It is also false until the agent has fetched the entries
+	// and services of the cluster. Then the list is incomplete.
 	Synced bool
 	// VisibleShare is the share of members alive now among those alive in the last ten minutes. It
 	// is above 0 and at most 1. This agent counts, members that left do not.
@@ -120,6 +121,8 @@ func (c *Confidence) Distrust() string {
 	switch {
 	case c == nil:
 		return ""
+	case !c.Synced && c.Evidence != "":
+		return "the agent has not joined its cluster yet: " + c.Evidence
 	case !c.Synced:
 		return "the agent has not joined its cluster yet"
 	case c.Isolated:

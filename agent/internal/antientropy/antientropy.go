@@ -52,7 +52,7 @@ type Comparer struct {
 	Kind uint8
 	// Entries returns the digest of the key-value store.
 	Entries func() uint64
-	// EntriesDiffer is called if a member has other entries.
+	// EntriesDiffer is called if a member has other entries, or if its pushes may not arrive.
 	EntriesDiffer func(member string)
 	// EventsDiffer is called if a member has other user events from one time up to another.
 	EventsDiffer func(member string, from, to lamport.Time)
@@ -108,16 +108,20 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 		return
 	}
 	m, incarnations := picked[0], c.Network.IncarnationSum()
-	result := c.compare(ctx, m.Name, request, incarnations)
+	result := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
 	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
 		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
 		c.Network.Exchange(m.Name, m.AddrPort().String())
 	}
 }
 
-func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32) Result {
+func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) Result {
+	ask := c.Peers.Call
+	if joining { // a silent member has probably not heard of this agent yet
+		ask = c.Peers.Ask
+	}
 	body := wire.EncodeDigest(request)
-	reply, err := c.Peers.Ask(ctx, member, c.Kind, body, peer.Options{
+	reply, err := ask(ctx, member, c.Kind, body, peer.Options{
 		Tries: 1, Wait: c.Network.ProbeTimeout(),
 		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
 	})
@@ -136,7 +140,7 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 	if !c.Core.Inspect(func(s *state.State) { diff = s.Compare(d) }) {
 		return Equal
 	}
-	if d.Entries != c.Entries() {
+	if d.Entries != c.Entries() || reply.NoUDP {
 		c.EntriesDiffer(member)
 	}
 	if diff.Events {

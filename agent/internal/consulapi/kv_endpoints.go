@@ -99,7 +99,7 @@ type prefixState struct{ index, versions uint64 } // versions is their sum
 // maxPrefixes limits the memory of prefixes.
 const maxPrefixes = 16384
 
-func (p *prefixes) index(store *kv.Store, prefix string) uint64 {
+func (p *prefixes) index(store kv.Reader, prefix string) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var now prefixState

@@ -35,7 +35,7 @@ type Backend interface {
 type Config struct {
 	Backend  Backend
 	View     *view.Store
-	Entries  *kv.Store
+	Entries  kv.Reader
 	Services *registry.Registry
 	// EnableScripts allows clients to register checks that run commands on this host.
 	EnableScripts bool

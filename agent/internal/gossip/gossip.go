@@ -87,7 +87,7 @@ type Config struct {
 	// PeerMessage receives requests and answers between gossip agents (package peer). nil drops
 	// them. It must neither block nor keep raw.
 	PeerMessage func(raw []byte)
-	// Entry receives changed entries (package kvsync). nil drops them. It must neither block nor
+	// Entry receives changed entries (package entries). nil drops them. It must neither block nor
 	// keep msg.
 	Entry func(msg []byte)
 	// Inbox receives everything else.

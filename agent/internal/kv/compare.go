@@ -61,6 +61,17 @@ func (s *Store) outdated(now, otherSince time.Time) time.Time {
 	return time.Time{}
 }
 
+// pushWindow is the longest time from a comparison to a pushed entry, without another comparison.
+const pushWindow = 2 * time.Minute
+
+// shared reports whether other agents had an entry, too, when this one last had contact with them.
+func (s *Store) shared(e *Entry, synced time.Time) bool {
+	if e.Writer != s.cfg.Writer {
+		synced = synced.Add(pushWindow)
+	}
+	return !e.Version.Time().After(synced)
+}
+
 // Presence returns what SetPresence and the comparisons since have set.
 func (s *Store) Presence() Presence {
 	s.mu.RLock()
@@ -111,11 +122,15 @@ func (s *Store) Answer(now time.Time, question []byte, limit int) (answer []byte
 		if d.bad {
 			return nil, false, ErrDamaged
 		}
+		partial := s.cfg.Partial != nil && s.cfg.Partial()
 		s.mu.RLock()
 		defer s.mu.RUnlock()
 		answer = binary.BigEndian.AppendUint64(appendTime([]byte{0}, s.presence.Since), uint64(s.expired))
 		if digest == s.digest() {
 			answer[0] = 1
+		}
+		if partial {
+			answer = append(answer, 1) // earlier releases neither send nor read this byte
 		}
 		return answer, expired > s.expired, nil
 	case askBuckets:
@@ -204,7 +219,7 @@ func (s *Store) lacking(now time.Time, d *decoder, limit int) (answer []byte, be
 				delete(theirs[bucket], e.sum)
 				continue
 			}
-			if !e.Version.Time().After(outdated) {
+			if s.shared(e, outdated) {
 				continue
 			}
 			var one []byte
@@ -249,6 +264,8 @@ type Compared struct {
 	Merged
 	// Equal means that the stores were equal at the start.
 	Equal bool
+	// Partial means that the other agent may lack entries itself.
+	Partial bool
 	// Dropped are entries that were deleted while this agent was away.
 	Dropped []*Entry
 	// Expired are tombstones that the other agent has forgotten.
@@ -274,6 +291,7 @@ func (s *Store) Compare(now time.Time, ask Ask) (c Compared, err error) {
 	if d.bad || expired > maxVersion {
 		return c, ErrDamaged
 	}
+	c.Partial = len(d.rest) > 0 && d.rest[0]&1 != 0
 	if c.Equal = equal[0] == 1; !c.Equal {
 		c.Expired = s.expireLike(now, expired)
 		if err := s.fetch(now, since, ask, &c); err != nil {
@@ -336,7 +354,7 @@ func (s *Store) fetch(now, since time.Time, ask Ask, c *Compared) error {
 		}
 		if !outdated.IsZero() {
 			c.Dropped = append(c.Dropped, s.bury(now, "", func(e *Entry) bool {
-				return unknown[e.sum] && !e.Version.Time().After(outdated)
+				return unknown[e.sum] && s.shared(e, outdated)
 			})...)
 		}
 		buckets = buckets[done:]

@@ -20,6 +20,8 @@ type Config struct {
 	Limit int
 	// TombstoneTTL is how long deletions are remembered.
 	TombstoneTTL time.Duration
+	// Partial reports whether the store may lack entries of its cluster. It may be nil.
+	Partial func() bool
 }
 
 // Store contains the entries. Safe for concurrent use.
@@ -37,6 +39,18 @@ type Store struct {
 	old      superseded
 	changes  changeLog
 	lost     uint64 // values overwritten by agents that did not know them
+}
+
+// Reader is a Store without the methods that change it.
+type Reader interface {
+	Get(key string) *Entry
+	Each(prefix, after string, f func(*Entry) bool)
+	Index(prefix string) Version
+	Watch(prefix string) *Watcher
+	Changes() uint64
+	Digest() Digest
+	Presence() Presence
+	Stats() Stats
 }
 
 // New returns an empty store.

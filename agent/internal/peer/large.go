@@ -83,18 +83,6 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 	}
 }
 
-// AskAny sends a request by UDP if it and its answer fit into a packet, and otherwise by TCP.
-func (p *Peer) AskAny(ctx context.Context, name string, kind uint8, body []byte) ([]byte, error) {
-	if len(body)+wire.PeerOverhead+len(p.cfg.Self) <= MaxPacket {
-		r, err := p.Ask(ctx, name, kind, body, Options{})
-		if !errors.Is(err, ErrTooLong) {
-			return r.Body, err
-		}
-	}
-	r, err := p.AskLarge(ctx, name, kind, body)
-	return r.Body, err
-}
-
 // admitLarge checks and removes the token of a request, which then may have a long answer.
 func (p *Peer) admitLarge(req *request) bool {
 	if len(req.Body) < tokenSize || !hmac.Equal(req.Body[:tokenSize], p.token(req.From)) {

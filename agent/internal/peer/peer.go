@@ -103,8 +103,9 @@ type Peer struct {
 	relayed map[uint64]relayed
 	all     rate.Bucket
 	each    map[string]*rate.Bucket
-	tokens  map[string]string // received from members, see AskLarge
-	secret  [32]byte          // makes the tokens for other members
+	tokens  map[string]string    // received from members, see AskLarge
+	noUDP   map[string]time.Time // until when a member is asked by TCP, see Call
+	secret  [32]byte             // makes the tokens for other members
 }
 
 // request is a received request.
@@ -136,6 +137,7 @@ func New(cfg Config) *Peer {
 		all:      rate.Bucket{PerSecond: allRate, Burst: allBurst},
 		each:     map[string]*rate.Bucket{},
 		tokens:   map[string]string{},
+		noUDP:    map[string]time.Time{},
 	}
 	_, _ = rand.Read(p.secret[:]) // never fails
 	p.Handle(kindToken, func(from string, _ []byte, _ int) ([]byte, error) { return p.token(from), nil })
@@ -361,6 +363,7 @@ type Options struct {
 	SameLength bool
 
 	token bool // the body begins with a token
+	grow  bool // Length is only the first guess
 }
 
 const defaultLength = 256
@@ -370,7 +373,8 @@ type Reply struct {
 	Body     []byte
 	Sent     time.Time // time of the last attempt, which is assumed to be the answered one
 	Received time.Time
-	Size     int // bytes of the whole answer
+	Size     int  // bytes of the whole answer
+	NoUDP    bool // Call got no answer by UDP
 }
 
 // Middle returns the estimated time at which the member answered.
@@ -390,8 +394,8 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 	case !m.GossipAgent:
 		return Reply{}, ErrStock
 	}
-	grow := o.Length == 0
-	if grow {
+	grow := o.grow || o.Length == 0
+	if o.Length == 0 {
 		o.Length = defaultLength
 	}
 	select {

@@ -36,7 +36,7 @@ type Backend interface {
 type Config struct {
 	Backend Backend
 	View    *view.Store
-	Entries *kv.Store
+	Entries kv.Reader
 	Events  *event.Log
 	History *history.History
 }

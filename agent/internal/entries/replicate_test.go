@@ -1,10 +1,10 @@
-package kvsync
+package entries
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // cluster connects agents in memory.
@@ -32,7 +34,7 @@ type agent struct {
 	*cluster
 	index int
 	store *kv.Store
-	sync  *Syncer
+	sync  *Store
 }
 
 const latency = time.Millisecond
@@ -42,18 +44,34 @@ func newCluster(ctx context.Context, size int, loss float64) *cluster {
 	for range size {
 		c.add(ctx)
 	}
+	first := c.agents[0].sync
+	first.record(first.cfg.Self, kv.Compared{}, nil) // no assessor finds it complete
 	return c
 }
 
 func (c *cluster) add(ctx context.Context) *agent {
 	a := &agent{cluster: c, index: len(c.agents)}
-	a.store = kv.New(kv.Config{Writer: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour})
-	a.store.SetPresence(kv.Presence{Since: time.Now()})
-	a.sync = New(ctx, Config{Self: a.name(), Store: a.store, Network: a, Log: hclog.NewNullLogger()})
+	var err error
+	a.sync, err = Open(ctx, Config{
+		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: view.NewStore(a.name()), Network: a,
+		Now: time.Now, Log: hclog.NewNullLogger(),
+	})
+	if err != nil {
+		panic(err)
+	}
+	a.store = a.sync.kv
 	c.mu.Lock()
 	c.agents = append(c.agents, a)
 	c.mu.Unlock()
-	go a.sync.Run()
+	var members []*view.Member
+	for _, other := range c.agents {
+		members = append(members, &view.Member{Name: other.name(), Status: view.StatusAlive, DelegateMax: view.GossipVersion})
+	}
+	slices.SortFunc(members, func(a, b *view.Member) int { return strings.Compare(a.Name, b.Name) })
+	for _, other := range c.agents {
+		other.sync.cfg.View.Publish(members)
+		other.sync.Wake()
+	}
 	return a
 }
 
@@ -73,11 +91,9 @@ func (a *agent) pick() *agent {
 	return a.agents[(a.index+1+a.random.IntN(len(a.agents)-1))%len(a.agents)]
 }
 
-func (a *agent) Room() int { return 1300 }
+func (a *agent) EntryRoom() int { return 1300 }
 
-func (a *agent) RandomPeer() (string, bool) { return a.pick().name(), true }
-
-func (a *agent) Push(msg []byte) {
+func (a *agent) PushEntry(msg []byte) {
 	for range 3 {
 		if to := a.pick(); a.arrives(to) {
 			time.AfterFunc(latency, func() { to.sync.Receive(msg) })
@@ -85,7 +101,7 @@ func (a *agent) Push(msg []byte) {
 	}
 }
 
-func (a *agent) Ask(ctx context.Context, member string, question []byte) ([]byte, error) {
+func (a *agent) Call(_ context.Context, member string, _ uint8, question []byte, _ peer.Options) (peer.Reply, error) {
 	var to *agent
 	for _, other := range a.agents {
 		if other.name() == member {
@@ -100,11 +116,11 @@ func (a *agent) Ask(ctx context.Context, member string, question []byte) ([]byte
 			defer a.mu.Unlock()
 			a.asked++
 			a.bytes += len(question) + len(answer)
-			return answer, err
+			return peer.Reply{Body: answer}, err
 		}
 		time.Sleep(busyInterval)
 	}
-	return nil, errors.New("no answer")
+	return peer.Reply{}, peer.ErrNoAnswer
 }
 
 func (a *agent) write(t *testing.T, key, value string) {
@@ -113,7 +129,7 @@ func (a *agent) write(t *testing.T, key, value string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.sync.Spread(entries...)
+	a.sync.spread(entries...)
 }
 
 // converge returns the time until all stores are equal.

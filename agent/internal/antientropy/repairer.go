@@ -1,0 +1,74 @@
+package antientropy
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+)
+
+// Data is replicated data with its own way to find a difference. H describes a known difference.
+// A Repairer calls one method at a time.
+type Data[H any] interface {
+	// Pace returns the mean time until the next Round, or 0 if none is needed. changed means that
+	// Wake was called.
+	Pace(changed bool) time.Duration
+	// Round compares the data with that of a random member.
+	Round()
+	// Repair removes a known difference.
+	Repair(H)
+}
+
+// Repairer schedules the comparisons of one kind of data. Each kind has its own, so that a long
+// transfer of entries delays no event. Safe for concurrent use.
+type Repairer[H any] struct {
+	changed chan struct{}
+	hints   chan H
+}
+
+// NewRepairer returns a Repairer. Call Run.
+func NewRepairer[H any]() *Repairer[H] {
+	return &Repairer[H]{changed: make(chan struct{}, 1), hints: make(chan H, 1)}
+}
+
+// Wake reports a change that other members may have missed. It never blocks.
+func (r *Repairer[H]) Wake() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Differs reports a difference. It never blocks.
+func (r *Repairer[H]) Differs(hint H) {
+	select {
+	case r.hints <- hint:
+	default: // the next comparison finds it
+	}
+}
+
+// Run compares until ctx ends.
+func (r *Repairer[H]) Run(ctx context.Context, data Data[H]) {
+	var (
+		due     <-chan time.Time
+		pace    time.Duration
+		changed bool
+	)
+	for ctx.Err() == nil {
+		// A stream of changes must not postpone a round. The jitter keeps apart the members, which all
+		// receive a change at the same time.
+		if next := data.Pace(changed); next > 0 && (due == nil || next < pace) {
+			pace, due = next, time.After(next/2+rand.N(next))
+		}
+		changed = false
+		select {
+		case <-r.changed:
+			changed = true
+		case hint := <-r.hints:
+			data.Repair(hint)
+		case <-due:
+			due = nil
+			data.Round()
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package entries
+
+import (
+	"errors"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Mean times between two comparisons.
+const (
+	// idleInterval only keeps kv.Presence current: digests find differences sooner, see Differs.
+	idleInterval = time.Minute
+	busyInterval = 700 * time.Millisecond // after a change
+	firstDelay   = 20 * time.Millisecond  // lets a member learn of this agent
+)
+
+// equalRounds is the number of consecutive comparisons of equal stores after which the store is idle
+// again. futileRounds is the same for comparisons that find a difference but do not change this
+// store: the other agent lacks entries, and will ask.
+const (
+	equalRounds  = 5
+	futileRounds = 20
+)
+
+// comparisons is the store as antientropy.Data.
+type comparisons struct {
+	store         *Store
+	equal, futile int
+}
+
+func (c *comparisons) Pace(changed bool) time.Duration {
+	if changed {
+		c.equal, c.futile = 0, 0
+	}
+	_, untried, urgent := c.store.wanted()
+	switch {
+	case untried:
+		return firstDelay
+	case urgent || c.equal < equalRounds && c.futile < futileRounds:
+		return busyInterval
+	}
+	return idleInterval
+}
+
+func (c *comparisons) Round() {
+	member, _, _ := c.store.wanted()
+	if member == "" {
+		picked := c.store.cfg.View.Load().RandomPeers(1, (*view.Member).RunsGossip)
+		if len(picked) == 0 {
+			c.equal = equalRounds
+			return
+		}
+		member = picked[0].Name
+	}
+	for untried := true; untried && c.store.life.Err() == nil; member, untried, _ = c.store.wanted() {
+		c.Repair(member)
+	}
+}
+
+func (c *comparisons) Repair(member string) {
+	result, noUDP := c.store.compare(member)
+	switch {
+	case result.Rejected > 0:
+		c.futile = futileRounds // there is no space for the difference
+	case result.Gained() || noUDP: // without UDP, only comparisons bring changes
+		c.equal, c.futile = 0, 0
+	case result.Equal:
+		c.equal++
+	default:
+		c.futile++
+	}
+}
+
+// compare copies the entries of a member that are missing or older in this store.
+func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
+	c, err := s.kv.Compare(s.cfg.Now(), s.ask(member, &noUDP))
+	s.merged(member, c.Merged)
+	if len(c.Dropped) > 0 {
+		s.log.Info("deleted entries that other members had deleted while this agent was away", "entries", len(c.Dropped))
+	}
+	if len(c.Expired) > 0 {
+		s.forget(c.Expired)
+	}
+	if s.life.Err() == nil {
+		s.record(member, c, err)
+	}
+	return c, noUDP
+}
+
+// ask returns the connection to a member. It sets noUDP if the member answers by TCP only.
+func (s *Store) ask(member string, noUDP *bool) kv.Ask {
+	return func(question []byte) ([]byte, error) {
+		reply, err := s.cfg.Network.Call(s.life, member, peer.KindCompare, question, peer.Options{Wait: 100 * time.Millisecond})
+		*noUDP = *noUDP || reply.NoUDP
+		return reply.Body, err
+	}
+}
+
+// record updates the readiness with the result of a comparison.
+func (s *Store) record(member string, c kv.Compared, err error) {
+	if err != nil {
+		s.log.Debug("cannot compare entries with a member", "member", member, "err", err)
+	}
+	s.mu.Lock()
+	followers := s.followers
+	s.mu.Unlock()
+	for _, catchUp := range followers {
+		catchUp()
+	}
+	s.mu.Lock()
+	r := &s.readiness
+	complete, was := r.complete, r.stalled
+	r.compared(time.Now(), s.cfg.View.Load().Members, member, c, err)
+	stalled := r.stalled
+	s.mu.Unlock()
+	switch {
+	case stalled && !was:
+		s.log.Error(stalledEvidence+"; run 'gossip doctor'", "member", member, "err", err)
+	case was && !stalled:
+		s.log.Info("entries and services are compared with other members again")
+	case complete:
+		return
+	}
+	s.cfg.View.Reassess()
+}
+
+// wanted returns a member whose entries the store waits for, or "". urgent means that the store
+// is incomplete or cannot be compared.
+func (s *Store) wanted() (member string, untried, urgent bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	member, untried = s.readiness.next(s.cfg.View.Load())
+	return member, untried, member != "" || len(s.readiness.failed) > 0
+}
+
+func (s *Store) partial() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.readiness.complete || s.readiness.full
+}
+
+// Review lowers the confidence in a list of members while the store is not ready, or cannot be
+// compared. joining means that a join by this agent is in progress.
+func (s *Store) Review(members []*view.Member, joining bool, c *view.Confidence) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readiness.review(time.Now(), members, joining, c)
+}
+
+// Ready returns an error until the store has the entries of its cluster.
+func (s *Store) Ready() error {
+	if c := s.cfg.View.Load().Confidence; !c.Synced {
+		return errors.New(c.Distrust())
+	}
+	return nil
+}

@@ -1,0 +1,221 @@
+// Package entries owns the key-value store of an agent: its file, its handlers, its replication, and
+// the question whether it is complete. Each method that changes an entry also sends it to the other
+// members.
+//
+// An agent sends a new entry to a few random members, which forward it if they did not have it
+// (eager push). Lost messages are repaired by comparing stores, more often after a change.
+package entries
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/kvfile"
+	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/life"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/rate"
+)
+
+// Network reaches the other gossip agents.
+type Network interface {
+	// PushEntry sends a message to a few random members. It does not wait, and messages may get lost.
+	PushEntry(msg []byte)
+	// EntryRoom is the maximum size of such a message in bytes.
+	EntryRoom() int
+	// Call is peer.Peer.Call.
+	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
+}
+
+// Config sets up a Store.
+type Config struct {
+	Self         string
+	Dir          string // of the file; "" keeps the entries in memory
+	Limit        int    // of users' entries, in bytes
+	WriteRate    int    // of users, per second
+	TombstoneTTL time.Duration
+	Handlers     []kvhandler.Spec
+	// Run runs the command of a handler. Stop waits for it up to HandlerGrace.
+	Run          func(command string, env []string, input []byte) (output string, err error)
+	HandlerGrace time.Duration
+	// View has the members. Its assessor must call Store.Review.
+	View    *view.Store
+	Network Network
+	Now     func() time.Time // the wall clock
+	Log     hclog.Logger
+}
+
+// Store is the replicated store. Safe for concurrent use.
+type Store struct {
+	kv.Reader
+	cfg      Config
+	log      hclog.Logger
+	life     *life.Group
+	kv       *kv.Store
+	file     *kvfile.File // nil without a directory
+	handlers *kvhandler.Runner
+	repairer *antientropy.Repairer[string]
+	restored bool      // the file had entries
+	run      uint64    // identifies this run of the agent for clients that watch
+	volatile sync.Once // for the warning that entries are only in memory
+
+	mu        sync.Mutex
+	readiness readiness
+	followers []func()
+	fetching  map[string]kv.Version
+	writes    rate.Bucket
+	delayed   uint64    // writes above the rate
+	rejected  uint64    // writes
+	warned    time.Time // about writes above the rate
+}
+
+// writeBurst is how many times kv_write_rate may be written at once.
+const writeBurst = 5
+
+// Open loads the store and starts its handlers, which also handle what has changed while the agent
+// was down. Replication runs from the first member in the view until ctx ends. Call Stop.
+func Open(ctx context.Context, cfg Config) (*Store, error) {
+	limit := float64(cfg.WriteRate)
+	s := &Store{
+		cfg: cfg, log: cfg.Log, life: life.New(ctx), run: rand.Uint64(),
+		repairer: antientropy.NewRepairer[string](), readiness: newReadiness(cfg.Self),
+		fetching: map[string]kv.Version{}, writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
+	}
+	s.kv = kv.New(kv.Config{Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial})
+	s.Reader = s.kv
+	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
+	handlers := kvhandler.Config{Store: s.kv, Run: cfg.Run, Log: cfg.Log}
+	if cfg.Dir != "" {
+		if err := s.openFile(); err != nil {
+			return nil, errors.Join(err, s.Stop(ctx))
+		}
+		handlers.Marks = s.file
+	}
+	s.handlers = kvhandler.Start(handlers, cfg.Handlers)
+	s.life.OnStop("handlers", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, cfg.HandlerGrace)
+		defer cancel()
+		if err := s.handlers.Stop(ctx); err != nil {
+			s.log.Warn("handlers of entries are still running; they are left alone")
+		}
+		return nil
+	})
+	s.life.Go(func() { s.repairer.Run(s.life, &comparisons{store: s}) })
+	s.startExpiry()
+	return s, nil
+}
+
+func (s *Store) openFile() (err error) {
+	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Log: s.log})
+	if err != nil {
+		return err
+	}
+	s.restored = s.Stats().Entries > 0
+	saving := life.New(context.Background()) // outlives the handlers, which save their progress
+	saving.Go(func() { s.file.Run(saving) })
+	s.life.OnStop("file", saving.Stop)
+	return nil
+}
+
+// Stop saves the store and waits for all that it runs.
+func (s *Store) Stop(ctx context.Context) error { return s.life.Stop(ctx) }
+
+// SetHandlers replaces the handlers.
+func (s *Store) SetHandlers(specs []kvhandler.Spec) { s.handlers.Replace(specs) }
+
+// Saved reports whether the store has a file, and whether its latest write succeeded.
+func (s *Store) Saved() (hasFile, saved bool) {
+	return s.file != nil, s.file != nil && s.file.Err() == nil
+}
+
+// Follow calls apply with the entries below a prefix, and then with their changes; see kv.Watcher.
+// Calls do not overlap. The store is not ready until apply has received the cluster's entries.
+// catchUp returns when apply has received all present ones.
+func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func()) {
+	var mu sync.Mutex
+	watcher := s.Watch(prefix)
+	catchUp = func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if changes, all := watcher.Poll(); all || len(changes) > 0 {
+			apply(changes, all)
+		}
+	}
+	s.mu.Lock()
+	s.followers = append(s.followers, catchUp)
+	s.mu.Unlock()
+	catchUp()
+	s.life.Go(func() {
+		for w := s.Watch(prefix); s.life.Err() == nil && w.Wait(s.life) == nil; {
+			w.Continue(s.Changes())
+			catchUp()
+		}
+	})
+	return catchUp
+}
+
+const (
+	// expireInterval is the time between two removals of old tombstones, and updates of metrics.
+	expireInterval = 10 * time.Second
+	// presenceInterval is the maximum time between two saves of kv.Presence.
+	presenceInterval = time.Hour
+)
+
+func (s *Store) startExpiry() {
+	var saved time.Time
+	s.life.Every(expireInterval, func(now time.Time) {
+		if gone := s.kv.Expire(s.cfg.Now()); len(gone) > 0 || now.Sub(saved) > presenceInterval {
+			s.forget(gone)
+			saved = now
+		}
+		stats := s.Stats()
+		metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
+		metrics.SetGauge([]string{"gossip", "kv", "size"}, float32(stats.Size))
+	})
+}
+
+// forget removes entries from the file that the store has dropped.
+func (s *Store) forget(gone []*kv.Entry) {
+	if s.file == nil {
+		return
+	}
+	if err := s.file.Forget(gone); err != nil && s.life.Err() == nil {
+		s.log.Warn("cannot remove deleted entries from the disk; they are removed at the next start", "err", err)
+	}
+}
+
+// Info returns the section of `gossip info`.
+func (s *Store) Info() map[string]string {
+	store := s.Stats()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stats := map[string]string{
+		"entries":         strconv.Itoa(store.Entries),
+		"tombstones":      strconv.Itoa(store.Tombstones),
+		"size":            strconv.Itoa(store.Size),
+		"limit":           strconv.Itoa(store.Limit),
+		"digest":          store.Digest.String(),
+		"conflicts":       strconv.FormatUint(store.Conflicts, 10),
+		"writes_delayed":  strconv.FormatUint(s.delayed, 10),
+		"writes_rejected": strconv.FormatUint(s.rejected, 10),
+		"frozen":          strconv.FormatBool(s.kv.Frozen() != nil),
+	}
+	if s.file != nil {
+		stats["saved"] = "true"
+		if err := s.file.Err(); err != nil {
+			stats["saved"] = err.Error()
+		}
+	}
+	return stats
+}

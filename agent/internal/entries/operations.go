@@ -1,0 +1,247 @@
+package entries
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/kv"
+)
+
+const (
+	// maxKVResponse is about how many bytes of values one response has.
+	maxKVResponse = 4 << 20
+	// saveWait is how long a write waits for the disk.
+	saveWait = 2 * time.Second
+)
+
+// Write changes entries and sends the changes to the other members. It waits until they are saved
+// on this host.
+func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
+	var writes []kv.Write
+	for _, w := range req.Writes {
+		if w.Prefix || w.If != nil || w.Delete && s.Get(w.Key) == nil { // these depend on what is absent
+			if err := s.Ready(); err != nil {
+				return resp, err
+			}
+		}
+		if !w.Prefix {
+			writes = append(writes, kv.Write{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete, If: (*kv.Version)(w.If)})
+			continue
+		}
+		if !w.Delete || w.If != nil {
+			return resp, errors.New("a prefix can only be deleted, and without a condition")
+		}
+		s.kv.Each(w.Key, "", func(e *kv.Entry) bool {
+			if !e.Deleted && !kv.Reserved(e.Key) {
+				writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+			}
+			return true
+		})
+	}
+	entries, err := s.writeEntries(ctx, writes)
+	if err != nil {
+		return resp, err
+	}
+	s.spread(entries...)
+	resp.Entries = make([]api.Entry, len(entries))
+	for i, e := range entries {
+		resp.Entries[i] = ToAPI(e, false)
+	}
+	if s.file == nil && len(entries) > 0 {
+		s.volatile.Do(func() {
+			s.log.Warn("entries are only in memory, and lost if all agents stop at the same time; set data_dir")
+		})
+	}
+	if s.file != nil {
+		ctx, cancel := context.WithTimeout(ctx, saveWait)
+		defer cancel()
+		if err := s.file.Flush(ctx); errors.Is(err, context.DeadlineExceeded) {
+			resp.Unsaved = fmt.Sprintf("the disk has not finished after %v", saveWait)
+		} else if err != nil {
+			resp.Unsaved = err.Error()
+		}
+	}
+	return resp, nil
+}
+
+// writeEntries changes the store when it is the turn of the write.
+func (s *Store) writeEntries(ctx context.Context, writes []kv.Write) (entries []*kv.Entry, err error) {
+	if len(writes) == 0 {
+		return nil, nil
+	}
+	if err = s.awaitTurn(ctx, writes); err == nil {
+		entries, err = s.kv.Write(s.cfg.Now(), writes...)
+	}
+	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
+		s.mu.Lock()
+		s.rejected++
+		s.mu.Unlock()
+		metrics.IncrCounter([]string{"gossip", "kv", "rejected"}, 1)
+	}
+	return entries, err
+}
+
+const (
+	// maxTurnWait is how long a write above the rate may wait.
+	maxTurnWait = time.Second
+	// rateWarningPause is the minimum time between two warnings about the rate.
+	rateWarningPause = time.Minute
+)
+
+// awaitTurn applies the write rate. Writes above it wait in the order of their arrival. So a client
+// that writes in a loop becomes slow, and other clients wait for a moment only. Many entries in one
+// request count as far as the rate allows, so that an import is possible.
+func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
+	now := time.Now()
+	s.mu.Lock()
+	wait, ok := s.writes.Reserve(now, 1, maxTurnWait)
+	s.writes.Drain(now, float64(len(writes)-1))
+	warn := wait > 0 && now.Sub(s.warned) > rateWarningPause
+	if warn {
+		s.warned = now
+	}
+	if wait > 0 && ok {
+		s.delayed++
+	}
+	s.mu.Unlock()
+	if warn {
+		s.log.Warn("clients write more entries than kv_write_rate allows; their writes are delayed", "key", writes[0].Key)
+	}
+	switch {
+	case !ok:
+		return api.ErrWriteRate
+	case wait == 0:
+		return nil
+	}
+	metrics.IncrCounter([]string{"gossip", "kv", "delayed"}, 1)
+	select {
+	case <-time.After(wait):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// ToAPI converts an entry for RPC.
+func ToAPI(e *kv.Entry, data bool) api.Entry {
+	out := api.Entry{
+		Key: e.Key, Size: len(e.Value), Version: uint64(e.Version), Created: uint64(e.Created), Time: e.Version.Time(),
+		Writer: e.Writer, Flags: e.Flags, Deleted: e.Deleted,
+	}
+	if data {
+		out.Value = e.Value
+	}
+	return out
+}
+
+// hidden reports whether a key is left out of a list. The agents' own keys are listed only if the
+// prefix selects them.
+func hidden(prefix, key string) bool { return kv.Reserved(key) && !kv.Reserved(prefix) }
+
+// List reads entries. Until the store is ready, it returns only single entries that exist, and lists
+// of a saved store that are not empty.
+func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
+	unready := s.Ready() // before reading, because entries arrive in the meantime
+	resp := s.list(req)
+	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored) {
+		return api.KVListResponse{}, unready
+	}
+	return resp, nil
+}
+
+func (s *Store) list(req api.KVListRequest) api.KVListResponse {
+	resp := api.KVListResponse{Entries: []api.Entry{}}
+	if !req.Prefix {
+		if e := s.kv.Get(req.Key); e != nil {
+			resp.Index = uint64(e.Version)
+			if !e.Deleted {
+				resp.Entries = append(resp.Entries, ToAPI(e, !req.NoData))
+			}
+		}
+		return resp
+	}
+	if req.After == "" { // before reading, so that a client that waits for a newer index misses nothing
+		resp.Index = uint64(s.kv.Index(req.Key))
+	}
+	size := 0
+	s.kv.Each(req.Key, req.After, func(e *kv.Entry) bool {
+		if e.Deleted || hidden(req.Key, e.Key) {
+			return true
+		}
+		if size += len(e.Key) + 100; !req.NoData {
+			size += len(e.Value)
+		}
+		if resp.More = size > maxKVResponse && len(resp.Entries) > 0; resp.More {
+			return false
+		}
+		resp.Entries = append(resp.Entries, ToAPI(e, !req.NoData))
+		return true
+	})
+	return resp
+}
+
+// Await waits for changes.
+func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
+	resp := api.KVWatchResponse{Agent: s.run, Position: s.kv.Changes()}
+	if req.Agent != s.run || req.Position > resp.Position {
+		resp.Resync = true
+		return resp, nil
+	}
+	if req.Wait <= 0 || req.Wait > api.MaxKVWait {
+		req.Wait = api.MaxKVWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, req.Wait)
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)()
+	w := s.kv.Watch(req.Prefix)
+	w.MaxBytes = maxKVResponse
+	w.Continue(req.Position)
+	changes, all, _ := w.Next(ctx) // the error means that the time is over
+	resp.Position = w.Position()
+	if resp.Resync = all; all {
+		return resp, nil
+	}
+	for _, e := range changes {
+		if !hidden(req.Prefix, e.Key) {
+			resp.Changes = append(resp.Changes, ToAPI(e, true))
+		}
+	}
+	return resp, nil
+}
+
+// History returns the latest versions of an entry.
+func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
+	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
+	for _, e := range s.kv.History(req.Key) {
+		resp.Entries = append(resp.Entries, ToAPI(e, true))
+	}
+	return resp, nil
+}
+
+// Freeze stops the writes of users on all agents, or allows them again.
+func (s *Store) Freeze(_ context.Context, req api.KVFreezeRequest) (resp api.Done, err error) {
+	var entries []*kv.Entry
+	if req.Frozen {
+		entries, err = s.kv.Freeze(s.cfg.Now(), req.Reason)
+	} else {
+		entries, err = s.kv.Thaw(s.cfg.Now())
+	}
+	s.spread(entries...)
+	return resp, err
+}
+
+// WriteReserved changes entries of the agent itself. Neither the write rate nor a freeze applies.
+func (s *Store) WriteReserved(writes ...kv.Write) error {
+	entries, err := s.kv.WriteReserved(s.cfg.Now(), writes...)
+	s.spread(entries...)
+	return err
+}
+
+// Bury deletes the entries below a prefix on behalf of a writer that is gone. All agents create the
+// same tombstones, so they are not pushed.
+func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }

@@ -1,0 +1,149 @@
+package entries
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// lostWait is how long the store waits for a member that failed before it had sent its entries.
+	lostWait = time.Minute
+	// The store is stalled if no comparison succeeds for stallTime, with stallMembers live members or
+	// with all. So one broken member does not affect the others.
+	stallTime    = 30 * time.Second
+	stallMembers = 3
+
+	loadingEvidence = "it is still fetching entries and services"
+	stalledEvidence = "it cannot compare entries and services with members that are alive"
+)
+
+// readiness decides whether the store has the entries of its cluster. It is pure.
+//
+// The store is complete after a comparison with a complete store, or with those of all live gossip
+// agents. One comparison with any store is not enough: two new agents have equal, empty stores.
+type readiness struct {
+	self     string
+	complete bool
+	// founder means that the agent was the only gossip agent of its cluster. It stays ready when
+	// others join it, but not when it joins others.
+	founder bool
+	fetched map[string]bool      // until complete; false if the comparison has failed
+	seen    map[string]time.Time // until complete: when a member was last alive
+	full    bool                 // entries of other members did not fit
+
+	failed  map[string]bool // the members that were tried since the last success
+	since   time.Time       // of the first of these failures
+	stalled bool
+}
+
+func newReadiness(self string) readiness {
+	return readiness{self: self, fetched: map[string]bool{}, seen: map[string]time.Time{}, failed: map[string]bool{}}
+}
+
+func (r *readiness) isPeer(m *view.Member) bool {
+	return m.Name != r.self && m.Status == view.StatusAlive && m.RunsGossip()
+}
+
+func (r *readiness) finish() { r.complete, r.fetched, r.seen = true, nil, nil }
+
+// compared records the result of a comparison.
+func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, err error) {
+	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock)
+	if !r.complete {
+		r.fetched[member] = r.fetched[member] || err == nil || storeless
+	}
+	switch {
+	case storeless:
+		delete(r.failed, member)
+	case err == nil:
+		clear(r.failed)
+		r.full = c.Rejected > 0 || r.full && c.Partial
+		if !c.Partial {
+			r.finish()
+		}
+	default:
+		if len(r.failed) == 0 {
+			r.since = now
+		}
+		r.failed[member] = true
+	}
+	r.stalled = r.manyFail(members) && now.Sub(r.since) >= stallTime
+}
+
+// manyFail reports whether the failures are probably this agent's fault. It forgets those with
+// members that are no longer alive.
+func (r *readiness) manyFail(members []*view.Member) bool {
+	if len(r.failed) == 0 {
+		return false
+	}
+	peers, failed := 0, map[string]bool{}
+	for _, m := range members {
+		if !r.isPeer(m) {
+			continue
+		}
+		if peers++; r.failed[m.Name] {
+			failed[m.Name] = true
+		}
+	}
+	r.failed = failed
+	return peers > 0 && len(failed) >= min(peers, stallMembers)
+}
+
+// next returns a member whose entries are missing, if possible one that was not tried yet.
+func (r *readiness) next(snap *view.Snapshot) (member string, untried bool) {
+	if r.complete {
+		return "", false
+	}
+	for _, again := range []bool{false, true} {
+		picked := snap.RandomPeers(1, func(m *view.Member) bool {
+			done, tried := r.fetched[m.Name]
+			return m.RunsGossip() && !done && tried == again
+		})
+		if len(picked) > 0 {
+			return picked[0].Name, !again
+		}
+	}
+	return "", false
+}
+
+// review is Store.Review.
+func (r *readiness) review(now time.Time, members []*view.Member, joining bool, c *view.Confidence) {
+	r.stalled = r.manyFail(members) && r.stalled
+	if r.stalled && !c.Isolated {
+		c.Isolated, c.Evidence = true, stalledEvidence
+	}
+	if r.complete {
+		return
+	}
+	peers, missing := r.count(now, members)
+	switch {
+	case !c.Synced:
+	case missing == 0 && peers == 0:
+		r.founder = true
+	case missing == 0 && !joining:
+		r.finish()
+	case missing > 0 && (joining || !r.founder):
+		r.founder, c.Synced, c.Evidence = false, false, cmp.Or(c.Evidence, loadingEvidence)
+	}
+}
+
+// count returns the number of live gossip agents, and of members whose entries are missing.
+func (r *readiness) count(now time.Time, members []*view.Member) (peers, missing int) {
+	for _, m := range members {
+		if r.isPeer(m) {
+			r.seen[m.Name] = now
+			peers++
+		} else if m.Status != view.StatusFailed || now.Sub(r.seen[m.Name]) >= lostWait {
+			continue
+		}
+		if !r.fetched[m.Name] {
+			missing++
+		}
+	}
+	return peers, missing
+}

@@ -1,0 +1,63 @@
+package entries
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+func TestReadiness(t *testing.T) {
+	t.Parallel()
+	// Each step is a word, followed by the name of a member where it needs one.
+	for steps, want := range map[string]string{
+		"wait":                                      "ready",
+		"serf:a":                                    "ready",
+		"alive:a":                                   "loading",
+		"alive:a alive:b complete:a":                "ready",
+		"alive:a alive:b partial:a":                 "loading",
+		"alive:a alive:b partial:a partial:b":       "ready",
+		"alive:a alive:b partial:a silent:b":        "loading",
+		"alive:a storeless:a":                       "ready",
+		"alive:a alive:b storeless:a":               "loading",
+		"alive:a failed:a":                          "loading",
+		"alive:a failed:a wait":                     "ready",
+		"wait alive:a":                              "ready",
+		"wait join:a wait":                          "loading",
+		"alive:a complete:a join:b":                 "ready",
+		"alive:a complete:a silent:a silent:a":      "ready",
+		"alive:a complete:a silent:a wait silent:a": "stalled",
+		"alive:a complete:a silent:a wait silent:a failed:a":   "ready",
+		"alive:a complete:a silent:a wait silent:a complete:a": "ready",
+		"alive:a alive:b complete:a silent:a wait silent:a":    "ready",
+	} {
+		r, now, members := newReadiness("self"), time.Now(), map[string]*view.Member{}
+		var c view.Confidence
+		for step := range strings.FieldsSeq(steps) {
+			switch what, name, _ := strings.Cut(step, ":"); what {
+			case "wait":
+				now = now.Add(time.Minute)
+			case "serf":
+				members[name] = &view.Member{Name: name, Status: view.StatusAlive}
+			case "alive", "join":
+				members[name] = &view.Member{Name: name, Status: view.StatusAlive, DelegateMax: view.GossipVersion}
+			case "failed":
+				members[name].Status = view.StatusFailed
+			default:
+				err := map[string]error{"silent": peer.ErrNoAnswer, "storeless": peer.ErrUnknownKind}[what]
+				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, err)
+			}
+			c = view.Confidence{Confidence: api.Confidence{Synced: true}}
+			r.review(now, slices.Collect(maps.Values(members)), strings.HasPrefix(step, "join"), &c)
+		}
+		if c.Synced == (want == "loading") || c.Isolated != (want == "stalled") {
+			t.Errorf("%s: got %+v, want %s", steps, c.Confidence, want)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package entries
+
+import (
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/peer"
+)
+
+// spread sends new entries to a few random members.
+func (s *Store) spread(entries ...*kv.Entry) {
+	for _, e := range entries {
+		s.cfg.Network.PushEntry(e.AppendMessage(nil, s.cfg.Self, s.cfg.Network.EntryRoom()))
+	}
+	if len(entries) > 0 {
+		s.Wake()
+	}
+}
+
+// Wake shortens the time between comparisons. Call it when members have joined.
+func (s *Store) Wake() { s.repairer.Wake() }
+
+// Receive processes a message that another agent sent with spread. It does not retain raw.
+func (s *Store) Receive(raw []byte) {
+	e, from, err := kv.DecodeMessage(raw)
+	if err != nil {
+		count("damaged", 1)
+		return
+	}
+	if from != "" {
+		s.fetch(e, from)
+		return
+	}
+	s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
+}
+
+// merged logs and counts the result of a merge, and returns the new entries.
+func (s *Store) merged(from string, m kv.Merged) []*kv.Entry {
+	if len(m.Lost) > 0 {
+		e := m.Lost[0]
+		s.log.Warn("two agents changed an entry at the same time; the newer value wins, see 'gossip kv history'",
+			"key", e.Key, "overwritten version", uint64(e.Version), "written by", e.Writer, "other entries", len(m.Lost)-1)
+	}
+	if m.Rejected > 0 {
+		s.log.Error("entries of other members do not fit into the store; set the same kv_limit on all agents",
+			"from", from, "entries", m.Rejected)
+	}
+	if len(m.Future) > 0 {
+		e := m.Future[0]
+		s.log.Error("rejected an entry from the future; set the clocks of this host and of the writer, then delete kv.db below the writer's data_dir",
+			"key", e.Key, "writer", e.Writer, "time", e.Version.Time(), "other entries", len(m.Future)-1)
+	}
+	count("merged", len(m.New))
+	count("conflicts", len(m.Lost))
+	count("no_space", m.Rejected)
+	count("future", len(m.Future))
+	return m.New
+}
+
+func count(what string, n int) {
+	if n > 0 {
+		metrics.IncrCounter([]string{"gossip", "kv", what}, float32(n))
+	}
+}
+
+// maxFetches limits the concurrent fetches of large values. Comparisons find the other values.
+const maxFetches = 16
+
+// fetch gets the value of an entry in the background. Messages contain only small values.
+func (s *Store) fetch(e *kv.Entry, from string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.fetching[e.Key] >= e.Version:
+		return
+	case len(s.fetching) >= maxFetches:
+		s.Wake()
+		return
+	}
+	s.fetching[e.Key] = e.Version
+	s.life.Go(func() {
+		err := s.kv.Fetch([]*kv.Entry{e}, s.ask(from, new(bool)), func(full []*kv.Entry) bool {
+			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
+			return true
+		})
+		s.mu.Lock()
+		if s.fetching[e.Key] == e.Version {
+			delete(s.fetching, e.Key)
+		}
+		s.mu.Unlock()
+		if err != nil {
+			s.log.Debug("cannot fetch an entry", "key", e.Key, "from", from, "err", err)
+			s.Wake()
+		}
+	})
+}
+
+// Answer is the peer.Handler for comparisons.
+func (s *Store) Answer(from string, question []byte, room int) ([]byte, error) {
+	answer, behind, err := s.kv.Answer(s.cfg.Now(), question, max(room, peer.MaxPacket)) // above that, the member asks again by TCP
+	if behind && from != s.cfg.Self {
+		s.Differs(from)
+	}
+	return answer, err
+}
+
+// Differs starts a comparison with a member that has other entries. It never blocks.
+func (s *Store) Differs(member string) { s.repairer.Differs(member) }

@@ -1,0 +1,15 @@
+package peer
+
+// The kinds of requests between gossip agents. Numbers are never reused.
+const (
+	KindReceipt uint8 = 1 // receipt of a user event: receipt.ID, api.EventReceipt
+	KindHistory uint8 = 2 // events of a member: name, history.Record
+	KindHealth  uint8 = 3 // state of the other agent: nothing or a name, doctor.Health
+	KindEvents  uint8 = 4 // which recent user events the asker lacks: package repair
+	KindCompare uint8 = 5 // which entries the asker lacks: package kv
+	KindEntry   uint8 = 6 // what the other agent has of a key, and its handlers: key, entries.Status
+	KindDigest  uint8 = 7 // digest of the state: package antientropy
+	KindConnect uint8 = 8 // whether a member refuses connections: package crash
+
+	KindRollback uint8 = 16 // a member has changed its release: package rollback
+)

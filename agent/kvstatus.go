@@ -1,0 +1,108 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// KVStatus compares what the members have with what this agent has.
+func (a *Agent) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
+	if err := a.kv.Ready(); err != nil {
+		return api.KVStatusResponse{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(max(req.Wait, streamWait), api.MaxReceiptWait))
+	defer cancel()
+	defer context.AfterFunc(a.life, cancel)()
+	resp := api.KVStatusResponse{OK: true, Members: []api.KVMember{}}
+	for _, m := range a.view.Load().Members {
+		switch m.Status {
+		case view.StatusAlive:
+			resp.Members = append(resp.Members, api.KVMember{Name: m.Name})
+		case view.StatusFailed:
+			resp.Failed = append(resp.Failed, m.Name)
+		}
+	}
+	a.askEntries(ctx, req, resp.Members)
+	if e := a.kv.Get(req.Key); e != nil {
+		own := entries.ToAPI(e, false)
+		resp.Entry = &own
+	}
+	for _, m := range resp.Members {
+		failed := slices.ContainsFunc(m.Handlers, func(h api.KVHandler) bool {
+			return h.State == string(kvhandler.Failed) || req.Handled && h.State != string(kvhandler.Done)
+		})
+		resp.OK = resp.OK && !failed && (m.Status == api.KVSame || m.Status == api.KVUnknown)
+	}
+	return resp, nil
+}
+
+// askEntries fills in the states of the members. The entries of this agent can change in the
+// meantime. Then members that had the same before are asked again: equal to this agent at different
+// times does not mean equal.
+func (a *Agent) askEntries(ctx context.Context, req api.KVStatusRequest, members []api.KVMember) {
+	until := time.Now().Add(req.Wait)
+	expired := func() bool { return !time.Now().Before(until) }
+	open := make([]*api.KVMember, len(members))
+	for i := range members {
+		open[i] = &members[i]
+	}
+	repeat(ctx, func() bool {
+		var asking sync.WaitGroup
+		for _, m := range open {
+			asking.Go(func() {
+				repeat(ctx, func() bool { return a.askEntry(ctx, req, m) || expired() })
+			})
+		}
+		asking.Wait()
+		own := a.kv.Status(req.Key)
+		open = slices.DeleteFunc(open, func(m *api.KVMember) bool { return m.Status != api.KVSame || own.Equals(req.Key, *m) })
+		return len(open) == 0 || expired()
+	})
+	for _, m := range open {
+		m.Status = api.KVOther
+	}
+}
+
+// askEntry fills in the state of one member. It reports whether waiting would not change it.
+func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KVMember) (final bool) {
+	reply, err := a.peers.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: receiptAnswer})
+	switch {
+	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+		m.Status = api.KVUnknown
+		return true
+	case err != nil:
+		m.Status = api.KVSilent
+		return false
+	}
+	var theirs entries.Status
+	if err := json.Unmarshal(reply.Body, &theirs); err != nil {
+		m.Status = api.KVUnknown
+		return true
+	}
+	own := a.kv.Status(req.Key)
+	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
+	handled := true
+	for _, h := range theirs.Handlers {
+		m.Handlers = append(m.Handlers, api.KVHandler{Command: h.Command, State: string(h.State), Output: h.Output, Took: api.Duration(h.Took)})
+		handled = handled && h.State == kvhandler.Done
+	}
+	switch {
+	case own.Equals(req.Key, *m):
+		m.Status = api.KVSame
+	case req.Key != "" && (theirs.Version == 0 || theirs.Deleted):
+		m.Status = api.KVMissing
+	default:
+		m.Status = api.KVOther
+	}
+	return m.Status == api.KVSame && (handled || !req.Handled)
+}
