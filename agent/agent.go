@@ -35,6 +35,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/snapshot"
 	"github.com/gossip/gossip/agent/internal/syslog"
+	"github.com/gossip/gossip/agent/internal/tags"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -68,7 +69,7 @@ type Agent struct {
 	logs    *logs.Log
 	log     hclog.Logger
 	keyring *gossip.Keyring // nil without encryption
-	tags    *tagSet
+	tags    *tags.Set
 
 	view         *view.Store
 	trustTracker *trustTracker
@@ -166,14 +167,8 @@ func New(cfg Config, opts Options) (*Agent, error) {
 				"file", cfg.KeyringFile)
 		}
 	}
-	if a.tags, err = newTagSet(cfg.Tags, cfg.TagsFile); err != nil {
+	if err := a.openTags(); err != nil {
 		return nil, err
-	}
-	if a.tags.damaged {
-		a.log.Warn("the tags file is damaged and tags may be missing; set them again with 'gossip tags'", "file", cfg.TagsFile)
-	}
-	if n := len(a.tags.set); n > 0 {
-		a.log.Info(fmt.Sprintf("Restored %d tag(s) from %s", n, cfg.TagsFile))
 	}
 	return a, nil
 }

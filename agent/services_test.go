@@ -147,3 +147,17 @@ func TestServices(t *testing.T) {
 	}
 	waitServices(t, a, "svc-b", "db passing")
 }
+
+func TestServiceTagSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	withData := func(cfg *agent.Config) { cfg.DataDir = dir }
+	a := agenttest.Start(t, "tagged", withData)
+	if err := a.UpdateTags(t.Context(), map[string]string{"svc:db": "5432"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	agenttest.Stop(t, a)
+	if got := services(agenttest.Start(t, "tagged", withData), "tagged"); got != "db passing" {
+		t.Errorf("after the restart: %q", got)
+	}
+}

@@ -61,6 +61,9 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := registry.CheckFile(a.servicesFile()); err != nil {
 		return err
 	}
+	if err := a.restoreTags(); err != nil {
+		return err
+	}
 	if err := a.startEvents(); err != nil {
 		return err
 	}

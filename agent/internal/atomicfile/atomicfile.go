@@ -12,7 +12,9 @@ import (
 
 // Write puts data at path. A file that is there keeps its mode and owner; a new one gets perm. A symbolic link is
 // followed, so that the file it names is replaced and not the link. On error the old file is untouched.
-func Write(path string, data []byte, perm fs.FileMode) (err error) {
+func Write(path string, data []byte, perm fs.FileMode) error { return write(path, data, perm, true) }
+
+func write(path string, data []byte, perm fs.FileMode, durable bool) (err error) {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -30,9 +32,22 @@ func Write(path string, data []byte, perm fs.FileMode) (err error) {
 		perm = old.Mode().Perm()
 		keepOwner(tmp, old)
 	}
-	_, err = tmp.Write(data)
-	if err = errors.Join(err, tmp.Chmod(perm), tmp.Sync(), tmp.Close()); err != nil {
+	if _, err = tmp.Write(data); err == nil && durable {
+		err = tmp.Sync()
+	}
+	if err = errors.Join(err, tmp.Chmod(perm), tmp.Close()); err != nil {
 		return err
 	}
-	return os.Rename(tmp.Name(), path)
+	if err = os.Rename(tmp.Name(), path); err == nil && durable {
+		syncDir(path)
+	}
+	return err
+}
+
+// syncDir makes a rename or deletion of path survive a power failure, where the system supports that.
+func syncDir(path string) {
+	if dir, err := os.Open(filepath.Dir(path)); err == nil {
+		_ = dir.Sync()
+		_ = dir.Close()
+	}
 }

@@ -54,7 +54,7 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 			"a `moved` block: the tags stay on the agent. Only one resource of a configuration " +
 			"may set a tag. Avoid `create_before_destroy`: the new resource would treat the tags " +
 			"of the old one as existing tags and keep them when it is destroyed.\n\nWithout " +
-			"`tags_file`, the agent loses these tags when it restarts. The next plan then sets " +
+			"`data_dir` or `tags_file`, the agent loses these tags when it restarts. The next plan then sets " +
 			"them again.",
 		Attributes: map[string]schema.Attribute{
 			"tags": schema.MapAttribute{

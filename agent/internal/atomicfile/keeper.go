@@ -1,0 +1,121 @@
+package atomicfile
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// ErrNotSaved is wrapped by the errors of Keeper.Save.
+var ErrNotSaved = errors.New("the change is in effect, but a restart of the agent would lose it")
+
+const retryInterval = time.Second
+
+// Keeper keeps a file equal to state in memory. After a failure, it repeats the write until that
+// succeeds. Set its fields before the first call. Safe for concurrent use.
+type Keeper struct {
+	Path string // "" saves nothing
+	// NoSync does not wait for the disk. The file survives a crash of the process, but a power
+	// failure can damage it.
+	NoSync bool
+	Log    hclog.Logger
+
+	mu      sync.Mutex
+	saved   [sha256.Size]byte // hash of the file
+	pending []byte
+	retry   *time.Timer // nil unless the last write failed
+	closed  bool
+}
+
+// Assume declares the present content of the file, so that saving the same needs no disk space.
+func (k *Keeper) Assume(data []byte) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.saved = sha256.Sum256(data)
+}
+
+// Save writes the file unless it has this content. Empty data deletes it.
+func (k *Keeper) Save(data []byte) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch {
+	case k.Path == "":
+		return nil
+	case k.closed:
+		return fmt.Errorf("%w: the agent is stopping", ErrNotSaved)
+	}
+	k.pending = data
+	if err := k.flush(); err != nil {
+		return fmt.Errorf("%w: %w; the agent keeps trying to save it", ErrNotSaved, err)
+	}
+	return nil
+}
+
+// flush writes pending. The caller holds mu.
+func (k *Keeper) flush() (err error) {
+	hash := sha256.Sum256(k.pending)
+	switch {
+	case hash == k.saved:
+	case len(k.pending) > 0:
+		err = write(k.Path, k.pending, 0o600, !k.NoSync)
+	default:
+		if err = os.Remove(k.Path); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		} else if !k.NoSync {
+			syncDir(k.Path)
+		}
+	}
+	switch {
+	case err != nil && k.retry == nil:
+		k.Log.Error("cannot save a file; trying again every second", "err", err)
+		k.retry = time.AfterFunc(retryInterval, k.again)
+	case err != nil:
+		k.retry.Reset(retryInterval)
+	case k.retry != nil:
+		k.Log.Info("the file is saved again", "file", k.Path)
+		k.stopRetry()
+	}
+	if err == nil {
+		k.saved, k.pending = hash, nil
+	}
+	return err
+}
+
+func (k *Keeper) again() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.retry != nil {
+		_ = k.flush() // Save has reported the failure
+	}
+}
+
+func (k *Keeper) stopRetry() {
+	k.retry.Stop()
+	k.retry = nil
+}
+
+// Close repeats a failed write for the last time. The file does not change afterwards.
+func (k *Keeper) Close() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.closed = true; k.retry == nil {
+		return
+	}
+	if err := k.flush(); err != nil {
+		k.Log.Error("changes that could not be saved are lost", "err", err)
+		k.stopRetry()
+	}
+}
+
+// SetAside renames a file that cannot be read, so that the next Save does not destroy it.
+func (k *Keeper) SetAside(damage error, remedy string) {
+	aside := k.Path + ".damaged"
+	k.Log.Error("cannot read a file; "+remedy, "file", k.Path, "renamed to", aside,
+		"err", errors.Join(damage, os.Rename(k.Path, aside)))
+}
