@@ -198,3 +198,16 @@ func TestNewerFormat(t *testing.T) {
 		t.Errorf("the file has changed: %q, %v", after, err)
 	}
 }
+
+func TestLineEnds(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		if err := os.WriteFile(path, []byte("# comment"+end+"ci read "+strings.Repeat("0", 64)+end), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if tokens, err := ReadFile(path); err != nil || len(tokens) != 1 {
+			t.Errorf("%q: got %v, %v", end, tokens, err)
+		}
+	}
+}

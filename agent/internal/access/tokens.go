@@ -88,6 +88,8 @@ func ReadFile(path string) ([]Token, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the tokens: %w", err)
 	}
+	// Otherwise a file with CR line ends is one comment, and the next change drops all tokens.
+	data = []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)))
 	if err := format.Check(path, version(data), formatVersion); err != nil {
 		return nil, err
 	}
