@@ -125,6 +125,8 @@ func (a *Agent) startEvents() error {
 		Logger:  a.log,
 		Timeout: a.cfg.HandlerTimeout,
 		Watch:   a.receipts,
+
+		Concurrency: a.cfg.HandlerConcurrency, //nolint:staticcheck // still supported
 		Ran: func(command string, took time.Duration, _ error) {
 			metrics.AddSample([]string{"agent", "invoke", printable(command)}, float32(took.Seconds()*1000))
 		},

@@ -141,6 +141,9 @@ func (c *cli) choose(args []string) (cmd *command, name string, rest []string, h
 	}
 	if len(cmd.subs) > 0 {
 		below, others := c.pick(rest, slices.Concat(cmd.subs, []*command{cmd}))
+		if below == "" {
+			below = impliedSubcommand(cmd, others)
+		}
 		if sub := find(cmd.subs, below); sub != nil {
 			cmd, rest = sub, others
 		}
@@ -221,7 +224,7 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	if help {
 		return c.exit(cmd, cmd.writeHelp(c.stdout, fs))
 	}
-	words, err := flags.Parse(fs, args)
+	words, err := flags.Parse(fs, protectPayload(fs, args))
 	if err != nil {
 		return c.exit(cmd, usagef("%s", flagFault(err.Error(), words)))
 	}

@@ -29,7 +29,9 @@ func dnsCommand() *command {
 		synopsis: "Serve, export and check the DNS zone, and configure resolvers for it",
 		help: `Work with the DNS zone of the members. Agents serve this zone themselves (-dns-addr). These
 commands check and export it, print configuration for resolvers, and serve it on hosts without an
-agent.`,
+agent.
+
+Deprecated: 'gossip dns' with options and no command runs 'gossip dns serve'.`,
 		subs: []*command{
 			dnsCheckCommand(),
 			dnsDSCommand(),

@@ -54,7 +54,7 @@ Exit codes:
 				defer cancel()
 				cfg.Global = dnspath.GlobalServers(ctx)
 				findings, code := dnspath.Check(ctx, cfg)
-				value := map[string]any{"healthy": code == dnspath.CodeOK, "code": code, "findings": findings}
+				value := map[string]any{"healthy": code == dnspath.CodeOK, "code": code, "findings": findings, "hops": hopsJSON(findings)}
 				if err := c.print(*form, value, findingsText(findings)); err != nil {
 					return err
 				}

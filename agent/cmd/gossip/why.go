@@ -36,7 +36,7 @@ exit code is 1.`,
 					if err == nil && !resp.Known && len(resp.Entries) == 0 {
 						err = errSilent
 					}
-					return resp, whyText(args[0], *all, resp, time.Now()), err
+					return whyJSON(args[0], resp), whyText(args[0], *all, resp, time.Now()), err
 				})
 			}
 		},

@@ -32,8 +32,7 @@ func (c Config) Clone() Config {
 	c.StartJoin = slices.Clone(c.StartJoin)
 	c.RetryJoin = slices.Clone(c.RetryJoin)
 	c.DNS.SigningKeys, c.DNS.AltZones = slices.Clone(c.DNS.SigningKeys), slices.Clone(c.DNS.AltZones)
-	c.Replication.Transfer = slices.Clone(c.Replication.Transfer)
-	c.Replication.Notify = slices.Clone(c.Replication.Notify)
+	c.Replication, c.Outward = c.Replication.clone(), c.Outward.clone()
 	c.Services = slices.Clone(c.Services)
 	c.Checks = slices.Clone(c.Checks)
 	c.warnings = slices.Clone(c.warnings)
@@ -48,6 +47,7 @@ func (c Config) Clone() Config {
 // nothing and returns no warnings.
 func (c *Config) Complete() (warnings []string, err error) {
 	warnings, c.warnings = c.warnings, nil
+	c.applyOutward()
 	if c.NodeName == "" {
 		if c.NodeName, err = os.Hostname(); err != nil {
 			return warnings, fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
@@ -225,6 +225,7 @@ func CheckNodeName(name string) error {
 func (c Config) Reload(next Config) Config {
 	next = next.Clone()
 	c.Services, c.Checks = next.Services, next.Checks
+	c.Outward, c.appliedOutward = next.Outward, next.appliedOutward
 	for _, s := range settings {
 		if s.reload {
 			reflect.ValueOf(s.field(&c)).Elem().Set(reflect.ValueOf(s.field(&next)).Elem())

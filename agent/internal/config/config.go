@@ -160,7 +160,15 @@ type Config struct {
 	DNS            DNS
 	Replication    Replication
 
-	warnings []string // of Load; Complete returns them
+	// HandlerConcurrency above 0 makes all event handlers parallel, and limits how many run at a time.
+	//
+	// Deprecated: Add "parallel" to the filters of handlers.
+	HandlerConcurrency int
+	// Deprecated: Use Replication. Complete copies the fields that were changed here.
+	Outward Replication
+
+	appliedOutward Replication
+	warnings       []string // of Load; Complete returns them
 }
 
 // MDNS has the settings of multicast DNS (Serf reference 3.9).

@@ -94,6 +94,7 @@ var keyCases = map[string]keyCase{
 	"kv_write_rate":        {`9`, `9`, []string{"-kv-write-rate", "9"}, func(c *Config) { c.KVWriteRate = 9 }},
 	"kv_tombstone_ttl":     {`"2h"`, `"2h"`, nil, func(c *Config) { c.KVTombstoneTTL = 2 * time.Hour }},
 	"enable_script_checks": {`true`, `true`, nil, func(c *Config) { c.EnableScriptChecks = true }},
+	"handler_concurrency":  {`3`, `3`, []string{"-handler-concurrency", "3"}, func(c *Config) { c.HandlerConcurrency = 3 }},
 	"handler_timeout":      {`"3m"`, `"3m"`, []string{"-handler-timeout", "3m"}, func(c *Config) { c.HandlerTimeout = 3 * time.Minute }},
 	"start_join":           {`["a","b"]`, `["a", "b"]`, []string{"-join", "a", "-join", "b"}, func(c *Config) { c.StartJoin = []string{"a", "b"} }},
 	"replay_on_join":       {`true`, `true`, []string{"-replay"}, func(c *Config) { c.ReplayOnJoin = true }},

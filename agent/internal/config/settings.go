@@ -95,6 +95,8 @@ var settings = []setting{
 	{group: "Handlers, RPC and log", key: "handler_timeout", flag: "handler-timeout", arg: "TIME", zero: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
 		help:  "kill handlers that run longer, with their child processes; 0s: no limit"},
+	{key: "handler_concurrency", flag: "handler-concurrency", arg: "N", field: func(c *Config) any { return &c.HandlerConcurrency },
+		help: "deprecated, use 'parallel' in a handler's filter: above 0, all event handlers are parallel, N at a time"},
 	{key: "enable_script_checks", field: func(c *Config) any { return &c.EnableScriptChecks },
 		help: "allow script checks in services that are registered over the network; in files, they are always allowed"},
 	{key: "rpc_addr", flag: "rpc-addr", arg: "HOST:PORT", initial: DefaultRPCAddr, field: func(c *Config) any { return &c.RPCAddr },

@@ -38,6 +38,8 @@ type Config struct {
 	// Timeout is how long a script may run before it is killed with its children; 0 means no limit,
 	// as in Serf.
 	Timeout time.Duration
+	// Concurrency above 0 makes all handlers parallel, and limits how many scripts run at a time.
+	Concurrency int
 	// Ran, if set, is called after each script, from any goroutine, for metrics.
 	Ran func(command string, took time.Duration, err error)
 	// Watch, if set, follows each event.
@@ -80,6 +82,7 @@ func (noWatch) Dropped(event.Event, string)                             {}
 type Runner struct {
 	cfg    Config
 	cursor *event.Cursor
+	slots  slots
 
 	halt   context.CancelFunc // ends the dispatcher
 	halted context.Context
@@ -119,6 +122,9 @@ func Start(cfg Config, specs []Spec) *Runner {
 		cfg.Watch = noWatch{}
 	}
 	r := &Runner{cfg: cfg, cursor: cfg.Events.Subscribe(), parallel: make(map[string]*worker)}
+	if cfg.Concurrency > 0 {
+		r.slots = make(slots, cfg.Concurrency)
+	}
 	r.ended, r.quit = context.WithCancel(context.Background())
 	r.halted, r.halt = context.WithCancel(context.Background())
 	r.serial = r.startWorker()
@@ -136,7 +142,9 @@ func (r *Runner) Replace(specs []Spec) {
 		return
 	}
 	r.specs = slices.Clone(specs)
-	for _, s := range specs {
+	for i := range r.specs {
+		s := &r.specs[i]
+		s.Parallel = s.Parallel || r.slots != nil
 		if s.Parallel && r.parallel[s.Command] == nil {
 			r.parallel[s.Command] = r.startWorker()
 		}

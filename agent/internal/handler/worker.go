@@ -130,10 +130,12 @@ func (w *worker) loop() {
 			return
 		}
 		for i, command := range j.commands {
+			release := r.slots.acquire(r.ended)
 			r.mu.Lock()
 			if r.ended.Err() != nil {
 				r.dropped(job{event: j.event, commands: j.commands[i:]})
 				r.mu.Unlock()
+				release()
 				break
 			}
 			w.running = command
@@ -142,6 +144,7 @@ func (w *worker) loop() {
 			report := w.reportSlow(command)
 			r.execute(command, j.event)
 			report()
+			release()
 		}
 		r.mu.Lock()
 		w.running = ""

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/flags"
+)
+
+// This file has command lines and JSON fields of release 28bc16d. They are deprecated.
+
+// impliedSubcommand returns the subcommand for options without one, or "".
+func impliedSubcommand(cmd *command, options []string) string {
+	if cmd.name == "dns" && len(options) > 0 {
+		return "serve"
+	}
+	return ""
+}
+
+var optionLike = regexp.MustCompile(`^--?[A-Za-z][\w-]*(=|$)`)
+
+// protectPayload puts "--" before a payload such as -1 at the end of "event" or "query". A word
+// that looks like an option stays one: a mistyped -wait must not send an event.
+func protectPayload(fs *flag.FlagSet, args []string) []string {
+	last := len(args) - 1
+	if fs.Name() != "event" && fs.Name() != "query" || last < 1 || flags.First(fs, args) != last-1 {
+		return args
+	}
+	if payload := args[last]; !strings.HasPrefix(payload, "-") || payload == "--" || optionLike.MatchString(payload) {
+		return args
+	}
+	return slices.Insert(slices.Clone(args), last, "--")
+}
+
+// whyJSON adds "node" and "witnesses" to the output of "why".
+func whyJSON(node string, resp api.WhyResponse) any {
+	return struct {
+		Node string `json:"node"`
+		api.WhyResponse
+		Witnesses []api.Observer `json:"witnesses"`
+	}{node, resp, resp.Observers}
+}
+
+// hop is an element of "hops" in the output of "dns check".
+type hop struct {
+	Check  string    `json:"hop"`
+	Level  api.Level `json:"level"`
+	Text   string    `json:"text"`
+	Remedy string    `json:"remedy,omitempty"`
+}
+
+func hopsJSON(findings []api.Finding) []hop {
+	levels := map[api.Level]api.Level{api.LevelWarn: "warning", api.LevelUnknown: "skipped"}
+	hops := []hop{}
+	for _, f := range findings {
+		f.Level = cmp.Or(levels[f.Level], f.Level)
+		hops = append(hops, hop(f))
+	}
+	return hops
+}
