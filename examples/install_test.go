@@ -47,7 +47,7 @@ func TestInstall(t *testing.T) {
 	})
 
 	balancer := must(s.StartBalancer(ctx, agent))(t)
-	if err := harness.Answers(ctx, balancer.Addr, "web-1"); err != nil {
+	if err := harness.Answers(ctx, balancer.Addr, "hello from web-1"); err != nil {
 		t.Fatal(err)
 	}
 	if backend := string(must(os.ReadFile(balancer.Backend))(t)); !strings.Contains(backend, page) {
