@@ -43,8 +43,8 @@ lint: ## Run only the linter, which is built on first use
 .PHONY: bench
 bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (25 minutes; ARGS=-h)
 	@.ci/deps bench
-	CGO_ENABLED=0 go test -trimpath -c -o bin/.bench ./agent/internal/simulation/bench
-	bin/.bench measure $(ARGS)
+	$(GOBUILD) -o bin/.bench ./agent/internal/simulation/cmd/bench
+	bin/.bench $(ARGS)
 
 .PHONY: bench-go
 bench-go: ## Run the Go benchmarks (BENCH=regexp selects some)
@@ -52,8 +52,8 @@ bench-go: ## Run the Go benchmarks (BENCH=regexp selects some)
 
 .PHONY: simulate
 simulate: ## Measure simulated clusters with the timing of Serf and of gossip (N=10000 or N=10,100,1000)
-	go test -trimpath -c -o bin/.simulate ./agent/internal/simulation/sim
-	bin/.simulate measure -n $(N) $(if $(SEED),-seed $(SEED)) $(ARGS)
+	$(GOBUILD) -o bin/.simulate ./agent/internal/simulation/cmd/simulate
+	bin/.simulate -n $(N) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (10s)

@@ -60,7 +60,7 @@ func TestOnlyImporters(t *testing.T) {
 	}{
 		{"github.com/hashicorp/memberlist", []string{"internal/gossip", "internal/simulation/simnet"},
 			"memberlist is behind one adapter, so that all rules stay in the pure state machine; simnet is the network beneath it in tests"},
-		{"github.com/gossip/gossip/dnsserver", []string{"internal/dnsbridge", "internal/dnspath", "internal/httpserver", "cmd/gossip"},
+		{"github.com/gossip/gossip/dnsserver", []string{"internal/dnsbridge", "internal/dnspath", "internal/httpserver", "cmd/gossip", "internal/simulation/bench"},
 			"the zone is built in one place; the others use the small DNS client, keys, the zone as a file, and certificates"},
 		{"github.com/miekg/dns", []string{"internal/dnsbridge"},
 			"miekg/dns will be replaced one day: it is behind one door"},
@@ -70,11 +70,11 @@ func TestOnlyImporters(t *testing.T) {
 			"its evaluator looks up methods by name, so that the linker keeps every exported method, over a megabyte in each agent; config only parses"},
 		{module + "/internal/telemetry", []string{"cmd/gossip"},
 			"figures are the process's: a process may hold several agents"},
-		{module + "/internal/state", []string{"internal/core", "internal/gossip", "internal/antientropy", ""},
+		{module + "/internal/state", []string{"internal/core", "internal/gossip", "internal/antientropy", "internal/simulation/sim", ""},
 			"readers read views: nobody else can reach the writer"},
 		{module + "/internal/core", []string{""},
 			"only the agent itself drives the core"},
-		{module + "/internal/simulation/simnet", nil, "simulations are for tests and measurements"},
+		{module + "/internal/simulation", nil, "simulations are for tests and measurements"},
 		{module + "/cmd", nil, "nothing imports a command"},
 		{module + "/agenttest", nil, "test doubles are imported by tests alone"},
 	}

@@ -1,288 +1,68 @@
 package sim
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
+	"testing"
 	"time"
-
-	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/internal/wire"
 )
 
-// Spread is the time until agents received a message, since it was created.
-type Spread struct {
-	First, Half, Most, All time.Duration // the first agent, 50 %, 99 % and 100 %
-	Reached, Of            int
-}
+func ignore(string) {}
 
-// Complete reports whether all agents were reached. If not, the times are those of the agents that
-// were.
-func (s Spread) Complete() bool { return s.Reached == s.Of }
-
-// String returns the times in milliseconds.
-func (s Spread) String() string {
-	text := fmt.Sprintf("50 %% %d ms, 99 %% %d ms, 100 %% %d ms", s.Half.Milliseconds(), s.Most.Milliseconds(), s.All.Milliseconds())
-	if !s.Complete() {
-		text += fmt.Sprintf(" (only %d of %d)", s.Reached, s.Of)
+// TestMeasure compares the model with measurements of Serf: an event reached 100 agents after 614
+// ms at the median and 904 ms at most, and 30 agents marked a crashed one as failed after 8 s.
+func TestMeasure(t *testing.T) {
+	t.Parallel()
+	serf, gossip := Measure(100, 1, SerfLAN(), LAN(), ignore), Measure(100, 1, GossipLAN(), LAN(), ignore)
+	t.Logf("%+v", serf)
+	t.Logf("%+v", gossip)
+	if e := serf.Event.All; e < 400*time.Millisecond || e > 1100*time.Millisecond {
+		t.Errorf("an event takes %v, far from what Serf takes", e)
 	}
-	return text
-}
-
-func spread(times []time.Duration, of int) Spread {
-	s := Spread{Reached: len(times), Of: of}
-	if len(times) == 0 {
-		return s
+	if e := gossip.Event.All; e > serf.Event.All/20 {
+		t.Errorf("an event takes %v, and Serf's %v", e, serf.Event.All)
 	}
-	slices.Sort(times)
-	at := func(share float64) time.Duration { return times[min(int(share*float64(len(times))), len(times)-1)] }
-	s.First, s.Half, s.Most, s.All = times[0], at(0.5), at(0.99), times[len(times)-1]
-	return s
-}
-
-// median returns the median of each of the times.
-func median(all []Spread) Spread {
-	pick := func(f func(Spread) time.Duration) time.Duration {
-		times := make([]time.Duration, len(all))
-		for i, s := range all {
-			times[i] = f(s)
+	for _, r := range []Report{serf, gossip} {
+		for _, s := range []Spread{r.Event, r.Join, r.Leave, r.Crash} {
+			if !s.Complete() {
+				t.Errorf("not all agents were reached: %v", s)
+			}
 		}
-		slices.Sort(times)
-		return times[len(times)/2]
+		if r.False > 0 {
+			t.Errorf("%d false positives", r.False)
+		}
 	}
-	worst := slices.MinFunc(all, func(a, b Spread) int { return cmp.Compare(a.Reached-a.Of, b.Reached-b.Of) })
-	return Spread{
-		First: pick(func(s Spread) time.Duration { return s.First }), Half: pick(func(s Spread) time.Duration { return s.Half }),
-		Most: pick(func(s Spread) time.Duration { return s.Most }), All: pick(func(s Spread) time.Duration { return s.All }),
-		Reached: worst.Reached, Of: worst.Of,
+	thirty := Measure(30, 1, SerfLAN(), LAN(), ignore)
+	if c := thirty.Crash; c.First < 5*time.Second || c.All > 11*time.Second {
+		t.Errorf("a crash among 30: %v", c)
 	}
 }
 
-// Traffic is the average traffic that an agent sends.
-type Traffic struct {
-	BytesPerSecond   float64 // with IP, UDP and TCP headers
-	PacketsPerSecond float64
-	StreamShare      float64 // share of the bytes that push/pulls send
+// TestMeasureStateMachines: with real state machines, all results are the same.
+func TestMeasureStateMachines(t *testing.T) {
+	t.Parallel()
+	for name, timing := range map[string]Timing{"serf": SerfLAN(), "gossip": GossipLAN()} {
+		cfg := Config{Nodes: 30 + rounds, Seed: 1, Timing: timing, Network: LAN()}
+		model, real := measure(New(cfg), ignore), measure(newMachines(cfg, false), ignore)
+		if model != real {
+			t.Errorf("%s:\n got %+v\nwant %+v", name, model, real)
+		}
+	}
 }
 
-// Report is the result of Measure. Spreads are medians of several runs.
-type Report struct {
-	Nodes int
-
-	// Cold is the time until agents that start together, and all join the first, know all others:
-	// for half, 99 % and all of them. It is not measured above coldLimit agents.
-	Cold  Spread
-	Idle  Traffic
-	Event Spread // a user event, until it is delivered
-	// EventBytes is what an agent sends for one user event, with its share of the gossip that
-	// follows.
-	EventBytes float64
-	Join       Spread // one agent joins, until the others see it
-	Leave      Spread // one agent leaves, until the others see it as left
-	Crash      Spread // one agent is killed, until the others mark it as failed
-	Silent     Spread // the same for a host without power
-	// False is the number of false failures a minute, with 5 % packet loss and one agent frozen for
-	// 3 s.
-	False int
-
-	Virtual time.Duration // simulated time
-	Steps   uint64        // events of the simulation
-}
-
-// rounds is how often each measurement is repeated.
-const rounds = 5
-
-// Measure simulates a cluster of the given number of agents, which know each other, and runs one
-// measurement after the other. progress receives the name of the next one.
-func Measure(nodes int, seed uint64, timing Timing, network Network, progress func(string)) Report {
-	return measure(New(Config{Nodes: nodes + rounds, Seed: seed, Timing: timing, Network: network}), progress)
-}
-
-// measure is Measure with a world that has room for as many more agents as there are rounds.
-func measure(w *World, progress func(string)) Report {
-	nodes, timing := len(w.nodes)-rounds, w.cfg.Timing
-	r := Report{Nodes: nodes}
-	progress("start")
-	w.StartAll(rounds)
-	w.Run(2 * time.Second)
-
-	progress("idle")
-	r.Idle = w.traffic(nodes, max(30*time.Second, pushPullScale(timing.PushPullInterval, nodes)/4))
-
-	progress("user events")
-	var spreads []Spread
-	before, began := w.counters, w.Now()
-	for i := range rounds {
-		spreads = append(spreads, w.measureEvent(i*nodes/rounds, fmt.Sprint("event ", i)))
+// TestTargets: a crash is detected in a fifth of Serf's time, and a large cluster starts quickly and
+// is cheap while idle.
+func TestTargets(t *testing.T) {
+	t.Parallel()
+	serf, gossip := Measure(30, 1, SerfLAN(), LAN(), ignore), Measure(30, 1, GossipLAN(), LAN(), ignore)
+	if gossip.Crash.All > serf.Crash.All/5 {
+		t.Errorf("a crash takes %v, with Serf %v", gossip.Crash.All, serf.Crash.All)
 	}
-	r.Event = median(spreads)
-	idle := r.Idle.BytesPerSecond * (1 - r.Idle.StreamShare) * (w.Now() - began).Seconds()
-	r.EventBytes = (float64(w.counters.PacketBytes-before.PacketBytes)/float64(nodes) - idle) / rounds
-
-	progress("joins")
-	spreads = nil
-	for i := range rounds {
-		spreads = append(spreads, w.measureJoin(nodes+i, i*nodes/rounds))
+	cfg := Config{Nodes: 1000, Seed: 1, Timing: GossipLAN(), Network: LAN()}
+	if cold := measureCold(cfg.Nodes, cfg); !cold.Complete() || cold.All > 2*time.Second {
+		t.Errorf("cold start: %v", cold)
 	}
-	r.Join = median(spreads)
-
-	progress("leaves")
-	spreads = nil
-	// Agents that have just joined are left out: in a large cluster they pass on membership news
-	// for minutes.
-	for i := range min(rounds, nodes/4) {
-		spreads = append(spreads, w.measureGone(nodes/2+i, view.StatusLeft, w.Leave, 30*time.Second))
-	}
-	r.Leave = median(spreads)
-	w.Run(2*timing.Broadcast + timing.Propagate)
-
-	progress("crashes")
-	spreads = nil
-	for i := range min(rounds, nodes/4) {
-		spreads = append(spreads, w.measureGone(1+i, view.StatusFailed, w.Kill, 5*time.Minute))
-	}
-	r.Crash = median(spreads)
-
-	progress("silent hosts")
-	spreads = nil
-	for i := range rounds {
-		spreads = append(spreads, w.measureGone(nodes+i, view.StatusFailed, w.PowerOff, 5*time.Minute))
-	}
-	r.Silent = median(spreads)
-
-	progress("packet loss")
-	r.False = w.measureFalse(nodes - 1)
-	r.Steps, r.Virtual = w.steps, w.Now()
-	if nodes <= coldLimit {
-		progress("cold start")
-		r.Cold = measureCold(nodes, w.cfg)
-	}
-	return r
-}
-
-// coldLimit is the maximum number of agents for a cold start, because each sends news of each to
-// all others.
-const coldLimit = 1000
-
-func measureCold(nodes int, cfg Config) Spread {
-	cfg.Nodes = nodes
 	w := New(cfg)
-	known := make([]int, nodes)
-	var times []time.Duration
-	w.onMember = func(at, _ int32, s view.Status) {
-		if s == view.StatusAlive {
-			if known[at]++; known[at] == nodes {
-				times = append(times, w.Now())
-			}
-		}
+	w.StartAll(0)
+	if idle := w.traffic(cfg.Nodes, time.Minute); idle.BytesPerSecond > 500 {
+		t.Errorf("idle traffic: %+v", idle)
 	}
-	for id := range nodes {
-		w.later(time.Duration(id)*time.Millisecond/10, func() {
-			w.Start(id)
-			if id > 0 {
-				w.JoinUntil(id, []int{0}, time.Second)
-			}
-		})
-	}
-	w.RunUntil(func() bool { return len(times) == nodes }, 10*time.Minute)
-	return spread(times, nodes)
-}
-
-func (w *World) traffic(nodes int, d time.Duration) Traffic {
-	before := w.counters
-	w.Run(d)
-	packets := float64(w.counters.Packets - before.Packets)
-	bytes, streams := float64(w.counters.PacketBytes-before.PacketBytes), float64(w.counters.StreamBytes-before.StreamBytes)
-	per := float64(nodes) * d.Seconds()
-	return Traffic{BytesPerSecond: (bytes + streams) / per, PacketsPerSecond: packets / per, StreamShare: streams / (bytes + streams)}
-}
-
-func (w *World) running() int {
-	count := 0
-	for i := range w.nodes {
-		if w.nodes[i].up {
-			count++
-		}
-	}
-	return count
-}
-
-// quiet is the pause between two measurements.
-const quiet = 3 * time.Second
-
-func (w *World) measureEvent(from int, name string) Spread {
-	start, of := w.Now(), w.running()
-	var times []time.Duration
-	w.onEvent = func(_ int32, e *wire.UserEvent) {
-		if e.Name == name {
-			times = append(times, w.Now()-start)
-		}
-	}
-	if err := w.UserEvent(from, name, []byte("payload of no great size")); err != nil {
-		return Spread{Of: of}
-	}
-	w.RunUntil(func() bool { return len(times) >= of }, time.Minute)
-	w.onEvent = nil
-	w.Run(quiet)
-	return spread(times, of)
-}
-
-func (w *World) measureJoin(id, seed int) Spread {
-	start, of := w.Now(), w.running()
-	times := w.watch(id, view.StatusAlive)
-	w.Start(id)
-	w.JoinUntil(id, []int{seed}, time.Second)
-	w.RunUntil(func() bool { return len(*times) >= of }, 5*time.Minute)
-	w.onMember = nil
-	w.Run(quiet)
-	return since(start, *times, of)
-}
-
-// measureGone stops an agent and waits until all others give it the status.
-func (w *World) measureGone(id int, status view.Status, end func(int), limit time.Duration) Spread {
-	start, of := w.Now(), w.running()-1
-	times := w.watch(id, status)
-	end(id)
-	w.RunUntil(func() bool { return len(*times) >= of }, limit)
-	w.onMember = nil
-	w.Run(quiet)
-	return since(start, *times, of)
-}
-
-// watch records when other agents first give a member a status.
-func (w *World) watch(id int, status view.Status) *[]time.Duration {
-	times := &[]time.Duration{}
-	seen := map[int32]bool{}
-	w.onMember = func(at, subject int32, s view.Status) {
-		if int(subject) == id && at != subject && s == status && !seen[at] {
-			seen[at] = true
-			*times = append(*times, w.Now())
-		}
-	}
-	return times
-}
-
-func since(start time.Duration, times []time.Duration, of int) Spread {
-	for i := range times {
-		times[i] -= start
-	}
-	return spread(times, of)
-}
-
-// measureFalse counts false failures on a network with faults.
-func (w *World) measureFalse(stalled int) int {
-	wrong := 0
-	w.onMember = func(_, subject int32, s view.Status) {
-		if s == view.StatusFailed && w.nodes[subject].up {
-			wrong++
-		}
-	}
-	loss := w.cfg.Network.Loss
-	w.Loss(0.05)
-	w.Run(10 * time.Second)
-	w.Freeze(stalled, 3*time.Second)
-	w.Run(50 * time.Second)
-	w.Loss(loss)
-	w.onMember = nil
-	return wrong
 }

@@ -2,8 +2,6 @@
 
 // Package bench measures gossip and its peers on this host, and writes docs/internals/performance.md.
 // Agents are processes with their own loopback addresses or network namespaces, observed over RPC.
-//
-// "make bench" starts the test binary with the argument "measure" in front of the options.
 package bench
 
 import (
@@ -15,13 +13,10 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"testing"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
@@ -103,17 +98,9 @@ type bench struct {
 	clusters atomic.Int64
 }
 
-func TestMain(m *testing.M) {
-	if len(os.Args) < 2 || os.Args[1] != "measure" {
-		os.Exit(m.Run())
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, sections, os.Args[2:], os.Stdout)
-	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
+// Run measures what the command line selects, and prints the results to out.
+func Run(ctx context.Context, args []string, out io.Writer) error {
+	return run(ctx, sections, args, out)
 }
 
 // run measures the sections and tests that args name, or all. It continues after a failed test.

@@ -1,7 +1,9 @@
-package sim
+// Command simulate measures simulated clusters for "make simulate": how long messages take to reach
+// all members, and the traffic, with Serf's timing and with that of gossip agents. See
+// docs/internals/scale.md.
+package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"flag"
@@ -11,18 +13,13 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"testing"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/simulation/sim"
 )
 
-// TestMain measures simulated clusters for "make simulate", if "measure" precedes the options: how
-// long messages take to reach all members, and the traffic, with Serf's timing and with that of
-// gossip agents. See docs/internals/scale.md.
-func TestMain(m *testing.M) {
-	if len(os.Args) < 2 || os.Args[1] != "measure" {
-		os.Exit(m.Run())
-	}
-	if err := simulate(os.Args[2:], os.Stdout, os.Stderr); err != nil {
+func main() {
+	if err := simulate(os.Args[1:], os.Stdout, os.Stderr); err != nil {
 		if !errors.Is(err, flag.ErrHelp) {
 			fmt.Fprintln(os.Stderr, "simulate:", err)
 		}
@@ -46,12 +43,12 @@ func simulate(args []string, out, progress io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	network := LAN()
+	network := sim.LAN()
 	network.Loss = *loss / 100
 	if *delay > 0 {
 		network.DelayMin, network.DelayJitter = *delay*4/5, *delay/5
 	}
-	gossip := GossipLAN()
+	gossip := sim.GossipLAN()
 	for name, place := range map[string]*time.Duration{
 		"probe-interval": &gossip.ProbeInterval, "probe-timeout": &gossip.ProbeTimeout,
 		"gossip-interval": &gossip.GossipInterval, "push-pull-interval": &gossip.PushPullInterval,
@@ -71,9 +68,9 @@ func simulate(args []string, out, progress io.Writer) error {
 	debug.SetGCPercent(40) // collect garbage earlier, because the large tables stay in use
 	var results []result
 	for _, n := range counts {
-		for _, p := range []profile{{stockProfile, SerfLAN()}, {gossipProfile, gossip}} {
+		for _, p := range []profile{{stockProfile, sim.SerfLAN()}, {gossipProfile, gossip}} {
 			began := time.Now()
-			r := Measure(n, *seed, p.timing, network, func(what string) {
+			r := sim.Measure(n, *seed, p.timing, network, func(what string) {
 				fmt.Fprintf(progress, "%d agents, %s: %s\n", n, p.name, what)
 			})
 			results = append(results, result{Profile: p.name, Report: r})
@@ -86,7 +83,7 @@ func simulate(args []string, out, progress io.Writer) error {
 
 type profile struct {
 	name   string
-	timing Timing
+	timing sim.Timing
 }
 
 // Names of the two profiles.
@@ -97,11 +94,11 @@ const (
 
 type result struct {
 	Profile string
-	Report
+	sim.Report
 }
 
 // cold returns the time of a cold start in milliseconds.
-func cold(r Report) string {
+func cold(r sim.Report) string {
 	if r.Cold.Of == 0 {
 		return "-"
 	}
@@ -118,7 +115,7 @@ func table(w io.Writer, results []result) error {
 	row("agents", "profile", "event", "99 %", "all", "B/event", "join", "leave", "crash", "silent", "false", "cold", "pkt/s", "B/s", "push/pull")
 	for _, r := range results {
 		ms := func(d time.Duration) int64 { return d.Milliseconds() }
-		all := func(s Spread) string {
+		all := func(s sim.Spread) string {
 			text := strconv.FormatInt(ms(s.All), 10)
 			if !s.Complete() {
 				text += "!"
@@ -141,21 +138,4 @@ The last three columns are for an idle agent: packets and bytes a second, with h
 `)
 	_, err := io.WriteString(w, b.String())
 	return err
-}
-
-func TestSimulate(t *testing.T) {
-	t.Parallel()
-	var out, again bytes.Buffer
-	if err := simulate([]string{"-n", "10,20"}, &out, io.Discard); err != nil {
-		t.Fatal(err)
-	}
-	if err := simulate([]string{"-n", "10,20"}, &again, io.Discard); err != nil || out.String() != again.String() {
-		t.Errorf("the same seed gives other numbers (%v):\n%s\n%s", err, out.String(), again.String())
-	}
-	if n := strings.Count(out.String(), "serf-lan"); n != 2 {
-		t.Errorf("%d lines for Serf's timing:\n%s", n, out.String())
-	}
-	if err := simulate([]string{"-n", "3"}, io.Discard, io.Discard); err == nil {
-		t.Error("three agents are no cluster")
-	}
 }
