@@ -25,11 +25,16 @@ release: ## Build archives and packages into bin/release/ (VERSION=0.1.0 PLATFOR
 	GOWORK=off go -C .ci/release run -trimpath . -version '$(VERSION)' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 .PHONY: test
-test: build deps ## Run all tests, with the race detector if there is a C compiler
-	@.ci/test
+test: build ## Test all modules, with real agents, load balancers and DNS servers
+	@.ci/deps test
+	@.ci/test modules
+
+.PHONY: test-all
+test-all: build deps ## Run the slow tests: race detector, releases, go install, Consul's clients, browser, packages
+	@.ci/test race tagged benchmarks compat consul ui release
 
 .PHONY: check
-check: ## Check the code without tests: gofmt, go vet, linter, go mod tidy, builds for six platforms
+check: ## Check the code without tests: gofmt, go vet, linter, pins, go mod tidy, builds for six platforms
 	@.ci/check
 
 .PHONY: pin
@@ -50,6 +55,15 @@ bench: build ## Measure gossip and its peers, and write docs/internals/performan
 bench-go: ## Run the Go benchmarks (BENCH=regexp selects some)
 	go test -run '^$$' -bench '$(BENCH)' -benchmem $$(go list -m -f '{{.Dir}}/...')
 
+# Deprecated: parts of "make bench" that only print their results.
+.PHONY: bench-dns bench-gossip bench-lbsync
+bench-dns:
+	@$(MAKE) bench ARGS='-page= $(ARGS) dns'
+bench-gossip:
+	@$(MAKE) bench ARGS='-page= $(ARGS) idle events members rpc'
+bench-lbsync:
+	@$(MAKE) bench ARGS='-page= $(ARGS) balancers'
+
 .PHONY: simulate
 simulate: ## Measure simulated clusters with the timing of Serf and of gossip (N=10000 or N=10,100,1000)
 	$(GOBUILD) -o bin/.simulate ./agent/internal/simulation/cmd/simulate
@@ -61,7 +75,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 
 .PHONY: deps
 deps: ## Install missing Debian packages for the tests and the demo
-	@.ci/deps test
+	@.ci/deps all
 
 .PHONY: clean
 clean: ## Remove bin/

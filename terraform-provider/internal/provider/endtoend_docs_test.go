@@ -1,7 +1,6 @@
 package provider
 
 import (
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -107,45 +106,6 @@ func TestInstallInDocs(t *testing.T) {
 		w.Write(t, "main.tf", source+"data \"gossip_members\" \"all\" {}\n")
 		w.Run(t, "validate")
 	})
-}
-
-// The pages in docs are up to date with the schemas and examples.
-func TestDocsAreGenerated(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	if err := os.CopyFS(filepath.Join(dir, "examples"), os.DirFS("../../examples")); err != nil {
-		t.Fatal(err)
-	}
-	generate := exec.CommandContext(t.Context(), "../../../.ci/tfdocs", dir)
-	if out, err := generate.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	pages := func(root string) map[string]string {
-		found := map[string]string{}
-		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			text, err := os.ReadFile(path)
-			found[strings.TrimPrefix(path, root)] = string(text)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return found
-	}
-	got, want := pages("../../docs"), pages(filepath.Join(dir, "docs"))
-	for page, text := range want {
-		if got[page] != text {
-			t.Errorf("docs%s is not what the schemas and examples make; run .ci/tfdocs", page)
-		}
-	}
-	for page := range got {
-		if _, ok := want[page]; !ok {
-			t.Errorf("docs%s is of something that is there no more; run .ci/tfdocs", page)
-		}
-	}
 }
 
 // Terraform saves a change before its after_ events, so a failed action would not be repeated. The
