@@ -61,6 +61,7 @@ Flags:
   -for DURATION       ack, hold, drain: end the order after this time; default 1h
   -log-level LEVEL    run: debug, info, warn or error; default info
   -log-format FORMAT  run: text or json; default text
+  -dry-run            run: change nothing, and log what would change; deprecated, use diff
 
 Signals:
   HUP   reload the configuration and templates
@@ -87,6 +88,7 @@ type options struct {
 	set       string
 	length    time.Duration // -for
 	noReload  bool
+	dryRun    bool
 	live      bool
 	ahead     bool
 	args      []string
@@ -107,7 +109,7 @@ type invocation struct {
 }
 
 var commands = map[string]verb{
-	"run":    {[]string{"log-level", "log-format"}, 0, 0, run},
+	"run":    {[]string{"log-level", "log-format", "dry-run"}, 0, 0, run},
 	"once":   {[]string{"timeout", "no-reload", "target", "format"}, 0, 0, once},
 	"diff":   {[]string{"timeout", "format", "target", "from"}, 0, 0, diff},
 	"check":  {[]string{"live", "timeout", "target", "format"}, 0, 0, check},
@@ -181,6 +183,7 @@ func parse(args []string) (string, options, error) {
 	fs.DurationVar(&opt.timeout, "timeout", time.Minute, "")
 	fs.DurationVar(&opt.length, "for", time.Hour, "")
 	fs.BoolVar(&opt.noReload, "no-reload", false, "")
+	fs.BoolVar(&opt.dryRun, "dry-run", false, "")
 	fs.BoolVar(&opt.live, "live", false, "")
 	fs.BoolVar(&opt.ahead, "ahead", false, "")
 

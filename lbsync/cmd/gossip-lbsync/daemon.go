@@ -46,7 +46,9 @@ func run(ctx context.Context, in invocation) (int, error) {
 		d.log = slog.New(slog.NewJSONHandler(in.stderr, how))
 	}
 	var err error
-	if d.store, err = openStore(in.cfg); err != nil {
+	if in.opt.dryRun {
+		d.store = record.DryRun(in.cfg.StateDir)
+	} else if d.store, err = openStore(in.cfg); err != nil {
 		return exitError, err
 	}
 	defer func() { _ = d.store.Close() }()
@@ -64,11 +66,13 @@ func run(ctx context.Context, in invocation) (int, error) {
 		return exitError, err
 	}
 	d.loop.Store(loop)
-	orders, err := control.Listen(d.cfg.StateDir, d.loop.Load)
-	if err != nil {
-		return exitError, err
+	if !in.opt.dryRun { // the socket belongs to the owner of the directory
+		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load)
+		if err != nil {
+			return exitError, err
+		}
+		defer orders.Close()
 	}
-	defer orders.Close()
 	if d.cfg.HTTP != "" {
 		web, err := control.ListenTCP(d.cfg.HTTP, d.loop.Load, d.counts.Registry)
 		if err != nil {
@@ -86,8 +90,12 @@ func run(ctx context.Context, in invocation) (int, error) {
 }
 
 func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile.Loop, error) {
+	for _, advice := range cfg.Deprecations() {
+		d.log.Warn(advice)
+	}
 	return newLoop(reconcile.Options{
 		Config: cfg, Source: d.watch.watcher, Permits: d.watch.permits, Store: d.store, Log: d.log, Metrics: d.counts,
+		DryRun: d.opt.dryRun,
 	}, targets)
 }
 

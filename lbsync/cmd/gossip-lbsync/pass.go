@@ -203,7 +203,7 @@ func check(ctx context.Context, in invocation) (int, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	var errs []error
-	advice := []string{}
+	advice := list(in.cfg.Deprecations())
 	pools, entries := samples(in.cfg), false
 	if in.opt.live {
 		loop, _, err := pass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)

@@ -264,7 +264,7 @@ func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Per
 func (p *pass) run(ctx context.Context, permission Permission) error {
 	if p.write {
 		if err := p.install(ctx); err != nil {
-			return err
+			return p.withoutFile(ctx, permission, err)
 		}
 		p.res.Wrote = true
 		ctx = context.WithoutCancel(ctx)

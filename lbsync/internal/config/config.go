@@ -51,6 +51,8 @@ type Service struct {
 	Wait  Wait
 	Guard Guard
 	Drain Drain
+	// Ring means that a pool of twemproxy uses the service: each change of its servers moves keys.
+	Ring bool
 }
 
 // Drain says how long a removed server may finish its sessions.
@@ -78,6 +80,7 @@ type Guard struct {
 	FailedGrace time.Duration `hcl:"failed_grace" range:"0s 720h" never:"true"`
 	// ApplyAfter is how long a removal is held at most; 0 means until the reason ends.
 	ApplyAfter time.Duration `hcl:"apply_after" range:"1s 720h"`
+	Flap       Flap          `hcl:"-"`
 }
 
 // Forever is the duration for "never".
@@ -147,12 +150,14 @@ type HAProxy struct {
 	Main     string    `hcl:"config" as:"path"` // HAProxy's main file, for checks
 	Runtime  Runtime   `hcl:"-"`
 	Backends []Backend // at least one
+	deprecatedHAProxy
 }
 
 // Runtime is HAProxy's Runtime API. Without a socket, each change requires a reload.
 type Runtime struct {
 	Socket  string        `hcl:"socket" as:"socket" required:"true"`
 	Timeout time.Duration `hcl:"timeout" range:"10ms 1m"` // of each exchange
+	deprecatedRuntime
 }
 
 // How the servers of a backend follow the members.

@@ -173,7 +173,7 @@ target "haproxy" "edge" {
 		t.Fatal(err)
 	}
 	want := config.Runtime{Socket: filepath.Join(dir, "admin.sock"), Timeout: 5 * time.Second}
-	if got := cfg.Targets[0].HAProxy; got.Runtime != want || got.Backends[0].Servers != config.ServersNamed {
+	if got := cfg.Targets[0].HAProxy; !reflect.DeepEqual(got.Runtime, want) || got.Backends[0].Servers != config.ServersNamed {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -119,7 +119,11 @@ func (b block) set(f field) {
 	case *time.Duration:
 		*p = b.duration(f)
 	case *float64:
-		*p = b.percent(f.name)
+		if f.tag.Get("range") == "" {
+			*p = b.percent(f.name)
+		} else {
+			*p = b.number(f)
+		}
 	case *fs.FileMode:
 		*p = b.mode(f.name)
 	case *[]string:

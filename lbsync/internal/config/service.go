@@ -59,7 +59,9 @@ func (d *decoder) service(blk *hcl.Block) Service {
 		d.selection(sel, &s.Spec)
 	}
 	b.nested("endpoint", &s.Spec)
-	b.nested("guard", &s.Guard)
+	if g, ok := b.single("guard"); ok {
+		s.Guard.Flap = d.read(g.Body, g.DefRange, []string{"flap"}, &s.Guard).flap()
+	}
 	b.nested("drain", &s.Drain)
 	wait := b.nested("wait", &s.Wait)
 	longest := max(s.Wait.Add, s.Wait.Leave, s.Wait.Fail)
@@ -110,6 +112,7 @@ func (cfg *Config) setGraces() {
 				if p.Service != s.Name {
 					continue
 				}
+				s.Ring = true
 				grace, drain = max(grace, 10*time.Minute), 2*time.Minute // a host can reboot without a restart of twemproxy
 				if p.Redis {
 					grace = Forever

@@ -160,7 +160,7 @@ func (t *targetDecoder) haproxy() {
 	servers := ServersFileOnly
 	if _, ok := t.single("runtime"); ok {
 		servers, h.Runtime.Timeout = ServersNamed, 2*time.Second
-		t.nested("runtime", &h.Runtime)
+		t.nested("runtime", &h.Runtime).checkKeepManual(h.Runtime.KeepManual)
 	}
 	t.each("backend", func(blk *hcl.Block) string {
 		be := Backend{Name: blk.Labels[0], Mode: "http", Balance: "roundrobin", Options: "check", Servers: servers, Slots: 10, Probation: true}

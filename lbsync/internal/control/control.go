@@ -83,7 +83,7 @@ func Listen(stateDir string, loop func() *reconcile.Loop) (*Server, error) {
 	handle(mux, Why, func(s Subject) (decide.Why, error) { return loop().Why(s.Service, s.Member) })
 	handle(mux, Resume, func(s Subject) (int, error) { return loop().Resume(s.Service, s.Member, s.Target) })
 	handle(mux, Override, func(o decide.Override) (decide.Override, error) { return o, loop().Override(o) })
-	return serve(l, mux), nil
+	return serve(l, acceptQueries(mux)), nil
 }
 
 // The requests that Listen accepts, with their arguments and answers.

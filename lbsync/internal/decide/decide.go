@@ -61,6 +61,8 @@ func (o Overrides) drains(s pool.Server) bool { return o.Drain[s.Name] || o.Drai
 type Kept struct {
 	Instances []instance.Instance `json:"instances"` // sorted by name
 	Window    guard.Spent         `json:"window,omitzero"`
+	// HighWeights is the default of desired.Spec.HighWeights: a change would move keys on a ring.
+	HighWeights string `json:"high_weights,omitempty"`
 }
 
 // Initial is the start of a service.
@@ -74,23 +76,24 @@ type Initial struct {
 
 // Status is the result of a step for a service.
 type Status struct {
-	Service  pool.Service // valid only if Known
-	Gen      uint64       // increases with each change of Service
-	Known    bool
-	Changed  bool             // this step changed the traffic
-	Moved    bool             // this step changed something to save
-	Before   pool.Service     // before this step
-	Added    []string         // by this step, sorted
-	Updated  []string         // with another address, port, weight, priority or tags
-	Removed  []desired.Reason // by this step, including servers that start to drain
-	Held     []guard.Held     // removals that are not allowed now
-	HeldSet  string           // SetHash of Held; empty if an ack is not possible
-	AckSpent bool             // this step made the removals of Overrides.Ack
-	Waiting  string           // why there is no decision yet; empty if Known
-	Pending  bool             // changes wait for Due
-	Due      time.Time        // when pending changes are applied
-	Refused  []desired.Reason
-	Caused   time.Time // when the oldest change of this step was seen
+	Service       pool.Service // valid only if Known
+	Gen           uint64       // increases with each change of Service
+	Known         bool
+	Changed       bool             // this step changed the traffic
+	Moved         bool             // this step changed something to save
+	Before        pool.Service     // before this step
+	Added         []string         // by this step, sorted
+	Updated       []string         // with another address, port, weight, priority or tags
+	Removed       []desired.Reason // by this step, including servers that start to drain
+	Held          []guard.Held     // removals that are not allowed now
+	HeldSet       string           // SetHash of Held; empty if an ack is not possible
+	AckSpent      bool             // this step made the removals of Overrides.Ack
+	Waiting       string           // why there is no decision yet; empty if Known
+	Pending       bool             // changes wait for Due
+	Due           time.Time        // when pending changes are applied
+	Refused       []desired.Reason
+	DrainTimeouts int       // drains that this step ended although the server had sessions
+	Caused        time.Time // when the oldest change of this step was seen
 }
 
 // Decider decides for all services. Use it from one goroutine.
@@ -132,7 +135,11 @@ func (d *Decider) service(name string) *service {
 // Kept returns the state of a service to save.
 func (d *Decider) Kept(name string) Kept {
 	s := d.service(name)
-	return Kept{s.list(), s.window.Spent()}
+	k := Kept{Instances: s.list(), Window: s.window.Spent()}
+	if s.cfg.Ring {
+		k.HighWeights = s.cfg.Spec.HighWeights
+	}
+	return k
 }
 
 // Status returns the result of the last step for a service.

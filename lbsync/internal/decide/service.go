@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -38,9 +39,11 @@ type tracked struct {
 }
 
 func newService(cfg config.Service, in Initial) *service {
+	in.Last = in.Last.migrate(cfg)
+	cfg.Spec.HighWeights = cmp.Or(cfg.Spec.HighWeights, in.Last.HighWeights)
 	g := cfg.Guard
 	s := &service{cfg: cfg, known: in.Known, unsure: in.Unsure, gen: 1, instances: map[string]*tracked{},
-		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout},
+		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout, Flap: instance.Flap(g.Flap)},
 		window: guard.Window{Length: g.Window, Ratio: g.MaxRemoval}, heldSince: map[string]time.Time{},
 		status: Status{Waiting: "no members received yet"}}
 	s.window.Resume(in.Last.Window)
@@ -65,7 +68,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		st.Waiting = "no member offers it, and " + s.unsure
 		return st, time.Time{}
 	}
-	s.updateAsks(at, want, over)
+	s.updateAsks(at, want, over, view.Distrust == "")
 	decision := s.applyGuard(at, view, over, facts)
 	if decision.Wait {
 		st.Waiting = decision.Reason
@@ -95,6 +98,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		s.window.Spend(at, decision.size, decision.Failed)
 		st.AckSpent = decision.acked
 	}
+	st.DrainTimeouts = next.drainTimeouts(facts)
 	s.commit(at, next, &st, decision.Reason)
 	return st, s.wake(at, view, st)
 }
@@ -124,7 +128,7 @@ func (s *service) forgotten(want desired.Result) string {
 }
 
 // updateAsks updates what each server asks for.
-func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides) {
+func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides, trusted bool) {
 	for _, srv := range want.Servers {
 		i := s.instances[srv.Name]
 		if i == nil {
@@ -134,6 +138,7 @@ func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides) 
 		if over.drains(srv.Server) {
 			srv.Ask = instance.Drains
 		}
+		i.CountFlap(at, srv.Ask, trusted, s.rules.Flap)
 		i.SetAsk(at, srv.Ask)
 	}
 	for name, i := range s.instances {
@@ -147,6 +152,7 @@ func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides) 
 				ask = instance.Left
 			}
 		}
+		i.CountFlap(at, ask, trusted, s.rules.Flap)
 		i.SetAsk(at, ask)
 	}
 }
@@ -275,6 +281,9 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, facts Fact
 		}
 		if !traffic && i.Traffic() {
 			m.why = string(i.Ask)
+			if m.to == pool.Suppressed {
+				m.why = whySuppressed
+			}
 		}
 		if m.to != i.State || m.notice {
 			out = append(out, m)
@@ -293,7 +302,7 @@ func (m moves) internal() moves {
 // setPending sets new servers to pending.
 func (m moves) setPending(at time.Time) {
 	for _, m := range m {
-		if m.notice && m.State == instance.Out {
+		if m.notice && (m.State == instance.Out || m.State == pool.Suppressed) {
 			m.Enter(at, pool.Pending)
 		}
 	}
@@ -338,7 +347,7 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	st.Moved = len(next) > 0 || !s.known
 	st.Changed = st.Changed || !s.known
 	for name, i := range s.instances {
-		if i.Forgettable() {
+		if i.Forgettable() && !i.HasFlapHistory(at, s.rules.Flap) {
 			delete(s.instances, name)
 		}
 	}

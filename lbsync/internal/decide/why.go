@@ -14,16 +14,17 @@ import (
 
 // Why explains the state of a member in a service.
 type Why struct {
-	Service  string       `json:"service"`
-	Member   string       `json:"member"`
-	In       bool         `json:"in"`    // gets traffic
-	State    pool.State   `json:"state"` // "out" if it is not a server
-	Since    time.Time    `json:"since,omitzero"`
-	Ask      instance.Ask `json:"member_state,omitempty"`
-	AskSince time.Time    `json:"member_since,omitzero"`
-	Address  string       `json:"address,omitempty"`
-	Rule     string       `json:"rule"`           // a clause
-	Until    time.Time    `json:"until,omitzero"` // when the state ends without an event
+	Service    string       `json:"service"`
+	Member     string       `json:"member"`
+	In         bool         `json:"in"`    // gets traffic
+	State      pool.State   `json:"state"` // "out" if it is not a server
+	Since      time.Time    `json:"since,omitzero"`
+	Ask        instance.Ask `json:"member_state,omitempty"`
+	AskSince   time.Time    `json:"member_since,omitzero"`
+	Address    string       `json:"address,omitempty"`
+	Rule       string       `json:"rule"`                  // a clause
+	Until      time.Time    `json:"until,omitzero"`        // when the state ends without an event
+	FlapPoints float64      `json:"flap_points,omitempty"` // only with the deprecated flap block
 }
 
 // Why explains a member with the view of the last step. It returns false if there is no such
@@ -46,6 +47,7 @@ func (s *service) why(member string, view View, st Status) Why {
 	i := s.instances[member]
 	if i != nil {
 		w.In, w.Since, w.Ask, w.AskSince = i.Traffic(), i.Since, i.Ask, i.AskSince
+		w.FlapPoints = i.Points
 		if i.State != instance.Out {
 			w.State, w.Address = i.State, i.Server.HostPort()
 		}
@@ -115,6 +117,8 @@ func (s *service) rule(i *tracked, view View) (string, time.Time) {
 		return fmt.Sprintf("%s; it stays for failed_grace (%v), and the health checks of the load balancer decide", cause, s.rules.FailedGrace), i.AskSince.Add(s.rules.FailedGrace)
 	case pool.Draining:
 		return fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout), i.Since.Add(s.rules.DrainTimeout)
+	case pool.Suppressed:
+		return s.suppression(i)
 	case pool.Removing:
 		return "it was removed, but some load balancer still has it", time.Time{}
 	default:

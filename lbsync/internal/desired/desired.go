@@ -59,11 +59,19 @@ type Spec struct {
 	// WeightTag is a tag with the weight, 0 to pool.MaxWeight; 0 drains. Without it, the published
 	// weight is used.
 	WeightTag string `hcl:"weight_tag"`
+	// HighWeights is how weights above pool.MaxWeight are reduced; empty means WeightsScale.
+	HighWeights string `hcl:"high_weights" oneof:"scale cap"`
 	// DrainTags drain a member if any of these tags has the value.
 	DrainTags map[string]string `hcl:"drain"`
 	// AllowLoopback accepts loopback addresses, for tests on one host.
 	AllowLoopback bool `hcl:"allow_loopback"`
 }
+
+// Values of Spec.HighWeights.
+const (
+	WeightsScale = "scale" // reduce all weights by the same factor
+	WeightsCap   = "cap"   // reduce only those that are too high
+)
 
 // Filter selects instances by the tags and the meta of their registration.
 type Filter struct {
@@ -370,7 +378,9 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (Server, error) {
 	default:
 		s.Ask = instance.Wants
 	}
-	s.Weight = max(s.Weight, 1)
+	if s.Weight = max(s.Weight, 1); spec.HighWeights == WeightsCap {
+		s.Weight = min(s.Weight, pool.MaxWeight)
+	}
 	s.Tags, s.Meta = safeTags(m.Tags), safeTags(i.Meta)
 	s.ServiceTags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return !safeText(tag) })
 	return s, nil

@@ -39,6 +39,7 @@ type Adapter struct {
 	passed   string           // structure of the last file that passed Check
 	main     mainFile
 	learned  learned
+	manual   plan.Manual
 	bound    []netip.AddrPort // in the configuration when the running process was first seen
 	replaced string           // instance before the last reload
 	loaded   string           // instance after it
@@ -144,7 +145,7 @@ func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, use func(co
 			s = s.Inherit(defaults)
 			all = append(all, plan.Backend{
 				Name: be.Name, Fixed: be.Servers == config.ServersSlots, Static: !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
-				Probation: be.Probation, Force: pools.Services[be.Service].Force,
+				Probation: be.Probation, Force: pools.Services[be.Service].Force, Manual: a.manual,
 				Ordered: !s.Has("option", "allbackups"), External: s.Has("option", "external-check"), DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"), Servers: conf.Servers(s),
 			})
 		}

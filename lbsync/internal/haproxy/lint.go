@@ -116,7 +116,7 @@ func (l *linter) backend(b config.Backend) {
 	}
 	// HAProxy prefers a port in the state file, and would use the address that a server had before.
 	state := l.lines("global", "server-state-file")
-	if len(state) > 0 && len(l.lines("defaults", "load-server-state-from-file")) > 0 && (l.cfg.Files[0].Template != "" || l.cfg.HAProxy.Runtime.Socket == "") {
+	if len(state) > 0 && l.cfg.HAProxy.StateFile == "" && len(l.lines("defaults", "load-server-state-from-file")) > 0 && (l.cfg.Files[0].Template != "" || l.cfg.HAProxy.Runtime.Socket == "") {
 		l.add("line %d: HAProxy prefers ports in `server-state-file` to those in its configuration; add `load-server-state-from-file none` to backend %s", state[0].Number, b.Name)
 	}
 }

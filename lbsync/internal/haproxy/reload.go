@@ -38,7 +38,10 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 			return err
 		}
 	}
-	var err error
+	err := a.saveGlobalState(ctx)
+	if err != nil {
+		return errors.Join(err, a.saveState([]byte(noState)))
+	}
 	if a.cfg.Reload.Master != "" {
 		err = Reload(ctx, a.cfg.Reload.Master)
 	} else {
@@ -47,7 +50,7 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	if err == nil && before.instance != "" {
 		err = a.awaitWorker(ctx, before)
 	}
-	return errors.Join(err, a.saveState([]byte(noState))) // it would be outdated at the next start
+	return errors.Join(err, a.saveState([]byte(noState)), a.writeGlobalState(noState)) // they would be outdated at the next start
 }
 
 // binds returns the addresses in the configuration.

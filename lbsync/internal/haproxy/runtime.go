@@ -119,6 +119,7 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	a.main.read()
 	if info.Instance != a.learned.instance {
 		a.bound = a.binds()
+		a.resetManual(servers)
 	}
 	a.learned.update(info)
 	maps.DeleteFunc(a.learned.added, func(ref cli.Ref, _ bool) bool { return servers[ref.Backend][ref.Server].Up() })
@@ -361,6 +362,7 @@ func (a *Adapter) Apply(ctx context.Context, commands []adapter.Command, done fu
 			return fmt.Errorf("command %q is not from a plan for haproxy", c.Text)
 		}
 		err := a.do(ctx, step)
+		a.trackManual(step, err)
 		done(c, err)
 		if err != nil && !a.learn(step, err) {
 			return err

@@ -72,6 +72,12 @@ func stateOf(backends []plan.Backend, have plan.Actual) []byte {
 			if want.Agent() && got.AgentChecked() && want.Weight > 0 && got.Initial == want.Weight { // keep the state set by the agent
 				admin, weight = got.Admin&(cli.AdminMaint|cli.AdminDrain), got.Weight
 			}
+			if known && be.KeepsWeight(want, got) {
+				weight = got.Weight
+			}
+			if known && be.KeepsState(want) {
+				admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
+			}
 			// be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight
 			// srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state
 			// srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord; with a check status of 0

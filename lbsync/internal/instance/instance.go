@@ -49,6 +49,7 @@ const Out pool.State = ""
 type Rules struct {
 	FailedGrace  time.Duration // how long a failed server stays
 	DrainTimeout time.Duration // maximum time to drain
+	Flap         Flap
 }
 
 // Fact is what the load balancers report about a server.
@@ -71,6 +72,7 @@ type Instance struct {
 	Since    time.Time   `json:"since"` // start of State
 	Ask      Ask         `json:"ask"`
 	AskSince time.Time   `json:"ask_since"`
+	flaps
 }
 
 // Traffic reports whether the server gets new connections.
@@ -88,7 +90,7 @@ func (i *Instance) SetAsk(at time.Time, ask Ask) {
 // Wanted reports whether the instance should have traffic: its member asks for it, or failed less than FailedGrace ago.
 func (i *Instance) Wanted(at time.Time, rules Rules) bool {
 	if i.Ask == Wants {
-		return true
+		return !i.suppressed()
 	}
 	return i.Ask.Dead() && i.Traffic() && at.Before(i.AskSince.Add(rules.FailedGrace))
 }
@@ -97,6 +99,9 @@ func (i *Instance) Wanted(at time.Time, rules Rules) bool {
 func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.State {
 	if keep {
 		return i.kept(fact)
+	}
+	if i.suppressed() && i.State != pool.Draining {
+		return pool.Suppressed
 	}
 	switch i.State {
 	case pool.Probation, pool.Active, pool.Suspect:
@@ -167,5 +172,6 @@ func (i *Instance) Deadline(at time.Time, rules Rules) time.Time {
 	if i.State == pool.Draining {
 		add(i.Since.Add(rules.DrainTimeout))
 	}
+	add(i.SuppressedUntil(rules.Flap))
 	return next
 }

@@ -21,41 +21,47 @@ type Metrics struct {
 	serving, inSync, lastSuccess, oldWorkers           *prometheus.GaugeVec
 	passes, commands, reloads                          *prometheus.CounterVec
 	applied                                            *prometheus.HistogramVec
+	deprecated                                         deprecatedMetrics
 }
 
 // NewMetrics registers the metrics.
 func NewMetrics() *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry()}
-	factory := promauto.With(m.Registry)
-	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
-		v := factory.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
-		m.vecs = append(m.vecs, v)
-		return v
-	}
-	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
-		v := factory.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
-		m.vecs = append(m.vecs, v)
-		return v
-	}
-	m.sourceUp = gauge("lbsync_source_up", "Whether the agent is connected.")
-	m.members = gauge("lbsync_members", "Members that the agent knows.", "status")
-	m.servers = gauge("lbsync_servers", "Servers of a service by state.", "service", "state")
-	m.desired = gauge("lbsync_desired_servers", "Servers that should get traffic.", "service")
-	m.held = gauge("lbsync_held_removals", "Held removals by reason: view, max_removal, min_servers, not_up or operator.", "service", "reason")
-	m.refused = gauge("lbsync_members_refused", "Selected members that are ignored because their data is invalid.", "service")
-	m.serving = gauge("lbsync_up_servers", "Servers that get traffic according to the load balancer.", "target", "service")
-	m.inSync = gauge("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", "target")
-	m.lastSuccess = gauge("lbsync_last_success_timestamp_seconds", "Unix time of the last successful pass.", "target")
-	m.oldWorkers = gauge("lbsync_old_workers", "Processes that finish what they had before a reload.", "target")
-	m.passes = counter("lbsync_passes_total", "Passes by result.", "target", "result")
-	m.applied = factory.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "lbsync_event_to_applied_seconds", Help: "Time from a change of members to the load balancer that has it, including waits.",
-		Buckets: []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
-	}, []string{"target"})
-	m.vecs = append(m.vecs, m.applied)
-	m.commands = counter("lbsync_runtime_commands_total", "Runtime commands sent to the load balancer.", "target", "verb", "result")
-	m.reloads = counter("lbsync_reloads_total", "Reloads.", "target", "result", "reason")
+	m.sourceUp = m.gauge("lbsync_source_up", "Whether the agent is connected.")
+	m.members = m.gauge("lbsync_members", "Members that the agent knows.", "status")
+	m.servers = m.gauge("lbsync_servers", "Servers of a service by state.", "service", "state")
+	m.desired = m.gauge("lbsync_desired_servers", "Servers that should get traffic.", "service")
+	m.held = m.gauge("lbsync_held_removals", "Held removals by reason: view, max_removal, min_servers, not_up or operator.", "service", "reason")
+	m.refused = m.gauge("lbsync_members_refused", "Selected members that are ignored because their data is invalid.", "service")
+	m.serving = m.gauge("lbsync_up_servers", "Servers that get traffic according to the load balancer.", "target", "service")
+	m.inSync = m.gauge("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", "target")
+	m.lastSuccess = m.gauge("lbsync_last_success_timestamp_seconds", "Unix time of the last successful pass.", "target")
+	m.oldWorkers = m.gauge("lbsync_old_workers", "Processes that finish what they had before a reload.", "target")
+	m.passes = m.counter("lbsync_passes_total", "Passes by result.", "target", "result")
+	m.applied = m.seconds("lbsync_event_to_applied_seconds", "Time from a change of members to the load balancer that has it, including waits.", "target")
+	m.commands = m.counter("lbsync_runtime_commands_total", "Runtime commands sent to the load balancer.", "target", "verb", "result")
+	m.reloads = m.counter("lbsync_reloads_total", "Reloads.", "target", "result", "reason")
+	m.deprecated = newDeprecatedMetrics(m)
 	return m
+}
+
+func (m *Metrics) gauge(name, help string, labels ...string) *prometheus.GaugeVec {
+	v := promauto.With(m.Registry).NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
+	m.vecs = append(m.vecs, v)
+	return v
+}
+
+func (m *Metrics) counter(name, help string, labels ...string) *prometheus.CounterVec {
+	v := promauto.With(m.Registry).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+	m.vecs = append(m.vecs, v)
+	return v
+}
+
+func (m *Metrics) seconds(name, help string, labels ...string) *prometheus.HistogramVec {
+	buckets := []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30}
+	v := promauto.With(m.Registry).NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
+	m.vecs = append(m.vecs, v)
+	return v
 }
 
 // Forget deletes the metrics of a service or target that is no longer configured.

@@ -59,6 +59,7 @@ type Options struct {
 	Log     *slog.Logger // nil for none
 	Metrics *Metrics     // nil for none
 	Permits Permits      // nil for none
+	DryRun  bool         // Run only logs what it would do; use it with record.DryRun
 }
 
 // Loop keeps targets in sync with the members. Call Run or Once, and only once. The
@@ -72,6 +73,7 @@ type Loop struct {
 	log     *slog.Logger
 	metrics *Metrics
 	permits Permits
+	dryRun  bool
 	shared  *sharedState
 	woken   chan struct{} // capacity 1; wakes Run for other reasons than a new view
 
@@ -88,7 +90,7 @@ type Loop struct {
 
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
-	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits,
+	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
 		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -193,6 +195,7 @@ func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 		return time.Time{}
 	}
 	statuses, again := l.decide(view, l.cfg.Source.Settle, false)
+	l.countDeprecated(view, statuses)
 	l.took = time.Since(now)
 	l.shared.setCommon(l.common)
 	for _, st := range statuses {

@@ -119,6 +119,8 @@ func (w *worker) follow(ctx context.Context) {
 			next = until
 		} else if order.waits != "" {
 			w.set(func(s *TargetStatus) { s.Waits = order.waits })
+		} else if w.loop.dryRun {
+			w.preview(ctx, order)
 		} else {
 			if next = w.pass(ctx, order, next); next.IsZero() {
 				return
@@ -242,8 +244,10 @@ func (w *worker) permission(ctx context.Context) apply.Permission {
 				return nil, err
 			}
 		}
-		w.reloads.Drain(time.Now(), 1)
+		start := time.Now()
+		w.reloads.Drain(start, 1)
 		return func(err error) {
+			w.loop.metrics.deprecated.reloadTime.WithLabelValues(w.ID()).Observe(time.Since(start).Seconds())
 			release()
 			result := "ok"
 			if err == nil {
@@ -265,6 +269,7 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 		stage = failure.Stage
 	}
 	w.loop.metrics.pass(w.ID(), res, stage)
+	w.loop.metrics.deprecated.pass(w.ID(), res, stage, maps.Equal(o.gens(), w.done))
 	found := observed{runtime: w.Traits().Runtime, actual: res.Actual}
 	if err == nil && res.Waits == "" {
 		for _, e := range o.sets {

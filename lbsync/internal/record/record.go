@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 )
@@ -32,6 +33,7 @@ type Store struct {
 	lock    *filelock.Lock            // nil if opened for reading
 	held    map[string]*filelock.Lock // locked files of targets, with symbolic links resolved
 	damaged []string
+	dry     bool // see DryRun
 }
 
 // Applied is what was written for a target, and what its load balancer has loaded. Each hash covers all files.
@@ -135,7 +137,7 @@ func (s *Store) keep() error {
 }
 
 // salvage renames damaged records, for example after a power failure, so that the process can
-// start.
+// start. If a record has a newer format, it fails and renames nothing.
 func (s *Store) salvage() error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -160,15 +162,17 @@ func (s *Store) salvage() error {
 		default:
 			v = &json.RawMessage{}
 		}
-		var unreadable *unreadableError
-		if _, err := s.Load(name, v); !errors.As(err, &unreadable) {
-			continue // other errors are reported on use
+		switch _, err := s.Load(name, v); { // other errors are reported on use
+		case errors.As(err, new(*format.NewerError)):
+			return err
+		case errors.As(err, new(*unreadableError)):
+			s.damaged = append(s.damaged, filepath.Join(s.dir, e.Name()))
 		}
-		path := filepath.Join(s.dir, e.Name())
+	}
+	for _, path := range s.damaged {
 		if err := os.Rename(path, path+".damaged"); err != nil {
 			return err
 		}
-		s.damaged = append(s.damaged, path)
 	}
 	return nil
 }
@@ -196,6 +200,9 @@ func (s *Store) Close() error {
 // may write the same file. After an error, it has locked no further files. The error wraps
 // ErrLocked if another process has locked one. Files that cannot be locked are ignored.
 func (s *Store) Lock(dests ...string) error {
+	if s.dry {
+		return nil
+	}
 	taken := map[string]*filelock.Lock{}
 	for _, dest := range dests {
 		real := filelock.Resolve(dest)
@@ -304,6 +311,9 @@ func (s *Store) Load(name string, v any) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("state: %w", err)
 	}
+	if err := format.CheckJSON(path, data, version); err != nil {
+		return false, err
+	}
 	if err := json.Unmarshal(data, v); err != nil {
 		return false, &unreadableError{path, err}
 	}
@@ -326,7 +336,10 @@ func (e *unreadableError) Unwrap() error { return e.err }
 func (s *Store) Save(name string, v any) error { return s.saveAs(name, v, 0o644) }
 
 func (s *Store) saveAs(name string, v any, mode fs.FileMode) error {
-	data, err := json.MarshalIndent(v, "", "  ")
+	if s.dry {
+		return nil
+	}
+	data, err := encode(v)
 	if err != nil {
 		return fmt.Errorf("state: %w", err)
 	}

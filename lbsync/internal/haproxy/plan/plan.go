@@ -39,6 +39,7 @@ type Backend struct {
 	// DynamicCookie means that HAProxy computes the persistence cookies from the addresses.
 	DynamicCookie bool
 	Servers       []conf.Server
+	Manual        Manual
 }
 
 // Known is what is known about the running process besides its servers. All but Version comes from
@@ -303,11 +304,11 @@ func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	if want.Agent() && !agent && got.AgentChecked() {
 		commands = append(commands, cli.On("disable agent", ref))
 	}
-	if got.Weight != want.Weight && free {
+	if got.Weight != want.Weight && free && !b.KeepsWeight(want, got) {
 		m.weigh(b, ref, want, got, commands...)
 		commands = nil
 	}
-	out := got.Admin&(cli.AdminMaint|cli.AdminDrain) != 0 && free
+	out := got.Admin&(cli.AdminMaint|cli.AdminDrain) != 0 && free && !b.KeepsState(want)
 	moves := got.Addr != want.Addr
 	kind := Return
 	probation := b.probation(ref, want)
@@ -325,7 +326,7 @@ func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
 		commands = append(commands, cli.SetAddr(ref, want.Addr))
 		kind = Move
 	}
-	if want.Checked() && !got.Watched() {
+	if want.Checked() && !got.Watched() && !b.KeepsState(want) {
 		// Its checks were stopped by hand, or the commands after its addition were lost.
 		commands = append(commands, cli.On("enable health", ref))
 		kind = Return

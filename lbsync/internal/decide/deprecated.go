@@ -1,0 +1,38 @@
+package decide
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+// whySuppressed is the reason of a removal by the deprecated flap block.
+const whySuppressed = "comes and goes too often"
+
+// suppression returns why the flap block keeps a server out, and until when.
+func (s *service) suppression(i *tracked) (string, time.Time) {
+	f := s.rules.Flap
+	return fmt.Sprintf("it failed and came back too often (guard.flap: %g points, back below %g)", f.Suppress, f.Reuse),
+		i.SuppressedUntil(f)
+}
+
+// drainTimeouts counts the servers that are removed with sessions, for a deprecated metric.
+func (m moves) drainTimeouts(facts Facts) (n int) {
+	for _, m := range m {
+		if m.State == pool.Draining && m.to == pool.Removing && !m.Ask.Dead() && facts.Servers[m.Server.Name].Sessions > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// Suppressed counts the suppressed servers of a service, for a deprecated metric.
+func (d *Decider) Suppressed(service string) (n int) {
+	for _, i := range d.service(service).instances {
+		if i.State == pool.Suppressed {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,108 @@
+package haproxy
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/lbsync/internal/atomicfile"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
+)
+
+// This file implements the deprecated settings keep_manual and state_file.
+
+// serversIn returns the servers of a configuration.
+func serversIn(sections []conf.Section) map[cli.Ref]conf.Server {
+	all := map[cli.Ref]conf.Server{}
+	for _, section := range sections {
+		for _, s := range conf.Servers(section) {
+			all[cli.Ref{Backend: section.Name, Server: s.Name}] = s
+		}
+	}
+	return all
+}
+
+// resetManual starts to track the changes of a process of HAProxy. An earlier gossip-lbsync may have
+// changed the first process; the installed file shows how.
+func (a *Adapter) resetManual(have plan.Actual) {
+	keep := a.cfg.HAProxy.Runtime.KeepManual
+	a.manual = plan.Manual{
+		KeepWeight: slices.Contains(keep, config.KeepWeight), KeepState: slices.Contains(keep, config.KeepState),
+		Weights: map[cli.Ref]int{}, Parked: map[cli.Ref]bool{},
+	}
+	if len(keep) == 0 || a.learned.instance != "" {
+		return
+	}
+	text, _ := os.ReadFile(a.cfg.Files[0].Dest) // package apply reports errors
+	installed := serversIn(conf.Parse(string(text)))
+	for backend, servers := range have {
+		for name, got := range servers {
+			ref := cli.Ref{Backend: backend, Server: name}
+			// The file is written first, so a server with its initial weight may still need the change.
+			if s, ok := installed[ref]; ok && got.Weight != got.Initial {
+				a.manual.Weights[ref] = s.Weight
+			} else if !ok {
+				a.manual.Weights[ref], a.manual.Parked[ref] = got.Weight, got.InMaint()
+			}
+		}
+	}
+}
+
+// trackManual records a step, so that its effect does not count as a manual change.
+func (a *Adapter) trackManual(step plan.Step, err error) {
+	switch m := a.manual; {
+	case !m.KeepWeight && !m.KeepState:
+	case step.Kind == plan.Park, step.Kind == plan.Add && err != nil: // new servers start in maintenance
+		m.Parked[step.Ref] = true
+	case err != nil:
+	case step.Kind == plan.Weight:
+		m.Weights[step.Ref] = serversIn(a.rendered.sections)[step.Ref].Weight
+	case step.Kind == plan.Return:
+		delete(m.Parked, step.Ref)
+	case step.Kind == plan.Add, step.Kind == plan.Delete:
+		delete(m.Parked, step.Ref)
+		delete(m.Weights, step.Ref)
+	}
+}
+
+// saveGlobalState writes the states of all servers to state_file. It omits managed servers whose
+// address changes, because HAProxy prefers a port in this file to the one in its configuration.
+func (a *Adapter) saveGlobalState(ctx context.Context) error {
+	if a.cfg.HAProxy.StateFile == "" || a.socket == nil {
+		return nil
+	}
+	dump, err := a.socket.Query(ctx, cli.ShowAllStates())
+	if err != nil {
+		return a.writeGlobalState(noState) // without a worker, there is no state to keep
+	}
+	wanted := serversIn(a.rendered.sections)
+	header, rows, _ := strings.Cut(strings.TrimPrefix(dump[0], noState), "\n")
+	var kept strings.Builder
+	for row := range strings.SplitSeq(rows, "\n") {
+		states, err := cli.ParseServersState(noState + header + "\n" + row + "\n")
+		if err != nil || len(states) != 1 {
+			continue
+		}
+		s := states[0]
+		managed := slices.ContainsFunc(a.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Name == s.Backend })
+		if !managed || wanted[cli.Ref{Backend: s.Backend, Server: s.Name}].Addr == s.Addr {
+			kept.WriteString(row + "\n")
+		}
+	}
+	return a.writeGlobalState(noState + kept.String())
+}
+
+func (a *Adapter) writeGlobalState(text string) error {
+	if a.cfg.HAProxy.StateFile == "" {
+		return nil
+	}
+	if err := atomicfile.Write(a.cfg.HAProxy.StateFile, []byte(text), atomicfile.Options{}); err != nil {
+		return fmt.Errorf("state_file: %w", err)
+	}
+	return nil
+}

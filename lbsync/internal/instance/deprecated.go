@@ -1,0 +1,63 @@
+package instance
+
+import (
+	"math"
+	"time"
+)
+
+// Flap is the deprecated damping of gossip-lbsync. Each return after a failure is one point.
+type Flap struct {
+	HalfLife time.Duration // of the points; 0 disables the damping
+	Suppress float64       // with so many points, a server is suppressed
+	Reuse    float64       // until it has only so many,
+	Max      time.Duration // but at most for this time
+}
+
+// flaps is the saved state of the damping.
+type flaps struct {
+	Points     float64   `json:"points,omitempty"` // at PointsAt
+	PointsAt   time.Time `json:"points_at,omitzero"`
+	Suppressed time.Time `json:"suppressed,omitzero"` // since when; zero if it is not
+	// Distrusted means that no trusted view had the present failure, so a return does not count.
+	Distrusted bool `json:"doubtful,omitempty"`
+}
+
+// CountFlap updates the points. Call it before SetAsk.
+func (i *Instance) CountFlap(at time.Time, ask Ask, trusted bool, f Flap) {
+	if f.HalfLife == 0 {
+		i.flaps = flaps{}
+		return
+	}
+	i.Points *= math.Exp2(-float64(max(at.Sub(i.PointsAt), 0)) / float64(f.HalfLife))
+	i.PointsAt = at
+	if i.Ask.Dead() && ask == Wants && !i.Distrusted {
+		i.Points++
+	}
+	i.Distrusted = !trusted && ask.Dead() && (i.Distrusted || !i.Ask.Dead())
+	switch {
+	case i.Suppressed.IsZero():
+		if i.Points >= f.Suppress {
+			i.Suppressed = at
+		}
+	case i.Points < f.Reuse:
+		i.Suppressed = time.Time{}
+	case !at.Before(i.Suppressed.Add(f.Max)):
+		i.Points, i.Suppressed = 0, time.Time{}
+	}
+}
+
+func (i *Instance) suppressed() bool { return i.Ask == Wants && !i.Suppressed.IsZero() }
+
+// SuppressedUntil returns when the suppression ends; zero if there is none.
+func (i *Instance) SuppressedUntil(f Flap) time.Time {
+	if i.Suppressed.IsZero() || f.HalfLife == 0 {
+		return time.Time{}
+	}
+	decay := time.Duration(math.Log2(i.Points/f.Reuse)*float64(f.HalfLife)) + time.Millisecond
+	return i.PointsAt.Add(min(decay, f.Max-i.PointsAt.Sub(i.Suppressed)))
+}
+
+// HasFlapHistory reports whether the instance has points, or gets one if it returns now.
+func (i *Instance) HasFlapHistory(at time.Time, f Flap) bool {
+	return f.HalfLife > 0 && (i.Points >= 0.1 || i.Ask.Dead() && at.Before(i.AskSince.Add(f.Max)))
+}

@@ -1,0 +1,24 @@
+package record
+
+import (
+	"encoding/json"
+	"reflect"
+	"strconv"
+)
+
+// version is the format of all records; see docs/internals/formats.md.
+const version = 1
+
+// encode returns a record as JSON. A struct gets the field "format". Lists and maps get no marker,
+// which also means version 1, because earlier releases would read it as an element.
+func encode(v any) ([]byte, error) {
+	data, err := json.MarshalIndent(v, "", "  ")
+	if err != nil || reflect.Indirect(reflect.ValueOf(v)).Kind() != reflect.Struct {
+		return data, err
+	}
+	separator := ","
+	if string(data) == "{}" {
+		separator = "\n"
+	}
+	return append([]byte("{\n  \"format\": "+strconv.Itoa(version)+separator), data[1:]...), nil
+}
