@@ -90,3 +90,14 @@ variable "state_dir" {
     error_message = "The directory must be below /var/lib, where systemd creates it."
   }
 }
+
+variable "restart_sec" {
+  description = "Pause before systemd restarts the agent (RestartSec), such as \"500ms\" or \"1\"."
+  type        = string
+  default     = "500ms"
+
+  validation {
+    condition     = can(regex("^[0-9]+(ms|s|min)?$", var.restart_sec))
+    error_message = "The pause must be a whole number of seconds, or a whole number with the unit ms, s or min."
+  }
+}

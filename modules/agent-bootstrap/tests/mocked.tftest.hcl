@@ -56,3 +56,26 @@ run "bad_state" {
 
   expect_failures = [var.state_dir]
 }
+
+run "restart_sec" {
+  command = plan
+
+  variables {
+    restart_sec = "1"
+  }
+
+  assert {
+    condition     = strcontains(output.cloud_init, "RestartSec=1\n")
+    error_message = "the unit does not have the pause"
+  }
+}
+
+run "bad_restart_sec" {
+  command = plan
+
+  variables {
+    restart_sec = "soon"
+  }
+
+  expect_failures = [var.restart_sec]
+}

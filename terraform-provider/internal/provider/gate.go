@@ -49,8 +49,8 @@ func gateAttribute() schema.Attribute {
 		"query":       query["name"],
 		"payload":     query["payload"],
 		"filter_tags": query["filter_tags"],
-		"expect": optionalString("Expected response, compared as text. White space around responses is ignored. " +
-			"Defaults to `" + defaultGateExpect + "`."),
+		"expect": optionalString("Expected response, compared as text. White space around responses is ignored. "+
+			"Defaults to `"+defaultGateExpect+"`.", expectWarning{}),
 		"expect_regex": optionalString("Regular expression (RE2) that must match the whole response. Use it instead of "+
 			"`expect`. White space around responses is ignored.",
 			validate.NameRegex(), stringvalidator.ConflictsWith(path.MatchRelative().AtParent().AtName("expect"))),
@@ -77,6 +77,9 @@ func (m *gateModel) rule() (gateRule, error) {
 		expect = m.ExpectRegex.ValueString()
 	case known(m.Expect):
 		expect = regexp.QuoteMeta(strings.TrimSpace(m.Expect.ValueString()))
+		if regex, _ := classifyExpect(m.Expect.ValueString()); regex {
+			expect += "|" + m.Expect.ValueString()
+		}
 	}
 	expression, err := membership.CompileName(expect)
 	return gateRule{

@@ -305,7 +305,7 @@ func (p *gossipProvider) EphemeralResources(context.Context) []func() ephemeral.
 }
 
 func (p *gossipProvider) Functions(context.Context) []func() function.Function {
-	return []func() function.Function{newKeyIDFunction, newPickFunction}
+	return append(deprecatedFunctions(), newKeyIDFunction, newPickFunction)
 }
 
 func (p *gossipProvider) Actions(context.Context) []func() action.Action {

@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/tagowner"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
@@ -92,11 +93,15 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 
 // ownership is stored in the private state of the resource.
 type ownership struct {
-	ID string `json:"id"` // distinguishes the resources of one run
+	Format int    `json:"format"`
+	ID     string `json:"id"` // distinguishes the resources of one run
 	tagowner.Tags
 }
 
-const ownershipKey = "ownership"
+const (
+	ownershipKey    = "ownership"
+	ownershipFormat = 1
+)
 
 // privateState gives access to the private state of a resource.
 type privateState interface {
@@ -111,7 +116,11 @@ func loadOwnership(ctx context.Context, private privateState, state *tagsModel, 
 	text, more := private.GetKey(ctx, ownershipKey)
 	diags.Append(more...)
 	if text != nil {
-		if err := json.Unmarshal(text, &o); err != nil {
+		err := format.CheckJSON("the private state of gossip_tags", text, ownershipFormat)
+		if err == nil {
+			err = json.Unmarshal(text, &o)
+		}
+		if err != nil {
 			diags.AddError("The private state cannot be read", sentence(err.Error()))
 		}
 	}
@@ -125,6 +134,7 @@ func loadOwnership(ctx context.Context, private privateState, state *tagsModel, 
 }
 
 func (o ownership) save(ctx context.Context, private privateState, diags *diag.Diagnostics) {
+	o.Format = ownershipFormat
 	text, err := json.Marshal(o)
 	if err != nil {
 		diags.AddError("The private state cannot be written", sentence(err.Error()))
