@@ -55,6 +55,7 @@ func Decode(b []byte, v any) error {
 		return decodeEither(b, v, "healthy", "Healthy", fromOldDoctor)
 	case *api.WhyResponse:
 		err := decodeEither(b, v, "known", "Known", fromOldWhy)
+		markMisread(v.Observers)
 		v.SetObservers(v.Observers)
 		return err
 	}

@@ -2,6 +2,7 @@ package frame
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -161,6 +162,16 @@ func fromOldWhy(v oldWhy) api.WhyResponse {
 				By: e.By, Kind: e.Kind, Text: e.Text, LTime: e.LTime, Count: e.Count,
 			}
 		}),
+	}
+}
+
+// markMisread gives an error to observers whose answer the agent did not understand. Releases
+// 28bc16d and 384c772 read each other's history as an empty one, with a clock at zero.
+func markMisread(observers []api.Observer) {
+	for i, o := range observers {
+		if o.Skew == math.MinInt64 || o.Began.Add(time.Duration(o.Skew)).Equal(time.Unix(0, 0)) {
+			observers[i] = api.Observer{Node: o.Node, Error: "the agent cannot read its answer; ask a newer agent"}
+		}
 	}
 }
 

@@ -86,3 +86,16 @@ func TestResponsesOfBothReleases(t *testing.T) {
 		})
 	}
 }
+
+// The observers are computed as releases 384c772 and 28bc16d do after an answer of the other one.
+func TestHistoryThatTheAgentMisread(t *testing.T) {
+	t.Parallel()
+	for _, zero := range []time.Time{{}, time.Unix(0, 0)} {
+		skew := zero.Sub(time.Unix(1<<31, 0))
+		sent := api.WhyResponse{Observers: []api.Observer{{Node: "a", Began: zero.Add(-skew), Skew: api.Duration(skew)}}}
+		var got api.WhyResponse
+		if err := transcode(t, sent, &got); err != nil || got.Observers[0].Error == "" || !got.Observers[0].Began.IsZero() {
+			t.Errorf("got %+v, %v", got.Observers, err)
+		}
+	}
+}
