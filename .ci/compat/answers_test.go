@@ -1,0 +1,205 @@
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	// occasional matches fields that appear only if a machine is slow. TestFields and
+	// TestDeclaredNames cover them.
+	occasional = regexp.MustCompile(`(?i)(doctor.*\.remedy|\.(due|waits|remains))$`)
+	keyText    = regexp.MustCompile(`^[\w+/]{22}==$`)
+)
+
+// addValue adds the fields of decoded JSON or MessagePack, with their types.
+func (s surface) addValue(name string, value any) {
+	if occasional.MatchString(name) {
+		return
+	}
+	switch v := value.(type) {
+	case nil:
+		if s[name] == "" {
+			s[name] = null
+		}
+	case object:
+		s[name] = "object"
+		for key, field := range v {
+			s.addValue(name+"."+keyText.ReplaceAllString(key, "KEY"), field)
+		}
+	case []any:
+		s[name] = "list"
+		for _, element := range v {
+			s.addValue(name+"[]", element)
+		}
+	case float64, int64, uint64:
+		s[name] = "number"
+	default:
+		s[name] = fmt.Sprintf("%T", v)
+	}
+}
+
+// addJSON adds the fields of a text, and reports whether it is JSON.
+func (s surface) addJSON(name, text string) bool {
+	var value any
+	if json.Unmarshal([]byte(text), &value) != nil {
+		return false
+	}
+	s.addValue(name, value)
+	return true
+}
+
+// addRoute adds a route with its headers and fields, and reports whether it answers with 200.
+func (s surface) addRoute(t *testing.T, addr, line string) bool {
+	words := append(strings.SplitN(line, " ", 3), "")
+	resp, body, err := request(words[0], "http://"+addr+words[1], words[2])
+	must(t, err)
+	if resp.StatusCode != http.StatusOK {
+		return false
+	}
+	name := words[0] + " " + words[1]
+	s[name], _, _ = strings.Cut(resp.Header.Get("Content-Type"), ";")
+	for header := range resp.Header {
+		if strings.HasPrefix(header, "X-Consul") {
+			s[name+"."+header] = present
+		}
+	}
+	s.addJSON(name+".body", body)
+	return true
+}
+
+// addMetrics adds the types and labels of the metrics for Prometheus that have samples.
+func (s surface) addMetrics(t *testing.T, addr string) {
+	_, page, err := request(http.MethodGet, "http://"+addr+"/metrics", "")
+	must(t, err)
+	before := len(s)
+	for _, family := range matches(`(?m)^# TYPE (.*)`, page) {
+		name, kind, _ := strings.Cut(family, " ")
+		for _, sample := range matches(`(?m)^`+name+`(?:_count)?([{ ].*)`, page) {
+			s[name] = kind
+			for _, label := range matches(`[{,](\w+)="`, sample) {
+				s[name+"."+label] = "label"
+			}
+		}
+	}
+	if len(s) == before {
+		t.Fatalf("found no metrics in %q", page)
+	}
+}
+
+// populated returns two agents with some of all data that a build can show.
+func populated(t *testing.T, b *build, settings object) []*host {
+	hosts := newCluster(t, settings, b, b)
+	h := hosts[0]
+	if b.has(t, "service") {
+		h.register("api")
+		hosts[1].register("api")
+		h.await("resolve -short api.service.gossip", h.ip, hosts[1].ip)
+	}
+	if b.has(t, "kv") {
+		h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
+	}
+	h.await("rtt n1 n2")
+	return hosts
+}
+
+func TestJSON(t *testing.T) {
+	guard(t, "json", func(t *testing.T, b *build) surface {
+		hosts := populated(t, b, nil)
+		h := hosts[0]
+		values := strings.NewReplacer(": ", " -format=json ", "$KEY", newKey(), "$PEER", hosts[1].bind(),
+			"$DNSKEY", h.cli("dns", "keygen").ok(t))
+		// 'dns check' must not ask the resolvers of this machine. Its only resolver is this getent.
+		write(t, h.dir, "resolv.conf", "")
+		must(t, os.Symlink(own("testdata", "getent"), h.dir+"/getent"))
+		env := []string{"PATH=" + h.dir + ":" + b.bin, "GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}
+		s := surface{}
+		for _, line := range contentLines(read(t, own("testdata", "commands"))) {
+			if strings.HasPrefix(line, "force-leave") {
+				hosts[1].stop()
+				h.await("members -status=failed", "n2")
+			}
+			r := run(t, h.dir, env, b.path(gossip), strings.Fields(values.Replace(line+" "))...)
+			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == releases[len(releases)-1] {
+				t.Errorf("want JSON from %v", r)
+			}
+		}
+		return s
+	})
+}
+
+func TestHTTP(t *testing.T) {
+	guard(t, "http", func(t *testing.T, b *build) surface {
+		if !b.has(t, "-http-addr") {
+			return nil
+		}
+		h, s := populated(t, b, nil)[0], surface{}
+		awaitPage(t, "http://"+h.http()+"/readyz")
+		routes := read(t, own("testdata", "routes"))
+		for _, line := range contentLines(routes) {
+			if !s.addRoute(t, h.http(), line) && b == releases[len(releases)-1] {
+				t.Errorf("%s fails", line)
+			}
+		}
+		if b != tree {
+			for _, route := range matches(`"((?:GET|PUT|POST|DELETE) [a-z][a-z/-]*)":`, b.code(t, "agent")) {
+				if !strings.Contains(routes, strings.Replace(route, " ", " /v1/", 1)) {
+					t.Errorf("testdata/routes lacks %s", route)
+				}
+			}
+		}
+		return s
+	})
+}
+
+func TestMetrics(t *testing.T) {
+	// Other metrics for statsd depend on timing or faults. TestDeclaredNames covers most of them.
+	certain := regexp.MustCompile(`\.(agent\.|gossip\.dns\.|serf\.(member\.join|events|queries))`)
+	guard(t, "metrics", func(t *testing.T, b *build) surface {
+		statsd, err := net.ListenPacket("udp", "127.0.0.1:0")
+		must(t, err)
+		defer statsd.Close()
+		packets := make(chan string, 1<<16)
+		go func() {
+			buffer := make([]byte, 1<<16)
+			for n, _, err := statsd.ReadFrom(buffer); err == nil; n, _, err = statsd.ReadFrom(buffer) {
+				packets <- string(buffer[:n])
+			}
+		}()
+		h := populated(t, b, object{"statsd_addr": statsd.LocalAddr().String()})[0]
+		h.cli("event", "-wait=50s", "deploy", "v1").ok(t)
+		h.cli("query", "-timeout=1s", "release").ok(t)
+		machine, err := os.Hostname()
+		must(t, err)
+		s := surface{}
+		// Each of the two agents reports DNS periodically. A third report proves one complete round.
+		backlog, deadline := len(packets), time.After(patience)
+		for reports := 0; reports < 3; backlog-- {
+			select {
+			case <-deadline:
+				t.Fatalf("statsd does not get gossip.dns.age, only %v", s)
+			case packet := <-packets:
+				for _, line := range contentLines(packet) {
+					name, _, _ := strings.Cut(strings.Replace(line, "."+machine+".", ".HOST.", 1), ":")
+					if certain.MatchString(name) && !strings.Contains(name, "rcode") {
+						s[name] = line[strings.LastIndex(line, "|")+1:]
+					}
+					if backlog <= 0 && strings.HasSuffix(name, "gossip.dns.age") {
+						reports++
+					}
+				}
+			}
+		}
+		if b.has(t, "-http-addr") {
+			s.addMetrics(t, h.http())
+		}
+		return s
+	})
+}

@@ -1,0 +1,151 @@
+// Package compat compares the working tree with the releases in ../releases: their public surfaces,
+// clusters of mixed versions, and stored data. It imports no package of the product.
+package compat
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+)
+
+const (
+	gossip   = "gossip"
+	lbsync   = "gossip-lbsync"
+	provider = "terraform-provider-gossip"
+)
+
+// build is a release or the working tree.
+type build struct {
+	name string // short commit, or "tree"
+	src  string
+	bin  string
+}
+
+var (
+	tree     *build
+	releases []*build // oldest first
+	builds   []*build // the releases, then the tree
+)
+
+func TestMain(m *testing.M) {
+	// The tests mostly wait, so more of them run at a time than there are processors.
+	if err := errors.Join(flag.Set("test.parallel", "6"), findBuilds()); err != nil {
+		fmt.Fprintln(os.Stderr, "compat:", err)
+		os.Exit(1)
+	}
+	m.Run()
+}
+
+func findBuilds() error {
+	if runtime.GOOS != "linux" {
+		return errors.New("these tests require Linux, because each agent gets its own loopback address")
+	}
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		return err
+	}
+	tree = &build{"tree", root, cmp.Or(os.Getenv("GOSSIP_BIN"), filepath.Join(root, "bin"))}
+	for _, program := range []string{gossip, lbsync, provider} {
+		if _, err := os.Stat(filepath.Join(tree.bin, program)); err != nil {
+			return fmt.Errorf("%w; run 'make build', or set GOSSIP_BIN", err)
+		}
+	}
+	list, err := os.ReadFile("../releases")
+	if err != nil {
+		return err
+	}
+	for _, commit := range contentLines(string(list)) {
+		b, err := buildRelease(root, commit)
+		if err != nil {
+			return err
+		}
+		releases, builds = append(releases, b), append(builds, b)
+	}
+	if len(releases) == 0 {
+		return errors.New(".ci/releases lists no commit")
+	}
+	builds = append(builds, tree)
+	return nil
+}
+
+// buildRelease builds a commit with its own Makefile, unless the cache has it.
+func buildRelease(repository, commit string) (*build, error) {
+	out, err := exec.Command("git", "-C", repository, "rev-parse", "--verify", commit+"^{commit}").CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("release %s of .ci/releases is not in the history of %s; "+
+			"use a full clone, or run 'git fetch --unshallow' (%w: %s)", commit, repository, err, out)
+	}
+	commit = strings.TrimSpace(string(out))
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(cache, "gossip", "release-"+commit)
+	b := &build{commit[:7], dir, filepath.Join(dir, "bin")}
+	if _, err := os.Stat(dir); err == nil {
+		return b, nil
+	}
+	fmt.Fprintf(os.Stderr, "building release %s into %s, once\n", b.name, dir)
+	partial := fmt.Sprintf("%s.%d", dir, os.Getpid())
+	if err := os.MkdirAll(partial, 0o755); err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(partial)
+	archive := filepath.Join(partial, "source.tar")
+	for _, args := range [][]string{
+		{"git", "-C", repository, "archive", "-o", archive, commit},
+		{"tar", "-xf", archive},
+		{"rm", archive},
+		{"make", "build", "VERSION=" + b.name, "COMMIT=" + commit},
+	} {
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Dir, cmd.Env = partial, goEnv(partial)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("release %s: %v: %w\n%s", b.name, args, err, out)
+		}
+	}
+	// Another run may have built the same release in the meantime.
+	if err := os.Rename(partial, dir); err != nil && !errors.Is(err, os.ErrExist) {
+		return nil, err
+	}
+	return b, nil
+}
+
+// goEnv selects the workspace of a checkout: its go.mod files may pin siblings at older commits.
+func goEnv(src string) []string {
+	return append(os.Environ(), "GOWORK="+filepath.Join(src, "go.work"),
+		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "MAKEFLAGS=")
+}
+
+// 'go test' caches results without regard to files outside this module, which are the subject of
+// these tests. It does regard the time of each working directory, and this one is always new.
+var preventCaching = sync.OnceValue(func() error {
+	return errors.Join(os.Chdir("/proc/self"), os.Chdir(own()))
+})
+
+// begin starts each test that looks at the builds.
+func begin(t *testing.T) {
+	must(t, preventCaching())
+	t.Parallel()
+}
+
+// own returns a path in this module.
+func own(path ...string) string {
+	return filepath.Join(tree.src, ".ci", "compat", filepath.Join(path...))
+}
+
+func TestMissingHistory(t *testing.T) {
+	dir := t.TempDir()
+	must(t, exec.Command("git", "init", dir).Run())
+	if _, err := buildRelease(dir, releases[0].name); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+		t.Errorf("got %v, want the advice to fetch the history", err)
+	}
+}

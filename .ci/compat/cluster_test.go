@@ -1,0 +1,127 @@
+package compat
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+)
+
+// host is the address and the files of an agent. They stay when its build changes.
+type host struct {
+	t             *testing.T
+	name, ip, dir string
+	settings      object // beyond those of start
+	build         *build
+	stop          func()
+}
+
+func (h *host) bind() string { return h.ip + ":19001" }
+func (h *host) rpc() string  { return h.ip + ":19002" }
+func (h *host) dns() string  { return h.ip + ":19003" }
+func (h *host) http() string { return h.ip + ":19004" }
+
+func newKey() string { return base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])) }
+
+// has reports whether a release has a command of gossip or a flag of its agent. The tree must have
+// everything, so that a removal cannot switch off a test.
+func (b *build) has(t *testing.T, name string) bool {
+	if b == tree {
+		return true
+	}
+	args := []string{"-h"}
+	if name[0] == '-' {
+		args = []string{"agent", "-h"}
+	}
+	r := b.run(t, b.bin, gossip, args...)
+	return strings.Contains(r.stdout+r.stderr, "  "+name+" ")
+}
+
+// newCluster starts the hosts n1, n2, ... with these builds. Each publishes the service web by a tag.
+func newCluster(t *testing.T, settings object, members ...*build) []*host {
+	var hosts []*host
+	key := newKey()
+	for i, b := range members {
+		h := &host{t: t, name: fmt.Sprint("n", i+1), ip: newIP(), dir: tempDir(t), settings: settings}
+		write(t, h.dir, "keyring", encode(t, []string{key}))
+		write(t, h.dir, "tags", `{"svc:web": "19005"}`)
+		write(t, h.dir, "events", "")
+		// The payload of a deploy names the host on which it fails.
+		write(t, h.dir, "deploy", `p=$(cat); echo "$p" >>events; echo deployed; [ "$p" != `+h.name+` ]`)
+		h.start(b)
+		if i > 0 {
+			h.cli("join", hosts[0].bind()).ok(t)
+		}
+		hosts = append(hosts, h)
+	}
+	awaitMembers(t, hosts)
+	return hosts
+}
+
+// start replaces the running agent. It has no seeds, so it must find its peers in its files.
+func (h *host) start(b *build) {
+	t := h.t
+	t.Helper()
+	if h.stop != nil {
+		h.stop()
+	}
+	settings := object{
+		"node_name": h.name, "bind": h.bind(), "rpc_addr": h.rpc(), "dns_addr": h.dns(),
+		"keyring_file": "keyring", "tags_file": "tags",
+		"event_handlers": []string{"user:deploy=sh deploy", "query:release=echo v1"},
+	}
+	if b.has(t, "-http-addr") {
+		settings["http_addr"] = h.http()
+	}
+	if b.has(t, "-data-dir") {
+		settings["data_dir"] = h.dir + "/data"
+	}
+	if b.has(t, "kv") {
+		settings["event_handlers"] = append(settings["event_handlers"].([]string),
+			"entry:app/=echo $GOSSIP_ENTRY_KEY >>handled", "entry:bad/=test "+h.name+" != n2")
+	}
+	maps.Copy(settings, h.settings)
+	h.build = b
+	h.stop = daemon(t, h.dir, b.path(gossip), "agent", "-config-file", write(t, h.dir, h.name+".json", encode(t, settings)))
+	h.await("members", h.name)
+}
+
+// client runs the command line of a build against this agent.
+func (h *host) client(b *build, args ...string) result {
+	h.t.Helper()
+	return run(h.t, h.dir, []string{"GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}, b.path(gossip), args...)
+}
+
+func (h *host) cli(args ...string) result {
+	h.t.Helper()
+	return h.client(h.build, args...)
+}
+
+// await repeats a command until it succeeds and prints all texts.
+func (h *host) await(command string, texts ...string) {
+	h.t.Helper()
+	eventually(h.t, func() error { return h.cli(strings.Fields(command)...).shows(texts...) })
+}
+
+// awaitMembers waits until all hosts list each other as alive, and in DNS.
+func awaitMembers(t *testing.T, hosts []*host) {
+	t.Helper()
+	var ips []string
+	for _, h := range hosts {
+		ips = append(ips, h.ip)
+	}
+	for _, h := range hosts {
+		h.await("members -status=alive", ips...)
+		h.await("resolve -short web.service.gossip", ips...)
+	}
+}
+
+// register adds a service with a passing TTL check.
+func (h *host) register(name string) {
+	h.t.Helper()
+	definition := object{"name": name, "port": 19005, "tags": []string{"v2"}, "meta": object{"rack": "r1"}, "check": object{"ttl": "1h"}}
+	h.cli("service", "register", write(h.t, h.dir, "service.json", encode(h.t, object{"service": definition}))).ok(h.t)
+	h.cli("service", "check", "-output=fine", "service:"+name, "passing").ok(h.t)
+}

@@ -1,0 +1,71 @@
+package compat
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestCommands takes the names from the help texts of the releases, and tries each with the parser
+// of the program. So the help may omit deprecated names.
+func TestCommands(t *testing.T) {
+	known := map[string][]string{} // flags by command, such as "gossip kv put"
+	guard(t, "commands", func(t *testing.T, b *build) surface {
+		dir := tempDir(t)
+		output := func(line string) string {
+			words := strings.Fields(line)
+			r := b.run(t, dir, words[0], words[1:]...)
+			return r.stdout + r.stderr
+		}
+		if b != tree {
+			readHelp(t, output, known)
+		}
+		s := surface{}
+		for name, flags := range known {
+			if strings.HasPrefix(name, lbsync) {
+				_, word, _ := strings.Cut(name, " ")
+				if output(name+" -config=none") == strings.ReplaceAll(output(lbsync+" zz0 -config=none"), "zz0", word) {
+					continue
+				}
+			} else if !strings.Contains(output(name+" -h"), "Usage: "+name) {
+				continue
+			}
+			s[name] = present
+			for _, flag := range slices.Compact(slices.Sorted(slices.Values(flags))) {
+				// The unknown flags keep the command from running. A flag with a value takes the first.
+				switch out := output(name + " " + flag + " -zz1 -zz2"); {
+				case strings.Contains(out, "not defined: -zz1"):
+					s[name+" "+flag] = "switch"
+				case strings.Contains(out, "not defined: -zz2"), strings.Contains(out, `"-zz1"`):
+					s[name+" "+flag] = "flag with a value"
+				}
+			}
+		}
+		for _, name := range []string{"gossip agent -bind", "gossip dns export -node", "gossip-lbsync once -no-reload"} {
+			if b != tree && s[name] == "" {
+				t.Errorf("did not find %q; repair the extractor", name)
+			}
+		}
+		return s
+	})
+}
+
+func readHelp(t *testing.T, output func(string) string, known map[string][]string) {
+	const flagLine = `(?m)^  (-[a-z][\w-]*)`
+	queue := matches(`(?m)^    ([a-z-]+)  `, output("gossip -h"))
+	lbHelp := output("gossip-lbsync -h")
+	lbCommands := matches(`(?m)^  ([a-z]+)`, lbHelp)
+	if len(queue) == 0 || len(lbCommands) == 0 {
+		t.Fatal("found no commands in the help")
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		name := gossip + " " + queue[0]
+		help := output(name + " -h")
+		known[name] = append(known[name], matches(flagLine, help)...)
+		queue = append(queue, matches(`(?m)^  (`+queue[0]+` [a-z-]+)  `, help)...)
+	}
+	for _, word := range lbCommands {
+		name := lbsync + " " + word
+		known[name] = append(known[name], matches(flagLine, lbHelp)...)
+	}
+}

@@ -1,0 +1,88 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// balancer is a host of gossip-lbsync with a real HAProxy and twemproxy.
+type balancer struct {
+	t         *testing.T
+	dir, http string
+	hosts     []*host
+}
+
+// newBalancer also starts an agent for each weight of the service store.
+func newBalancer(t *testing.T, agents *build, weights ...int) *balancer {
+	ip := newIP()
+	lb := &balancer{t, tempDir(t), ip + ":19004", newCluster(t, nil, slices.Repeat([]*build{agents}, len(weights))...)}
+	for i, weight := range weights {
+		tag := fmt.Sprint("svc:store=19006,w=", weight)
+		lb.hosts[i].cli("tags", "-set", tag).ok(t)
+		lb.hosts[0].await("members", tag)
+	}
+	lb.configure(ip, lb.hosts[0].rpc())
+	must(t, syscall.Mkfifo(lb.dir+"/restart", 0o600))
+	daemon(t, lb.dir, "sh", "twemproxy")
+	write(t, lb.dir, "backend.cfg", "")
+	daemon(t, lb.dir, "env", "haproxy", "-W", "-S", lb.dir+"/master.sock", "-f", "haproxy.cfg", "-f", "backend.cfg")
+	eventually(t, func() error {
+		_, err := os.Stat(lb.dir + "/admin.sock")
+		return err
+	})
+	return lb
+}
+
+func (lb *balancer) configure(ip, agent string) {
+	values := strings.NewReplacer("$IP", ip, "$DIR", lb.dir, "$RPC", agent)
+	for _, name := range []string{"lbsync.hcl", "haproxy.cfg", "twemproxy"} {
+		write(lb.t, lb.dir, name, values.Replace(read(lb.t, own("testdata", name))))
+	}
+}
+
+func (lb *balancer) cli(b *build, line string) result {
+	lb.t.Helper()
+	return b.run(lb.t, lb.dir, lbsync, slices.Insert(strings.Fields(line), 1, "-config=lbsync.hcl")...)
+}
+
+// start runs gossip-lbsync, and waits until all targets are in sync.
+func (lb *balancer) start(b *build) (stop func()) {
+	lb.t.Helper()
+	stop = daemon(lb.t, lb.dir, b.path(lbsync), "run", "-config=lbsync.hcl")
+	awaitPage(lb.t, "http://"+lb.http+"/readyz")
+	return stop
+}
+
+// TestLbsyncAnswers covers the JSON, routes and metrics of gossip-lbsync.
+func TestLbsyncAnswers(t *testing.T) {
+	guard(t, "lbsync", func(t *testing.T, b *build) surface {
+		lb, s := newBalancer(t, b, 1, 2), surface{}
+		add := func(name, args string) {
+			if r := lb.cli(b, name+" -format=json "+args); !s.addJSON("("+name+")", r.stdout) {
+				t.Fatalf("want JSON from %v", r)
+			}
+		}
+		add("check", "")
+		add("diff", "")
+		stop := lb.start(b)
+		lb.hosts[1].cli("tags", "-set", "svc:web=19007").ok(t)
+		awaitPage(t, "http://"+lb.http+"/metrics", "lbsync_runtime_commands_total{", "lbsync_event_to_applied_seconds_count{",
+			`lbsync_in_sync{target="haproxy/edge"} 1`, `lbsync_in_sync{target="twemproxy/kv"} 1`)
+		s.addMetrics(t, lb.http)
+		lb.cli(b, "hold store").ok(t)
+		for _, path := range []string{"/status", "/healthz", "/readyz", "/metrics"} {
+			if !s.addRoute(t, lb.http, "GET "+path) {
+				t.Errorf("GET %s fails", path)
+			}
+		}
+		add("status", "")
+		add("why", "web n1")
+		stop()
+		add("once", "")
+		return s
+	})
+}

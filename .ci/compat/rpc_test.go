@@ -1,0 +1,126 @@
+package compat
+
+import (
+	"go/constant"
+	"go/types"
+	"maps"
+	"net"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+)
+
+// call sends one command on a new connection. It returns the error of the answer, and a function
+// that reads the next header or body.
+func (h *host) call(name string, body object) (failure string, next func() object) {
+	t := h.t
+	conn, err := net.Dial("tcp", h.rpc())
+	must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	must(t, conn.SetDeadline(time.Now().Add(patience)))
+	handle := &codec.MsgpackHandle{WriteExt: true}
+	handle.MapType = reflect.TypeFor[object]()
+	values := []object{{"Command": "handshake", "Seq": 1}, {"Version": 1}, {"Command": name, "Seq": 2}}
+	if !slices.Contains([]string{"members", "stats", "list-keys", "leave"}, name) {
+		values = append(values, merge(object{}, nil, body))
+	}
+	var data strings.Builder
+	for _, v := range values {
+		must(t, codec.NewEncoder(&data, handle).Encode(v))
+	}
+	_, err = conn.Write([]byte(data.String()))
+	must(t, err)
+	decoder := codec.NewDecoder(conn, handle)
+	next = func() (v object) {
+		if err := decoder.Decode(&v); err != nil {
+			t.Fatalf("RPC %s: %v", name, err)
+		}
+		return v
+	}
+	next()
+	return next()["Error"].(string), next
+}
+
+// constants returns the values of the constants of package api whose names have a prefix.
+func (b *build) constants(t *testing.T, prefix string) (values []string) {
+	scope := b.public(t)["agent/api"].Scope()
+	for _, name := range scope.Names() {
+		if c, ok := scope.Lookup(name).(*types.Const); ok && strings.HasPrefix(name, prefix) {
+			values = append(values, constant.StringVal(c.Val()))
+		}
+	}
+	if len(values) == 0 {
+		t.Fatalf("found no constants %s*", prefix)
+	}
+	return values
+}
+
+// TestRPC speaks the protocol itself, as clients in other languages do.
+func TestRPC(t *testing.T) {
+	var commands []string
+	filters := strings.Fields("* user user:a query query:a member-join member-leave member-failed member-update member-reap")
+	guard(t, "rpc", func(t *testing.T, b *build) surface {
+		if b != tree {
+			commands = append(commands, b.constants(t, "Command")...)
+			filters = append(filters, b.constants(t, "Filter")...)
+		}
+		hosts, s := populated(t, b, nil), surface{}
+		h := hosts[0]
+		s.addAnswers(h, hosts[1])
+		for filter, cause := range map[string]string{
+			"user:a": "event -coalesce=false a x", "query:a": "query -timeout=1s a x",
+			"member-update": "tags -set a=1", "x-gossip-revision": "tags -set a=2",
+		} {
+			if failure, next := h.call("stream", object{"Type": filter}); failure == "" {
+				h.cli(strings.Fields(cause)...)
+				s.addValue("header", next())
+				s.addValue("record "+filter, next())
+			}
+		}
+		for _, filter := range filters {
+			if failure, _ := h.call("stream", object{"Type": filter}); failure == "" {
+				s["filter "+filter] = present
+			}
+		}
+		others := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(commands))), func(name string) bool { return name == "leave" })
+		for _, name := range append(others, "leave") {
+			if s["answer "+name] == "" {
+				if failure, _ := h.call(name, nil); failure == "Unsupported command" {
+					continue
+				}
+			}
+			s["command "+name] = present
+		}
+		return s
+	})
+}
+
+// addAnswers adds the fields of the answers that have a body.
+func (s surface) addAnswers(h, peer *host) {
+	requests := map[string]object{
+		"members": nil, "stats": nil, "list-keys": nil, "x-gossip-doctor": nil, "x-gossip-services": nil,
+		"members-filtered":    {"Name": "n2"},
+		"join":                {"Existing": []string{peer.bind()}},
+		"get-coordinate":      {"Node": "n2"},
+		"install-key":         {"Key": newKey()},
+		"x-gossip-check-key":  {"Command": "use-key", "Key": newKey()},
+		"x-gossip-event":      {"Name": "deploy", "Payload": []byte("n2"), "Wait": 50 * time.Second},
+		"x-gossip-why":        {"Node": "n2", "All": true},
+		"x-gossip-kv-list":    {"Key": "app/a"},
+		"x-gossip-kv-history": {"Key": "app/a"},
+		"x-gossip-kv-status":  {"Key": "app/a", "Wait": 50 * time.Second, "Handled": true},
+		"x-gossip-kv-watch":   {"Prefix": "app/", "Wait": time.Millisecond},
+		"x-gossip-kv-write":   {"Writes": []object{{"Key": "b", "Value": []byte("x"), "Flags": 1}}},
+	}
+	for _, name := range slices.Sorted(maps.Keys(requests)) {
+		if failure, next := h.call(name, requests[name]); failure == "" {
+			s.addValue("answer "+name, next())
+		} else if failure != "Unsupported command" {
+			h.t.Errorf("RPC %s: %s", name, failure)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package compat
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// surface maps each name that a build offers to its shape, such as a type. The parts of NAME are
+// NAME.PART and NAME[].
+type surface map[string]string
+
+const (
+	// present is the shape of a name that has no other properties.
+	present = "present"
+	// required marks an input that users must give. It is the only name whose addition is a break.
+	required = " (required)"
+	// null is the shape of a value whose type is not known.
+	null = "null"
+)
+
+var surfaceKinds = []string{
+	"go", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
+	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
+}
+
+// difference is something that worked with a release, and does not with the tree.
+type difference struct{ release, name, change string }
+
+// differences compares the surface of the tree with those of the named releases, oldest first. If
+// releases give a name different shapes, the later one wins. If a later release only lacks a name,
+// it contradicts nothing, so the tree must have the name.
+func differences(names []string, released []surface, current surface) (found []difference) {
+	promised, by := surface{}, map[string]string{}
+	for i, s := range released {
+		for name, shape := range s {
+			if before, ok := promised[name]; ok && before != shape && shape != null {
+				maps.DeleteFunc(promised, func(other, _ string) bool { return partOf(other, name) })
+			}
+		}
+		for name, shape := range s {
+			promised[name], by[name] = shape, names[i]
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(promised)) {
+		shape, ok := current[name]
+		switch {
+		case strings.HasSuffix(name, required):
+		case slices.ContainsFunc(found, func(d difference) bool { return partOf(name, d.name) }):
+		case !ok:
+			found = append(found, difference{by[name], name, "removed"})
+		case shape != promised[name] && promised[name] != null:
+			found = append(found, difference{by[name], name, fmt.Sprintf("changed from %s to %s", promised[name], shape)})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(current)) {
+		if input, ok := strings.CutSuffix(name, required); ok && released[len(released)-1][name] == "" {
+			parent := input[:strings.LastIndex(input, ".")]
+			if by[parent] != "" && by[name] != by[parent] {
+				found = append(found, difference{by[parent], input, "is now required"})
+			}
+		}
+	}
+	return found
+}
+
+func partOf(name, parent string) bool {
+	return strings.HasPrefix(name, parent+".") || strings.HasPrefix(name, parent+"[]")
+}
+
+// judge returns the differences without an exception, and the exceptions without a difference.
+func judge(kind string, found []difference, exceptions string) (faults []string) {
+	for _, line := range contentLines(exceptions) {
+		cells := strings.Split(line, " | ")
+		if len(cells) != 4 || !slices.Contains(surfaceKinds, cells[1]) {
+			faults = append(faults, fmt.Sprintf("invalid exception %q; want RELEASE | SURFACE | NAMES | REASON", line))
+			continue
+		}
+		if cells[1] != kind {
+			continue
+		}
+		for pattern := range strings.SplitSeq(cells[2], ", ") {
+			prefix, open := strings.CutSuffix(pattern, "*")
+			before := len(found)
+			found = slices.DeleteFunc(found, func(d difference) bool {
+				return d.release == cells[0] && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
+			})
+			if len(found) == before {
+				faults = append(faults, fmt.Sprintf("stale exception %s | %s | %s: delete it", cells[0], kind, pattern))
+			}
+		}
+	}
+	for _, d := range found {
+		faults = append(faults, fmt.Sprintf("%s | %s | %s: %s", d.release, kind, d.name, d.change))
+	}
+	return faults
+}
+
+func report(t *testing.T, kind string, found []difference) {
+	t.Helper()
+	if faults := judge(kind, found, read(t, own("exceptions"))); len(faults) > 0 {
+		t.Errorf("the tree differs from a release; restore these, or edit .ci/compat/exceptions:\n%s", strings.Join(faults, "\n"))
+	}
+}
+
+// guard extracts a surface from each build, oldest first, and compares them. An extractor returns
+// nil for a release from before the surface existed.
+func guard(t *testing.T, kind string, extract func(*testing.T, *build) surface) {
+	t.Helper()
+	begin(t)
+	var names []string
+	var all []surface
+	for _, b := range builds {
+		var s surface
+		if !t.Run(b.name, func(t *testing.T) { s = extract(t, b) }) {
+			return
+		}
+		if s == nil && all == nil && b != releases[len(releases)-1] {
+			continue
+		}
+		if len(s) == 0 {
+			t.Fatalf("found no %s in %s; repair the extractor", kind, b.name)
+		}
+		t.Logf("%s: %d names", b.name, len(s))
+		names, all = append(names, b.name), append(all, s)
+	}
+	report(t, kind, differences(names, all[:len(all)-1], all[len(all)-1]))
+}
+
+func TestRules(t *testing.T) {
+	type s = surface
+	for name, c := range map[string]struct {
+		first, second, tree s
+		exceptions, want    string
+	}{
+		"addition":        {second: s{"a": "x"}, tree: s{"a": "x", "b": "x"}},
+		"removal":         {second: s{"a": "x", "a.b": "x"}, want: "r2 | go | a: removed"},
+		"earlier removal": {first: s{"a": "x"}, want: "r1 | go | a: removed"},
+		"later wins":      {first: s{"a": "x", "a.b": "x"}, second: s{"a": "y"}, tree: s{"a": "y"}},
+		"earlier loses":   {first: s{"a": "x"}, second: s{"a": "y"}, tree: s{"a": "x"}, want: "r2 | go | a: changed from y to x"},
+		"new demand":      {second: s{"a": "x"}, tree: s{"a": "x", "a.b" + required: "x"}, want: "r2 | go | a.b: is now required"},
+		"new block":       {tree: s{"a": "x", "a.b" + required: "x"}},
+		"dropped demand":  {second: s{"a": "x", "a.b" + required: "x"}, tree: s{"a": "x"}},
+		"exception":       {first: s{"a": "x", "bc": "x"}, exceptions: "r1 | go | a, b* | reason"},
+		"stale exception": {second: s{"a": "x"}, exceptions: "r1 | go | a | reason", want: "stale exception r1 | go | a: delete it\nr2 | go | a: removed"},
+		"no reason":       {exceptions: "r1 | go | a | ", want: `invalid exception "r1 | go | a |"; want RELEASE | SURFACE | NAMES | REASON`},
+	} {
+		found := differences([]string{"r1", "r2"}, []s{c.first, c.second}, c.tree)
+		if got := strings.Join(judge("go", found, c.exceptions), "\n"); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
