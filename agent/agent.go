@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/coordinate"
 	"github.com/gossip/gossip/agent/internal/core"
@@ -82,6 +83,7 @@ type Agent struct {
 	history      *history.History // events of each member
 	peers        *peer.Peer       // requests to and from other agents
 	kv           *entries.Store
+	catalog      *catalog.Catalog
 	services     *registry.Registry // of this agent
 	rpc          *rpc.Server
 	rpcAddr      string

@@ -1,56 +1,86 @@
 package agent
 
 import (
-	"encoding/json"
-	"reflect"
+	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// TestParseInstance: a hostile member cannot publish texts that would be dangerous in a configuration file or on a terminal.
-func TestParseInstance(t *testing.T) {
-	t.Parallel()
-	good := service.Instance{
-		ID: "web:1", Name: "web", Address: "10.0.0.1", Port: 80, Tags: []string{"v2"}, Meta: map[string]string{"a": "b"}, Weight: 100,
-		Status: service.Critical, Since: time.Unix(1_800_000_000, 0).UTC(), Output: "check: refused",
+// Agents return that have forgotten the others. No instance of the others disappears.
+func TestReturnAfterReconnectTimeout(t *testing.T) {
+	for _, away := range []int{1, 3} {
+		t.Run(fmt.Sprint(away), func(t *testing.T) {
+			short := func(cfg *Config) { cfg.ReconnectTimeout = time.Minute }
+			withServices(t, 3+away, short, func(t *testing.T, b *bubble) {
+				for i := range 3 {
+					eachRevision(b.nth(i), func(snap *view.Snapshot) {
+						for owner := range 3 {
+							if webStatus(snap, owner) != "passing" {
+								t.Errorf("%s lacks the instance of agent %d at revision %d", snap.Local, owner, snap.Rev)
+							}
+						}
+					})
+				}
+				b.net.Partition(func(a netip.AddrPort) int { return max(0, a.Addr().Compare(nthAddr(2).Addr())) })
+				time.Sleep(12 * time.Minute)
+				b.net.Partition(func(netip.AddrPort) int { return 0 })
+				b.sees(3+away, everyone, 10*time.Minute)
+				time.Sleep(time.Minute)
+				for name, a := range b.agents {
+					for owner := range 3 + away {
+						if webStatus(a.View().Load(), owner) != "passing" {
+							t.Errorf("%s lacks the instance of agent %d", name, owner)
+						}
+					}
+				}
+			})
+		})
 	}
-	parse := func(change func(*service.Instance)) (service.Instance, error) {
-		i := good
-		change(&i)
-		value, err := json.Marshal(i)
-		if err != nil {
-			t.Fatal(err)
+}
+
+func TestServicesHaveTheirOwnBudget(t *testing.T) {
+	withServices(t, 2, func(cfg *Config) { cfg.KVLimit = 1 }, func(t *testing.T, b *bubble) {
+		tags := strings.Repeat(`"`+strings.Repeat("x", 250)+`",`, 99) + `"x"`
+		for i := range 100 {
+			if err := b.register(0, fmt.Sprintf(`{"name": "s%d", "tags": [%s]}`, i, tags)); err != nil {
+				t.Fatal(err)
+			}
 		}
-		return parseInstance(i.ID, value)
-	}
-	if got, err := parse(func(*service.Instance) {}); err != nil || !reflect.DeepEqual(got, good) {
-		t.Errorf("got %+v, %v, want %+v", got, err, good)
-	}
-	for name, change := range map[string]func(*service.Instance){
-		"ID":      func(i *service.Instance) { i.ID = "../../etc" },
-		"name":    func(i *service.Instance) { i.Name = "web\n  server evil 10.0.0.9" },
-		"address": func(i *service.Instance) { i.Address = "10.0.0.1 check; del" },
-		"tag":     func(i *service.Instance) { i.Tags = []string{"\x1b[31m"} },
-		"meta":    func(i *service.Instance) { i.Meta = map[string]string{"a": "b\nc"} },
-		"status":  func(i *service.Instance) { i.Status = "\x1b]0;title\x07" },
-	} {
-		if got, err := parse(change); err == nil {
-			t.Errorf("%s: accepted %+v", name, got)
+		b.failCheck(0)
+		b.write(nthName(0), "key", "value")
+		time.Sleep(5 * time.Second)
+		snap := b.nth(1).View().Load()
+		if m, _ := snap.Member(nthName(0)); len(m.Registered) != 101 || webStatus(snap, 0) != "critical" {
+			t.Errorf("%d of 101 instances arrived, and web is %s", len(m.Registered), webStatus(snap, 0))
 		}
-	}
-	got, err := parse(func(i *service.Instance) { i.Output = "\x1b[31m" + strings.Repeat("long\n", 10_000) })
-	if err != nil || strings.ContainsAny(got.Output, "\x1b\n") || len(got.Output) > maxPublished {
-		t.Errorf("got an output of %d bytes, %v: %.40q", len(got.Output), err, got.Output)
-	}
-	for version, ok := range map[string]bool{"1": true, "2": false} {
-		if _, err := parseInstance("web", []byte(`{"name":"web","status":"passing","format":`+version+`}`)); (err == nil) != ok {
-			t.Errorf("format %s: got %v", version, err)
+		if got := b.nth(1).Stats()["kv"]["entries"]; got != "1" {
+			t.Errorf("%s entries are counted, want 1", got)
 		}
-	}
-	if _, err := parseInstance("web", []byte("{")); err == nil {
-		t.Error("damaged JSON is accepted")
-	}
+	})
+}
+
+func TestFailedMemberOutlivesRestarts(t *testing.T) {
+	dir := t.TempDir()
+	change := func(cfg *Config) { cfg.DataDir, cfg.ReconnectTimeout = dir, 4*time.Minute }
+	withServices(t, 3, change, func(t *testing.T, b *bubble) {
+		b.stop(nthName(2))
+		for i := range 2 {
+			time.Sleep(time.Minute)
+			b.stop(nthName(i))
+			b.startNth(i, change)
+		}
+		for _, want := range []string{"failed", "unknown"} {
+			time.Sleep(90 * time.Second)
+			for name := range b.agents {
+				got, stored := b.status(name, nthName(2)), strings.Contains(b.entries(name), nthName(2))
+				if got != want || stored != (want == "failed") {
+					t.Errorf("%s: the member is %s, want %s; its instance is stored: %t", name, got, want, stored)
+				}
+			}
+		}
+	})
 }

@@ -57,5 +57,5 @@ func (a *Agent) forget(node string) {
 	if a.coordinates != nil {
 		a.coordinates.Forget(node)
 	}
-	a.kv.Bury(serviceKey(node, ""))
+	a.catalog.Forget(node)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
@@ -32,6 +33,10 @@ func (a *Agent) openKV() error {
 		return err
 	}
 	a.onStop("entries", a.kv.Stop)
+	a.catalog = catalog.New(catalog.Config{
+		Self: a.cfg.NodeName, Store: a.kv, View: a.view, OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
+	})
+	a.life.Every(catalog.SweepInterval, a.catalog.Sweep)
 	a.trustTracker.setReview(func(members []*view.Member, c *view.Confidence) { a.kv.Review(members, a.joins.Load() > 0, c) })
 	return nil
 }

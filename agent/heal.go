@@ -215,7 +215,7 @@ func (a *Agent) known() knownMembers {
 		port:  uint16(a.gossip.BindPort()),
 	}
 	for _, m := range members {
-		k.names[m.Name] = true
+		k.names[m.Name] = !m.Restored() || m.Status != view.StatusFailed // these may be starting, too
 		if m.Status == view.StatusAlive || m.Status == view.StatusLeaving {
 			k.alive++
 			k.addrs[m.AddrPort()] = true

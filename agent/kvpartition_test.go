@@ -163,7 +163,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 		services("web passing")
 
 		// Another member cannot take the service over.
-		key := serviceKey("n2", "web")
+		key := "_service/n2/web"
 		forged := *b.agents["n0"].kv.Get(key)
 		forged.Version, forged.Writer = forged.Version+1000, "n1"
 		e, err := kv.Decode(forged.Append(nil))

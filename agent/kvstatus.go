@@ -86,7 +86,7 @@ func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KV
 	}
 	var theirs entries.Status
 	if err := json.Unmarshal(reply.Body, &theirs); err != nil {
-		m.Status = api.KVUnknown
+		m.Status = api.KVSilent
 		return true
 	}
 	own := a.kv.Status(req.Key)

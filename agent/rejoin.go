@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -193,6 +194,7 @@ func (a *Agent) recordUnseen(started time.Time) {
 	failed := &event.Member{Kind: event.TypeMemberFailed}
 	for _, m := range a.last {
 		if _, seen := snap.Member(m.name); !seen && m.status == view.StatusAlive {
+			a.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
 			failed.Members = append(failed.Members, &view.Member{
 				Name: m.name, Addr: m.addr.Addr(), Port: m.addr.Port(), Status: view.StatusFailed,
 			})

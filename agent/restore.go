@@ -160,5 +160,10 @@ func (a *Agent) openSnapshot(path string) error {
 		a.synced.Store(false)
 	}
 	a.trustTracker.restore(now, a.last.known(now, a.cfg.ReconnectTimeout))
+	for _, m := range a.last {
+		if m.status == view.StatusFailed {
+			a.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
+		}
+	}
 	return nil
 }

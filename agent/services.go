@@ -15,7 +15,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
-	"github.com/gossip/gossip/agent/internal/kv"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -33,14 +32,7 @@ func (a *Agent) servicesFile() string {
 
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
-	cfg := registry.Config{Path: a.servicesFile(), Publish: a.publishServices, Log: a.logs.Logger("services")}
-	a.kv.Each(serviceKey(a.cfg.NodeName, ""), "", func(e *kv.Entry) bool {
-		var before service.Instance
-		if !e.Deleted && checkInstanceFormat(e.Value) == nil && json.Unmarshal(e.Value, &before) == nil {
-			cfg.Before = append(cfg.Before, before)
-		}
-		return true
-	})
+	cfg := registry.Config{Path: a.servicesFile(), Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services")}
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
 		Log: cfg.Log,
@@ -59,19 +51,8 @@ func (a *Agent) startServices() {
 	a.services.Configure(a.cfg.Services, a.cfg.Checks)
 	a.checkRuns = checks.Runs
 	a.services.Start(checks)
-	a.catalog()
-	a.spawn(func() {
-		tick := time.NewTicker(expireServices)
-		defer tick.Stop()
-		for {
-			select {
-			case now := <-tick.C:
-				a.services.Expire(now)
-			case <-a.life.Done():
-				return
-			}
-		}
-	})
+	a.services.Republish() // also without services, to withdraw those of earlier runs
+	a.life.Every(expireServices, a.services.Expire)
 }
 
 // Services returns the services of this agent.

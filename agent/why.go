@@ -62,7 +62,7 @@ func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, e
 		mark := snap.Marks.Of(m.Name)
 		resp = api.WhyResponse{
 			Known: true, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since.UTC(),
-			Note: mark.Reason, Damped: mark.Suppressed, Until: mark.Until.UTC(), Serf: !m.RunsGossip(),
+			Note: mark.Reason, Damped: mark.Suppressed, Until: mark.Until.UTC(), Serf: !m.RunsGossip() && !m.Restored(),
 			Services: m.Registered,
 		}
 	}

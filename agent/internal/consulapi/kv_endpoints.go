@@ -59,7 +59,7 @@ func (s *Server) kvGet(q *query) (answer, error) {
 		}
 	} else {
 		s.cfg.Entries.Each(q.arg, "", func(e *kv.Entry) bool {
-			if !e.Deleted && (!kv.Reserved(e.Key) || kv.Reserved(q.arg)) {
+			if !e.Deleted && !kv.Hidden(q.arg, e.Key) {
 				entries = append(entries, e)
 			}
 			return true
@@ -104,7 +104,7 @@ func (p *prefixes) index(store kv.Reader, prefix string) uint64 {
 	defer p.mu.Unlock()
 	var now prefixState
 	store.Each(prefix, "", func(e *kv.Entry) bool {
-		if !e.Deleted {
+		if !e.Deleted && !kv.Hidden(prefix, e.Key) {
 			now.versions += uint64(e.Version)
 		}
 		return true

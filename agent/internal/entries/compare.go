@@ -110,10 +110,11 @@ func (s *Store) record(member string, c kv.Compared, err error) {
 	for _, catchUp := range followers {
 		catchUp()
 	}
+	stats := s.Stats()
 	s.mu.Lock()
 	r := &s.readiness
 	complete, was := r.complete, r.stalled
-	r.compared(time.Now(), s.cfg.View.Load().Members, member, c, err)
+	r.compared(time.Now(), s.cfg.View.Load().Members, member, c, stats.Size > stats.Limit, err)
 	stalled := r.stalled
 	s.mu.Unlock()
 	switch {
@@ -156,4 +157,12 @@ func (s *Store) Ready() error {
 		return errors.New(c.Distrust())
 	}
 	return nil
+}
+
+var errNoSpace = errors.New("entries of other members do not fit into the store of this agent; raise its kv_limit")
+
+func (s *Store) lacksSpace() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.readiness.full
 }

@@ -204,6 +204,7 @@ func (s *Store) Info() map[string]string {
 		"entries":         strconv.Itoa(store.Entries),
 		"tombstones":      strconv.Itoa(store.Tombstones),
 		"size":            strconv.Itoa(store.Size),
+		"services_size":   strconv.Itoa(store.ReservedSize),
 		"limit":           strconv.Itoa(store.Limit),
 		"digest":          store.Digest.String(),
 		"conflicts":       strconv.FormatUint(store.Conflicts, 10),

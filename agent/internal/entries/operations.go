@@ -139,10 +139,6 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 	return out
 }
 
-// hidden reports whether a key is left out of a list. The agents' own keys are listed only if the
-// prefix selects them.
-func hidden(prefix, key string) bool { return kv.Reserved(key) && !kv.Reserved(prefix) }
-
 // List reads entries. Until the store is ready, it returns only single entries that exist, and lists
 // of a saved store that are not empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
@@ -150,6 +146,9 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	resp := s.list(req)
 	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored) {
 		return api.KVListResponse{}, unready
+	}
+	if (req.Prefix || len(resp.Entries) == 0) && !kv.Reserved(req.Key) && s.lacksSpace() {
+		return api.KVListResponse{}, errNoSpace
 	}
 	return resp, nil
 }
@@ -170,7 +169,7 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	}
 	size := 0
 	s.kv.Each(req.Key, req.After, func(e *kv.Entry) bool {
-		if e.Deleted || hidden(req.Key, e.Key) {
+		if e.Deleted || kv.Hidden(req.Key, e.Key) {
 			return true
 		}
 		if size += len(e.Key) + 100; !req.NoData {
@@ -201,14 +200,16 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 	w := s.kv.Watch(req.Prefix)
 	w.MaxBytes = maxKVResponse
 	w.Continue(req.Position)
-	changes, all, _ := w.Next(ctx) // the error means that the time is over
-	resp.Position = w.Position()
-	if resp.Resync = all; all {
-		return resp, nil
-	}
-	for _, e := range changes {
-		if !hidden(req.Prefix, e.Key) {
-			resp.Changes = append(resp.Changes, ToAPI(e, true))
+	for len(resp.Changes) == 0 {
+		changes, all, over := w.Next(ctx)
+		resp.Position, resp.Resync = w.Position(), all
+		if all || over != nil {
+			break
+		}
+		for _, e := range changes {
+			if !kv.Hidden(req.Prefix, e.Key) {
+				resp.Changes = append(resp.Changes, ToAPI(e, true))
+			}
 		}
 	}
 	return resp, nil
@@ -245,3 +246,6 @@ func (s *Store) WriteReserved(writes ...kv.Write) error {
 // Bury deletes the entries below a prefix on behalf of a writer that is gone. All agents create the
 // same tombstones, so they are not pushed.
 func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }
+
+// Resend pushes an entry that came by a comparison, so that its writer soon learns of it.
+func (s *Store) Resend(e *kv.Entry) { s.spread(e) }

@@ -51,8 +51,8 @@ func (r *readiness) isPeer(m *view.Member) bool {
 
 func (r *readiness) finish() { r.complete, r.fetched, r.seen = true, nil, nil }
 
-// compared records the result of a comparison.
-func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, err error) {
+// compared records the result of a comparison. crowded means that the store is above its limit.
+func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
 	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock)
 	if !r.complete {
 		r.fetched[member] = r.fetched[member] || err == nil || storeless
@@ -62,7 +62,7 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
-		r.full = c.Rejected > 0 || r.full && c.Partial
+		r.full = c.Rejected > 0 || r.full && c.Partial && crowded
 		if !c.Partial {
 			r.finish()
 		}

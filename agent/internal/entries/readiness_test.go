@@ -51,7 +51,7 @@ func TestReadiness(t *testing.T) {
 				members[name].Status = view.StatusFailed
 			default:
 				err := map[string]error{"silent": peer.ErrNoAnswer, "storeless": peer.ErrUnknownKind}[what]
-				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, err)
+				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, err)
 			}
 			c = view.Confidence{Confidence: api.Confidence{Synced: true}}
 			r.review(now, slices.Collect(maps.Values(members)), strings.HasPrefix(step, "join"), &c)

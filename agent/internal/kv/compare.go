@@ -88,10 +88,11 @@ func (s *Store) SetPresence(p Presence) {
 
 // The first byte of a question.
 const (
-	askDigest  = 1 // digest
-	askBuckets = 2 // digests of all buckets
-	askEntries = 3 // since, then buckets with the hashes of their entries
-	askValues  = 4 // hashes and keys of entries
+	askDigest   = 1 // digest
+	askBuckets  = 2 // digests of all buckets
+	askEntries  = 3 // since, then buckets with the hashes of their entries
+	askValues   = 4 // hashes and keys of entries
+	askReserved = 5 // askEntries for reserved keys only; earlier releases refuse it
 )
 
 const (
@@ -136,8 +137,8 @@ func (s *Store) Answer(now time.Time, question []byte, limit int) (answer []byte
 	case askBuckets:
 		answer, err = s.differing(&d)
 		return answer, false, err
-	case askEntries:
-		return s.lacking(now, &d, limit)
+	case askEntries, askReserved:
+		return s.lacking(now, op[0], &d, limit)
 	case askValues:
 		answer, err = s.values(&d, limit)
 		return answer, false, err
@@ -188,7 +189,7 @@ func (s *Store) differing(d *decoder) ([]byte, error) {
 
 // lacking returns the entries that the other agent lacks, the number of buckets for which that is complete, and the hashes
 // that this store does not have.
-func (s *Store) lacking(now time.Time, d *decoder, limit int) (answer []byte, behind bool, err error) {
+func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer []byte, behind bool, err error) {
 	since := d.time()
 	theirs := make(map[uint8]map[uint64]bool)
 	var order []uint8
@@ -206,7 +207,7 @@ func (s *Store) lacking(now time.Time, d *decoder, limit int) (answer []byte, be
 		order = append(order, bucket)
 	}
 	outdated := s.outdated(now, since)
-	mine := s.byBucket(order)
+	mine := s.byBucket(op, order)
 	var entries []byte
 	done := 0
 	var unknown []byte
@@ -240,15 +241,15 @@ func (s *Store) lacking(now time.Time, d *decoder, limit int) (answer []byte, be
 	return append(answer, entries...), len(unknown) > 0, nil
 }
 
-// byBucket returns the entries of some buckets.
-func (s *Store) byBucket(buckets []uint8) map[uint8][]*Entry {
+// byBucket returns the entries of some buckets that a question is about.
+func (s *Store) byBucket(op byte, buckets []uint8) map[uint8][]*Entry {
 	out := make(map[uint8][]*Entry, len(buckets))
 	for _, b := range buckets {
 		out[b] = nil
 	}
 	s.Each("", "", func(e *Entry) bool {
 		b := e.bucket()
-		if list, ok := out[b]; ok {
+		if list, ok := out[b]; ok && (op != askReserved || Reserved(e.Key)) {
 			out[b] = append(list, e)
 		}
 		return true
@@ -330,9 +331,14 @@ func (s *Store) fetch(now, since time.Time, ask Ask, c *Compared) error {
 		return err
 	}
 	outdated := s.outdated(now, since)
-	for len(buckets) > 0 && c.Rejected == 0 {
-		question := appendTime([]byte{askEntries}, s.Presence().Since)
-		mine := s.byBucket(buckets)
+	refused := false
+	for len(buckets) > 0 {
+		op := byte(askEntries)
+		if c.Rejected > 0 && !refused { // reserved keys have a budget of their own
+			op = askReserved
+		}
+		question := appendTime([]byte{op}, s.Presence().Since)
+		mine := s.byBucket(op, buckets)
 		asked := 0
 		for ; asked < len(buckets) && len(question) < questionSize; asked++ {
 			b := buckets[asked]
@@ -342,6 +348,10 @@ func (s *Store) fetch(now, since time.Time, ask Ask, c *Compared) error {
 			}
 		}
 		answer, err := ask(question)
+		if err != nil && op == askReserved {
+			refused = true
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -395,20 +405,30 @@ func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done i
 	for ; len(sums) >= 8; sums = sums[8:] {
 		unknown[binary.BigEndian.Uint64(sums)] = true
 	}
-	var entries, announced []*Entry
+	var entries, announced, ofAgents []*Entry
 	for len(d.rest) > 0 {
 		one := decoder{rest: d.bytes(uint64(len(answer)))}
 		e, withoutValue := one.entry()
 		if d.bad || one.bad {
 			return 0, nil, ErrDamaged
 		}
-		if withoutValue && e.Version <= latest(now) {
-			announced = append(announced, e)
-		} else {
+		switch {
+		case !withoutValue || e.Version > latest(now):
 			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
+		case Reserved(e.Key):
+			ofAgents = append(ofAgents, e)
+		default:
+			announced = append(announced, e)
 		}
 	}
 	c.add(s.Merge(now, entries...))
+	err = s.Fetch(ofAgents, ask, func(entries []*Entry) bool {
+		c.add(s.Merge(now, entries...))
+		return true
+	})
+	if err != nil || c.Rejected > 0 {
+		return done, unknown, err
+	}
 	return done, unknown, s.Fetch(announced, ask, func(entries []*Entry) bool {
 		c.add(s.Merge(now, entries...))
 		return c.Rejected == 0

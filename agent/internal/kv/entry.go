@@ -22,6 +22,10 @@ const reserved = "_"
 // Reserved reports whether only the agent itself may write a key.
 func Reserved(key string) bool { return strings.HasPrefix(key, reserved) }
 
+// Hidden reports whether a key is left out of a list. The agents' own keys are listed only if the
+// prefix selects them.
+func Hidden(prefix, key string) bool { return Reserved(key) && !Reserved(prefix) }
+
 // An Entry is one key with its value, or a tombstone: the record of a deletion. Entries are immutable.
 type Entry struct {
 	Key     string
@@ -38,6 +42,10 @@ type Entry struct {
 
 	sum uint64 // hash of all that identifies the entry
 }
+
+// Buried reports whether an entry with a reserved key is a tombstone of Store.Bury, and so the
+// opinion of another agent. A deletion by the writer itself skips at least one version.
+func (e *Entry) Buried() bool { return e.Deleted && e.Version == e.Previous+1 && Reserved(e.Key) }
 
 // seal completes an entry. It must not change afterwards.
 func (e *Entry) seal() *Entry {

@@ -50,3 +50,6 @@ func (s *Store) History(key string) []*Entry {
 	})
 	return out
 }
+
+// inHistory reports whether a value is kept after it was overwritten.
+func (e *Entry) inHistory() bool { return !e.Deleted && !Reserved(e.Key) }

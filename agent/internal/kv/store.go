@@ -14,7 +14,7 @@ import (
 type Config struct {
 	// Writer is the node name of this agent.
 	Writer string
-	// Limit is the size of the store in bytes, tombstones and overhead included, above which writes of this agent are
+	// Limit is the size of the users' entries in bytes, tombstones and overhead included, above which writes of this agent are
 	// rejected. Entries of other agents are accepted up to twice the limit, so that agents that write at the same time
 	// stay equal.
 	Limit int
@@ -28,17 +28,16 @@ type Config struct {
 type Store struct {
 	cfg Config
 
-	mu       sync.RWMutex
-	tree     *btree.BTreeG[*Entry] // by key
-	last     Version               // the newest version seen
-	buckets  [Buckets]uint64       // sum of the hashes of the entries in each bucket
-	size     int
-	live     int     // entries that are no tombstones
-	expired  Version // the newest forgotten tombstone
-	presence Presence
-	old      superseded
-	changes  changeLog
-	lost     uint64 // values overwritten by agents that did not know them
+	mu            sync.RWMutex
+	tree          *btree.BTreeG[*Entry] // by key
+	last          Version               // the newest version seen
+	buckets       [Buckets]uint64       // sum of the hashes of the entries in each bucket
+	users, agents usage                 // of ordinary and of reserved keys
+	expired       Version               // the newest forgotten tombstone
+	presence      Presence
+	old           superseded
+	changes       changeLog
+	lost          uint64 // values overwritten by agents that did not know them
 }
 
 // Reader is a Store without the methods that change it.
@@ -110,18 +109,23 @@ func (s *Store) Write(now time.Time, writes ...Write) ([]*Entry, error) {
 	if e := s.Frozen(); e != nil {
 		return nil, fmt.Errorf("%w; frozen by %q at %s: %.200q", ErrFrozen, e.Writer, e.Version.Time().Format(time.RFC3339), e.Value)
 	}
-	return s.write(now, s.cfg.Limit, writes)
+	return s.write(now, writes)
 }
 
 // WriteReserved is Write for keys of the agent itself. It works in a frozen store, too, and in one that users have filled.
 func (s *Store) WriteReserved(now time.Time, writes ...Write) ([]*Entry, error) {
-	return s.write(now, 2*s.cfg.Limit, writes)
+	for _, w := range writes {
+		if err := CheckKey(w.Key); err != nil {
+			return nil, err
+		}
+	}
+	return s.write(now, writes)
 }
 
-func (s *Store) write(now time.Time, limit int, writes []Write) ([]*Entry, error) {
+func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last >= maxVersion-Version(len(writes)) {
+	if s.last >= maxVersion-Version(2*len(writes)) {
 		return nil, errClock
 	}
 	entries := make([]*Entry, 0, len(writes))
@@ -134,25 +138,31 @@ func (s *Store) write(now time.Time, limit int, writes []Write) ([]*Entry, error
 		if err := w.check(old); err != nil {
 			return nil, err
 		}
-		if w.Delete && (old == nil || old.Deleted) {
+		if w.Delete && (old == nil || old.Deleted && !old.Buried()) {
 			continue
+		}
+		if w.Delete && Reserved(w.Key) {
+			last = max(last, old.Version+1) // see Entry.Buried
 		}
 		last = next(last, now, s.cfg.Writer)
 		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
 			e.Value, e.Flags = w.Value, w.Flags
 		}
-		need += e.size()
+		if !Reserved(e.Key) {
+			need += growth(old, e)
+		} else if !s.fits(old, e) {
+			return nil, ErrReservedFull
+		}
 		if old != nil {
 			e.Previous = old.Version
-			need -= old.size()
 			if !old.Deleted {
 				e.Created = old.Created
 			}
 		}
 		entries = append(entries, e.seal())
 	}
-	if free := limit - s.size; need > 0 && need > free {
+	if free := s.cfg.Limit - s.users.size; need > 0 && need > free {
 		return nil, &FullError{Need: need, Free: max(0, free)}
 	}
 	for _, e := range entries {
@@ -202,17 +212,17 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 			continue
 		}
 		if !e.newer(old) {
-			if old.Previous < e.Version && !e.Deleted && !s.old.has(e) {
+			if old.Previous < e.Version && e.inHistory() && !s.old.has(e) {
 				m.Lost = append(m.Lost, e)
 				s.old.add(e)
 			}
 			continue
 		}
-		if s.size+e.size() > 2*s.cfg.Limit {
+		if !s.fits(old, e) {
 			m.Rejected++
 			continue
 		}
-		if old != nil && e.Previous < old.Version && !old.Deleted {
+		if old != nil && e.Previous < old.Version && old.inHistory() {
 			m.Lost = append(m.Lost, old)
 		}
 		s.put(e)
@@ -234,7 +244,7 @@ func (s *Store) Load(entries ...*Entry) {
 
 // put adds an entry that is newer than the present one. The caller holds mu, as for all methods with small letters.
 func (s *Store) put(e *Entry) {
-	if old := s.replace(e); old != nil && !old.Deleted {
+	if old := s.replace(e); old != nil && old.inHistory() {
 		s.old.add(old)
 	}
 	s.changes.add(e)
@@ -257,10 +267,11 @@ func (s *Store) remove(e *Entry) {
 
 func (s *Store) count(e *Entry, n int) {
 	s.buckets[e.bucket()] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
-	s.size += n * e.size()
-	if !e.Deleted {
-		s.live += n
+	u := &s.users
+	if Reserved(e.Key) {
+		u = &s.agents
 	}
+	u.add(e, n)
 }
 
 func (s *Store) get(key string) *Entry {
@@ -294,7 +305,9 @@ func (s *Store) each(prefix, after string, f func(*Entry) bool) {
 func (s *Store) Index(prefix string) Version {
 	index := Version(1)
 	s.Each(prefix, "", func(e *Entry) bool {
-		index = max(index, e.Version)
+		if !Hidden(prefix, e.Key) {
+			index = max(index, e.Version)
+		}
 		return true
 	})
 	s.mu.RLock()
@@ -336,6 +349,7 @@ func (s *Store) Expire(now time.Time) []*Entry {
 type Stats struct {
 	Entries, Tombstones int
 	Size, Limit         int // bytes, overhead included
+	ReservedSize        int // of reserved keys, which the fields above leave out
 	Digest              Digest
 	Newest              Version
 	Conflicts           uint64 // values overwritten by agents that did not know them
@@ -346,8 +360,9 @@ func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return Stats{
-		Entries: s.live, Tombstones: s.tree.Len() - s.live, Size: s.size, Limit: s.cfg.Limit,
-		Digest: s.digest(), Newest: s.last, Conflicts: s.lost,
+		Entries: s.users.live, Tombstones: s.users.tombstones, Size: s.users.size, Limit: s.cfg.Limit,
+		ReservedSize: s.agents.size,
+		Digest:       s.digest(), Newest: s.last, Conflicts: s.lost,
 	}
 }
 

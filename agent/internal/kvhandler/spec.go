@@ -65,7 +65,7 @@ func Split(texts []string) (specs []Spec, others []string, err error) {
 // matches reports whether the handler runs for a key. The agents' own keys need a prefix of their own.
 func (s Spec) matches(key string) bool {
 	for _, prefix := range s.Prefixes {
-		if strings.HasPrefix(key, prefix) && (!kv.Reserved(key) || kv.Reserved(prefix)) {
+		if strings.HasPrefix(key, prefix) && !kv.Hidden(prefix, key) {
 			return true
 		}
 	}

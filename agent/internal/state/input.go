@@ -112,27 +112,35 @@ type (
 	// Restore advances the clocks past those of the previous run. Events and queries up to these
 	// times are then ignored. It must be the first input.
 	Restore struct{ Member, Event, Query lamport.Time }
+	// RestoreFailed lists a member of the previous run as failed, unless more is known about it. It
+	// has no tags and no versions, and causes no event.
+	RestoreFailed struct {
+		Name  string
+		Addr  netip.AddrPort
+		Since time.Time
+	}
 	// Tick does the work that is due at this time.
 	Tick struct{}
 )
 
-func (NodeJoin) isInput()     {}
-func (NodeUpdate) isInput()   {}
-func (NodeLeave) isInput()    {}
-func (NameConflict) isInput() {}
-func (Probed) isInput()       {}
-func (Receive) isInput()      {}
-func (RemoteState) isInput()  {}
-func (RemoteClocks) isInput() {}
-func (Joined) isInput()       {}
-func (LeaveBegin) isInput()   {}
-func (LeaveDone) isInput()    {}
-func (Shutdown) isInput()     {}
-func (ForceLeave) isInput()   {}
-func (UserEvent) isInput()    {}
-func (Query) isInput()        {}
-func (QueryCancel) isInput()  {}
-func (Respond) isInput()      {}
-func (LocalTags) isInput()    {}
-func (Restore) isInput()      {}
-func (Tick) isInput()         {}
+func (NodeJoin) isInput()      {}
+func (NodeUpdate) isInput()    {}
+func (NodeLeave) isInput()     {}
+func (NameConflict) isInput()  {}
+func (Probed) isInput()        {}
+func (Receive) isInput()       {}
+func (RemoteState) isInput()   {}
+func (RemoteClocks) isInput()  {}
+func (Joined) isInput()        {}
+func (LeaveBegin) isInput()    {}
+func (LeaveDone) isInput()     {}
+func (Shutdown) isInput()      {}
+func (ForceLeave) isInput()    {}
+func (UserEvent) isInput()     {}
+func (Query) isInput()         {}
+func (QueryCancel) isInput()   {}
+func (Respond) isInput()       {}
+func (LocalTags) isInput()     {}
+func (Restore) isInput()       {}
+func (RestoreFailed) isInput() {}
+func (Tick) isInput()          {}

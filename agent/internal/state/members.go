@@ -169,6 +169,16 @@ func (s *State) addMember(n Node) *member {
 	return m
 }
 
+func (s *State) restoreFailed(in RestoreFailed) {
+	_, known := s.members.byName[in.Name]
+	_, left := s.tombstones[in.Name]
+	if known || left || s.now.Sub(in.Since) >= s.cfg.ReconnectTimeout {
+		return
+	}
+	n := Node{Name: in.Name, Addr: in.Addr.Addr(), Port: in.Addr.Port()}
+	s.members.insert(&member{pub: s.describe(n, view.StatusFailed, nil), leaveTime: in.Since})
+}
+
 func (s *State) refresh(m *member, n Node, status view.Status) {
 	pub := s.describe(n, status, m)
 	m.meta = n.Meta

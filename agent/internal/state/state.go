@@ -160,6 +160,8 @@ func (s *State) step(in Input) error {
 		s.tags = in.Tags
 	case Restore:
 		s.restore(in)
+	case RestoreFailed:
+		s.restoreFailed(in)
 	case Tick:
 		s.tick()
 	}

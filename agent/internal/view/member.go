@@ -70,6 +70,9 @@ const GossipVersion = 6
 // RunsGossip reports whether the member runs a gossip agent and not Serf.
 func (m *Member) RunsGossip() bool { return m.DelegateMax >= GossipVersion }
 
+// Restored reports whether the member is known only from before a restart, by name and address.
+func (m *Member) Restored() bool { return m.Status != StatusAlive && m.DelegateMax == 0 }
+
 // Instances returns all services that the member offers, registered ones and those of its tags. The error names tags that cannot
 // be read; the other instances are returned nevertheless.
 func (m *Member) Instances() ([]service.Instance, error) {

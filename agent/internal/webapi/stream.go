@@ -55,7 +55,7 @@ func member(snap *view.Snapshot, m *view.Member) Member {
 	mark := snap.Marks.Of(m.Name)
 	out := Member{
 		Name: m.Name, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since, Note: mark.Reason,
-		Flapping: mark.Suppressed, Tags: m.Tags, Services: []service.Instance{}, Serf: !m.RunsGossip(), Protocol: m.DelegateCur,
+		Flapping: mark.Suppressed, Tags: m.Tags, Services: []service.Instance{}, Serf: !m.RunsGossip() && !m.Restored(), Protocol: m.DelegateCur,
 	}
 	if services, _ := m.Instances(); services != nil { // the DNS server logs tags that cannot be read
 		out.Services = services

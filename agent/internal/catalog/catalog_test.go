@@ -1,0 +1,117 @@
+package catalog
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// member is a catalog with a store whose entries the test carries to others.
+type member struct {
+	*kv.Store
+	*Catalog
+}
+
+func (m *member) Resend(*kv.Entry)   {}
+func (m *member) Bury(prefix string) { m.Store.Bury(time.Now(), prefix) }
+
+func (m *member) WriteReserved(writes ...kv.Write) error {
+	_, err := m.Store.WriteReserved(time.Now(), writes...)
+	return err
+}
+
+func (m *member) Follow(prefix string, apply func([]*kv.Entry, bool)) func() {
+	w := m.Watch(prefix)
+	return func() { apply(w.Poll()) }
+}
+
+func (m *member) Assess([]*view.Member) view.Assessment {
+	return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: true}}}
+}
+
+// newMember returns a member that sees one member alive for each letter.
+func newMember(name, sees string) *member {
+	m := &member{Store: kv.New(kv.Config{Writer: name, TombstoneTTL: time.Hour})}
+	m.Catalog = New(Config{Self: name, Store: m, View: view.NewStore(name), OrphanTimeout: time.Hour, Log: hclog.NewNullLogger()})
+	var members []*view.Member
+	for _, r := range sees {
+		members = append(members, &view.Member{Name: string(r), Status: view.StatusAlive, DelegateMax: view.GossipVersion})
+	}
+	m.cfg.View.SetAssessor(m)
+	m.cfg.View.Publish(members)
+	return m
+}
+
+func (m *member) pull(from *member) {
+	entries, _ := from.Watch("").Poll()
+	m.Merge(time.Now(), entries...)
+	m.catchUp()
+}
+
+func (m *member) count(node string) int {
+	owner, _ := m.cfg.View.Load().Member(node)
+	return len(owner.Registered)
+}
+
+func web(n, size int) (list []service.Instance) {
+	for i := range n {
+		list = append(list, service.Instance{ID: fmt.Sprint("web", i), Name: "web", Status: service.Passing, Output: strings.Repeat("x", size)})
+	}
+	return list
+}
+
+func TestBurial(t *testing.T) {
+	t.Parallel()
+	for owner, want := range map[string][2]int{"objects": {1, 1}, "confirms": {0, 0}, "is silent": {1, 0}} {
+		a, b, c := newMember("a", "ab"), newMember("b", "ab"), newMember("c", "cd")
+		a.Publish(web(1, 0))
+		b.pull(a)
+		c.pull(a)
+		for _, after := range []time.Duration{0, time.Hour - 1, time.Hour + time.Second} {
+			c.Sweep(time.Unix(1, 0).Add(after))
+			if got := c.Get(serviceKey("a", "web0")).Buried(); got != (after > time.Hour) {
+				t.Errorf("after %v, the entry of an unknown member is buried: %t", after, got)
+			}
+		}
+		if b.pull(c); b.count("a") != 1 {
+			t.Error("a burial removed the instance of a live member")
+		}
+		if owner == "confirms" {
+			a = newMember("a", "ab")
+			a.Publish(nil)
+		}
+		if owner != "is silent" {
+			a.pull(b)
+			b.pull(a)
+		}
+		soon := b.count("a")
+		b.Sweep(time.Now().Add(time.Minute))
+		if got := [2]int{soon, b.count("a")}; got != want {
+			t.Errorf("the owner %s: %v instances at once and later, want %v", owner, got, want)
+		}
+	}
+}
+
+func TestAdmit(t *testing.T) {
+	t.Parallel()
+	a := newMember("a", "a")
+	for _, tt := range []struct {
+		n, size int
+		ok      bool
+	}{{100, 25_000, true}, {400, 25_000, false}, {1, kv.MaxValue - 1000, false}} {
+		if err := a.Admit(web(tt.n, tt.size)); (err == nil) != tt.ok {
+			t.Errorf("%d instances of %d bytes: %v", tt.n, tt.size, err)
+		}
+	}
+	if a.Publish(append(web(1, kv.MaxValue), web(2, 0)[1])); a.count("a") != 1 {
+		t.Error("an instance that is too large holds back another one")
+	}
+}

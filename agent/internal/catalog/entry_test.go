@@ -1,0 +1,58 @@
+package catalog
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+// TestParseInstance: a hostile member cannot publish texts that would be dangerous in a configuration file or on a terminal.
+func TestParseInstance(t *testing.T) {
+	t.Parallel()
+	good := service.Instance{
+		ID: "web:1", Name: "web", Address: "10.0.0.1", Port: 80, Tags: []string{"v2"}, Meta: map[string]string{"a": "b"}, Weight: 100,
+		Status: service.Critical, Since: time.Unix(1_800_000_000, 0).UTC(), Output: "check: refused",
+	}
+	parse := func(change func(*service.Instance)) (service.Instance, error) {
+		i := good
+		change(&i)
+		value, err := json.Marshal(i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return parseInstance(i.ID, value)
+	}
+	if got, err := parse(func(*service.Instance) {}); err != nil || !reflect.DeepEqual(got, good) {
+		t.Errorf("got %+v, %v, want %+v", got, err, good)
+	}
+	for name, change := range map[string]func(*service.Instance){
+		"ID":      func(i *service.Instance) { i.ID = "../../etc" },
+		"name":    func(i *service.Instance) { i.Name = "web\n  server evil 10.0.0.9" },
+		"address": func(i *service.Instance) { i.Address = "10.0.0.1 check; del" },
+		"tag":     func(i *service.Instance) { i.Tags = []string{"\x1b[31m"} },
+		"meta":    func(i *service.Instance) { i.Meta = map[string]string{"a": "b\nc"} },
+	} {
+		if got, err := parse(change); err == nil {
+			t.Errorf("%s: accepted %+v", name, got)
+		}
+	}
+	if got, err := parse(func(i *service.Instance) { i.Status = "\x1b]0;title\x07" }); err != nil || got.Status != service.Critical {
+		t.Errorf("an unknown status became %q, %v", got.Status, err)
+	}
+	got, err := parse(func(i *service.Instance) { i.Output = "\x1b[31m" + strings.Repeat("long\n", 10_000) })
+	if err != nil || strings.ContainsAny(got.Output, "\x1b\n") || len(got.Output) > maxPublished {
+		t.Errorf("got an output of %d bytes, %v: %.40q", len(got.Output), err, got.Output)
+	}
+	for version, ok := range map[string]bool{"1": true, "2": false} {
+		if _, err := parseInstance("web", []byte(`{"name":"web","status":"passing","format":`+version+`}`)); (err == nil) != ok {
+			t.Errorf("format %s: got %v", version, err)
+		}
+	}
+	if _, err := parseInstance("web", []byte("{")); err == nil {
+		t.Error("damaged JSON is accepted")
+	}
+}

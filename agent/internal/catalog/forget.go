@@ -1,0 +1,89 @@
+package catalog
+
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// SweepInterval is the time between two calls of Sweep.
+	SweepInterval = 10 * time.Second
+	// disputeTime is how long a live owner has to answer a burial. Earlier releases never confirm one.
+	disputeTime = 20 * time.Second
+	// orphanMemory is how long entries are buried again that come back from other members.
+	orphanMemory = time.Hour
+)
+
+// Forget reports that a member was removed from the list.
+func (c *Catalog) Forget(node string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.orphans[node] = time.Now()
+}
+
+// dispute reports whether an entry is the burial of an instance whose owner this agent still lists.
+func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
+	if _, known := c.members[node][id]; !known || !e.Buried() {
+		return false
+	}
+	m, listed := c.cfg.View.Load().Member(node)
+	if !listed || m.Status == view.StatusLeft {
+		return false
+	}
+	if c.disputed[e.Key].IsZero() {
+		c.disputed[e.Key] = time.Now().Add(disputeTime)
+		if m.Status == view.StatusAlive {
+			c.cfg.Store.Resend(e)
+		}
+	}
+	return true
+}
+
+// Sweep does the work that depends on time.
+func (c *Catalog) Sweep(now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.unsent {
+		c.writeOwn()
+	}
+	snap := c.cfg.View.Load()
+	c.endDisputes(now, snap)
+	c.buryOrphans(now, snap)
+}
+
+func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
+	changed := map[string]bool{}
+	for key, until := range c.disputed {
+		node, id, _ := serviceOwner(key)
+		switch m, listed := snap.Member(node); {
+		case listed && m.Status == view.StatusFailed:
+			c.disputed[key] = now.Add(disputeTime)
+		case !listed || now.After(until):
+			delete(c.disputed, key)
+			delete(c.members[node], id)
+			changed[node] = true
+		}
+	}
+	c.register(changed)
+}
+
+// buryOrphans deletes the entries of owners that are no members.
+func (c *Catalog) buryOrphans(now time.Time, snap *view.Snapshot) {
+	for node := range c.members {
+		if _, listed := snap.Member(node); !listed && c.orphans[node].IsZero() {
+			c.orphans[node] = now.Add(c.cfg.OrphanTimeout)
+		}
+	}
+	// An agent that has lost all others is more likely the one that is gone.
+	reliable := snap.Confidence.Distrust() == "" && snap.Count(view.StatusAlive) > 1
+	for node, due := range c.orphans {
+		switch _, listed := snap.Member(node); {
+		case listed, c.members[node] == nil && now.Sub(due) > orphanMemory:
+			delete(c.orphans, node)
+		case reliable && !now.Before(due):
+			c.cfg.Store.Bury(serviceKey(node, ""))
+		}
+	}
+}
