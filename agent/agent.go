@@ -72,7 +72,9 @@ type Agent struct {
 	keyring *gossip.Keyring // nil without encryption
 	tags    *tags.Set
 
-	view         *view.Store
+	view            *view.Store
+	startedServices atomic.Pointer[registry.Registry] // for requests of peers, which may arrive earlier
+
 	trustTracker *trustTracker
 	core         *core.Core
 	gossip       *gossip.Gossip

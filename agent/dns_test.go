@@ -34,7 +34,7 @@ func TestServicesInDNS(t *testing.T) {
 	for _, definition := range []string{
 		`{"id": "web-1", "name": "web", "port": 8001, "tags": ["v1"]}`,
 		`{"id": "web-2", "name": "web", "port": 8002, "tags": ["v2"], "address": "10.0.0.9", "weights": {"passing": 3}}`,
-		`{"name": "db", "port": 5432, "address": "db.example.com"}`,
+		`{"name": "db", "port": 5432, "address": "db.invalid"}`,
 		`{"name": "job", "port": 1, "check": {"ttl": "1h"}}`,
 	} {
 		if _, err := b.ServiceRegister(t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)}); err != nil {
@@ -63,7 +63,7 @@ func TestServicesInDNS(t *testing.T) {
 	check("web.service.gossip SRV", "0 21845 8001 dns-b.node.gossip., 0 65535 8002 0a000009.addr.gossip.")
 	check("v2.web.service.gossip SRV", "0 65535 8002 0a000009.addr.gossip.")
 	check("0a000009.addr.gossip", "10.0.0.9")
-	check("db.service.gossip", "db.example.com.")
+	check("db.service.gossip", "db.invalid.")
 	check("job.service.gossip", "")
 	check("web.service.dc1.consul SRV", "1 1 8001 dns-b.node.consul., 1 3 8002 0a000009.addr.consul.")
 	check("_web._v1.service.consul SRV", "1 1 8001 dns-b.node.consul.")

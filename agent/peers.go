@@ -18,6 +18,7 @@ const streamWait = 3 * time.Second
 func (a *Agent) openPeers() {
 	a.peers = peer.New(peer.Config{Self: a.cfg.NodeName, Find: a.findPeer, Log: a.logs.Logger("peer")})
 	a.peers.Handle(peer.KindReceipt, a.answerReceipt)
+	a.peers.Handle(peer.KindUndamp, a.answerUndamp)
 	a.peers.Handle(peer.KindHistory, a.answerHistory)
 	a.peers.Handle(peer.KindHealth, a.answerHealth)
 	a.peers.Handle(peer.KindEvents, a.answerEvents)
@@ -41,7 +42,7 @@ func (a *Agent) startPeers(refusals crash.Refusals) {
 	}
 	detector := &crash.Detector{
 		View: a.view, Network: a.gossip, Refusals: refusals, Peers: a.peers, Kind: peer.KindConnect,
-		Dialed: a.trustTracker.dialed,
+		Dialed: a.trustTracker.dialed, Closed: a.trustTracker.closed,
 	}
 	if !gossip.HasSerfTiming(a.cfg.Profile) {
 		detector.Grace = a.cfg.RestartGrace

@@ -8,19 +8,16 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
 )
-
-// expireServices is how often services are deregistered whose checks stay critical.
-const expireServices = 30 * time.Second
 
 // servicesFile returns the path of the file of the registry, or "" without a data directory.
 func (a *Agent) servicesFile() string {
@@ -32,27 +29,27 @@ func (a *Agent) servicesFile() string {
 
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
-	cfg := registry.Config{Path: a.servicesFile(), Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services")}
+	cfg := registry.Config{
+		Path: a.servicesFile(), Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services"),
+		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.view),
+	}
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
 		Log: cfg.Log,
-		Changed: func(_ string, r check.Result) {
+		Changed: func(string, check.Result) {
 			metrics.IncrCounter([]string{"gossip", "checks", "changed"}, 1)
-			if !r.FlappingUntil.IsZero() {
-				metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
-			}
 			a.services.Refresh()
 		},
-		Alias:        func(id string) service.Status { return a.services.Status(id) },
-		NodeName:     a.cfg.NodeName,
-		FlapHalfLife: a.cfg.FlapHalfLife,
+		Alias:    func(id string) service.Status { return a.services.Status(id) },
+		NodeName: a.cfg.NodeName,
 	})
 	a.onStop("checks", checks.Stop)
 	a.services.Configure(a.cfg.Services, a.cfg.Checks)
 	a.checkRuns = checks.Runs
 	a.services.Start(checks)
 	a.services.Republish() // also without services, to withdraw those of earlier runs
-	a.life.Every(expireServices, a.services.Expire)
+	a.startedServices.Store(a.services)
+	a.spawn(func() { a.services.Run(a.life) })
 }
 
 // Services returns the services of this agent.

@@ -33,6 +33,7 @@ type trustTracker struct {
 
 	mu      sync.Mutex
 	tracker *trust.Tracker
+	hold    trust.Hold
 	heard   func() time.Time // when a packet last came; nil before there is gossip
 	members []*view.Member
 	review  func([]*view.Member, *view.Confidence) // may be nil
@@ -43,7 +44,9 @@ var _ view.Assessor = (*trustTracker)(nil)
 func newTrustTracker(cfg Config, synced func() bool) *trustTracker {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
-	return &trustTracker{synced: synced, tracker: trust.New(trust.Config{Damping: damping}, cfg.NodeName)}
+	return &trustTracker{
+		synced: synced, tracker: trust.New(trust.Config{Damping: damping}, cfg.NodeName), hold: trust.Hold{Limit: cfg.DNSStaleLimit},
+	}
 }
 
 // Assess updates the members and returns their assessment.
@@ -53,7 +56,8 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 	now := time.Now()
 	j.members = members
 	j.tracker.Members(now, members)
-	return j.assess(now)
+	assessment, _ := j.hold.Apply(now, members, j.assess(now)) // the ticks of watchTrust end the holds
+	return assessment
 }
 
 // assess returns the assessment; the caller holds mu.
@@ -110,10 +114,24 @@ func (j *trustTracker) dialed(to netip.AddrPort, err error) {
 	}
 }
 
-func (j *trustTracker) tick() {
+// closed records that the host of a member closed the watch connection.
+func (j *trustTracker) closed() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.tracker.Closed(time.Now())
+}
+
+func (j *trustTracker) undamp(name string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.tracker.Undamp(name)
+}
+
+func (j *trustTracker) tick(healthScore int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.tracker.Tick(time.Now())
+	j.tracker.Health(time.Now(), healthScore)
 }
 
 // probeListener records answered probes of this agent, and probes of other members.
@@ -157,7 +175,7 @@ func (a *Agent) watchTrust() {
 		case <-a.life.Done():
 			return
 		}
-		a.trustTracker.tick()
+		a.trustTracker.tick(a.gossip.HealthScore())
 		a.view.Reassess()
 		snap := a.view.Load()
 		c := snap.Confidence

@@ -69,14 +69,14 @@ func TestPolicies(t *testing.T) {
 		n     int      // records in the answer; 0 means all
 		ttl   uint32
 	}{
-		{"plain", dns.TypeA, []string{"0123456789"}, 10, 7},
+		{"plain", dns.TypeA, []string{"01234"}, 5, 7},
 		{"plain", dns.TypeSRV, []string{"01234", "56789"}, 10, 7},
-		{"one", dns.TypeA, []string{"0123456789"}, 1, 60},
+		{"one", dns.TypeA, []string{"01234"}, 1, 60},
 		{"_one._tcp", dns.TypeSRV, []string{"01234"}, 1, 60},
-		{"three", dns.TypeA, []string{"0123456789"}, 3, 0},
-		{"near", dns.TypeA, []string{"87", "65", "43", "21", "0", "9"}, 10, 0},
+		{"three", dns.TypeA, []string{"01234"}, 3, 0},
+		{"near", dns.TypeA, []string{"43", "21", "0"}, 5, 0},
 		{"near", dns.TypeSRV, []string{"43", "21", "0", "87", "65", "9"}, 10, 0},
-		{"near2", dns.TypeA, []string{"87"}, 2, 0},
+		{"near2", dns.TypeA, []string{"43"}, 2, 0},
 		{"fixed", dns.TypeA, []string{"0", "1"}, 2, 0},
 		{"fixed", dns.TypeSRV, []string{"0", "1"}, 2, 0},
 	} {
@@ -115,7 +115,7 @@ func TestSampleRespectsWeights(t *testing.T) {
 		name  string
 		qtype uint16
 		n     int // candidates
-	}{{"one", dns.TypeA, 10}, {"one", dns.TypeSRV, 5}} {
+	}{{"one", dns.TypeA, 5}, {"one", dns.TypeSRV, 5}} {
 		count := map[string]int{}
 		q := new(dns.Msg).SetQuestion(tt.name+".service.gossip.", tt.qtype)
 		for range rounds {
@@ -194,10 +194,10 @@ func TestTrust(t *testing.T) {
 		count int
 	}{
 		{zone.Trusted, "nope.service.gossip.", dns.RcodeNameError, -1, 0},
-		{zone.Trusted, "plain.service.gossip.", dns.RcodeSuccess, -1, 10},
+		{zone.Trusted, "plain.service.gossip.", dns.RcodeSuccess, -1, 5},
 		{zone.Doubtful, "nope.service.gossip.", dns.RcodeServerFailure, int(dns.ExtendedErrorCodeNotReady), 0},
 		{zone.Doubtful, "nope.node.gossip.", dns.RcodeServerFailure, int(dns.ExtendedErrorCodeNotReady), 0},
-		{zone.Doubtful, "plain.service.gossip.", dns.RcodeSuccess, -1, 10},
+		{zone.Doubtful, "plain.service.gossip.", dns.RcodeSuccess, -1, 5},
 		{zone.Doubtful, "service.gossip.", dns.RcodeSuccess, -1, 0},
 		{zone.Doubtful, "example.com.", dns.RcodeRefused, int(dns.ExtendedErrorCodeNotAuthoritative), 0},
 		{zone.NotReady, "nope.service.gossip.", dns.RcodeServerFailure, int(dns.ExtendedErrorCodeNotReady), 0},

@@ -158,7 +158,7 @@ type Member struct {
 
 	// Registered are the services that the member's agent has registered. Use Instances.
 	Registered []service.Instance `codec:",omitempty"`
-	// Damped members are alive but flapping. Leave them out of answers until Until.
+	// Damped members are alive but flapping. Steady members are preferred until Until.
 	Damped bool `codec:",omitempty"`
 	// Note explains the status or the damping.
 	Note string `codec:",omitempty"`
@@ -166,6 +166,9 @@ type Member struct {
 	// damping will end. Both are in Unix seconds by the agent's clock, or 0 if unknown.
 	Since uint64 `codec:",omitempty"`
 	Until uint64 `codec:",omitempty"`
+	// Held members are marked as failed while the agent appears isolated. Their instances keep their
+	// traffic, at most until Until.
+	Held bool `codec:",omitempty"`
 }
 
 // Instances returns all services that the member offers: registered ones and those of its tags. The error names tags that cannot be

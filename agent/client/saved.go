@@ -32,6 +32,7 @@ type ListedMember struct {
 	Since    time.Time          `json:"since,omitzero"`
 	Until    time.Time          `json:"until,omitzero"`
 	Services []service.Instance `json:"services,omitempty"`
+	Held     bool               `json:"held,omitempty"`
 }
 
 // ParseMembers reads a list of members. An empty or incomplete list is an error, because it would remove
@@ -73,7 +74,7 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 		list = append(list, api.Member{
 			Name: m.Name, Addr: addr.Addr().AsSlice(), Port: addr.Port(), Tags: m.Tags, Status: m.Status,
 			DelegateMin: m.Protocol.Min, DelegateMax: m.Protocol.Max, DelegateCur: m.Protocol.Version,
-			Damped: m.Damped, Note: m.Note, Registered: m.Services,
+			Damped: m.Damped, Held: m.Held, Note: m.Note, Registered: m.Services,
 		})
 	}
 	return list, nil

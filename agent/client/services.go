@@ -34,3 +34,9 @@ func (c *Client) CheckUpdate(ctx context.Context, req api.CheckUpdateRequest) er
 	_, err := call[api.Done](ctx, c, api.CommandCheckUpdate, req)
 	return err
 }
+
+// Undamp ends the damping of a member and of its services. The response lists the agents that did
+// not confirm.
+func (c *Client) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
+	return call[api.UndampResponse](ctx, c, api.CommandUndamp, req)
+}

@@ -69,6 +69,8 @@ type View struct {
 
 // Steady returns the members for programs that direct traffic to them: alive members that are
 // damped have the status failed. Do not modify the result.
+//
+// This can leave a service without instances. [api.Candidates] with [service.Select] does not.
 func (v View) Steady() []api.Member {
 	damped := func(m api.Member) bool { return m.Damped && m.Status == api.StatusAlive }
 	if !slices.ContainsFunc(v.Members, damped) {
@@ -261,7 +263,7 @@ func sameConfidence(a, b *api.Confidence) bool {
 func sameMember(a, b api.Member) bool {
 	return a.Name == b.Name && a.Addr.Equal(b.Addr) && a.Port == b.Port && a.Status == b.Status &&
 		a.ProtocolMin == b.ProtocolMin && a.ProtocolMax == b.ProtocolMax && a.ProtocolCur == b.ProtocolCur &&
-		a.Damped == b.Damped && a.Note == b.Note && a.Since == b.Since && a.Until == b.Until &&
+		a.Damped == b.Damped && a.Held == b.Held && a.Note == b.Note && a.Since == b.Since && a.Until == b.Until &&
 		a.DelegateMin == b.DelegateMin && a.DelegateMax == b.DelegateMax && a.DelegateCur == b.DelegateCur &&
 		maps.Equal(a.Tags, b.Tags) && slices.EqualFunc(a.Registered, b.Registered, service.Instance.Equal)
 }

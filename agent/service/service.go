@@ -1,5 +1,6 @@
 // Package service has the instances of services that a member offers: those that its agent has registered, with the state of
 // their health checks, and those that its tags publish. DNS, load balancers, Terraform and the command line all use Instances.
+// [Classify] and [Select] are the one rule for which of these instances get traffic.
 // The package is pure and imports only the standard library.
 //
 // Two forms of tags are understood, so that a stock Serf agent can publish a service, too:
@@ -15,6 +16,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sort"
 	"strconv"
@@ -53,21 +55,57 @@ type Instance struct {
 	Port     uint16            `json:"port"`              // 0 if it has none
 	Tags     []string          `json:"tags,omitempty"`
 	Meta     map[string]string `json:"meta,omitempty"`
-	Weight   uint16            `json:"weight"`             // relative share among instances of equal priority
+	Weight   uint16            `json:"weight"`             // see Share; 0 drains
 	Priority uint16            `json:"priority,omitempty"` // instances of the lowest priority are used first
 	Drain    bool              `json:"drain,omitempty"`    // finishes present requests and gets no new ones
 	Status   Status            `json:"status"`
 	Since    time.Time         `json:"since,omitzero"`   // of the status; zero if it is unknown, as for tags
 	Output   string            `json:"output,omitempty"` // of the check that is not passing, shortened
+
+	// Weights are those of the registration. They are nil if both are 1, for tags, and if the member
+	// runs a version that does not publish them.
+	Weights *Weights `json:"weights,omitempty"`
+	// Resolved has the IP addresses of a host name in Address, as the member last resolved it, sorted.
+	Resolved []string `json:"resolved,omitempty"`
+	// Flapping means that its checks fail and recover too often. Status is still their real result.
+	Flapping bool `json:"flapping,omitempty"`
+	// KeepCritical means that it is critical, but passed within the time keep_critical of its service.
+	KeepCritical bool `json:"keep_critical,omitempty"`
 }
 
-// Available reports whether the instance may get new requests.
+// Weights are the weights of a registration for each status. 1 equals DefaultWeight.
+type Weights struct {
+	Passing uint16 `json:"passing"`
+	Warning uint16 `json:"warning"`
+}
+
+// Share returns the weight for a status in the unit of [Instance.Share].
+func (w Weights) Share(status Status) uint32 {
+	if status == Warning {
+		return uint32(w.Warning) * DefaultWeight
+	}
+	return uint32(w.Passing) * DefaultWeight
+}
+
+// Share returns the relative share of traffic among instances of equal priority. It equals Weight,
+// unless it is too large for that field.
+func (i Instance) Share() uint32 {
+	if i.Weight == math.MaxUint16 && i.Weights != nil {
+		return max(i.Weights.Share(i.Status), math.MaxUint16)
+	}
+	return uint32(i.Weight)
+}
+
+// Available reports whether the checks pass, without a drain or maintenance. Whether the instance
+// gets traffic also depends on its weight, its member and other instances: use [Select].
 func (i Instance) Available() bool { return !i.Drain && (i.Status == Passing || i.Status == Warning) }
 
 // Equal reports whether all fields are equal.
 func (i Instance) Equal(o Instance) bool {
 	return i.ID == o.ID && i.Name == o.Name && i.Address == o.Address && i.Port == o.Port && i.Weight == o.Weight &&
 		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
+		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && slices.Equal(i.Resolved, o.Resolved) &&
+		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
 		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta)
 }
 

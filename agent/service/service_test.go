@@ -121,6 +121,8 @@ func TestEqual(t *testing.T) {
 			f.Set(reflect.ValueOf(map[string]string{"a": "b"}))
 		case reflect.Struct:
 			f.Set(reflect.ValueOf(time.Unix(1, 0)))
+		case reflect.Pointer:
+			f.Set(reflect.New(f.Type().Elem()))
 		default:
 			t.Fatalf("a field of kind %v", f.Kind())
 		}

@@ -26,7 +26,7 @@ func newInstanceSets(policy *policy, p *entry, tags *RRset) *instanceSets {
 	}
 	txt.TXT = [][]string{strings}
 	one := func(yield func(*entry) bool) { yield(p) }
-	return &instanceSets{srv: srvSet(policy, rankCritical, one), txt: txt}
+	return &instanceSets{srv: srvSet(policy, upTo(rankKept), one), txt: txt}
 }
 
 func (b *instanceSets) set(t Type) *RRset {

@@ -15,7 +15,7 @@ type group struct {
 	policy         *policy
 	instanceSuffix string // for a service: the name of an instance without the member's label
 	ranks          ranks
-	worst          rank // in answers
+	active         selection // the instances that get traffic
 
 	a, aaaa, srv, ptr, cname lazySet
 	alt                      atomic.Pointer[altSRV]
@@ -27,7 +27,7 @@ func (g *group) edit(old *group, changes map[string]*entry) (changed bool) {
 	if old == nil {
 		old = new(group)
 	}
-	g.ranks = old.ranks
+	g.ranks = old.ranks.clone()
 	var edits []entryEdit
 	for member, now := range changes {
 		if was, _ := old.entries.get([]byte(member)); was != now {
@@ -36,7 +36,7 @@ func (g *group) edit(old *group, changes map[string]*entry) (changed bool) {
 			g.ranks.add(now, 1)
 		}
 	}
-	g.worst = g.ranks.worst()
+	g.active = g.ranks.selection()
 	g.entries, changed = old.entries.with(sortedItems(changes))
 	g.reuseSets(old, edits)
 	return changed
@@ -49,19 +49,19 @@ func (g *group) set(t Type) *RRset {
 	case TypeAAAA:
 		return g.aaaa.get(func() *RRset { return g.addrSet(t) })
 	case TypeSRV:
-		return g.srv.get(func() *RRset { return srvSet(g.policy, g.worst, g.inAnswers()) })
+		return g.srv.get(func() *RRset { return srvSet(g.policy, g.active.withBackups(), g.selected(g.active.withBackups())) })
 	case TypePTR:
 		return g.ptr.get(func() *RRset { return g.ptrSet() })
 	}
 	return nil
 }
 
-// inAnswers yields the members that are in answers.
-func (g *group) inAnswers() iter.Seq[*entry] {
+// selected yields the members that have a selected instance.
+func (g *group) selected(sel selection) iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		for _, leaf := range g.entries.leaves {
 			for _, it := range leaf {
-				if it.value.best <= g.worst && !yield(it.value) {
+				if sel.hasAny(it.value) && !yield(it.value) {
 					return
 				}
 			}
@@ -85,8 +85,8 @@ func (s *RRset) markStale(p *entry) {
 func (g *group) addrSet(t Type) *RRset {
 	set := newSet(t, g.policy)
 	n := 0
-	for p := range g.inAnswers() {
-		for h := range p.hosts(g.worst) {
+	for p := range g.selected(g.active) {
+		for h := range p.hosts(g.active) {
 			n += len(h.addrs(t))
 		}
 		set.markStale(p) // even without addresses: they may be unknown
@@ -95,9 +95,10 @@ func (g *group) addrSet(t Type) *RRset {
 		return set
 	}
 	set.Addrs = make([]netip.Addr, 0, n)
+	var weights []uint64
 	seen := make(map[netip.Addr]struct{}, n)
-	for p := range g.inAnswers() {
-		for h := range p.hosts(g.worst) {
+	for p := range g.selected(g.active) {
+		for h := range p.hosts(g.active) {
 			for _, a := range h.addrs(t) {
 				if _, dup := seen[a]; dup {
 					continue
@@ -108,36 +109,49 @@ func (g *group) addrSet(t Type) *RRset {
 					set.Members = append(set.Members, p.member)
 				}
 				if g.policy.answers > 0 {
-					set.Weights = append(set.Weights, p.weight(h, g.worst))
+					weights = append(weights, p.weight(h, g.active))
 				}
 			}
 		}
 	}
+	set.Weights = fitWeights(weights)
 	set.patchable = len(set.Addrs) == n && !set.Stale
 	return set
 }
 
 // weight returns the weight of a host in a sample of the addresses.
-func (p *entry) weight(h *Host, worst rank) uint16 {
-	var sum uint32
+func (p *entry) weight(h *Host, sel selection) uint64 {
+	var sum uint64
 	for _, i := range p.instances {
-		if i.host == h && i.rank <= worst {
-			sum += uint32(max(i.weight, 1))
+		if i.host == h && sel.has(i) {
+			sum += uint64(max(i.weight, 1))
 		}
 	}
-	return uint16(min(max(sum, 1), 0xffff))
+	return sum
 }
 
-// cnameSet returns the aliases for a service whose instances have only host names. A name has at
-// most one such record (RFC 2181 section 10.1), so each answer has one of them.
+// fitWeights reduces all weights by the same factor if one exceeds 16 bits.
+func fitWeights(weights []uint64) []uint16 {
+	if len(weights) == 0 {
+		return nil
+	}
+	top, fitted := max(slices.Max(weights), 0xffff), make([]uint16, len(weights))
+	for i, w := range weights {
+		fitted[i] = uint16(max(w*0xffff/top, 1))
+	}
+	return fitted
+}
+
+// cnameSet returns the aliases for a service whose instances have only unresolved host names. A name
+// has at most one such record (RFC 2181 section 10.1), so each answer has one of them.
 func (g *group) cnameSet() *RRset {
 	set := newSet(TypeCNAME, g.policy)
 	set.Answers = 1
 	if g.set(TypeA).Len()+g.set(TypeAAAA).Len() > 0 {
 		return set
 	}
-	for p := range g.inAnswers() {
-		for h := range p.hosts(g.worst) {
+	for p := range g.selected(g.active) {
+		for h := range p.hosts(g.active) {
 			if h != p.host && !slices.Contains(set.Names, h.Name) {
 				set.Names = append(set.Names, h.Name)
 				set.markStale(p)
@@ -155,22 +169,22 @@ const srvWeightScale = 256
 
 func scaledWeight(w, top uint32) uint16 {
 	w, top = max(w, 1), max(top, 1)
-	if top*srvWeightScale <= 0xffff {
+	if top <= 0xffff/srvWeightScale {
 		return uint16(w * srvWeightScale)
 	}
-	return uint16((w*0xffff + top - 1) / top)
+	return uint16((uint64(w)*0xffff + uint64(top) - 1) / uint64(top))
 }
 
-// srvSet returns the SRV records of the instances up to a rank.
-func srvSet(policy *policy, worst rank, parts iter.Seq[*entry]) *RRset {
+// srvSet returns the SRV records of the selected instances.
+func srvSet(policy *policy, sel selection, parts iter.Seq[*entry]) *RRset {
 	set := newSet(TypeSRV, policy)
 	var top uint32
 	n := 0
 	for p := range parts {
 		set.markStale(p)
 		for _, i := range p.instances {
-			if i.rank <= worst {
-				top = max(top, uint32(i.weight))
+			if sel.has(i) {
+				top = max(top, i.weight)
 				n++
 			}
 		}
@@ -180,11 +194,11 @@ func srvSet(policy *policy, worst rank, parts iter.Seq[*entry]) *RRset {
 	shared, seen := map[string]*Host{}, map[SRV]struct{}{}
 	for p := range parts {
 		for _, i := range p.instances {
-			if i.port == 0 || i.rank > worst || i.host.Name == "" {
+			if i.port == 0 || !sel.has(i) || i.host.Name == "" {
 				continue
 			}
 			n++
-			rr := SRV{Priority: i.priority, Weight: scaledWeight(uint32(i.weight), top), Port: i.port, Target: i.host, member: p.member}
+			rr := SRV{Priority: i.priority, Weight: scaledWeight(i.weight, top), Port: i.port, Target: i.host, member: p.member}
 			if i.host != p.host { // other members may publish the same address or host name
 				if h := shared[i.host.Name]; h != nil {
 					rr.Target = h
@@ -202,11 +216,14 @@ func srvSet(policy *policy, worst rank, parts iter.Seq[*entry]) *RRset {
 	}
 	slices.SortStableFunc(set.SRV, func(a, b SRV) int { return cmp.Compare(a.Priority, b.Priority) })
 	set.SRV = slices.Compact(set.SRV)
-	set.patchable = len(set.SRV) == n && top*srvWeightScale <= 0xffff && !set.Stale
+	set.patchable = len(set.SRV) == n && top <= 0xffff/srvWeightScale && !set.Stale
 	return set
 }
 
 func (h *Host) addrs(t Type) []netip.Addr {
+	if h.resolved != nil {
+		h = h.resolved
+	}
 	if t == TypeA {
 		return h.A.Addrs
 	}
@@ -215,7 +232,7 @@ func (h *Host) addrs(t Type) []netip.Addr {
 
 // hasInstances reports whether the service has an instance for DNS-SD.
 func (g *group) hasInstances() bool {
-	for p := range g.inAnswers() {
+	for p := range g.selected(g.active.withBackups()) {
 		if g.hasInstance(p) {
 			return true
 		}
@@ -226,13 +243,13 @@ func (g *group) hasInstances() bool {
 // hasInstance reports whether the member is an instance of this service with a valid name.
 func (g *group) hasInstance(p *entry) bool {
 	// The last dot counts as a length octet.
-	return p.connectable(g.worst) && len(p.host.label())+len(g.instanceSuffix) < maxName
+	return p.connectable(g.active.withBackups()) && len(p.host.label())+len(g.instanceSuffix) < maxName
 }
 
 // ptrSet returns the instances of a service, or the names of the members with an address.
 func (g *group) ptrSet() *RRset {
 	set := newSet(TypePTR, &policy{ttl: g.policy.ttl, order: OrderStable})
-	for p := range g.inAnswers() {
+	for p := range g.selected(g.active.withBackups()) {
 		switch {
 		case g.instanceSuffix == "":
 			set.Names = append(set.Names, p.host.Name)

@@ -1,6 +1,7 @@
 package zone
 
 import (
+	"cmp"
 	"encoding/hex"
 	"iter"
 	"net/netip"
@@ -8,50 +9,14 @@ import (
 	"strings"
 )
 
-// rank decides which instances of a service are in answers: only those of the best ranks.
-type rank uint8
-
-const (
-	rankAvailable rank = iota
-	rankStale          // last known data
-	rankFlapping
-	rankCritical
-	rankExcluded // never in answers
-)
-
-// ranks has the number of instances of each rank.
-type ranks [rankExcluded + 1]int32
-
-func (r *ranks) add(p *entry, n int32) {
-	if p == nil {
-		return
-	}
-	for _, i := range p.instances {
-		r[i.rank] += n
-	}
-}
-
-// worst returns the worst rank in answers. Stale instances are always in answers. If all of several instances are critical, they stay in
-// answers: the health check, or something that all instances use, is then more likely the cause.
-func (r *ranks) worst() rank {
-	switch {
-	case r[rankAvailable] > 0:
-		return rankStale
-	case r[rankFlapping] > 0:
-		return rankFlapping
-	case r[rankStale] == 0 && r[rankCritical] > 1:
-		return rankCritical
-	}
-	return rankStale
-}
-
 // instance is an instance of a service on a member. In groups by tag or address, it stands for the
 // member itself.
 type instance struct {
-	service                string
-	host                   *Host
-	port, weight, priority uint16
-	rank                   rank
+	service        string
+	host           *Host
+	weight         uint32
+	port, priority uint16
+	rank           rank
 }
 
 func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
@@ -63,16 +28,15 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 		i.host = n.host
 		return i
 	}
-	i.port, i.weight, i.priority = s.Port, s.Weight, s.Priority
+	i.port, i.weight, i.priority = s.Port, cmp.Or(s.Share, uint32(s.Weight)), s.Priority
 	switch {
+	case s.Critical && s.KeepCritical:
+		i.rank = rankKept
 	case s.Critical:
-		i.rank = rankCritical
-	case n.flapping:
+	case s.Flapping || n.flapping:
 		i.rank = rankFlapping
-	case n.stale:
-		i.rank = rankStale
 	default:
-		i.rank = rankAvailable
+		i.rank = rankSteady
 	}
 	return i
 }
@@ -104,7 +68,11 @@ func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 	if _, err := ParseName(name); err != nil || addr.IsUnspecified() {
 		return nil
 	}
-	same := func(p *entry) bool { return p.host.Name == name && p.host.A.Stale == n.stale }
+	h := n.newTarget(name, addr, s.Resolved)
+	same := func(p *entry) bool {
+		return p.host.Name == name && p.host.A.Stale == n.stale &&
+			slices.Equal(p.host.addrs(TypeA), h.addrs(TypeA)) && slices.Equal(p.host.addrs(TypeAAAA), h.addrs(TypeAAAA))
+	}
 	if i := slices.IndexFunc(n.targets, same); i >= 0 {
 		return n.targets[i].host
 	}
@@ -112,16 +80,23 @@ func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 		n.targets = append(n.targets, old.targets[i])
 		return old.targets[i].host
 	}
+	n.targets = append(n.targets, &entry{member: n.name, host: h, instances: []instance{{host: h}}})
+	return h
+}
+
+// newTarget returns the host for an IP address, or if that is not valid, for a host name.
+func (n *node) newTarget(name string, addr netip.Addr, resolved []netip.Addr) *Host {
 	ttl := n.host.A.TTL
 	h := &Host{Name: name, A: &RRset{Type: TypeA, TTL: ttl, Stale: n.stale}, AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale}}
 	switch {
 	case !addr.IsValid():
+		a, aaaa := normalAddrs(&Member{Addrs: resolved})
+		h.resolved = &Host{A: &RRset{Addrs: a}, AAAA: &RRset{Addrs: aaaa}}
 	case addr.Is4():
 		h.A.Addrs = []netip.Addr{addr}
 	default:
 		h.AAAA.Addrs = []netip.Addr{addr}
 	}
-	n.targets = append(n.targets, &entry{member: n.name, host: h, instances: []instance{{host: h}}})
 	return h
 }
 
@@ -167,26 +142,21 @@ type entry struct {
 	member    string
 	host      *Host // of the member, or of an address of its own
 	instances []instance
-	best      rank // of the instances
 }
 
 func (n *node) newEntry(instances []instance, old *entry) *entry {
 	if old != nil && old.host == n.host && slices.Equal(old.instances, instances) {
 		return old
 	}
-	p := &entry{member: n.name, host: n.host, instances: instances, best: rankExcluded}
-	for _, i := range instances {
-		p.best = min(p.best, i.rank)
-	}
-	return p
+	return &entry{member: n.name, host: n.host, instances: instances}
 }
 
-// hosts yields the hosts of the instances up to a rank, each once.
-func (p *entry) hosts(worst rank) iter.Seq[*Host] {
+// hosts yields the hosts of the selected instances, each once.
+func (p *entry) hosts(sel selection) iter.Seq[*Host] {
 	return func(yield func(*Host) bool) {
 		for i, s := range p.instances {
-			seen := slices.ContainsFunc(p.instances[:i], func(o instance) bool { return o.host == s.host && o.rank <= worst })
-			if !seen && s.rank <= worst && !yield(s.host) {
+			seen := slices.ContainsFunc(p.instances[:i], func(o instance) bool { return o.host == s.host && sel.has(o) })
+			if !seen && sel.has(s) && !yield(s.host) {
 				return
 			}
 		}
@@ -195,6 +165,6 @@ func (p *entry) hosts(worst rank) iter.Seq[*Host] {
 
 // connectable reports whether the member has an instance with a port that clients can connect to.
 // Only these are listed for DNS-SD.
-func (p *entry) connectable(worst rank) bool {
-	return p.host.Name != "" && slices.ContainsFunc(p.instances, func(i instance) bool { return i.port != 0 && i.rank <= worst })
+func (p *entry) connectable(sel selection) bool {
+	return p.host.Name != "" && slices.ContainsFunc(p.instances, func(i instance) bool { return i.port != 0 && sel.has(i) })
 }

@@ -26,6 +26,9 @@ func instances() []*zone.Member {
 			{Name: "web", Port: 8001, Weight: 100, Tags: tags("v1"), Address: "::ffff:10.0.0.2"},
 			{Name: "web", Port: 8003, Weight: 100, Tags: tags("v2"), Address: "10.0.9.9"},
 			{Name: "mixed", Port: 1, Address: "fd00::9"}, {Name: "mixed", Port: 2, Address: "x.example.com."},
+			{Name: "resolved", Port: 1}, {Name: "resolved", Port: 2, Address: "y.example.com", Resolved: addrs("10.0.8.8")},
+			{Name: "inside", Port: 1, Address: "n1.node.gossip"}, {Name: "chain", Port: 1, Address: "inside.service.consul"},
+			{Name: "loop", Port: 1, Address: "loop.service.gossip"}, {Name: "to-dead", Port: 1, Address: "dead.service.gossip"},
 			{Name: "bad", Port: 1, Address: "not a name"}, {Name: "bad", Port: 2, Address: "0.0.0.0"},
 			{Name: "sick", Port: 1, Critical: true, Tags: tags("v1")}, {Name: "dead", Port: 1, Critical: true},
 		}},
@@ -71,12 +74,19 @@ func TestInstances(t *testing.T) {
 		{"mixed.service.gossip A", "nodata"},
 		{"mixed.service.gossip AAAA", "0 AAAA fd00::9"},
 		{"mixed.service.gossip SRV", "0 SRV 0 256 1 fd000000000000000000000000000009.addr.gossip., 0 SRV 0 256 2 x.example.com."},
+		{"resolved.service.gossip A", "0 A 10.0.0.2, 0 A 10.0.8.8"},
+		{"resolved.service.gossip SRV", "0 SRV 0 256 1 n2.node.gossip., 0 SRV 0 256 2 y.example.com."},
+		{"inside.service.gossip A", "0 A 10.0.0.1"},
+		{"inside.service.gossip AAAA", "nodata"},
+		{"chain.service.consul A", "0 A 10.0.0.1"},
+		{"loop.service.gossip A", "nodata"},
+		{"to-dead.service.gossip A", "nodata"},
 		{"bad.service.gossip A", "nodata"},
 
-		// Critical instances are in answers only if all of several are critical, flapping members if there is no other.
+		// Critical instances are not in answers. Flapping members are, if too few are steady.
 		{"v3.web.service.gossip A", "nodata"},
 		{"v4.web.service.gossip A", "0 A 10.0.0.3"},
-		{"sick.service.gossip A", "0 A 10.0.0.3, 0 A 10.0.0.2"},
+		{"sick.service.gossip A", "nodata"},
 		{"v1.sick.service.gossip A", "nodata"},
 		{"dead.service.gossip A", "nodata"},
 
@@ -145,13 +155,15 @@ func TestRanks(t *testing.T) {
 		"flapping": func(m *zone.Member) { m.Flapping = true },
 		"stale":    func(m *zone.Member) { m.Stale = true },
 		"critical": func(m *zone.Member) { m.Services[0].Critical = true },
+		"kept":     func(m *zone.Member) { m.Services[0].Critical, m.Services[0].KeepCritical = true, true },
 		"drain":    func(m *zone.Member) { m.Services[0].Drain = true },
 		"down":     func(m *zone.Member) { m.Down = true },
 	}
 	for _, tt := range []struct{ a, b, want string }{
 		{"alive", "alive", "ab"}, {"alive", "flapping", "a"}, {"alive", "stale", "ab"}, {"alive", "critical", "a"}, {"alive", "drain", "a"},
-		{"flapping", "flapping", "ab"}, {"flapping", "stale", "ab"}, {"flapping", "critical", "a"}, {"flapping", "down", "a"},
-		{"stale", "critical", "a"}, {"critical", "critical", "ab"}, {"critical", "drain", ""}, {"critical", "down", ""}, {"drain", "drain", ""},
+		{"flapping", "flapping", "ab"}, {"flapping", "stale", "b"}, {"flapping", "critical", "a"}, {"flapping", "down", "a"},
+		{"stale", "critical", "a"}, {"critical", "critical", ""}, {"critical", "drain", ""}, {"critical", "down", ""}, {"drain", "drain", ""},
+		{"kept", "kept", "ab"}, {"kept", "critical", "a"}, {"kept", "flapping", "b"}, {"kept", "stale", "b"},
 	} {
 		var members []*zone.Member
 		for i, state := range []string{tt.a, tt.b} {

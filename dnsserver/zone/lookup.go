@@ -33,8 +33,18 @@ type Result struct {
 
 // Lookup finds the records of one type at a name in uncompressed wire format (RFC 1035 section
 // 3.1), in upper or lower case. It returns the same set until a member in it changes, and allocates
-// only at the first use of a set. Only services with several tags are computed for each query.
+// only at the first use of a set. Only services with several tags, and aliases, are computed for
+// each query.
 func (z *Zone) Lookup(qname []byte, t Type) Result {
+	r := z.lookup(qname, t)
+	if r.isAlias() {
+		budget := maxAliases
+		return z.followAlias(r, t, &budget)
+	}
+	return r
+}
+
+func (z *Zone) lookup(qname []byte, t Type) Result {
 	var buf [maxName]byte
 	k, ok := parseKey(qname, &buf)
 	if !ok {

@@ -19,7 +19,7 @@ type Member struct {
 	// Down members are in no answer. Their own name and the names of their services and tags still
 	// exist, without records.
 	Down bool
-	// Flapping members are in the answers for a service only if no other live member offers it.
+	// Flapping sets Service.Flapping for all services of the member.
 	Flapping bool
 	// Stale members are shown with their last known data. Answers with them are marked as stale,
 	// with a TTL of at most MaxStaleTTL.
@@ -34,17 +34,25 @@ type Service struct {
 	Port    uint16 // 0: addresses only, no SRV record
 	// Weight is the weight among instances of the same priority; 0 means 1.
 	Weight   uint16
-	Priority uint16   // the lowest is used first
+	Priority uint16   // address records have only the lowest that can serve
 	Tags     []string // each is a name below that of the service, for at most 64 tags
-	// Critical instances are excluded from answers, unless all instances are critical and there are
-	// several.
-	Critical bool
-	Drain    bool // excluded from answers
+	Critical bool     // excluded from answers, except with KeepCritical
+	Drain    bool     // excluded from answers
+	// KeepCritical puts a critical instance into the answers that would otherwise be empty.
+	KeepCritical bool
+	// Flapping instances are excluded from answers if at least half of the usable instances of their
+	// priority are steady.
+	Flapping bool
+	// Share replaces Weight unless it is 0. It allows weights above 65535.
+	Share uint32
+	// Resolved has the IP addresses of a host name in Address, for the address records of the service.
+	Resolved []netip.Addr
 }
 
 func (s *Service) equal(o *Service) bool {
 	return s.Name == o.Name && s.Address == o.Address && s.Port == o.Port && s.Weight == o.Weight &&
-		s.Priority == o.Priority && s.Critical == o.Critical && s.Drain == o.Drain && slices.Equal(s.Tags, o.Tags)
+		s.Priority == o.Priority && s.Critical == o.Critical && s.Drain == o.Drain && slices.Equal(s.Tags, o.Tags) &&
+		s.KeepCritical == o.KeepCritical && s.Flapping == o.Flapping && s.Share == o.Share && slices.Equal(s.Resolved, o.Resolved)
 }
 
 // Change replaces the member Name by Member, or removes it if Member is nil.

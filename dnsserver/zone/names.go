@@ -87,7 +87,7 @@ func (n Name) hasNoMembers() bool {
 	case *node:
 		return from.down
 	case *group:
-		for range from.inAnswers() {
+		for range from.selected(from.active) {
 			return false
 		}
 		return true

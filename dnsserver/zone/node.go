@@ -121,7 +121,7 @@ func (n *node) newOffers(cfg *settings, old *node) []offer {
 		}
 		o := offer{label: l, entry: n.newEntry(instances, was.entry)}
 		o.tagged = n.newTagged(byLabel[l], o.entry, was.tagged)
-		if o.entry.connectable(rankCritical) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
+		if o.entry.connectable(upTo(rankKept)) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
 			if o.browse = was.browse; was.entry != o.entry || old.txt != n.txt {
 				o.browse = newInstanceSets(cfg.policyFor(l), o.entry, n.txt)
 			}

@@ -18,33 +18,33 @@ type entryEdit struct{ old, now *entry }
 
 // patchBase is an earlier record set with the changes since.
 type patchBase struct {
-	set   *RRset
-	edits []entryEdit
-	worst rank // in answers, before and after
+	set    *RRset
+	edits  []entryEdit
+	active selection // before and after
 }
 
 // reuseSets lets the record sets of a group be patched from those of its predecessor.
 func (g *group) reuseSets(old *group, edits []entryEdit) {
-	if g.entries.len() < minPatchSize || len(edits) > maxEdits || g.worst != old.worst || g.policy.order != OrderRandom || g.policy.answers > 0 {
+	if g.entries.len() < minPatchSize || len(edits) > maxEdits || !g.active.equal(old.active) || g.policy.order != OrderRandom || g.policy.answers > 0 {
 		return // all records are needed if their order or number matters
 	}
 	for _, pair := range [][2]*lazySet{{&g.a, &old.a}, {&g.aaaa, &old.aaaa}, {&g.srv, &old.srv}} {
-		if b := pair[1].nextBase(edits, g.worst); b != nil {
+		if b := pair[1].nextBase(edits, g.active); b != nil {
 			pair[0].base.Store(b)
 		}
 	}
 }
 
 // nextBase returns the base for the record set after these edits, or nil if there is none.
-func (l *lazySet) nextBase(edits []entryEdit, worst rank) *patchBase {
+func (l *lazySet) nextBase(edits []entryEdit, sel selection) *patchBase {
 	if set := l.p.Load(); set != nil {
-		return &patchBase{set, edits, worst}
+		return &patchBase{set, edits, sel}
 	}
 	b := l.base.Load()
 	if b == nil || len(b.edits)+len(edits) > maxEdits {
 		return nil
 	}
-	return &patchBase{b.set, slices.Concat(b.edits, edits), worst}
+	return &patchBase{b.set, slices.Concat(b.edits, edits), sel}
 }
 
 // patched returns the set after the edits, or nil if it might differ from a set built from scratch.
@@ -54,18 +54,19 @@ func (b *patchBase) patched() *RRset {
 	}
 	old := b.set
 	set := &RRset{Type: old.Type, TTL: old.TTL, patchable: true}
-	ok := true
+	ok, sel := true, b.active
 	if set.Type == TypeSRV {
+		sel = sel.withBackups()
 		set.SRV = append(make([]SRV, 0, len(old.SRV)+len(b.edits)), old.SRV...)
 	} else {
 		set.Addrs = append(make([]netip.Addr, 0, len(old.Addrs)+len(b.edits)), old.Addrs...)
 	}
 	for _, e := range b.edits {
-		if e.old != nil && e.old.best <= b.worst {
-			ok = ok && set.removeEntry(e.old, b.worst)
+		if sel.hasAny(e.old) {
+			ok = ok && set.removeEntry(e.old, sel)
 		}
-		if e.now != nil && e.now.best <= b.worst {
-			ok = ok && set.addEntry(e.now, b.worst)
+		if sel.hasAny(e.now) {
+			ok = ok && set.addEntry(e.now, sel)
 		}
 	}
 	if !ok {
@@ -75,12 +76,12 @@ func (b *patchBase) patched() *RRset {
 }
 
 // removeEntry removes a member's records. It reports false if that is not possible.
-func (s *RRset) removeEntry(p *entry, worst rank) bool {
+func (s *RRset) removeEntry(p *entry, sel selection) bool {
 	if s.Type == TypeSRV {
 		s.SRV = slices.DeleteFunc(s.SRV, func(rr SRV) bool { return rr.member == p.member })
 		return true
 	}
-	for h := range p.hosts(worst) {
+	for h := range p.hosts(sel) {
 		for _, a := range h.addrs(s.Type) {
 			i := slices.Index(s.Addrs, a)
 			if i < 0 {
@@ -95,12 +96,12 @@ func (s *RRset) removeEntry(p *entry, worst rank) bool {
 }
 
 // addEntry adds a member's records. It reports false if other records depend on them.
-func (s *RRset) addEntry(p *entry, worst rank) bool {
+func (s *RRset) addEntry(p *entry, sel selection) bool {
 	if p.host.A.Stale {
 		return false
 	}
 	if s.Type != TypeSRV {
-		for h := range p.hosts(worst) {
+		for h := range p.hosts(sel) {
 			for _, a := range h.addrs(s.Type) {
 				if slices.Contains(s.Addrs, a) {
 					return false
@@ -110,7 +111,7 @@ func (s *RRset) addEntry(p *entry, worst rank) bool {
 		}
 		return true
 	}
-	one := srvSet(&policy{}, worst, func(yield func(*entry) bool) { yield(p) })
+	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) })
 	if !one.patchable {
 		return false
 	}

@@ -35,7 +35,7 @@ func TestPatchedSetsAreLikeNew(t *testing.T) {
 		}
 		for range 1 + rng.IntN(2) {
 			s := Service{Name: "web", Port: uint16(rng.IntN(20)), Weight: weight, Priority: uint16(rng.IntN(3)), Drain: rng.IntN(9) == 0,
-				Critical: rng.IntN(9) == 0, Tags: []string{"v1", "v2", "v3"}[:rng.IntN(4)]}
+				Critical: rng.IntN(9) == 0, KeepCritical: rng.IntN(2) == 0, Tags: []string{"v1", "v2", "v3"}[:rng.IntN(4)]}
 			if rng.IntN(20) == 0 {
 				s.Address = fmt.Sprint("10.9.9.", rng.IntN(100))
 			}

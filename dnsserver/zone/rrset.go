@@ -104,6 +104,10 @@ func (s *RRset) Member(i int) string {
 type Host struct {
 	Name    string // fully qualified, in lower case
 	A, AAAA *RRset // may be empty, never nil
+
+	// resolved has the addresses of a host name. They are in answers for the service, but not in the
+	// additional section: this server has no authority for that name.
+	resolved *Host
 }
 
 // SRV is the data of an SRV record (RFC 2782).

@@ -65,7 +65,7 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 	g := &group{policy: policy}
 	g.edit(nil, parts)
 	n := Name{shapeService, g}
-	switch set := n.Set(t); {
+	switch set := n.answer(t); {
 	case set != nil:
 		return Success, set
 	case z.trust == Doubtful && n.hasNoMembers():

@@ -355,7 +355,7 @@ func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 		if !g.edit(before, changes) {
 			continue
 		}
-		g.worst = rankExcluded // leaving members, too
+		g.active = upTo(rankExcluded) // leaving members, too
 		if names[p.zone] == nil {
 			names[p.zone] = map[string]Name{}
 		}

@@ -84,7 +84,8 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 		}
 		for range rng.IntN(3) {
 			s := zone.Service{Name: pick("web", "Web", "api"), Port: uint16(rng.IntN(3)), Weight: uint16(rng.IntN(3)),
-				Drain: rng.IntN(4) == 0, Critical: rng.IntN(4) == 0, Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2")}}
+				Drain: rng.IntN(4) == 0, Critical: rng.IntN(4) == 0, KeepCritical: rng.IntN(2) == 0, Flapping: rng.IntN(4) == 0,
+				Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2")}}
 			if rng.IntN(2) == 0 {
 				s.Address = pick("10.0.0.1", "10.9.9.1", "fd00::9", "db.example.com", "DB.example.com.", "not a name")
 			}
@@ -176,6 +177,9 @@ func TestStale(t *testing.T) {
 	before := z.Update(adds(cluster()...))
 	stale := *cluster()[0] // web1
 	stale.Stale = true
+	second := cluster()[1]
+	second.Services[0].Priority = 0
+	before = before.Update(adds(second))
 	after := before.Update([]zone.Change{{Name: "web1", Member: &stale}})
 	if after == before || after.Serial() != before.Serial()+1 {
 		t.Fatal("becoming stale is no change")

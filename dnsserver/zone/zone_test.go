@@ -128,8 +128,9 @@ func TestLookup(t *testing.T) {
 		{"x.web1.node.gossip. A", zone.NXDomain, nil},
 
 		// Services.
-		{"web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1", "0 A 10.0.0.2"}},
-		{"web.service.gossip. AAAA", zone.Success, []string{"0 AAAA fd00::2"}},
+		{"web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1"}}, // web2 is a backup
+		{"web.service.gossip. AAAA", zone.NoData, nil},
+		{"us.dc.web.service.gossip. AAAA", zone.Success, []string{"0 AAAA fd00::2"}},
 		{"web.service.gossip. SRV", zone.Success, []string{"0 SRV 0 25600 8080 web1.node.gossip.", "0 SRV 1 12800 8081 web2.node.gossip."}},
 		{"web.service.gossip. TXT", zone.NoData, nil},
 		{"_web._tcp.service.gossip. SRV", zone.Success, []string{"0 SRV 0 25600 8080 web1.node.gossip.", "0 SRV 1 12800 8081 web2.node.gossip."}},
@@ -160,7 +161,7 @@ func TestLookup(t *testing.T) {
 		// Services by tag.
 		{"eu.dc.web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1"}},
 		{"US.DC.WEB.service.gossip. SRV", zone.Success, []string{"0 SRV 1 12800 8081 web2.node.gossip."}},
-		{"2_x2e1.version.web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1", "0 A 10.0.0.2"}},
+		{"2_x2e1.version.web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1"}}, // web2 is a backup
 		{"2_x2e1.version.eu.dc.web.service.gossip. A", zone.Success, []string{"0 A 10.0.0.1"}},
 		{"2_x2e1.version.mars.dc.web.service.gossip. A", zone.NXDomain, nil},
 		{"mars.dc.web.service.gossip. A", zone.NXDomain, nil},

@@ -79,6 +79,9 @@ func member(c *msgpack.Codec, m *api.Member) {
 		msgpack.Field(c, "DelegateCur", &m.DelegateCur, msgpack.Number)
 		msgpack.Field(c, "DelegateMax", &m.DelegateMax, msgpack.Number)
 		msgpack.Field(c, "DelegateMin", &m.DelegateMin, msgpack.Number)
+		if decoding || m.Held {
+			msgpack.Field(c, "Held", &m.Held, msgpack.Flag)
+		}
 		msgpack.Field(c, "Name", &m.Name, msgpack.Text)
 		if decoding || m.Note != "" {
 			msgpack.Field(c, "Note", &m.Note, msgpack.SharedText)

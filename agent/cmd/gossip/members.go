@@ -143,7 +143,7 @@ func membersJSON(members []api.Member, detailed bool) any {
 		j.Protocol.Max, j.Protocol.Min, j.Protocol.Version = m.DelegateMax, m.DelegateMin, m.DelegateCur
 		if detailed {
 			j.Damped, j.Note, j.Since, j.Until = m.Damped, m.Note, utc(m.Since), utc(m.Until)
-			j.Services = m.Registered
+			j.Services, j.Held = m.Registered, m.Held
 		}
 		list = append(list, j)
 	}

@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -47,6 +49,11 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 	i.Output = definition.Printable(check.Shorten(i.Output, maxPublished))
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}, i.Status) {
 		i.Status = service.Critical
+	}
+	for _, text := range i.Resolved {
+		if addr, err := netip.ParseAddr(text); err != nil || addr.Zone() != "" {
+			return i, fmt.Errorf("resolved address %q is not an IP address", text)
+		}
 	}
 	return i, definition.Service{
 		ID: i.ID, Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},

@@ -17,7 +17,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/definition"
-	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -46,15 +45,12 @@ var (
 	ErrNotTTL  = errors.New("not a ttl check: the agent runs this check itself")
 )
 
-// Result is the outcome of a check after thresholds and damping.
+// Result is the outcome of a check after thresholds.
 type Result struct {
 	Status service.Status
 	Output string        // printable text of at most definition.MaxOutput bytes; see Shorten
 	Since  time.Time     // when Status last changed; zero before the first result
 	Took   time.Duration // duration of the last run
-	// FlappingUntil is set while the check changes its status too often. Status is then critical,
-	// whatever the last result.
-	FlappingUntil time.Time
 }
 
 // Config sets up a Runner.
@@ -69,15 +65,11 @@ type Config struct {
 	Alias func(serviceID string) service.Status
 	// NodeName is GOSSIP_SELF_NAME for scripts.
 	NodeName string
-	// FlapHalfLife is the half-life of the penalty for flapping checks, as for members; 0 disables
-	// damping.
-	FlapHalfLife time.Duration
 }
 
 // Runner runs checks. It is safe for concurrent use.
 type Runner struct {
 	cfg     Config
-	damping trust.Damping
 	probe   func(context.Context, definition.Check) outcome
 	life    context.Context
 	stop    context.CancelFunc
@@ -114,8 +106,7 @@ type check struct {
 
 // New returns a Runner without checks.
 func New(cfg Config) *Runner {
-	r := &Runner{cfg: cfg, damping: trust.DefaultDamping(), checks: map[string]*check{}}
-	r.damping.HalfLife = cfg.FlapHalfLife
+	r := &Runner{cfg: cfg, checks: map[string]*check{}}
 	r.probe = r.run
 	r.life, r.stop = context.WithCancel(context.Background())
 	r.places = map[lane]chan struct{}{
@@ -145,7 +136,7 @@ func (r *Runner) Set(checks []definition.Check) {
 		}
 		c := &check{def: def, slow: true, result: Result{Status: def.Status}}
 		if was != nil && was.def.ServiceID == def.ServiceID {
-			c.result, c.tracker.penalty = was.result, was.tracker.penalty
+			c.result = was.result
 		}
 		c.reported, c.tracker.status = c.result, c.result.Status
 		r.checks[def.ID] = c
@@ -268,11 +259,11 @@ func (r *Runner) start(c *check) {
 	r.runs.Add(1)
 	c.cancel, c.slow, c.result.Took = nil, took > slowRun, took
 	r.set(c, out.status, out.output)
-	c.timer.Reset(c.next(time.Now(), took))
+	c.timer.Reset(c.next(took))
 }
 
 // next returns how long to wait for the next run.
-func (c *check) next(now time.Time, took time.Duration) time.Duration {
+func (c *check) next(took time.Duration) time.Duration {
 	interval := c.def.Interval
 	if c.def.Type == definition.TypeAlias {
 		interval = aliasInterval
@@ -284,28 +275,16 @@ func (c *check) next(now time.Time, took time.Duration) time.Duration {
 	case wait <= 0:
 		wait = interval
 	}
-	if until := c.result.FlappingUntil; !until.IsZero() {
-		wait = min(wait, max(until.Sub(now), time.Millisecond))
-	}
 	return wait
 }
 
 // set applies a result. The caller holds mu.
 func (r *Runner) set(c *check, status service.Status, output string) {
 	now := time.Now()
-	damping := r.damping
-	if c.def.Type == definition.TypeTTL || c.def.Type == definition.TypeAlias {
-		damping.HalfLife = 0 // set on purpose, and already damped
-	}
-	flapped := !c.result.FlappingUntil.IsZero()
-	status, c.result.FlappingUntil = c.tracker.add(now, c.def, status, damping)
-	flaps := !c.result.FlappingUntil.IsZero()
-	changed := status != c.result.Status || flaps != flapped
-	output = clean(output)
-	if until := c.result.FlappingUntil; flaps {
-		output = fmt.Sprintf("flapping: counts as critical until %s; last result: %s", until.Format(time.TimeOnly), output)
-	}
-	c.result.Output = cut(output, min(c.def.OutputMaxSize, definition.MaxOutput))
+	c.tracker.threshold(c.def, status)
+	status = c.tracker.status
+	changed := status != c.result.Status
+	c.result.Output = cut(clean(output), min(c.def.OutputMaxSize, definition.MaxOutput))
 	if changed {
 		r.log(c, status)
 	}

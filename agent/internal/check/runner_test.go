@@ -206,35 +206,21 @@ func TestOutputOnly(t *testing.T) {
 	})
 }
 
-func TestFlapping(t *testing.T) {
+func TestFlappingKeepsTheRealStatus(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, Config{FlapHalfLife: 2 * time.Minute})
+		r := newRig(t, Config{})
 		r.set("a", service.Passing, "ok")
 		r.Set([]definition.Check{tcp("a", time.Second)})
 		time.Sleep(3 * time.Second)
 		expect(t, "start", r.changes(), "a passing ok")
-		for i := range 2 {
+		for i := range 5 {
 			r.set("a", service.Critical, "refused")
 			time.Sleep(2 * time.Second)
 			r.set("a", service.Passing, "ok")
 			time.Sleep(2 * time.Second)
 			expect(t, fmt.Sprint("return ", i), r.changes(), "a critical refused; a passing ok")
 		}
-		r.set("a", service.Critical, "refused")
-		time.Sleep(2 * time.Second)
-		expect(t, "third failure", r.changes(), "a critical refused")
-		r.set("a", service.Passing, "ok")
-		time.Sleep(10 * time.Second)
-		if got := r.changes(); !strings.HasPrefix(got, "a critical flapping: ") {
-			t.Errorf("third return: got %q, want a report that the check flaps", got)
-		}
-		got := r.Results()["a"]
-		if got.Status != service.Critical || got.FlappingUntil.IsZero() || !strings.HasSuffix(got.Output, "last result: ok") {
-			t.Errorf("got %+v, want critical because it flaps", got)
-		}
-		time.Sleep(time.Until(got.FlappingUntil) + time.Second)
-		expect(t, "end of the penalty", r.changes(), "a passing ok")
 	})
 }
 

@@ -42,7 +42,7 @@ const (
 // Network is the gossip layer; see package gossip.
 type Network interface {
 	Connect(addr netip.AddrPort, timeout time.Duration) error
-	Watch(ctx context.Context, addr netip.AddrPort)
+	Watch(ctx context.Context, addr netip.AddrPort) (closed bool)
 	Ping(name string, addr netip.AddrPort) bool
 	ProbeTimeout() time.Duration
 	Incarnation(name string) (uint32, bool)
@@ -95,6 +95,8 @@ type Detector struct {
 	// Dialed receives the results of the connection attempts of checks, including those for other
 	// members. They must not reach Refusals, where each would start another check.
 	Dialed func(to netip.AddrPort, err error)
+	// Closed is called when the host of the watched member closes the idle connection.
+	Closed func()
 	// Grace is how long a member may refuse connections. With 0, Run does nothing.
 	Grace time.Duration
 }

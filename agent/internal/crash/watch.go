@@ -46,7 +46,9 @@ func (d *Detector) watchNext(ctx context.Context) {
 func (d *Detector) watch(ctx context.Context, addr netip.AddrPort) {
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		began := time.Now()
-		d.Network.Watch(ctx, addr)
+		if d.Network.Watch(ctx, addr) {
+			d.Closed()
+		}
 		if time.Since(began) >= stableAfter {
 			pause = minPause
 		}

@@ -25,6 +25,9 @@ type Service struct {
 	Weights           Weights            `json:"weights"`
 	EnableTagOverride bool               `json:"enable_tag_override,omitempty"` // only shown to clients
 	Checks            []Check            `json:"checks,omitempty"`
+	// KeepCritical is how long after it last passed a critical instance gets traffic if no other
+	// instance can serve; 0 means never.
+	KeepCritical time.Duration `json:"keep_critical,omitempty"`
 }
 
 // Address is an address for a certain kind of client, such as "wan".

@@ -87,7 +87,7 @@ func serviceFields(s *Service) map[string]any {
 	return map[string]any{
 		"name": &s.Name, "id": &s.ID, "tags": &s.Tags, "address": &s.Address, "port": &s.Port, "socketpath": &s.SocketPath,
 		"taggedaddresses": &s.TaggedAddresses, "meta": &s.Meta, "weights": &s.Weights, "enabletagoverride": &s.EnableTagOverride,
-		"check": &s.Checks, "checks": &s.Checks,
+		"check": &s.Checks, "checks": &s.Checks, "keepcritical": &s.KeepCritical,
 		"token": ignored{},
 		"kind":  mesh, "proxy": mesh, "connect": mesh,
 		"namespace": unsupported("namespaces are not supported; remove the field"),

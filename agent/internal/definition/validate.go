@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/gossip/gossip/agent/service"
@@ -43,7 +44,10 @@ func (s Service) Validate() error {
 	if s.Name == "" {
 		return fault("name", errors.New("Missing service name")) //nolint:staticcheck // Consul's text
 	}
-	var socket, weights error
+	var socket, weights, keep error
+	if s.KeepCritical != 0 && s.KeepCritical < time.Second {
+		keep = errors.New("must be at least 1s, or 0s to turn it off")
+	}
 	if s.SocketPath != "" && (s.Address != "" || s.Port != 0) {
 		socket = errors.New("not allowed together with address or port")
 	}
@@ -56,6 +60,7 @@ func (s Service) Validate() error {
 		fault("address", validateAddress(s.Address)),
 		fault("socket_path", firstError(socket, validateText(s.SocketPath))),
 		fault("weights", weights),
+		fault("keep_critical", keep),
 		fault("meta", validateMeta(s.Meta)),
 	} {
 		if err != nil {

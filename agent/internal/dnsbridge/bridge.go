@@ -34,8 +34,7 @@ type Config struct {
 	// view is synced.
 	Ready     func() bool
 	AwaitSync bool
-	// StaleLimit is how long failed members stay in answers, marked as stale, while the agent
-	// appears isolated; 0 turns this off.
+	// StaleLimit is how long mass removals at other DNS servers are held; 0 turns this off.
 	StaleLimit time.Duration
 	// Confidence returns the present reliability of the view, for the status. Nil means that of the
 	// last change of the view.
@@ -90,7 +89,6 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	b.empty = empty.WithTrust(zone.NotReady)
 	b.distances.Store(&zone.Distances{Band: cfg.Band})
 	b.follower.log = b.log
-	b.follower.isolation.holds.Limit = cfg.StaleLimit
 	b.changed.Store(time.Now().UnixNano())
 	if b.replication, err = newReplication(b); err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
@@ -144,7 +142,7 @@ func (b *Bridge) ready() bool { return !b.unsynced.Load() && (b.cfg.Ready == nil
 // errno.AddrInUse. After an error, nothing is left running. It must be called at most once.
 func (b *Bridge) Start() error {
 	snap, newer := b.store.Watch()
-	again := b.apply(snap)
+	b.apply(snap)
 	if err := b.server.Start(); err != nil {
 		if errors.Is(err, dnsserver.ErrTLS) {
 			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr", b.cfg.Server.TLSAddr, err)
@@ -156,7 +154,7 @@ func (b *Bridge) Start() error {
 		return fmt.Errorf("cannot serve DNS on %s: %w; choose another address with -dns-addr", b.cfg.Server.Addr, err)
 	}
 	b.replication.start(b.Addr())
-	b.wg.Go(func() { b.follow(newer, again) })
+	b.wg.Go(func() { b.follow(newer) })
 	b.wg.Go(b.measure)
 	if b.byDistance() {
 		b.distances.Store(&zone.Distances{RTT: b.cfg.RTT(), Band: b.cfg.Band})
@@ -192,23 +190,18 @@ const (
 	maxRest    = 50 * time.Millisecond
 )
 
-// follow applies each new view. It also applies the present view again when held members are due.
-func (b *Bridge) follow(newer <-chan struct{}, again time.Time) {
+// follow applies each new view.
+func (b *Bridge) follow(newer <-chan struct{}) {
 	for {
-		var due <-chan time.Time
-		if !again.IsZero() {
-			due = time.After(time.Until(again))
-		}
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-newer:
-		case <-due:
 		}
 		var snap *view.Snapshot
 		start := time.Now()
 		snap, newer = b.store.Watch()
-		again = b.apply(snap)
+		b.apply(snap)
 		if rest := min(restFactor*time.Since(start), maxRest); rest > 0 && !b.sleep(rest) {
 			return
 		}
@@ -243,15 +236,15 @@ func (b *Bridge) advance(origin string, past uint32) {
 	}
 }
 
-// apply updates the zone from a view. It returns when to apply the view again; zero means never.
-func (b *Bridge) apply(snap *view.Snapshot) (again time.Time) {
-	changes, again := b.follower.changes(time.Now(), snap)
-	b.stale.Store(int64(len(b.follower.isolation.held)))
+// apply updates the zone from a view.
+func (b *Bridge) apply(snap *view.Snapshot) {
+	changes := b.follower.changes(snap)
+	b.stale.Store(int64(snap.Marks.Held()))
 	trust := zone.Trusted
 	if snap.Confidence.Isolated || snap.Confidence.Stale {
 		trust = zone.Doubtful
 	}
-	lapsed := snap.Confidence.Isolated && b.follower.isolation.lapsed()
+	lapsed := snap.Confidence.Lapsed
 	if lapsed {
 		b.lapsed.Store(true) // before a secondary can get this zone
 	}
@@ -259,14 +252,13 @@ func (b *Bridge) apply(snap *view.Snapshot) (again time.Time) {
 	b.lapsed.Store(lapsed)
 	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
 	if was := b.unsynced.Swap(unsynced); !changed && was == unsynced {
-		return again
+		return
 	}
 	b.changed.Store(time.Now().UnixNano())
 	b.replication.changed()
 	problems := next.Problems()
 	b.problems.Store(int64(len(problems)))
 	b.follower.report(problems)
-	return again
 }
 
 // Build returns the zone of the newest view, without serving it.

@@ -106,7 +106,7 @@ func TestConversion(t *testing.T) {
 		{"g.node.gossip", zone.TypeA, "nodata"},
 		{"h.node.gossip", zone.TypeAAAA, "fd00::1"},
 		{"i.node.gossip", zone.TypeA, "nxdomain"},
-		{"web.service.gossip", zone.TypeA, "10.0.0.1,10.0.0.2"},
+		{"web.service.gossip", zone.TypeA, "10.0.0.1"}, // b is a backup
 		{"web.service.gossip", zone.TypeAAAA, "fd00::1"},
 		{"web.service.gossip", zone.TypeSRV, "0 25600 8080 a.node.gossip.,1 12800 8081 b.node.gossip."},
 		{"last.service.gossip", zone.TypeSRV, "nodata"},
@@ -188,9 +188,9 @@ func TestChanges(t *testing.T) {
 			}
 			return out
 		}
-		f := follower{log: hclog.NewNullLogger(), members: list(tt.old)}
+		f := follower{log: hclog.NewNullLogger(), last: view.Snapshot{Members: list(tt.old)}}
 		var got []string
-		changes, _ := f.changes(time.Now(), &view.Snapshot{Members: list(tt.now)})
+		changes := f.changes(&view.Snapshot{Members: list(tt.now)})
 		for _, c := range changes {
 			sign := "+"
 			if c.Member == nil {

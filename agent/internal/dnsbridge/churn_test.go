@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -55,19 +56,20 @@ func TestADayOfChurn(t *testing.T) {
 				w.suppress([]string{"", "a", "ab"}[rnd.IntN(3)])
 			}
 			w.apply()
-			if f := &w.bridge.follower; len(f.isolation.lost) > next || len(f.badTags) > 50 {
-				t.Fatalf("remembers too much: %d lost, %d mistakes", len(f.isolation.lost), len(f.badTags))
+			if f := &w.bridge.follower; len(f.badTags) > 50 {
+				t.Fatalf("remembers too much: %d mistakes", len(f.badTags))
 			}
 		}
 		w.members, w.verdict = first, view.Assessment{}
 		w.apply()
-		time.Sleep(2 * lookBack)
+		time.Sleep(2 * trust.Burst)
 		w.apply()
 		w.check("at last", "abcde", "e", "abcde")
 		f := &w.bridge.follower
-		if len(f.isolation.lost)+len(f.isolation.held)+len(f.badTags)+len(f.problems)+len(f.suppressed) != 0 {
-			t.Errorf("left behind after %d members: %d lost, %d held, %d mistakes, %d problems", next,
-				len(f.isolation.lost), len(f.isolation.held), len(f.badTags), len(f.problems))
+		w.isolated(true) // shows each loss that is remembered
+		if snap := w.store.Load(); snap.Confidence.Lapsed || snap.Marks.Held()+len(f.badTags)+len(f.problems) != 0 {
+			t.Errorf("left behind after %d members: lost %t, %d held, %d mistakes, %d problems", next,
+				snap.Confidence.Lapsed, snap.Marks.Held(), len(f.badTags), len(f.problems))
 		}
 		if z := w.bridge.zone.Load(); z.Members() != 5 || len(z.Problems()) != 0 {
 			t.Errorf("the zone has %d members and problems %v", z.Members(), z.Problems())

@@ -3,9 +3,9 @@ package dnsbridge
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -24,28 +24,44 @@ const nameserverTag = "dns"
 //	leaving        only its own name: existing clients may reconnect, new ones use other members
 //	failed         no records, but its names still exist, as it may return
 //	left           nothing
-func Convert(m *view.Member) (*zone.Member, error) {
+//
+// A member that is held counts as alive, and is marked as stale.
+func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Status != view.StatusAlive && m.Status != view.StatusLeaving && m.Status != view.StatusFailed {
 		return nil, nil
 	}
 	services, err := m.Instances()
+	held := m.Status == view.StatusFailed && mark.Held
 	out := &zone.Member{
 		Name:       m.Name,
 		Tags:       m.Tags,
 		Nameserver: isPort(m.Tags[nameserverTag]),
-		Live:       m.Status == view.StatusAlive,
-		Down:       m.Status == view.StatusFailed,
+		Live:       m.Status == view.StatusAlive || held,
+		Down:       m.Status == view.StatusFailed && !held,
+		Stale:      held,
 	}
 	if m.Addr.IsValid() {
 		out.Addrs = []netip.Addr{m.Addr.Unmap()}
 	}
 	for _, s := range services {
-		out.Services = append(out.Services, zone.Service{
-			Name: s.Name, Address: s.Address, Port: s.Port, Weight: s.Weight, Priority: s.Priority, Tags: s.Tags,
-			Critical: s.Status == service.Critical, Drain: s.Drain || !s.Available() && s.Status != service.Critical,
-		})
+		out.Services = append(out.Services, convertInstance(m.Node(mark), s))
 	}
 	return out, err
+}
+
+func convertInstance(n service.Node, i service.Instance) zone.Service {
+	state, _ := service.Classify(n, i)
+	s := zone.Service{
+		Name: i.Name, Address: i.Address, Port: i.Port, Share: i.Share(), Priority: i.Priority, Tags: i.Tags,
+		Critical: state == service.StateCritical, KeepCritical: i.KeepCritical, Flapping: state == service.StateFlapping,
+		Drain: !state.Usable() && state != service.StateCritical,
+	}
+	for _, text := range i.Resolved {
+		if addr, err := netip.ParseAddr(text); err == nil {
+			s.Resolved = append(s.Resolved, addr)
+		}
+	}
+	return s
 }
 
 func isPort(text string) bool {
@@ -53,84 +69,45 @@ func isPort(text string) bool {
 	return err == nil && n > 0
 }
 
-// follower turns snapshots into changes of the zone. While the agent appears isolated, it keeps
-// failed members (see isolation). It is pure except for its log, and used by one goroutine.
+// follower turns snapshots into changes of the zone. It is pure except for its log, and used by one
+// goroutine.
 type follower struct {
-	log        hclog.Logger
-	members    []*view.Member // of the last snapshot
-	isolation  isolation
-	stale      bool // the members are the last known ones
-	suppressed map[string]bool
-	badTags    map[string]string
-	problems   map[string]struct{} // by text
+	log      hclog.Logger
+	last     view.Snapshot
+	badTags  map[string]string
+	problems map[string]struct{} // by text
 }
 
-// changes returns the differences since the last call, and when to call it again even if nothing
-// changes; zero means never.
-func (f *follower) changes(now time.Time, snap *view.Snapshot) (changes []zone.Change, until time.Time) {
-	var touched []string
-	for was, is := range view.Changes(f.members, snap.Members) {
-		name := cmp.Or(is, was).Name
-		f.isolation.saw(now, name, was, is)
-		touched = append(touched, name)
+// changes returns the differences since the last call.
+func (f *follower) changes(snap *view.Snapshot) []zone.Change {
+	touched := snap.Marks.Changed(f.last.Marks)
+	for was, is := range view.Changes(f.last.Members, snap.Members) {
+		touched = append(touched, cmp.Or(is, was).Name)
 	}
-	f.members = snap.Members
-	held, until := f.isolation.decide(now, snap.Confidence.Isolated)
-	touched = append(touched, held...)
-	if stale := snap.Confidence.Stale; stale != f.stale {
-		f.stale = stale
+	if snap.Confidence.Stale != f.last.Confidence.Stale {
 		for _, m := range snap.Members {
 			touched = append(touched, m.Name)
 		}
-		for name := range f.isolation.lost {
-			touched = append(touched, name)
-		}
 	}
-
-	suppressed := map[string]bool{}
-	for _, name := range snap.Marks.Suppressed() {
-		if suppressed[name] = true; !f.suppressed[name] {
-			touched = append(touched, name)
-		}
-	}
-	for name := range f.suppressed {
-		if !suppressed[name] {
-			touched = append(touched, name)
-		}
-	}
-	f.suppressed = suppressed
-	for _, name := range touched {
+	f.last = *snap
+	slices.Sort(touched)
+	changes := make([]zone.Change, 0, len(touched))
+	for _, name := range slices.Compact(touched) {
 		changes = append(changes, zone.Change{Name: name, Member: f.show(snap, name)})
 	}
-	return changes, until
+	return changes
 }
 
-// show returns the member for the zone, or nil if it has no names.
+// show returns the member for the zone, or nil if it has no names. It logs invalid tags.
 func (f *follower) show(snap *view.Snapshot, name string) *zone.Member {
-	if m, held := f.isolation.shown(name); held {
-		out := f.convert(m)
-		if out != nil {
-			out.Stale = true
-		}
-		return out
-	}
 	m, ok := snap.Member(name)
 	if !ok {
 		delete(f.badTags, name)
 		return nil
 	}
-	out := f.convert(m)
-	if out != nil {
-		out.Flapping = f.suppressed[name]
-	}
-	return out
-}
-
-// convert calls Convert and logs invalid tags.
-func (f *follower) convert(m *view.Member) *zone.Member {
-	converted, err := Convert(m)
-	if converted != nil {
-		converted.Stale = f.stale
+	converted, err := Convert(m, snap.Marks.Of(name))
+	if converted != nil && snap.Confidence.Stale {
+		converted.Stale = true
 	}
 	if err == nil {
 		delete(f.badTags, m.Name)

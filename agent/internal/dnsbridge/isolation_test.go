@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
@@ -20,15 +21,19 @@ type world struct {
 	bridge  *Bridge
 	members []*view.Member
 	verdict view.Assessment
+	hold    trust.Hold
 	again   time.Time
 }
 
-func (w *world) Assess([]*view.Member) view.Assessment { return w.verdict }
+func (w *world) Assess(members []*view.Member) (a view.Assessment) {
+	a, w.again = w.hold.Apply(time.Now(), members, w.verdict)
+	return a
+}
 
 // newWorld returns a world with the members a to e. All of them offer the service web, and e also
 // solo.
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, store: view.NewStore("a")}
+	w := &world{t: t, store: view.NewStore("a"), hold: trust.Hold{Limit: 5 * time.Minute}}
 	w.store.SetAssessor(w)
 	w.bridge = newBridge(t, w.store, func(c *Config) { c.StaleLimit = 5 * time.Minute })
 	for i, name := range []string{"a", "b", "c", "d", "e"} {
@@ -42,7 +47,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) apply() { w.again = w.bridge.apply(w.store.Publish(w.members)) }
+func (w *world) apply() { w.bridge.apply(w.store.Publish(w.members)) }
 
 // set changes the status of members. names has one letter for each.
 func (w *world) set(names string, s view.Status) {
@@ -192,7 +197,7 @@ func TestNoStaleAnswersWithoutALimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.bridge.follower.isolation.holds.Limit = 0
+		w.hold.Limit = 0
 		w.isolated(true)
 		w.set("bcde", view.StatusFailed)
 		w.check("isolated", "a", "unsure", "a!!!!")
@@ -208,7 +213,7 @@ func TestSuppressedMembers(t *testing.T) {
 		w.set("acd", view.StatusFailed)
 		w.check("only suppressed members are alive", "be", "e", "-b--e")
 		w.set("a", view.StatusAlive)
-		w.check("another member is alive", "a", "e", "ab--e")
+		w.check("one of three is steady", "abe", "e", "ab--e")
 		w.suppress("b")
 		w.check("e is no longer suppressed", "ae", "e", "ab--e")
 		w.suppress("")
@@ -264,11 +269,12 @@ func TestRandomChanges(t *testing.T) {
 			w.isolated(false)
 			w.suppress("")
 			w.set("abcde", view.StatusAlive)
-			time.Sleep(2 * lookBack)
+			time.Sleep(2 * trust.Burst)
 			w.apply()
 			w.check(fmt.Sprintf("seed %d, at last", seed), "abcde", "e", "abcde")
-			if f := &w.bridge.follower; len(f.isolation.lost) != 0 || len(f.isolation.held) != 0 {
-				t.Errorf("seed %d: left behind: %+v", seed, f.isolation)
+			w.isolated(true)
+			if snap := w.store.Load(); snap.Marks.Held() != 0 || snap.Confidence.Lapsed {
+				t.Errorf("seed %d: left behind: %+v", seed, snap)
 			}
 		})
 	}

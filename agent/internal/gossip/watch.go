@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -29,20 +31,22 @@ func (g *Gossip) Connect(addr netip.AddrPort, timeout time.Duration) error {
 }
 
 // Watch opens an idle connection to a gossip agent. It returns when that fails, the connection
-// closes, or ctx ends. Config.Dialed receives the result of the attempt.
-func (g *Gossip) Watch(ctx context.Context, addr netip.AddrPort) {
+// closes, or ctx ends. Config.Dialed receives the result of the attempt. Watch reports whether the
+// other host closed the connection in order, which a firewall does not do.
+func (g *Gossip) Watch(ctx context.Context, addr netip.AddrPort) (closed bool) {
 	conn, err := g.filter.DialTimeout(addr.String(), g.ml.ProbeTimeout)
 	if err != nil {
-		return
+		return false
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if memberlist.AddLabelHeaderToStream(conn, g.ml.Label) != nil {
-		return
+		return false
 	}
-	if _, err := conn.Write([]byte{watchType}); err == nil {
-		_, _ = conn.Read(make([]byte, 1))
+	if _, err = conn.Write([]byte{watchType}); err == nil {
+		_, err = conn.Read(make([]byte, 1))
 	}
+	return errors.Is(err, io.EOF) && ctx.Err() == nil
 }
 
 // watchers are the accepted watch connections, the oldest first. Safe for concurrent use.

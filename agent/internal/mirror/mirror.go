@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -51,13 +53,15 @@ type Mirror struct {
 	marks      view.Marks // that the source reports
 	first      time.Time  // when the first connection was made
 	tracker    *trust.Tracker
+	hold       trust.Hold
+	holdEnds   time.Time       // of the next member; zero if none is held
 	assessment view.Assessment // the last one with a connection
 	ended      bool            // the end of StaleLimit was logged
 }
 
 // New returns a mirror without members.
 func New(cfg Config) *Mirror {
-	m := &Mirror{cfg: cfg, log: cfg.Log, store: view.NewStore(cfg.Local)}
+	m := &Mirror{cfg: cfg, log: cfg.Log, store: view.NewStore(cfg.Local), hold: trust.Hold{Limit: cfg.StaleLimit}}
 	if m.log == nil {
 		m.log = hclog.NewNullLogger()
 	}
@@ -95,7 +99,16 @@ func (m *Mirror) Follow(ctx context.Context, w *client.Watcher) {
 
 // apply publishes a view. It returns when to call it again although nothing changed; zero means
 // never.
-func (m *Mirror) apply(now time.Time, v client.View) (again time.Time) {
+func (m *Mirror) apply(now time.Time, v client.View) time.Time {
+	again := m.update(now, v)
+	if m.holdEnds.After(now) && (again.IsZero() || m.holdEnds.Before(again)) {
+		return m.holdEnds
+	}
+	return again
+}
+
+// update is apply without regard to the end of holds.
+func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	was := m.source
 	m.now, m.source = now, v
 	switch {
@@ -115,7 +128,7 @@ func (m *Mirror) apply(now time.Time, v client.View) (again time.Time) {
 	if !was.Connected {
 		m.log.Info("following the agent", "members", len(v.Members))
 	}
-	m.publish(convert(v.Members, m.store.Load().Members))
+	m.publish(convert(m.withMissing(v.Members), m.store.Load().Members))
 	m.ready.Store(true)
 	m.ended = false
 	if end := v.Since.Add(settle); m.settling() && (v.Confidence != nil || end.Before(now.Add(reassessInterval))) {
@@ -125,6 +138,24 @@ func (m *Mirror) apply(now time.Time, v client.View) (again time.Time) {
 		return now.Add(reassessInterval)
 	}
 	return time.Time{}
+}
+
+// withMissing adds the members that an unreliable list lacks, as failed, so that they are held.
+func (m *Mirror) withMissing(list []api.Member) []api.Member {
+	if !m.settling() && m.source.Confidence.Distrust() == "" {
+		return list
+	}
+	last, all := m.store.Load(), slices.Clone(list)
+	for _, old := range last.Members {
+		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
+		if !listed && (old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held) {
+			missing := view.ToAPI(old, view.Mark{})
+			missing.Status = api.StatusFailed
+			all = append(all, missing)
+		}
+	}
+	sortMembers(all)
+	return all
 }
 
 // outage is apply without a connection.
@@ -172,9 +203,14 @@ func (m *Mirror) settling() bool {
 // assessor is the assessor of the store.
 type assessor struct{ m *Mirror }
 
-// Assess returns how reliable the members are.
-func (j assessor) Assess(members []*view.Member) view.Assessment {
-	m := j.m
+// Assess returns how reliable the members are, and which are held. Serf agents and earlier versions
+// report no holds, and a restarted agent cannot, so the mirror adds its own.
+func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
+	a, j.m.holdEnds = j.m.hold.Apply(j.m.now, members, j.m.assess(members))
+	return a
+}
+
+func (m *Mirror) assess(members []*view.Member) view.Assessment {
 	if !m.source.Connected {
 		v := m.assessment
 		v.Confidence.Stale = true

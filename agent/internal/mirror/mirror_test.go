@@ -116,6 +116,14 @@ func TestRestartedAgentIsDoubted(t *testing.T) {
 		r.pass(time.Second)
 		r.list("a", c)
 		r.check(name, true, false, true)
+		r.pass(time.Second)
+		if snap := r.m.Store().Load(); len(snap.Members) != 3 || !snap.Marks.Of("b").Held {
+			t.Errorf("%s: missing members are not held: %+v", name, snap)
+		}
+		r.pass(5 * time.Minute)
+		if r.m.Store().Load().Marks.Of("b").Held {
+			t.Errorf("%s: a member is held beyond the limit", name)
+		}
 	}
 }
 

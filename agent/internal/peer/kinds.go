@@ -10,6 +10,7 @@ const (
 	KindEntry   uint8 = 6 // what the other agent has of a key, and its handlers: key, entries.Status
 	KindDigest  uint8 = 7 // digest of the state: package antientropy
 	KindConnect uint8 = 8 // whether a member refuses connections: package crash
+	KindUndamp  uint8 = 9 // forget the failures of a member: name, nothing
 
 	KindRollback uint8 = 16 // a member has changed its release: package rollback
 )

@@ -66,7 +66,10 @@ func (r *Registry) Refresh() {
 	defer r.publishing.Unlock()
 	var instances []service.Instance
 	last := map[string]service.Instance{}
-	for _, s := range r.Services() {
+	services := r.Services()
+	r.refreshAt(r.damp(time.Now(), services))
+	r.trackHosts(services)
+	for _, s := range services {
 		instances = append(instances, s.Instance)
 		last[s.ID] = s.Instance
 	}
@@ -121,7 +124,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	known = known && last.Name == s.Name
 	i := service.Instance{
 		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
-		Drain: r.states[s.ID].Drain || r.states[""].Drain,
+		Drain: r.states[s.ID].Drain || r.states[""].Drain, Flapping: last.Flapping, Resolved: r.hosts[s.Address],
 	}
 	for _, c := range checks {
 		status, output := c.Result.Status, c.Name+": "+check.Shorten(c.Output, maxOutput)
@@ -143,10 +146,22 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	if i.Since = last.Since; !known || last.Status != i.Status {
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
-	weight := s.Weights.Passing
-	if i.Status == service.Warning {
-		weight = s.Weights.Warning
-	}
-	i.Weight = uint16(min(max(weight, 0)*service.DefaultWeight, math.MaxUint16)) //nolint:gosec // in range
+	i.KeepCritical = known && keepCritical(s, last, i)
+	setWeights(&i, s.Weights)
 	return i
+}
+
+// keepCritical reports whether an instance is critical, but passed within the time that its
+// definition allows.
+func keepCritical(s definition.Service, last, i service.Instance) bool {
+	passed := last.KeepCritical || last.Status == service.Passing || last.Status == service.Warning
+	return s.KeepCritical > 0 && passed && i.Status == service.Critical && time.Since(i.Since) < s.KeepCritical
+}
+
+func setWeights(i *service.Instance, defined definition.Weights) {
+	w := service.Weights{Passing: uint16(defined.Passing), Warning: uint16(defined.Warning)} //nolint:gosec // validated
+	i.Weight = uint16(min(w.Share(i.Status), math.MaxUint16))
+	if w != (service.Weights{Passing: 1, Warning: 1}) {
+		i.Weights = &w
+	}
 }

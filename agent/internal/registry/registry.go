@@ -3,9 +3,11 @@
 package registry
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sort"
 	"sync"
@@ -34,13 +36,19 @@ type Config struct {
 	// Before are the instances that this agent published in its last run. They keep their state until their checks have results, so
 	// that a restart of the agent does not take services out of traffic.
 	Before []service.Instance
-	Log    hclog.Logger
+	// FlapHalfLife is the half-life of the penalty for flapping services; 0 turns damping off.
+	FlapHalfLife time.Duration
+	// Resolve returns the addresses of a host name, in a list that the registry may modify. Optional.
+	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
+	Log     hclog.Logger
 }
 
 // Registry has the services of this agent. Safe for concurrent use.
 type Registry struct {
-	cfg    Config
-	checks Checks
+	cfg     Config
+	checks  Checks
+	due     *time.Timer   // fires when time alone changes an instance
+	newHost chan struct{} // capacity 1
 
 	mu         sync.Mutex
 	configured map[string]definition.Service // in configuration files, by ID; their checks are in them
@@ -51,6 +59,8 @@ type Registry struct {
 	states        map[string]state
 	last          map[string]service.Instance // as published, at first in the last run; by ID
 	reports       map[string]report           // of ttl checks, by ID
+	flaps         map[string]flaps            // by ID of the service
+	hosts         map[string][]string         // IP addresses by host name
 
 	publishing sync.Mutex // held while publishing; guards the fields below
 	published  []service.Instance
@@ -78,9 +88,10 @@ func New(cfg Config) *Registry {
 	r := &Registry{
 		cfg: cfg, registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
 		states: map[string]state{}, last: map[string]service.Instance{},
+		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
-		r.last[i.ID] = i
+		r.last[i.ID], r.hosts[i.Address] = i, i.Resolved
 	}
 	r.load()
 	return r
@@ -231,7 +242,7 @@ func (r *Registry) allChecks() []definition.Check {
 	return checks
 }
 
-// Expire deletes services whose check has been critical for longer than their definition allows. Call it every half minute.
+// Expire deletes services whose check has been critical for longer than their definition allows.
 func (r *Registry) Expire(now time.Time) {
 	results := r.checks.Results()
 	r.mu.Lock()

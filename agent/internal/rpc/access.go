@@ -22,6 +22,7 @@ var levels = map[string]access.Level{
 
 	api.CommandTags: access.Write, api.CommandKVWrite: access.Write, api.CommandServiceRegister: access.Write,
 	api.CommandServiceDeregister: access.Write, api.CommandServiceMaintenance: access.Write, api.CommandCheckUpdate: access.Write,
+	api.CommandUndamp: access.Write,
 }
 
 // needs returns what clients need for a command.

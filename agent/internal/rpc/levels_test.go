@@ -23,7 +23,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 		},
 		access.Write: {
 			api.CommandTags, api.CommandKVWrite, api.CommandServiceRegister, api.CommandServiceDeregister,
-			api.CommandServiceMaintenance, api.CommandCheckUpdate,
+			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
 		},
 	} {
 		allowed = append(allowed, more...)

@@ -3,9 +3,11 @@ package trust
 import (
 	"math"
 	"time"
+
+	"github.com/gossip/gossip/agent/service"
 )
 
-// Damping sets how flapping members are left out of answers.
+// Damping sets when members and services count as flapping.
 type Damping struct {
 	// HalfLife is the half-life of a penalty; 0 turns damping off.
 	HalfLife time.Duration
@@ -23,7 +25,35 @@ func DefaultDamping() Damping {
 	return Damping{HalfLife: 2 * time.Minute, Suppress: 2, Reuse: 1, MaxSuppress: 10 * time.Minute}
 }
 
-// Penalty is the penalty for the flapping of a member or a health check. The zero value is none.
+// Planned reports whether an operator has taken an instance out of traffic. Its failures and those of
+// its member are then expected, and add no penalty.
+func Planned(i service.Instance) bool { return i.Drain || i.Status == service.Maintenance }
+
+// overloadedScore is the lowest health score of an overloaded agent. A single lost probe can cause 1.
+const overloadedScore = 2
+
+// Health records memberlist's health score of this agent.
+func (t *Tracker) Health(now time.Time, score int) {
+	if score >= overloadedScore {
+		t.impaired = now
+	}
+}
+
+// penalizes reports whether the return of a failed member adds to its penalty. The suspicion begins
+// before the failure, so an earlier fault of this agent may be the cause, too.
+func (t *Tracker) penalizes(p *peer) bool {
+	return !p.planned && !t.isolated && t.impaired.Before(p.mark.Since.Add(-t.cfg.Quiet))
+}
+
+// Undamp forgets the penalty of a member.
+func (t *Tracker) Undamp(name string) {
+	if p := t.peers[name]; p != nil {
+		p.penalty = Penalty{}
+		t.touch(name, p)
+	}
+}
+
+// Penalty is the penalty for the flapping of a member or a service. The zero value is none.
 type Penalty struct {
 	value float64
 	at    time.Time // when it had that value

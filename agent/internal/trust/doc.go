@@ -23,6 +23,9 @@
 // "isolated", because wrongly reporting that no member is there does more harm. With only one other
 // member there is never a result: it is as likely gone as this agent is isolated.
 //
+// A firewall that rejects packets causes refusals, too. So a refusal explains silence only if other
+// members were still heard after it, or if the silence began when a host closed the watch connection.
+//
 // After a restart, the agent knows from its snapshot which members were alive. Until they are seen
 // again, they count as vanished at the start, and as silent. So an agent that restarts in the
 // smaller part of a partition is isolated too.
@@ -34,7 +37,11 @@
 // # When a member is suppressed
 //
 // As in RFC 2439: each return from failed adds 1 to a penalty, which halves every Damping.HalfLife.
-// Above Damping.Suppress the member is left out of answers, until the penalty has fallen to
-// Damping.Reuse. A leave and a new join add nothing. Neither does a return while this agent was
-// isolated: then the connection of this agent had failed.
+// Above Damping.Suppress the member counts as flapping, until the penalty has fallen to
+// Damping.Reuse. A leave and a new join add nothing. Neither does a failure during a drain or
+// maintenance, or while this agent was isolated, paused or overloaded.
+//
+// # When a member is held
+//
+// See Hold.
 package trust

@@ -64,6 +64,22 @@ func (p *peer) accountedFor(now time.Time) bool {
 	}
 }
 
+func (p *peer) refuse(now time.Time) {
+	if p.refused.IsZero() {
+		p.refusing = now
+	}
+	p.refused = now
+}
+
+// Closed records that the host of a member closed an idle connection, as it does when the agent ends.
+func (t *Tracker) Closed(now time.Time) { t.closed = now }
+
+// agentsEnded reports whether refusals since the last sign of life mean that agents have ended, and
+// not that a firewall rejects this agent. Before any contact there is no evidence of a firewall.
+func (t *Tracker) agentsEnded() bool {
+	return t.contact.IsZero() || t.contact.Sub(t.closed) < t.cfg.Quiet
+}
+
 // updateIsolation decides whether this agent is isolated.
 func (t *Tracker) updateIsolation(now time.Time) {
 	if t.cfg.Quiet <= 0 {
@@ -79,6 +95,7 @@ func (t *Tracker) updateIsolation(now time.Time) {
 	switch {
 	case evidence != "":
 		t.isolated, t.because, t.good = true, evidence, time.Time{}
+		t.impaired = now
 	case !t.isolated:
 	case t.good.IsZero():
 		t.good = now
@@ -94,11 +111,9 @@ const minSilent = 2
 
 // silence returns the evidence that no member can be heard, or "".
 func (t *Tracker) silence(now time.Time) string {
-	heard := t.awake
-	for _, at := range []time.Time{t.contact, t.refused} {
-		if at.After(heard) {
-			heard = at
-		}
+	heard, ended := latest(t.awake, t.contact), t.agentsEnded()
+	if ended {
+		heard = latest(heard, t.refused)
 	}
 	if now.Sub(heard) < t.cfg.Quiet {
 		return ""
@@ -108,7 +123,7 @@ func (t *Tracker) silence(now time.Time) string {
 		if p.unseen() {
 			silent++
 		}
-		if p.present() && p.accountedFor(now) {
+		if p.present() && p.accountedFor(now) && (ended || p.unseen() || t.contact.Sub(p.refusing) >= t.cfg.Quiet) {
 			silent--
 		}
 	}

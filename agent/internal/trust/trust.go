@@ -2,6 +2,7 @@ package trust
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -35,6 +36,8 @@ type Tracker struct {
 	contact  time.Time // last sign of life of another member
 	refused  time.Time // last refusal by another member's host
 	awake    time.Time // silence before this time does not count
+	closed   time.Time // when a host last closed the watch connection
+	impaired time.Time // when this agent was last overloaded, paused or isolated
 	ticked   time.Time
 	isolated bool
 	because  string
@@ -49,12 +52,14 @@ type Tracker struct {
 
 // peer is the information about another member that its record does not contain.
 type peer struct {
-	mark    view.Mark // Since and Reason of its status; empty while alive
-	status  view.Status
-	lost    time.Time // when it vanished; zero if it did not, or left
-	counted bool      // among the unexplained losses
-	refused time.Time // when its host refused a connection; zero after a sign of life
-	penalty Penalty
+	mark     view.Mark // Since and Reason of its status; empty while alive
+	status   view.Status
+	lost     time.Time // when it vanished; zero if it did not, or left
+	counted  bool      // among the unexplained losses
+	refused  time.Time // when its host refused a connection; zero after a sign of life
+	refusing time.Time // the first of these refusals
+	planned  bool      // it failed during a drain or maintenance
+	penalty  Penalty
 
 	// Only for members that are known from before a restart:
 	addr  netip.AddrPort
@@ -112,12 +117,13 @@ func (t *Tracker) Refused(now time.Time, addr netip.AddrPort) {
 		}
 		t.refused = now
 		p := t.peer(m.Name, m.Status)
-		p.refused = now
+		p.refuse(now)
 		t.touch(m.Name, p)
 	}
 	for _, p := range t.peers {
 		if p.unseen() && p.addr == addr {
-			t.refused, p.refused = now, now
+			t.refused = now
+			p.refuse(now)
 			if p.counted {
 				t.unexplained.remove(p.lost)
 				p.counted = false
@@ -139,6 +145,10 @@ func (t *Tracker) Members(now time.Time, members []*view.Member) {
 			t.changed(now, is.Name, view.StatusNone, is.Status)
 		default:
 			t.changed(now, is.Name, was.Status, is.Status)
+			if p := t.peers[is.Name]; p != nil && is.Status == view.StatusFailed {
+				instances, _ := is.Instances()
+				p.planned = was.Status == view.StatusLeaving || slices.ContainsFunc(instances, Planned)
+			}
 		}
 	}
 }
@@ -154,11 +164,12 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 	t.count(was, -1)
 	t.count(is, 1)
 	p := t.peer(name, is)
+	restored, since := p.unseen(), p.mark.Since
 	p.status, p.until = is, time.Time{}
 	lost := p.lost
 	switch is {
 	case view.StatusAlive:
-		if was == view.StatusFailed && !t.isolated {
+		if was == view.StatusFailed && t.penalizes(p) {
 			p.penalty.Add(now, t.cfg.Damping)
 		}
 		p.mark, p.lost, p.refused = view.Mark{}, time.Time{}, time.Time{}
@@ -179,6 +190,8 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 		p.mark = view.Mark{Since: now, Reason: "no answer to probes"}
 		if visible(was) {
 			p.lost = now
+		} else if restored {
+			p.mark.Since = since
 		}
 	case view.StatusNone:
 		p.mark = view.Mark{}
@@ -243,7 +256,7 @@ func (t *Tracker) peer(name string, status view.Status) *peer {
 // pause, the process did not run and could not hear other members.
 func (t *Tracker) Tick(now time.Time) {
 	if !t.ticked.IsZero() && now.Sub(t.ticked) > t.cfg.Quiet/2 {
-		t.awake = now
+		t.awake, t.impaired = now, now
 	}
 	t.ticked = now
 }

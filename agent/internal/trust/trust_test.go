@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/trust"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 const quiet = 5 * time.Second
@@ -126,8 +127,19 @@ func TestIsolated(t *testing.T) {
 			w.set(2, 4, view.StatusLeft)
 			w.pass(time.Second, true)
 		}, false, ""},
+		{"a firewall rejects all connections", 5, func(w *world) {
+			w.t.Closed(w.now) // an earlier restart
+			w.pass(time.Minute, true)
+			for i := range 20 {
+				w.t.Refused(w.now, addr(1+i%4))
+				w.pass(time.Second, false)
+			}
+			w.set(1, 4, view.StatusFailed)
+			w.pass(time.Hour, false)
+		}, true, "any of 4 other members since 12:01:00"},
 		{"all agents were killed", 5, func(w *world) {
 			w.pass(time.Minute, true)
+			w.t.Closed(w.now)
 			for i := 1; i <= 4; i++ {
 				w.t.Refused(w.now, addr(i))
 			}
@@ -311,6 +323,26 @@ func TestDampingSparesWhoDoesNotFlap(t *testing.T) {
 			t.Errorf("got %+v", m)
 		}
 	})
+}
+
+func TestFailuresWithoutPenalty(t *testing.T) {
+	t.Parallel()
+	for what, beforeFlap := range map[string]func(*world){
+		"overloaded":     func(w *world) { w.t.Health(w.now, 2) },
+		"paused":         func(w *world) { w.now = w.now.Add(quiet) },
+		"draining":       func(w *world) { w.members[1].Tags = map[string]string{"svc:web": "80,drain"} },
+		"in maintenance": func(w *world) { w.members[1].Registered = []service.Instance{{Status: service.Maintenance}} },
+		"cleared":        func(w *world) { w.t.Undamp(name(1)) },
+	} {
+		w := newWorld(5)
+		for range 10 {
+			beforeFlap(w)
+			w.flap()
+		}
+		if m := w.assess().Marks.Of(name(1)); m.Suppressed {
+			t.Errorf("%s: got %+v", what, m)
+		}
+	}
 }
 
 // TestProperties checks invariants after random changes.

@@ -16,7 +16,7 @@ func ToAPI(m *Member, mark Mark) api.Member {
 		Name: m.Name, Addr: m.Addr.AsSlice(), Port: m.Port, Tags: m.Tags, Status: m.Status.String(), Registered: m.Registered,
 		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
-		Damped: mark.Suppressed, Note: mark.Reason, Since: toUnix(mark.Since), Until: toUnix(mark.Until),
+		Damped: mark.Suppressed, Held: mark.Held, Note: mark.Reason, Since: toUnix(mark.Since), Until: toUnix(mark.Until),
 	}
 }
 
@@ -36,7 +36,7 @@ func FromAPI(m *api.Member) (*Member, Mark) {
 			out.Status = s
 		}
 	}
-	return out, Mark{Since: fromUnix(m.Since), Reason: m.Note, Suppressed: m.Damped, Until: fromUnix(m.Until)}
+	return out, Mark{Since: fromUnix(m.Since), Reason: m.Note, Suppressed: m.Damped, Held: m.Held, Until: fromUnix(m.Until)}
 }
 
 // toUnix returns the Unix time, or 0 for the zero time.

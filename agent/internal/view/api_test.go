@@ -16,7 +16,7 @@ func TestAPI(t *testing.T) {
 		Name: "a", Addr: netip.MustParseAddr("10.0.0.1"), Port: 1, Tags: map[string]string{"k": "v"}, Status: StatusFailed,
 		Registered: []service.Instance{{ID: "web"}}, ProtocolMin: 1, ProtocolMax: 2, ProtocolCur: 3, DelegateMin: 4, DelegateMax: 5, DelegateCur: 6,
 	}
-	mark := Mark{Since: time.Unix(1, 0), Reason: "flapping", Suppressed: true, Until: time.Unix(2, 0)}
+	mark := Mark{Since: time.Unix(1, 0), Reason: "flapping", Suppressed: true, Held: true, Until: time.Unix(2, 0)}
 	for _, v := range []reflect.Value{reflect.ValueOf(*want), reflect.ValueOf(mark)} {
 		for i := range v.NumField() {
 			if v.Field(i).IsZero() {

@@ -12,6 +12,8 @@ type Confidence struct {
 	// Stale means that the members are the last known ones, because their source cannot be reached.
 	// It is never true in an agent, only in a copy of an agent's view.
 	Stale bool
+	// Lapsed means that the agent appears isolated, and members that may be alive are no longer held.
+	Lapsed bool
 	// LastContact is when a packet from another member last arrived. Zero means never.
 	LastContact time.Time
 }
@@ -23,10 +25,13 @@ type Mark struct {
 	Since time.Time
 	// Reason explains the mark in words, without a time.
 	Reason string
-	// Suppressed means that the member is alive but flapping. DNS leaves it out until Until, or
-	// longer if it flaps again.
+	// Suppressed means that the member is alive but flapping. Steady members are preferred until
+	// Until, or longer if it flaps again.
 	Suppressed bool
-	Until      time.Time
+	// Held means that the member is marked as failed while this agent appears isolated. It counts as
+	// alive for traffic, at most until Until.
+	Held  bool
+	Until time.Time
 }
 
 // Assessment is the result of an Assessor.

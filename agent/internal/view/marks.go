@@ -39,6 +39,16 @@ func (m Marks) Len() int { return len(m.sorted) }
 // Suppressed returns the names of the suppressed members, sorted. Do not modify the result.
 func (m Marks) Suppressed() []string { return m.suppressed }
 
+// Held returns the number of members that are held.
+func (m Marks) Held() (n int) {
+	for _, one := range m.sorted {
+		if one.mark.Held {
+			n++
+		}
+	}
+	return n
+}
+
 // With returns a copy with changes. The zero Mark deletes an entry.
 func (m Marks) With(changes map[string]Mark) Marks {
 	next := Marks{sorted: slices.Clone(m.sorted), suppressed: m.suppressed}
@@ -69,4 +79,19 @@ func (m Marks) With(changes map[string]Mark) Marks {
 // Equal reports whether both have equal marks for the same members.
 func (m Marks) Equal(other Marks) bool {
 	return slices.EqualFunc(m.sorted, other.sorted, func(a, b *marked) bool { return a == b || *a == *b })
+}
+
+// Changed returns the names of the members whose mark differs from that in old, sorted.
+func (m Marks) Changed(old Marks) (names []string) {
+	for a, b := old.sorted, m.sorted; len(a)+len(b) > 0; {
+		switch {
+		case len(a) > 0 && len(b) > 0 && (a[0] == b[0] || *a[0] == *b[0]):
+			a, b = a[1:], b[1:]
+		case len(b) == 0 || len(a) > 0 && a[0].name <= b[0].name:
+			names, a = append(names, a[0].name), a[1:]
+		default:
+			names, b = append(names, b[0].name), b[1:]
+		}
+	}
+	return slices.Compact(names)
 }

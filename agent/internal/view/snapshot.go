@@ -20,14 +20,13 @@ type Snapshot struct {
 	// Members of every status, sorted by name.
 	Members []*Member
 	// Confidence is how reliable the view was at publication. A new snapshot is published whenever
-	// Synced, Isolated, Evidence or Stale changes, but not for the other fields.
+	// Synced, Isolated, Evidence, Stale or Lapsed changes, but not for the other fields.
 	Confidence Confidence
 	// Marks have further information about members.
 	Marks Marks
 }
 
-// Suppressed reports whether a member is alive but flapping. Member lists show it. Readers that
-// direct traffic to members must leave it out.
+// Suppressed reports whether a member is alive but flapping.
 func (s *Snapshot) Suppressed(name string) bool { return s.Marks.Of(name).Suppressed }
 
 // Member returns a member by its exact name.
@@ -128,7 +127,8 @@ func (st *Store) Reassess() bool {
 	snap := st.cur.Load().snap
 	v := st.assess(snap.Members)
 	if v.Confidence.Synced == snap.Confidence.Synced && v.Confidence.Isolated == snap.Confidence.Isolated &&
-		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale && v.Marks.Equal(snap.Marks) {
+		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale &&
+		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Marks.Equal(snap.Marks) {
 		return false
 	}
 	st.publish(snap.Members, v)

@@ -1,0 +1,111 @@
+// Package situation is a table of clusters, each with the instances that must get traffic. Tests
+// run it against every reader of services, so that all readers agree. The expected results are
+// written down, not computed. Later versions add situations.
+package situation
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Service is the name of the service in all situations.
+const Service = "web"
+
+// Situation is the view of one agent, and what its readers must answer.
+type Situation struct {
+	Name string
+	// Members are n1, n2 and so on, with the addresses 10.0.0.1, 10.0.0.2 and so on. The view is that
+	// of n1.
+	Members    []api.Member
+	Confidence api.Confidence
+	// Tag is the tag of instances that the client asks for, or "".
+	Tag string
+	// Want has each instance that the client asks for, sorted by member and ID.
+	Want []Want
+}
+
+// Want is the expected result for an instance.
+type Want struct {
+	Node, ID string
+	Addr     netip.AddrPort // where its requests go
+	Host     string         // the host name that it registered, or ""
+	State    service.State
+	Traffic  service.Traffic
+	Share    int // relative to the other instances that are active or backups
+}
+
+// With returns the instances with one of the kinds of traffic.
+func (s Situation) With(traffic ...service.Traffic) []Want {
+	return slices.DeleteFunc(slices.Clone(s.Want), func(w Want) bool { return !slices.Contains(traffic, w.Traffic) })
+}
+
+const port = 8080
+
+// row is an instance in the table. A row without a state does not match the tag of the client.
+type row struct {
+	node     byte
+	member   api.Member       // status and marks; alive by default
+	tag      string           // the value of svc:web, in place of a registration
+	instance service.Instance // passing by default
+	state    service.State
+	traffic  service.Traffic
+	share    int // 1 by default
+}
+
+func build(name string, rows ...row) Situation {
+	s := Situation{Name: name, Confidence: api.Confidence{Synced: true, VisibleShare: 1}}
+	for _, r := range rows {
+		if int(r.node) > len(s.Members) {
+			s.Members = append(s.Members, r.newMember())
+		}
+		m, i := &s.Members[r.node-1], r.newInstance()
+		if r.tag != "" {
+			m.Tags[service.TagPrefix+Service] = r.tag
+		} else {
+			m.Registered = append(m.Registered, i)
+		}
+		w := Want{Node: m.Name, ID: i.ID, State: r.state, Traffic: r.traffic, Share: max(r.share, 1)}
+		ip := cmp.Or(i.Address, m.Addr.String())
+		if len(i.Resolved) > 0 {
+			w.Host, ip = i.Address, i.Resolved[0]
+		}
+		w.Addr = netip.AddrPortFrom(netip.MustParseAddr(ip), i.Port)
+		if r.state != "" {
+			s.Want = append(s.Want, w)
+		}
+	}
+	return s
+}
+
+func (r row) newMember() api.Member {
+	m := r.member
+	m.Name, m.Addr, m.Port = fmt.Sprintf("n%d", r.node), []byte{10, 0, 0, r.node}, 7946
+	m.Status, m.Tags = cmp.Or(m.Status, api.StatusAlive), map[string]string{}
+	m.DelegateMin, m.DelegateCur, m.DelegateMax = 2, 5, 6
+	return m
+}
+
+func (r row) newInstance() service.Instance {
+	i := r.instance
+	i.Name, i.ID, i.Port = Service, cmp.Or(i.ID, Service), cmp.Or(i.Port, port)
+	i.Status = cmp.Or(i.Status, service.Passing)
+	if i.Weights == nil {
+		i.Weight = service.DefaultWeight
+	}
+	return i
+}
+
+func (s Situation) isolated() Situation {
+	s.Confidence = api.Confidence{Synced: true, Isolated: true, Evidence: "3 members vanished within a minute", VisibleShare: 0.4}
+	return s
+}
+
+func (s Situation) askedByTag(tag string) Situation {
+	s.Tag = tag
+	return s
+}

@@ -1,0 +1,82 @@
+package registry
+
+import (
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/trust"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// flaps counts how often the checks of an instance fail and recover. It is pure.
+type flaps struct {
+	passed  bool // the checks have passed before
+	failing bool
+	planned bool // a drain or maintenance was on during this failure
+	penalty trust.Penalty
+}
+
+// observe records the present state of a service.
+func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
+	failing, pending := false, false
+	for _, c := range s.Checks {
+		// The status of ttl and alias checks is set on purpose.
+		if c.Type != definition.TypeTTL && c.Type != definition.TypeAlias {
+			pending = pending || c.Since.IsZero()
+			failing = failing || !c.Since.IsZero() && c.Result.Status == service.Critical
+		}
+	}
+	switch {
+	case failing:
+		f.failing, f.planned = true, f.planned || trust.Planned(s.Instance)
+	case !pending:
+		if f.failing && f.passed && !f.planned {
+			f.penalty.Add(now, d)
+		}
+		f.passed, f.failing, f.planned = true, false, false
+	}
+}
+
+// damp updates the penalties and Instance.Flapping of all services. It returns when time alone
+// changes an instance next; zero means never.
+func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	earliest := func(at time.Time) {
+		if due.IsZero() || at.Before(due) {
+			due = at
+		}
+	}
+	damping := trust.DefaultDamping()
+	damping.HalfLife = r.cfg.FlapHalfLife
+	next := make(map[string]flaps, len(services))
+	for i := range services {
+		s := &services[i]
+		f := r.flaps[s.ID]
+		f.observe(now, s, damping)
+		next[s.ID] = f
+		_, until, flapping := f.penalty.Suppressed(now, damping)
+		if flapping && !s.Instance.Flapping {
+			r.cfg.Log.Warn("a service is flapping; steady instances are preferred", "service", s.ID, "until", until.Format(time.TimeOnly))
+			metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
+		}
+		if s.Instance.Flapping = flapping; flapping {
+			earliest(until)
+		}
+		if s.Instance.KeepCritical {
+			earliest(s.Instance.Since.Add(s.KeepCritical))
+		}
+	}
+	r.flaps = next
+	return due
+}
+
+// Undamp forgets how often the services have failed.
+func (r *Registry) Undamp() {
+	r.mu.Lock()
+	clear(r.flaps)
+	r.mu.Unlock()
+	r.Refresh()
+}

@@ -1,0 +1,109 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// If the address of a service is a host name, its agent resolves the name and publishes the result.
+// So all readers use the same addresses, and the cluster makes one lookup instead of one per member.
+const (
+	resolveInterval = 30 * time.Second
+	resolveRetry    = time.Second // doubles up to resolveInterval
+	resolveTimeout  = 5 * time.Second
+	maxResolved     = 16 // addresses of one name
+)
+
+// trackHosts makes the host names of the services the keys of r.hosts.
+func (r *Registry) trackHosts(services []Service) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	hosts := map[string][]string{}
+	for _, s := range services {
+		if _, err := netip.ParseAddr(s.Address); err == nil || s.Address == "" {
+			continue
+		}
+		addrs, known := r.hosts[s.Address]
+		if hosts[s.Address] = addrs; !known {
+			select {
+			case r.newHost <- struct{}{}:
+			default:
+			}
+		}
+	}
+	r.hosts = hosts
+}
+
+// resolveHosts keeps r.hosts up to date until ctx ends. Without host names it has no timer.
+func (r *Registry) resolveHosts(ctx context.Context) {
+	for retry := resolveRetry; ; {
+		var again <-chan time.Time
+		switch hosts, failed := r.resolveAll(ctx, retry == resolveRetry); {
+		case failed:
+			again, retry = time.After(retry), min(2*retry, resolveInterval)
+		case hosts > 0:
+			again, retry = time.After(resolveInterval), resolveRetry
+		}
+		select {
+		case <-again:
+		case <-r.newHost:
+			retry = resolveRetry
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// resolveAll resolves the host names at the same time, and returns their number.
+func (r *Registry) resolveAll(ctx context.Context, logErrors bool) (int, bool) {
+	r.mu.Lock()
+	hosts := slices.Collect(maps.Keys(r.hosts))
+	r.mu.Unlock()
+	errs := make([]error, len(hosts))
+	var running sync.WaitGroup
+	for i, host := range hosts {
+		running.Go(func() { errs[i] = r.resolve(ctx, host) })
+	}
+	running.Wait()
+	err := errors.Join(errs...)
+	if err != nil && logErrors && ctx.Err() == nil {
+		r.cfg.Log.Warn("cannot resolve the address of a service", "err", err)
+	}
+	return len(hosts), err != nil
+}
+
+// resolve publishes the addresses of a host name. If the resolver fails, the last ones stay.
+func (r *Registry) resolve(ctx context.Context, host string) error {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	found, err := r.cfg.Resolve(ctx, host)
+	if missing := (*net.DNSError)(nil); err != nil && (!errors.As(err, &missing) || !missing.IsNotFound) {
+		return err
+	}
+	for i, a := range found {
+		found[i] = a.Unmap().WithZone("")
+	}
+	slices.SortFunc(found, netip.Addr.Compare)
+	var addrs []string
+	for _, a := range slices.Compact(found) {
+		if !a.IsUnspecified() && len(addrs) < maxResolved {
+			addrs = append(addrs, a.String())
+		}
+	}
+	r.mu.Lock()
+	changed := !slices.Equal(r.hosts[host], addrs)
+	if changed {
+		r.hosts[host] = addrs
+	}
+	r.mu.Unlock()
+	if changed {
+		r.Refresh()
+	}
+	return err
+}

@@ -1,0 +1,41 @@
+package registry
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// expireInterval is how often services are deregistered whose checks stay critical.
+const expireInterval = 30 * time.Second
+
+// Run makes the changes that depend on time until ctx ends: it deregisters services, ends damping
+// and keep_critical, and resolves host names. Call it after Start.
+func (r *Registry) Run(ctx context.Context) {
+	var resolving sync.WaitGroup
+	defer resolving.Wait()
+	if r.cfg.Resolve != nil {
+		resolving.Go(func() { r.resolveHosts(ctx) })
+	}
+	expire := time.NewTicker(expireInterval)
+	defer expire.Stop()
+	for {
+		select {
+		case now := <-expire.C:
+			r.Expire(now)
+		case <-r.due.C:
+			r.Refresh()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// refreshAt lets Run call Refresh at a time; zero means never.
+func (r *Registry) refreshAt(at time.Time) {
+	if at.IsZero() {
+		r.due.Stop()
+	} else {
+		r.due.Reset(time.Until(at))
+	}
+}

@@ -1,0 +1,19 @@
+package view
+
+import "github.com/gossip/gossip/agent/service"
+
+// Node returns what package service needs to know about a member with its mark.
+func (m *Member) Node(mark Mark) service.Node {
+	return service.Node{Name: m.Name, Status: m.Status.String(), Tags: m.Tags, Held: mark.Held, Flapping: mark.Suppressed}
+}
+
+// Candidates returns the instances that match, on members that have not left, for service.Select.
+func (s *Snapshot) Candidates(selector service.Selector) []service.Candidate {
+	var list []service.Candidate
+	for _, m := range s.Members {
+		if m.Status != StatusLeft && m.Status != StatusNone {
+			list = selector.Append(list, m.Node(s.Marks.Of(m.Name)), m.Registered)
+		}
+	}
+	return list
+}

@@ -1,0 +1,102 @@
+package service
+
+import "math"
+
+// Traffic is whether an instance gets new requests.
+type Traffic string
+
+// The values of Traffic.
+const (
+	TrafficActive Traffic = "active"
+	// TrafficBackup gets no requests while a better priority serves. Formats with priorities list
+	// such an instance. Other formats leave it out.
+	TrafficBackup Traffic = "backup"
+	TrafficNone   Traffic = "none"
+)
+
+// Candidate is an instance with its member.
+type Candidate struct {
+	Node     Node
+	Instance Instance
+}
+
+// Decision is the result of [Select] for one candidate.
+type Decision struct {
+	Candidate
+	State   State
+	Traffic Traffic
+	Reason  string // for State and Traffic, as a clause
+}
+
+// Select decides which candidates get traffic. They are the instances of one service that a client
+// asks for, so apply a [Selector] first. The result has the order of the candidates.
+//
+//   - Usable instances of the best priority are active. Those of other priorities are backups.
+//   - Flapping instances get no traffic if at least half of the usable instances of their priority
+//     are steady.
+//   - If no instance is usable, critical ones with KeepCritical take their place.
+func Select(candidates []Candidate) []Decision {
+	decisions := classifyAll(candidates)
+	pool := make([]*Decision, len(decisions))
+	for i := range decisions {
+		pool[i] = &decisions[i]
+	}
+	decide(pool)
+	return decisions
+}
+
+// SelectEach is [Select] for the instances of several services. It decides about each service
+// separately.
+func SelectEach(candidates []Candidate) []Decision {
+	decisions := classifyAll(candidates)
+	pools := map[string][]*Decision{}
+	for i := range decisions {
+		name := decisions[i].Instance.Name
+		pools[name] = append(pools[name], &decisions[i])
+	}
+	for _, pool := range pools {
+		decide(pool)
+	}
+	return decisions
+}
+
+func classifyAll(candidates []Candidate) []Decision {
+	decisions := make([]Decision, len(candidates))
+	for i, c := range candidates {
+		state, reason := Classify(c.Node, c.Instance)
+		decisions[i] = Decision{Candidate: c, State: state, Traffic: TrafficNone, Reason: reason}
+	}
+	return decisions
+}
+
+// decide sets the traffic of the instances of one service.
+func decide(pool []*Decision) {
+	surplus := map[uint16]int{} // steady minus flapping, for each priority with a usable instance
+	for _, d := range pool {
+		if d.State == StateFlapping {
+			surplus[d.Instance.Priority]--
+		} else if d.State.Usable() {
+			surplus[d.Instance.Priority]++
+		}
+	}
+	best := uint16(math.MaxUint16)
+	for _, d := range pool {
+		switch {
+		case d.State == StateFlapping && surplus[d.Instance.Priority] >= 0:
+			d.Reason += ", and enough steady instances serve"
+			continue
+		case d.State == StateFlapping:
+			d.Reason += ", but too few instances are steady"
+		case d.State == StateCritical && d.Instance.KeepCritical && len(surplus) == 0:
+			d.Reason += ", but no other instance can serve and keep_critical applies"
+		case !d.State.Usable():
+			continue
+		}
+		d.Traffic, best = TrafficActive, min(best, d.Instance.Priority)
+	}
+	for _, d := range pool {
+		if d.Traffic == TrafficActive && d.Instance.Priority > best {
+			d.Traffic, d.Reason = TrafficBackup, "it is a backup, and a better priority serves"
+		}
+	}
+}

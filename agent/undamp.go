@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Undamp ends the damping of a member and of its services. Each agent has its own penalty for the
+// member, so it asks all gossip agents that are alive or held.
+func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
+	snap := a.view.Load()
+	resp := api.UndampResponse{Node: cmp.Or(req.Node, snap.Local), Errors: map[string]string{}}
+	if !snap.Confidence.Synced {
+		return resp, errors.New(snap.Confidence.Distrust())
+	}
+	if _, ok := snap.Member(resp.Node); !ok {
+		return resp, fmt.Errorf("there is no member %q", resp.Node)
+	}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, m := range snap.Members {
+		if !m.RunsGossip() || m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held {
+			continue
+		}
+		asking.Go(func() {
+			_, err := a.peers.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				resp.Errors[m.Name] = err.Error()
+			} else {
+				resp.Cleared++
+			}
+		})
+	}
+	asking.Wait()
+	return resp, nil
+}
+
+// answerUndamp forgets the failures of a member. If it is this agent, these are those of its services.
+func (a *Agent) answerUndamp(_ string, name []byte, _ int) ([]byte, error) {
+	if string(name) != a.cfg.NodeName {
+		a.trustTracker.undamp(string(name))
+		a.view.Reassess()
+	} else if services := a.startedServices.Load(); services != nil {
+		services.Undamp()
+	}
+	return nil, nil
+}

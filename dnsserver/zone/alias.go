@@ -1,0 +1,44 @@
+package zone
+
+// maxAliases is how many aliases inside the zone one query follows. They may form a loop.
+const maxAliases = 8
+
+// followAlias replaces aliases for names of this server by the addresses of the first name that has
+// any. Forwarders such as dnsmasq do not follow a CNAME record themselves. budget is how many more
+// names may be looked up.
+func (z *Zone) followAlias(r Result, t Type, budget *int) Result {
+	result := Result{NoData, r.Zone, nil}
+	for _, name := range r.Answer.Names {
+		wire, err := ParseName(name)
+		if *budget--; err != nil || *budget < 0 {
+			break
+		}
+		next := z.lookup(wire, t)
+		if next.isAlias() {
+			next = z.followAlias(next, t, budget)
+		}
+		switch next.Outcome {
+		case Success:
+			return Result{Success, r.Zone, next.Answer.through(r.Answer)}
+		case Refused:
+			return r // the client must ask another server
+		case Unsure:
+			result.Outcome = Unsure
+		default:
+		}
+	}
+	return result
+}
+
+func (r Result) isAlias() bool { return r.Answer != nil && r.Answer.Type == TypeCNAME }
+
+// through returns the records as an answer in place of an alias: they are not valid for longer.
+func (s *RRset) through(alias *RRset) *RRset {
+	if s.TTL <= alias.TTL && (s.Stale || !alias.Stale) {
+		return s
+	}
+	return &RRset{
+		Type: s.Type, TTL: min(s.TTL, alias.TTL), Stale: s.Stale || alias.Stale, Order: s.Order, Answers: s.Answers,
+		Addrs: s.Addrs, Names: s.Names, Weights: s.Weights, Members: s.Members,
+	}
+}

@@ -1,0 +1,106 @@
+package zone
+
+import (
+	"maps"
+	"math"
+	"slices"
+)
+
+// This file applies the rule for who gets traffic (docs/guarantees.md) incrementally: a group counts
+// its instances by priority and rank, so a change of one member does not visit the others.
+
+// rank is how suitable an instance is for answers.
+type rank uint8
+
+const (
+	rankSteady rank = iota
+	rankFlapping
+	rankKept     // critical, with KeepCritical
+	rankExcluded // never in answers
+)
+
+// counts has the number of instances of each rank.
+type counts [rankExcluded]int32
+
+// ranks has the counts of each priority.
+type ranks struct {
+	first   counts // priority 0; most groups have no other
+	backups map[uint16]counts
+}
+
+func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups)} }
+
+func (r *ranks) add(p *entry, n int32) {
+	if p == nil {
+		return
+	}
+	for _, i := range p.instances {
+		switch {
+		case i.rank == rankExcluded:
+		case i.priority == 0:
+			r.first[i.rank] += n
+		default:
+			if r.backups == nil {
+				r.backups = map[uint16]counts{}
+			}
+			c := r.backups[i.priority]
+			c[i.rank] += n
+			if r.backups[i.priority] = c; c == (counts{}) {
+				delete(r.backups, i.priority)
+			}
+		}
+	}
+}
+
+// selection returns which instances get traffic.
+func (r *ranks) selection() selection {
+	usable, kept := upTo(rankSteady), upTo(rankKept)
+	anyUsable := false
+	visit := func(priority uint16, c counts) {
+		if c[rankSteady]+c[rankFlapping] > 0 {
+			anyUsable, usable.priority = true, min(usable.priority, priority)
+		}
+		if c[rankFlapping] > c[rankSteady] {
+			usable.undamped = append(usable.undamped, priority)
+		}
+		if c[rankKept] > 0 {
+			kept.priority = min(kept.priority, priority)
+		}
+	}
+	visit(0, r.first)
+	for priority, c := range r.backups {
+		visit(priority, c)
+	}
+	if !anyUsable {
+		return kept
+	}
+	slices.Sort(usable.undamped)
+	return usable
+}
+
+// selection describes the instances in an answer.
+type selection struct {
+	rank     rank     // the worst
+	priority uint16   // the worst
+	undamped []uint16 // priorities with too few steady instances, so that flapping ones are selected
+}
+
+// upTo selects the instances of all priorities up to a rank.
+func upTo(worst rank) selection { return selection{rank: worst, priority: math.MaxUint16} }
+
+// withBackups returns the selection for records that have priorities.
+func (s selection) withBackups() selection {
+	s.priority = math.MaxUint16
+	return s
+}
+
+func (s selection) has(i instance) bool {
+	return i.priority <= s.priority && (i.rank <= s.rank || i.rank == rankFlapping && slices.Contains(s.undamped, i.priority))
+}
+
+// hasAny reports whether an instance of the member is selected.
+func (s selection) hasAny(p *entry) bool { return p != nil && slices.ContainsFunc(p.instances, s.has) }
+
+func (s selection) equal(o selection) bool {
+	return s.rank == o.rank && s.priority == o.priority && slices.Equal(s.undamped, o.undamped)
+}
