@@ -28,6 +28,7 @@ func (a *Agent) collect(p *monitoring.Page) {
 	snap := a.view.Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", a.opts.Version, "go", runtime.Version()))
 	collectMembers(p, snap)
+	p.Traffic(snap)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
 	p.Gauge("gossip_view_isolated", "1 if the agent appears isolated, so that failures may be wrong.", monitoring.Bool(snap.Confidence.Isolated))
 	if last := a.gossip.LastPacket(); !last.IsZero() {
@@ -101,7 +102,7 @@ func collectMembers(p *monitoring.Page, snap *view.Snapshot) {
 		samples = append(samples, monitoring.Sample{Value: float64(members[status]), Labels: []string{"status", status.String()}})
 	}
 	p.Gauge("gossip_members", "Members by status.", samples...)
-	p.Gauge("gossip_members_flapping", "Members that are alive, but left out of answers because they fail too often.", monitoring.Value(len(snap.Marks.Suppressed())))
+	p.Gauge("gossip_members_flapping", "Members that are alive, but fail too often.", monitoring.Value(len(snap.Marks.Suppressed())))
 	samples = nil
 	for _, key := range slices.SortedFunc(maps.Keys(services), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
 		samples = append(samples, monitoring.Sample{Value: float64(services[key]), Labels: []string{"service", key[0], "status", key[1]}})

@@ -52,6 +52,7 @@ func newCluster(n int, pause time.Duration) *cluster {
 			"name": fmt.Sprintf("%s-%d", role.name, count[role.name]), "addr": fmt.Sprintf("10.%d.%d.%d:7946", i%4, i/250, i%250+1), "status": "alive",
 			"tags": object{"zone": zone.name, "version": fmt.Sprintf("2.%d", i%3)},
 			"services": []object{{"id": role.name, "name": role.name, "port": role.port, "weight": 100, "status": "passing",
+				"state": "serving", "traffic": "active", "share": 100,
 				"since": time.Now().Add(-time.Hour * 30), "tags": []string{"v2"}}},
 		}
 		c.members = append(c.members, m)
@@ -72,12 +73,17 @@ func (c *cluster) set(i int, status, text string, ago time.Duration) {
 	switch status {
 	case "failed":
 		m["status"], m["note"], m["since"] = status, text, at
+		s := m["services"].([]object)[0]
+		s["state"], s["traffic"], s["reason"] = "down", "none", "its member has failed"
 		c.changes = append(c.changes, object{"name": m["name"], "kind": "failed", "text": text, "last": at})
 	case "join", "update", "leave":
 		c.changes = append(c.changes, object{"name": m["name"], "kind": status, "text": text, "last": at})
 	default:
 		s := m["services"].([]object)[0]
 		s["status"], s["output"], s["since"] = status, text, at
+		if s["state"] = status; status != "warning" {
+			s["traffic"] = "none"
+		}
 	}
 }
 

@@ -9,11 +9,11 @@ groups:
 
       - alert: GossipServiceDown
         expr: >
-          max by (service) (gossip_service_instances{status=~"critical|maintenance"})
-          unless max by (service) (gossip_service_instances{status=~"passing|warning"})
+          max by (service) (gossip_service_traffic)
+          unless max by (service) (gossip_service_traffic{traffic="active", state!="critical"})
         for: 1m
         annotations:
-          summary: "No instance of {{ $labels.service }} is healthy: gossip members -detailed"
+          summary: "No instance of {{ $labels.service }} is healthy: gossip why {{ $labels.service }}"
 
       - alert: GossipIsolated
         expr: gossip_view_isolated == 1 or gossip_view_synced == 0

@@ -7,9 +7,9 @@ tests:
       - {series: 'up{job="gossip", node="web-1"}', values: "1 0 0 0 0 0"}
       - {series: 'up{job="gossip", node="web-2"}', values: "1 1 0 1 1 1"}
       - {series: 'gossip_view_isolated{node="web-1"}', values: "0 1 1 1 1 1 1 1"}
-      - {series: 'gossip_service_instances{service="db", status="critical", node="web-1"}', values: "1x10"}
-      - {series: 'gossip_service_instances{service="web", status="critical", node="web-1"}', values: "1x10"}
-      - {series: 'gossip_service_instances{service="web", status="passing", node="web-2"}', values: "1x10"}
+      - {series: 'gossip_service_traffic{service="db", state="down", traffic="none", node="web-1"}', values: "1x10"}
+      - {series: 'gossip_service_traffic{service="web", state="critical", traffic="none", node="web-1"}', values: "1x10"}
+      - {series: 'gossip_service_traffic{service="web", state="serving", traffic="active", node="web-2"}', values: "1x10"}
       - {series: 'gossip_handler_failures_total{node="web-2"}', values: "0 0 0 1 1 1"}
       - {series: 'gossip_entries_saved{node="web-1"}', values: "0x10"}
       - {series: 'gossip_entries_size_bytes{node="web-1"}', values: "95x20"}
@@ -24,7 +24,7 @@ tests:
         alertname: GossipServiceDown
         exp_alerts:
           - exp_labels: {service: db}
-            exp_annotations: {summary: "No instance of db is healthy: gossip members -detailed"}
+            exp_annotations: {summary: "No instance of db is healthy: gossip why db"}
       - eval_time: 3m
         alertname: GossipIsolated
         exp_alerts: []

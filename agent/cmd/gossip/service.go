@@ -1,11 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,6 +34,7 @@ Define services in configuration files, or register them with 'gossip service re
 			serviceMaintenanceCommand(),
 			serviceRegisterCommand(),
 			serviceShowCommand(),
+			serviceUndampCommand(),
 		},
 	}
 }
@@ -208,11 +210,29 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 					state = on
 				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
-					return map[string]any{"id": req.ID, name: req.On}, what + " " + state + "\n", cl.ServiceMaintenance(ctx, req)
+					return switchService(ctx, cl, req, name, what+" "+state+"\n")
 				})
 			}
 		},
 	}
+}
+
+// switchService gives an order, and returns the resulting state. success is the text if the services
+// have the state that the operator expects.
+func switchService(ctx context.Context, cl *client.Client, req api.ServiceMaintenanceRequest, order, success string) (any, string, error) {
+	if err := cl.ServiceMaintenance(ctx, req); err != nil {
+		return nil, "", err
+	}
+	list, err := ownServices(ctx, cl)
+	if err != nil {
+		return nil, "", fmt.Errorf("the change was made, but its result cannot be read: %w", err)
+	}
+	list = slices.DeleteFunc(list, func(s memberService) bool { return req.ID != "" && s.ID != req.ID })
+	text := success
+	if !req.On {
+		text = cmp.Or(stillOutText(list, req.ID, order), success)
+	}
+	return map[string]any{"id": req.ID, order: req.On, "services": list}, text, nil
 }
 
 func serviceCheckCommand() *command {
@@ -275,47 +295,13 @@ including services that are published by tags. With a name, list only the instan
 	}
 }
 
-// memberService is an instance of a service and its member.
-type memberService struct {
-	Node       string `json:"node,omitempty"`
-	NodeStatus string `json:"node_status,omitempty"`
-	service.Instance
-}
-
-func ownServices(ctx context.Context, cl *client.Client) (list []memberService, err error) {
-	services, err := cl.Services(ctx)
-	for _, s := range services {
-		list = append(list, memberService{Instance: s.Instance})
-	}
-	return list, err
-}
-
-func allServices(ctx context.Context, cl *client.Client) (list []memberService, err error) {
-	members, err := cl.Members(ctx)
-	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
-	for _, m := range members {
-		instances, _ := m.Instances() // invalid tags publish nothing
-		for _, i := range instances {
-			list = append(list, memberService{m.Name, m.Status, i})
-		}
-	}
-	return list, err
-}
-
 func servicesText(list []memberService) string {
 	if len(list) == 0 {
 		return ""
 	}
 	rows := make([][]string, len(list))
 	for i, s := range list {
-		status := string(s.Status)
-		if s.Drain {
-			status += ", draining"
-		}
-		if s.NodeStatus != "" && s.NodeStatus != "alive" {
-			status = "node " + s.NodeStatus
-		}
-		row := []string{clean(s.Name), clean(s.ID), endpoint(s.Instance), clean(strings.Join(s.Tags, ",")), status}
+		row := []string{clean(s.Name), clean(s.ID), endpoint(s.Instance), clean(strings.Join(s.Tags, ",")), s.status()}
 		if s.Output != "" {
 			row = append(row, clean(s.Output))
 		}
@@ -335,6 +321,9 @@ func serviceState(i service.Instance, now time.Time) string {
 	}
 	if i.Drain {
 		text += ", draining"
+	}
+	if i.Flapping {
+		text += ", flapping"
 	}
 	if i.Output != "" {
 		text += ": " + clean(i.Output)
@@ -364,14 +353,15 @@ no traffic, the exit code is 1.`,
 					if err != nil {
 						return nil, "", err
 					}
-					for _, s := range services {
-						if s.ID != args[0] {
-							continue
+					if i := slices.IndexFunc(services, func(s api.LocalService) bool { return s.ID == args[0] }); i >= 0 {
+						decided, err := decideOwn(ctx, cl, services)
+						if err != nil {
+							return nil, "", err
 						}
-						if !s.Available() {
+						if decided[i].Traffic != service.TrafficActive {
 							err = errSilent
 						}
-						return s, serviceText(s), err
+						return services[i], serviceText(decided[i], services[i].Checks), err
 					}
 					return nil, "", fmt.Errorf("there is no service %q on this agent ('gossip service ls' lists all)", args[0])
 				})
@@ -380,10 +370,10 @@ no traffic, the exit code is 1.`,
 	}
 }
 
-func serviceText(s api.LocalService) string {
+func serviceText(s memberService, checks []api.CheckResult) string {
 	var b strings.Builder
-	b.WriteString(servicesText([]memberService{{Instance: s.Instance}}))
-	for _, c := range s.Checks {
+	b.WriteString(servicesText([]memberService{s}))
+	for _, c := range checks {
 		since := "has not run yet"
 		if !c.Since.IsZero() {
 			since = "since " + clock(c.Since)

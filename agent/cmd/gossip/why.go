@@ -16,31 +16,48 @@ import (
 func whyCommand() *command {
 	return &command{
 		name:     "why",
-		args:     "[options] node",
-		synopsis: "Show the history of a member",
+		args:     "[options] node|service",
+		synopsis: "Show the history of a member, or explain a service",
 		help: `Show the history of a member as seen by this agent: joins, leaves, failures, unanswered probes,
 name conflicts, and which member reported a failure. Also show the state of the member's services,
 with the output of failed health checks.
+
+With the name of a service, show for each instance whether it gets traffic, and why.
 
 An agent keeps the last 64 entries for each member until it stops. If the name is unknown, the
 exit code is 1.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			all := fs.Bool("all", false, "also ask the other agents what they observed of this member")
+			onlyService := fs.Bool("service", false, "explain the service, even if a member has the same name")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
-					return usagef("name one member")
+					return usagef("name one member or service")
 				}
 				return r.run(ctx, "Error asking agent", func(cl *client.Client) (any, string, error) {
-					resp, err := cl.Why(ctx, api.WhyRequest{Node: args[0], All: *all})
-					if err == nil && !resp.Known && len(resp.Entries) == 0 {
-						err = errSilent
+					if *onlyService {
+						report, err := explainService(ctx, cl, args[0])
+						return report, report.text(), err
 					}
-					return whyJSON(args[0], resp), whyText(args[0], *all, resp, time.Now()), err
+					return explainName(ctx, cl, args[0], *all)
 				})
 			}
 		},
 	}
+}
+
+// explainName returns the history of a member. If there is none, it explains the service with the name.
+func explainName(ctx context.Context, cl *client.Client, name string, all bool) (any, string, error) {
+	resp, err := cl.Why(ctx, api.WhyRequest{Node: name, All: all})
+	text := whyText(name, all, resp, time.Now())
+	if err != nil || resp.Known || len(resp.Entries) > 0 {
+		return whyJSON(name, resp), text, err
+	}
+	report, err := explainService(ctx, cl, name)
+	if err != nil {
+		return whyJSON(name, resp), report.text() + text, err
+	}
+	return report, report.text(), nil
 }
 
 // clock writes a time of this host.
@@ -59,7 +76,7 @@ func whyText(node string, all bool, resp api.WhyResponse, now time.Time) string 
 			fmt.Fprintf(&b, ": %s", clean(resp.Note))
 		}
 		if resp.Damped {
-			fmt.Fprintf(&b, "; kept out of answers for another %s", shortDuration(max(0, resp.Until.Sub(now))))
+			fmt.Fprintf(&b, "; steady members are preferred for another %s", shortDuration(max(0, resp.Until.Sub(now))))
 		}
 		b.WriteString("\n")
 		if resp.Serf {

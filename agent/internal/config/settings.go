@@ -169,7 +169,7 @@ var settings = []setting{
 		help: "answer PTR queries for addresses in NETWORK, such as 10.0.0.0/8; may be repeated"},
 	{key: "dns_stale_limit", flag: "dns-stale-limit", arg: "TIME", zero: true, initial: 5 * time.Minute,
 		field: func(c *Config) any { return &c.DNSStaleLimit },
-		help:  "how long DNS keeps failed members in its answers while this agent appears isolated"},
+		help:  "how long failed members keep their traffic while this agent appears isolated"},
 
 	{group: "DNS limits and security", key: "dns_udp_size", flag: "dns-udp-size", arg: "BYTES", zero: true, max: maxUDPSize, check: checkUDPSize,
 		field: func(c *Config) any { return &c.DNS.UDPSize },
@@ -239,7 +239,7 @@ var settings = []setting{
 	{key: "tombstone_timeout", initial: 24 * time.Hour, min: int64(time.Millisecond), field: func(c *Config) any { return &c.TombstoneTimeout },
 		help: "how long members that left are kept"},
 	{key: "flap_half_life", zero: true, initial: 2 * time.Minute, field: func(c *Config) any { return &c.FlapHalfLife },
-		help: "half-life of the penalty for flapping members; 0s: no penalty"},
+		help: "half-life of the penalty for flapping members and services; 0s: no penalty"},
 	{key: "heal_interval", zero: true, initial: 2 * time.Minute, field: func(c *Config) any { return &c.HealInterval },
 		help: "how often the cluster tries to reach seeds that are not members; 0s: never"},
 	{key: "restart_grace", zero: true, initial: 1250 * time.Millisecond, field: func(c *Config) any { return &c.RestartGrace },

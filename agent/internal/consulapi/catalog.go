@@ -34,6 +34,7 @@ type serviceNodes struct {
 
 // node is a member as clients see it. It is immutable.
 type node struct {
+	member    service.Node
 	addr      netip.Addr
 	index     uint64 // of the last change of the node or its instances
 	shape     nodeShape
@@ -43,14 +44,16 @@ type node struct {
 
 // source is what a node was made from.
 type source struct {
-	member     *view.Member
-	suppressed bool
-	held       bool
+	member *view.Member
+	mark   view.Mark
 }
 
 // instance is an instance of a service. It is immutable, except for the cache.
 type instance struct {
 	service.Instance
+	standing
+	state  service.State
+	reason string // of the state
 	node   *node
 	index  uint64
 	create uint64
@@ -87,7 +90,7 @@ func (c *catalog) update(snap *view.Snapshot) {
 			continue
 		}
 		present++
-		now := source{m, snap.Suppressed(m.Name), held(snap, m)}
+		now := source{m, snap.Marks.Of(m.Name)}
 		if c.sources[m.Name] != now {
 			c.sources[m.Name] = now
 			c.replace(m.Name, now, nodes, services)
@@ -102,16 +105,6 @@ func (c *catalog) update(snap *view.Snapshot) {
 			c.replace(name, source{}, nodes, services)
 		}
 	}
-}
-
-// heldFor is how long before the loss of contact a member may have failed that is still shown as healthy.
-const heldFor = time.Minute
-
-// held reports whether a failed member is shown as healthy, because this agent has probably lost its own connection. Clients
-// would otherwise take all servers out of traffic.
-func held(snap *view.Snapshot, m *view.Member) bool {
-	return m.Status == view.StatusFailed && snap.Confidence.Isolated &&
-		snap.Marks.Of(m.Name).Since.After(snap.Confidence.LastContact.Add(-heldFor))
 }
 
 // replace updates a node, and adds it and its services to those that change. Without a member, the node is removed.
@@ -166,6 +159,7 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 		slices.SortFunc(list, func(a, b *instance) int {
 			return cmp.Or(strings.Compare(a.node.shape.Node, b.node.shape.Node), strings.Compare(a.ID, b.ID))
 		})
+		c.updateStandings(list)
 		c.services[name] = serviceNodes{c.index, list}
 	}
 }
@@ -174,7 +168,7 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 func (c *catalog) newNode(from source, old *node, index uint64) *node {
 	m := from.member
 	address := m.Addr.Unmap().String()
-	n := &node{addr: m.Addr.Unmap(), shape: nodeShape{
+	n := &node{member: m.Node(from.mark), addr: m.Addr.Unmap(), shape: nodeShape{
 		ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: Datacenter,
 		TaggedAddresses: map[string]string{"lan": address, "wan": address}, Meta: m.Tags, CreateIndex: index, ModifyIndex: index,
 	}}
@@ -183,19 +177,18 @@ func (c *catalog) newNode(from source, old *node, index uint64) *node {
 		ServiceTags: []string{},
 	}
 	switch {
-	case from.held:
+	case from.mark.Held:
 		n.check.Output = "not reachable, but probably because this agent is isolated"
 	case m.Status == view.StatusFailed:
 		n.check.Status, n.check.Output = service.Critical, "Agent not live or unreachable"
 	case m.Status == view.StatusLeaving:
 		n.check.Status, n.check.Output = service.Critical, "the agent is leaving the cluster"
-	case from.suppressed:
-		n.check.Status, n.check.Output = service.Critical, "the member fails and returns too often"
 	}
 	sameNode := false
 	if old != nil {
 		n.shape.CreateIndex = old.shape.CreateIndex
-		sameNode = n.check.Status == old.check.Status && address == old.shape.Address && maps.Equal(n.shape.Meta, old.shape.Meta)
+		sameNode = n.check.Output == old.check.Output && n.member.Flapping == old.member.Flapping &&
+			address == old.shape.Address && maps.Equal(n.shape.Meta, old.shape.Meta)
 		if sameNode {
 			n.shape.ModifyIndex = old.shape.ModifyIndex
 		}
@@ -203,7 +196,8 @@ func (c *catalog) newNode(from source, old *node, index uint64) *node {
 	n.check.CreateIndex, n.check.ModifyIndex = n.shape.CreateIndex, n.shape.ModifyIndex
 	services, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, s := range services {
-		i := &instance{Instance: s, node: n, index: index, create: index}
+		i := &instance{Instance: s, node: n, index: index, create: index, standing: standing{unit: service.DefaultWeight}}
+		i.state, i.reason = service.Classify(n.member, s)
 		if old != nil {
 			at := slices.IndexFunc(old.instances, func(o *instance) bool { return o.ID == s.ID && o.Name == s.Name })
 			if at >= 0 && sameNode && old.instances[at].Equal(s) {
@@ -254,11 +248,6 @@ func (c *catalog) lastChange() uint64 {
 	return c.index
 }
 
-// passing reports whether all checks of the instance are passing.
-func (i *instance) passing() bool {
-	return i.node.check.Status == service.Passing && i.Status == service.Passing && !i.Drain
-}
-
 // maintenanceID begins the ID of the check that stands for maintenance. Clients know it.
 const maintenanceID = "_service_maintenance:"
 
@@ -272,8 +261,8 @@ func (i *instance) check() checkShape {
 	case i.Status == service.Maintenance:
 		c.CheckID, c.Name, c.Status = maintenanceID+i.ID, "Service Maintenance Mode", service.Critical
 		c.Notes, c.Output = i.Output, ""
-	case i.Drain:
-		c.Status, c.Output = service.Critical, "the instance is draining"
+	case i.Status != service.Passing && i.Status != service.Warning:
+		c.Status = service.Critical
 	}
 	return c
 }
@@ -294,12 +283,6 @@ func (i *instance) shape() serviceShape {
 	}
 }
 
-// weights returns the weight of the instance, which is the same for all states here.
-func (i *instance) weights() weightsShape {
-	weight := max(1, int(i.Weight)/service.DefaultWeight)
-	return weightsShape{weight, weight}
-}
-
 func (i *instance) catalogShape() catalogShape {
 	n, s := i.node.shape, i.shape()
 	return catalogShape{
@@ -307,14 +290,4 @@ func (i *instance) catalogShape() catalogShape {
 		ServiceID: s.ID, ServiceName: s.Service, ServiceTags: s.Tags, ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
 		ServiceWeights: s.Weights, ServiceMeta: s.Meta, ServicePort: s.Port, CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
-}
-
-// matches reports whether the instance has all tags, without regard to case.
-func (i *instance) matches(tags []string) bool {
-	for _, tag := range tags {
-		if !slices.ContainsFunc(i.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) {
-			return false
-		}
-	}
-	return true
 }

@@ -105,7 +105,8 @@ func (s *Server) instances(q *query) ([]*instance, uint64, error) {
 	if len(tags) == 0 && !q.has("node-meta") {
 		return list, index, err
 	}
-	return slices.DeleteFunc(slices.Clone(list), func(i *instance) bool { return !i.matches(tags) || !q.allows(i.node) }), index, err
+	selector := service.Selector{Tags: tags, FoldCase: true}
+	return subset(list, func(i *instance) bool { return selector.Matches(i.node.member, i.Instance) && q.allows(i.node) }), index, err
 }
 
 func (s *Server) catalogService(q *query) (answer, error) {
@@ -124,18 +125,21 @@ func (s *Server) healthService(q *query) (answer, error) {
 		return answer{}, err
 	}
 	instances, index, err := s.instances(q)
+	if passing { // as in Consul, a warning is not passing
+		instances = subset(instances, func(i *instance) bool { return i.state.Usable() && i.Status == service.Passing })
+	}
 	return answer{body: healthList{instances, passing}, index: index}, err
 }
 
 type healthList struct {
-	instances   []*instance
-	onlyPassing bool
+	instances  []*instance
+	onlyActive bool
 }
 
 func (l healthList) appendJSON(text []byte) []byte {
 	text = append(text, '[')
 	for _, i := range l.instances {
-		if !l.onlyPassing || i.passing() {
+		if !l.onlyActive || i.standby == "" {
 			text = append(append(text, i.healthText()...), ',')
 		}
 	}
@@ -144,7 +148,7 @@ func (l healthList) appendJSON(text []byte) []byte {
 
 func (i *instance) healthText() []byte {
 	i.once.Do(func() {
-		text, err := json.Marshal(healthShape{i.node.shape, i.shape(), []checkShape{i.node.check, i.check()}})
+		text, err := json.Marshal(healthShape{i.node.shape, i.shape(), append([]checkShape{i.node.check}, i.checks()...)})
 		if err != nil { // impossible for this type
 			text = []byte("null")
 		}
@@ -171,9 +175,9 @@ func (s *Server) catalogNode(q *query) (answer, error) {
 
 func (s *Server) healthChecks(q *query) (answer, error) {
 	instances, index, err := s.instances(q)
-	list := make([]checkShape, len(instances))
-	for n, i := range instances {
-		list[n] = i.check()
+	list := make([]checkShape, 0, len(instances))
+	for _, i := range instances {
+		list = append(list, i.checks()...)
 	}
 	return answer{body: list, index: index}, err
 }
@@ -191,7 +195,7 @@ func (n *node) checks() []checkShape {
 	}
 	list := []checkShape{n.check}
 	for _, i := range n.instances {
-		list = append(list, i.check())
+		list = append(list, i.checks()...)
 	}
 	return list
 }

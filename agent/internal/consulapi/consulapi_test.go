@@ -152,7 +152,11 @@ func TestHealthService(t *testing.T) {
 		}
 		for _, h := range list {
 			names = append(names, h.Node.Node)
-			if h.Node.ID == "" || len(h.Checks) != 2 || h.Checks[0].CheckID != "serfHealth" || h.Checks[1].ServiceID != h.Service.ID {
+			checks := 2
+			if h.Node.Node == "n5" {
+				checks++ // for the drain
+			}
+			if h.Node.ID == "" || len(h.Checks) != checks || h.Checks[0].CheckID != "serfHealth" || h.Checks[1].ServiceID != h.Service.ID {
 				t.Errorf("incomplete: %+v", h)
 			}
 		}
@@ -193,6 +197,22 @@ func TestIndexFollowsContent(t *testing.T) {
 	f.member("n3", view.StatusAlive, map[string]string{"role": "db"})
 	if r := f.get("health/service/web"); r.index <= web || r.body != "[]" {
 		t.Errorf("after the removal: got index %d, %s; want more than %d and []", r.index, r.body, web)
+	}
+}
+
+// When a backup takes over, the answers about its own node change, too.
+func TestBackupTakesOver(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.member("n3", view.StatusAlive, map[string]string{"svc:web": "80,p=1", "svc:db": "81,p=1"})
+	var last response
+	for _, primary := range []view.Status{view.StatusAlive, view.StatusFailed, view.StatusAlive, view.StatusLeft} {
+		f.member("n2", primary, map[string]string{"svc:web": "80", "svc:db": "81"})
+		r := f.get("health/node/n3")
+		if r.index <= last.index || strings.Count(r.body, trafficID) != map[view.Status]int{view.StatusAlive: 2}[primary] {
+			t.Errorf("primary %v: index %d after %d: %s", primary, r.index, last.index, r.body)
+		}
+		last = r
 	}
 }
 
@@ -356,7 +376,7 @@ func TestIsolated(t *testing.T) {
 	store.SetAssessor(assessor(func() view.Assessment {
 		return view.Assessment{
 			Confidence: view.Confidence{Confidence: api.Confidence{Isolated: isolated}, LastContact: now},
-			Marks:      view.NewMarks(map[string]view.Mark{"new": {Since: now}, "old": {Since: now.Add(-time.Hour)}}),
+			Marks:      view.NewMarks(map[string]view.Mark{"new": {Since: now, Held: isolated}, "old": {Since: now.Add(-time.Hour)}}),
 		}
 	}))
 	c := newCatalog()
@@ -368,8 +388,8 @@ func TestIsolated(t *testing.T) {
 		store.Publish(members)
 		c.update(store.Load())
 		for _, i := range c.service("web").list {
-			if want := isolated && i.node.shape.Node == "new"; i.passing() != want {
-				t.Errorf("isolated %v, %s: got passing %v, want %v", isolated, i.node.shape.Node, i.passing(), want)
+			if want := isolated && i.node.shape.Node == "new"; i.state.Usable() != want || (i.node.check.Status == service.Passing) != want {
+				t.Errorf("isolated %v, %s: got passing %v, want %v", isolated, i.node.shape.Node, i.state.Usable(), want)
 			}
 		}
 	}

@@ -31,56 +31,78 @@ type View struct {
 
 // Member is a member with its services.
 type Member struct {
-	Name     string             `json:"name"`
-	Addr     string             `json:"addr"`
-	Status   string             `json:"status"` // alive, leaving, left or failed
-	Since    time.Time          `json:"since,omitzero"`
-	Note     string             `json:"note,omitempty"`     // why it has the status
-	Flapping bool               `json:"flapping,omitempty"` // alive, but left out of answers
-	Tags     map[string]string  `json:"tags"`
-	Services []service.Instance `json:"services"`
-	Serf     bool               `json:"serf,omitempty"` // runs Serf
-	Protocol uint8              `json:"protocol"`       // the version that it speaks
+	Name     string            `json:"name"`
+	Addr     string            `json:"addr"`
+	Status   string            `json:"status"` // alive, leaving, left or failed
+	Since    time.Time         `json:"since,omitzero"`
+	Note     string            `json:"note,omitempty"`     // why it has the status
+	Flapping bool              `json:"flapping,omitempty"` // alive, but fails too often
+	Tags     map[string]string `json:"tags"`
+	Services []Instance        `json:"services"`
+	Serf     bool              `json:"serf,omitempty"` // runs Serf
+	Protocol uint8             `json:"protocol"`       // the version that it speaks
 }
 
-func viewOf(snap *view.Snapshot) View {
-	v := View{Node: snap.Local, Revision: snap.Rev, Distrust: snap.Confidence.Distrust(), Members: make([]Member, len(snap.Members))}
-	for i, m := range snap.Members {
-		v.Members[i] = member(snap, m)
+// Instance is an instance of a service with the decision about its traffic.
+type Instance struct {
+	service.Instance
+	State   service.State   `json:"state"`
+	Traffic service.Traffic `json:"traffic"`
+	Reason  string          `json:"reason,omitempty"` // empty if it is serving and active
+	Share   uint32          `json:"share"`
+}
+
+// decided is a snapshot with the instances of each member.
+type decided struct {
+	*view.Snapshot
+	instances map[string][]Instance
+}
+
+func decide(snap *view.Snapshot) decided {
+	var candidates []service.Candidate
+	for _, m := range snap.Members { // the page also shows members that left
+		candidates = service.Selector{}.Append(candidates, m.Node(snap.Marks.Of(m.Name)), m.Registered)
 	}
-	return v
+	instances := make(map[string][]Instance, len(snap.Members))
+	for _, d := range service.SelectEach(candidates) {
+		if d.State == service.StateServing && d.Traffic == service.TrafficActive {
+			d.Reason = ""
+		}
+		instances[d.Node.Name] = append(instances[d.Node.Name], Instance{d.Instance, d.State, d.Traffic, d.Reason, d.Instance.Share()})
+	}
+	return decided{snap, instances}
 }
 
-func member(snap *view.Snapshot, m *view.Member) Member {
-	mark := snap.Marks.Of(m.Name)
-	out := Member{
+func (d decided) view() View { return change(decided{Snapshot: &view.Snapshot{}}, d) }
+
+func (d decided) member(m *view.Member) Member {
+	mark := d.Marks.Of(m.Name)
+	return Member{
 		Name: m.Name, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since, Note: mark.Reason,
-		Flapping: mark.Suppressed, Tags: m.Tags, Services: []service.Instance{}, Serf: !m.RunsGossip() && !m.Restored(), Protocol: m.DelegateCur,
+		Flapping: mark.Suppressed, Tags: m.Tags, Serf: !m.RunsGossip(), Protocol: m.DelegateCur,
+		Services: append([]Instance{}, d.instances[m.Name]...),
 	}
-	if services, _ := m.Instances(); services != nil { // the DNS server logs tags that cannot be read
-		out.Services = services
-	}
-	return out
 }
 
-// change returns what differs between two snapshots.
-func change(old, next *view.Snapshot) View {
+// change returns what differs between two snapshots. A change of one member can change the traffic
+// of others.
+func change(old, next decided) View {
 	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Members: []Member{}}
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Members, next.Members) {
 		if m == nil {
 			v.Removed = append(v.Removed, was.Name)
-			continue
+		} else {
+			changed[m.Name] = true
 		}
-		changed[m.Name] = true
-		v.Members = append(v.Members, member(next, m))
 	}
-	if old.Marks.Equal(next.Marks) {
-		return v
+	for _, name := range next.Marks.Changed(old.Marks) {
+		changed[name] = true
 	}
+	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
 	for _, m := range next.Members {
-		if !changed[m.Name] && old.Marks.Of(m.Name) != next.Marks.Of(m.Name) {
-			v.Members = append(v.Members, member(next, m))
+		if changed[m.Name] || !slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
+			v.Members = append(v.Members, next.member(m))
 		}
 	}
 	return v
@@ -156,7 +178,8 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 // "view".
 func (s *Server) members(ctx context.Context, send func(message) bool) {
 	snap, newer := s.cfg.View.Watch()
-	for m := (message{kind: "view", id: snap.Rev, data: viewOf(snap)}); send(m); {
+	shown := decide(snap)
+	for m := (message{kind: "view", id: snap.Rev, data: shown.view()}); send(m); {
 		select {
 		case <-newer:
 		case <-ctx.Done():
@@ -167,9 +190,10 @@ func (s *Server) members(ctx context.Context, send func(message) bool) {
 		case <-ctx.Done():
 			return
 		}
-		old := snap
+		old := shown
 		snap, newer = s.cfg.View.Watch()
-		m = message{kind: "change", id: snap.Rev, data: change(old, snap)}
+		shown = decide(snap)
+		m = message{kind: "change", id: snap.Rev, data: change(old, shown)}
 	}
 }
 

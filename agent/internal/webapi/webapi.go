@@ -62,7 +62,7 @@ const maxRecent = 1000
 
 // endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
 var endpoints = map[string]endpoint{
-	"view": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return viewOf(s.cfg.View.Load()), nil }},
+	"view": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return decide(s.cfg.View.Load()).view(), nil }},
 	"info": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return s.cfg.Backend.Stats(), nil }},
 	"recent": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) {
 		return s.cfg.History.Changes(time.Now().Add(-time.Hour), maxRecent), nil

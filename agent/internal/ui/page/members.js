@@ -2,7 +2,7 @@
 
 import {action, ago, clockTime, el, fill, link, List, statusLabel} from './dom.js';
 import {
-  byImportance, compare, countBy, distance, dnsLabel, instanceStatus, matches, milliseconds, plural, statusOf, tone,
+  byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, statusOf, tone,
   words,
 } from './model.js';
 import {get, notify, refreshCoordinates, state} from './state.js';
@@ -72,7 +72,7 @@ const row = m => el('li', null, el('a.row.member', {href: link('members', m.name
   el('span.name', null, m.name),
   el('span', null, statusLabel(statusOf(m)), statusOf(m) !== 'alive' && [' ', ago(m.since)]),
   el('span.mono.address', null, m.addr),
-  el('span.services', null, m.services.map(s => statusLabel(instanceStatus(m, s), s.name))),
+  el('span.services', null, m.services.map(s => statusLabel(s.state, s.name))),
   el('span.tags', null, tagTexts(m.tags).join('  ')),
   el('span.number', null, m.rtt)));
 
@@ -103,7 +103,7 @@ export function member(name) {
     facts.hidden = offers.hidden = !m;
     if (m) {
       fill(facts, [m.addr, m.tags, m.serf, m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
-      fill(offers, m.services.map(s => ({...s, status: instanceStatus(m, s)})), services => [
+      fill(offers, m.services.map(s => ({...s, status: s.state})), services => [
         el('h2', null, 'Services and checks'),
         services.length ? el('ul.list', null, services.map(instance)) : el('p.empty', null, 'This member offers no service.')]);
     }

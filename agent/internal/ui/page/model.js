@@ -25,7 +25,8 @@ function digits(text, start) {
 /** The tone of each status: ok, warn, bad, busy or off. */
 const tones = {
   alive: 'ok', leaving: 'off', left: 'off', failed: 'bad', flapping: 'warn',
-  passing: 'ok', warning: 'warn', critical: 'bad', maintenance: 'off', drain: 'off', gone: 'off',
+  passing: 'ok', warning: 'warn', critical: 'bad', maintenance: 'off', gone: 'off',
+  serving: 'ok', held: 'warn', draining: 'off', down: 'bad',
   ok: 'ok', 'no-handler': 'ok', superseded: 'off', waiting: 'busy', running: 'busy', queued: 'busy', pending: 'busy',
   lost: 'bad', missing: 'bad', silent: 'bad', dropped: 'bad', done: 'ok', same: 'ok', other: 'warn', warn: 'warn', fault: 'bad',
   join: 'ok', leave: 'off', update: 'off', reap: 'off',
@@ -43,12 +44,8 @@ export function countBy(items, key) {
   return counts;
 }
 
-/** Returns the status of an instance for clients of the service. */
-export function instanceStatus(member, instance) {
-  const status = statusOf(member);
-  if (status !== 'alive') return status;
-  return instance.drain && instance.status !== 'critical' ? 'drain' : instance.status;
-}
+/** The states of instances, the most important first. The agent decides them. */
+export const states = ['critical', 'down', 'flapping', 'held', 'warning', 'maintenance', 'draining', 'serving'];
 
 /** Returns the services of the members by name: their instances, and how many can get requests. */
 export function services(members) {
@@ -58,9 +55,8 @@ export function services(members) {
     for (const instance of member.services) {
       let service = found.get(instance.name);
       if (!service) found.set(instance.name, service = {name: instance.name, instances: [], available: 0});
-      const status = instanceStatus(member, instance);
-      if (status === 'passing' || status === 'warning') service.available++;
-      service.instances.push({member, instance, status});
+      if (instance.traffic !== 'none') service.available++;
+      service.instances.push({member, instance, status: instance.state});
     }
   }
   return found;
@@ -84,7 +80,7 @@ export function matches(member, words) {
   let text = texts.get(member);
   if (text === undefined) {
     const tags = Object.entries(member.tags ?? {}).map(([key, value]) => `${key}=${value}`);
-    const services = member.services.map(s => `${s.name} ${s.status}`);
+    const services = member.services.map(s => `${s.name} ${s.status} ${s.state}`);
     text = [member.name, member.addr, statusOf(member), ...tags, ...services].join('\n').toLowerCase();
     texts.set(member, text);
   }

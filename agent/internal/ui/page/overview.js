@@ -1,7 +1,7 @@
 // The state of the cluster at a glance: what needs attention, and what has changed.
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
-import {commonTag, compare, countBy, group, number, plural, services, statusOf, tone} from './model.js';
+import {commonTag, compare, countBy, group, number, plural, services, states, statusOf, tone} from './model.js';
 import {recentChanges, state} from './state.js';
 import {networkTest} from './networktest.js';
 
@@ -36,8 +36,8 @@ function headline({status, down, instances, common, doubt, services}) {
   const parts = [];
   if (down.length) parts.push(down.length === 1 ? `Service ${down[0]} is down` : `${down.length} services are down`);
   if (failed) parts.push(plural(failed, 'member has', 'members have') + ' failed');
-  const tone = parts.length ? 'bad' : critical + warning + flapping ? 'warn' : 'ok';
-  const unhealthy = critical + warning;
+  const unhealthy = critical + warning + (instances.flapping ?? 0);
+  const tone = parts.length ? 'bad' : unhealthy + flapping ? 'warn' : 'ok';
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
   const fine = alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
@@ -70,7 +70,7 @@ function summary({status, instances, services, node, doubt}) {
     el('a.tile.card', {href: link('services')}, el('h2', null, 'Services'),
       el('strong', null, number(services),
         el('small', null, ` with ${plural(total(instances), 'instance')}`)),
-      services ? meter(instances, ['critical', 'failed', 'warning', 'flapping', 'maintenance', 'drain', 'passing'])
+      services ? meter(instances, states)
         : el('p.counts', null, 'No member offers a service.')),
     el('a.tile.card', {href: link('members', node)}, el('h2', null, 'As seen by'), el('strong', null, node),
       el('p.counts', null, doubt ? statusLabel('warn', 'Its list may be wrong') : statusLabel('ok', 'Its list is reliable'))),
@@ -88,9 +88,9 @@ function attention(members, found) {
       add('critical', {rank: 0, key: 's/' + name, name, href: link('services', name), text});
     }
     for (const {member: m, instance: i, status} of instances) {
-      if (!['critical', 'warning', 'maintenance'].includes(status)) continue;
+      if (!['critical', 'warning', 'maintenance'].includes(status) && !(status === 'flapping' && i.flapping)) continue;
       const key = `i/${m.name}/${i.id}`, href = link('members', m.name);
-      add(status, {key, name: `${name} on ${m.name}`, href, text: i.output, since: i.since});
+      add(status, {key, name: `${name} on ${m.name}`, href, text: i.output || i.reason, since: i.since});
     }
   }
   for (const m of members) {

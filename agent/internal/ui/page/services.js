@@ -1,11 +1,9 @@
 // The list of services, and the page of a service.
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {compare, countBy, dnsLabel, plural, services, words} from './model.js';
+import {compare, countBy, dnsLabel, plural, services, states, words} from './model.js';
 import {state} from './state.js';
 import {filterField, tableHead} from './members.js';
-
-const order = ['critical', 'failed', 'flapping', 'warning', 'maintenance', 'drain', 'passing'];
 
 const summary = ({name, available, instances}) =>
   ({name, available, counts: countBy(instances, i => i.status), total: instances.length});
@@ -28,12 +26,12 @@ export function servicesView(params) {
     el('div.card.table', null, tableHead('service', ['Service', 'Available', 'Instances']), list.node))};
 }
 
-const health = s => s.available === 0 ? 'bad' : s.available < s.total ? 'warn' : 'ok';
+const health = s => s.available === 0 ? 'bad' : s.available < s.total || s.counts.critical ? 'warn' : 'ok';
 
 const row = s => el('li', null, el('a.row.service', {href: link('services', s.name)},
   el('span.name', null, s.name),
   el('span', null, el('span.status.' + health(s), null, s.available === 0 ? 'down' : `${s.available} of ${s.total}`)),
-  countList(s.counts, order)));
+  countList(s.counts, states)));
 
 /** Returns the page of a service. */
 export function service(name) {
@@ -49,8 +47,8 @@ export function service(name) {
     fill(dns, [state.info.dns?.addr, state.info.dns?.zone, found.instances.some(i => i.instance.port)], address);
     list.update(found.instances.map(({member, instance, status}) => ({
       ...instance, member: member.name, host: instance.address || member.addr.replace(/:\d+$/, ''),
-      status, reason: status === instance.status ? '' : member.note,
-    })).sort((a, b) => order.indexOf(a.status) - order.indexOf(b.status) || compare(a.member, b.member)));
+      status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
+    })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || compare(a.member, b.member)));
   }};
 
   function address([addr, zone, ports]) {
@@ -83,6 +81,6 @@ function copyable(label, text) {
 
 const instance = i => el('li.instance', null, statusLabel(i.status), el('div', null,
   el('a', {href: link('members', i.member)}, i.member), el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
-  i.weight !== 100 && ` weight ${i.weight}`, i.priority > 0 && ` backup ${i.priority}`,
+  i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
-  (i.reason || i.output) && el('pre', null, i.reason || i.output)));
+  i.reason && el('pre', null, i.reason)));

@@ -1,0 +1,195 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// memberService is an instance of a service with its member, and whether it gets traffic.
+type memberService struct {
+	Node       string `json:"node,omitempty"`
+	NodeStatus string `json:"node_status,omitempty"`
+	service.Instance
+	State   service.State   `json:"state"`
+	Traffic service.Traffic `json:"traffic"`
+	Reason  string          `json:"reason"`
+}
+
+// decideServices returns the instances of a service, or with an empty name all, sorted by member.
+func decideServices(members []api.Member, name string) []memberService {
+	list := []memberService{}
+	for _, d := range service.SelectEach(api.Candidates(members, service.Selector{Name: name})) {
+		list = append(list, memberService{d.Node.Name, d.Node.Status, d.Instance, d.State, d.Traffic, d.Reason})
+	}
+	slices.SortStableFunc(list, func(a, b memberService) int { return strings.Compare(a.Node, b.Node) })
+	return list
+}
+
+func allServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
+	members, err := cl.Members(ctx)
+	return decideServices(members, ""), err
+}
+
+func ownServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
+	own, err := cl.Services(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return decideOwn(ctx, cl, own)
+}
+
+// decideOwn returns the traffic of the agent's services, sorted by ID like them. They replace those
+// in the list of members, which shows a change a moment later.
+func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) ([]memberService, error) {
+	stats, err := cl.Stats(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, err := cl.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	self := api.Member{Status: api.StatusAlive} // the only member without a name
+	for _, s := range own {
+		self.Registered = append(self.Registered, s.Instance)
+	}
+	if i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == stats["agent"]["name"] }); i >= 0 {
+		self.Status, members = members[i].Status, slices.Delete(members, i, i+1)
+	}
+	list := decideServices(append(members, self), "")[:len(own)]
+	for i := range list {
+		list[i].NodeStatus = ""
+	}
+	slices.SortFunc(list, func(a, b memberService) int { return strings.Compare(a.ID, b.ID) })
+	return list, nil
+}
+
+// status returns the status of the checks, and anything else that decides about traffic.
+func (s memberService) status() string {
+	if s.State == service.StateDown {
+		return "node " + cmp.Or(s.NodeStatus, api.StatusLeaving)
+	}
+	text := clean(string(s.Status))
+	switch {
+	case s.Drain || s.State == service.StateDraining:
+		text += ", draining"
+	case s.State == service.StateHeld || s.State == service.StateFlapping:
+		text += ", " + string(s.State)
+	}
+	switch {
+	case s.Traffic == service.TrafficBackup:
+		text += ", backup"
+	case s.Traffic == service.TrafficNone && s.State.Usable():
+		text += ", no traffic"
+	case s.Traffic == service.TrafficActive && !s.State.Usable():
+		text += ", kept in traffic"
+	}
+	return text
+}
+
+// explanation returns the reason with the output of the checks.
+func (s memberService) explanation() string {
+	text := s.Reason
+	if s.Output != "" && s.State != service.StateDown {
+		text += ": " + clean(s.Output)
+	}
+	if _, err := netip.ParseAddr(s.Address); err != nil && s.Address != "" && len(s.Resolved) == 0 {
+		text += "; its agent has published no IP address for " + clean(s.Address)
+	}
+	return text
+}
+
+// stillOutText explains each service that gets no traffic after a drain or maintenance has ended. id
+// is that of the order; "" means all services.
+func stillOutText(list []memberService, id, order string) string {
+	var b strings.Builder
+	for _, s := range list {
+		if s.Traffic == service.TrafficActive {
+			continue
+		}
+		fmt.Fprintf(&b, "%s still gets no traffic: %s\n", clean(s.ID), s.explanation())
+		switch ordered := order == "drain" && s.Drain || order == "maintenance" && s.Status == service.Maintenance; {
+		case ordered && id != "":
+			fmt.Fprintf(&b, "This applies to the whole node. To end it, run 'gossip service %s off'.\n", order)
+		case ordered:
+			fmt.Fprintf(&b, "To end it, run 'gossip service %s %s off'.\n", order, clean(s.ID))
+		}
+	}
+	return b.String()
+}
+
+// serviceReport is the result of 'gossip why' for a service.
+type serviceReport struct {
+	Service   string          `json:"service"`
+	Distrust  string          `json:"distrust,omitempty"` // why the list may be wrong
+	Instances []memberService `json:"instances"`
+}
+
+// explainService returns errSilent if no member offers the service.
+func explainService(ctx context.Context, cl *client.Client, name string) (serviceReport, error) {
+	members, confidence, err := cl.View(ctx)
+	r := serviceReport{name, confidence.Distrust(), decideServices(members, name)}
+	if err == nil && len(r.Instances) == 0 {
+		err = errSilent
+	}
+	return r, err
+}
+
+func (r serviceReport) text() string {
+	note := ""
+	if r.Distrust != "" {
+		note = "This may be wrong: " + clean(r.Distrust) + ".\n"
+	}
+	if len(r.Instances) == 0 {
+		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s", clean(r.Service), note)
+	}
+	active, rows := 0, make([][]string, len(r.Instances))
+	for i, s := range r.Instances {
+		traffic := "no traffic"
+		if s.Traffic == service.TrafficActive {
+			active, traffic = active+1, "gets traffic"
+		}
+		rows[i] = []string{clean(s.Node), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
+	}
+	return fmt.Sprintf("Service %s: traffic goes to %d of %d instances.\n%s\n%s\n", clean(r.Service), active, len(rows), note, columns(rows))
+}
+
+func serviceUndampCommand() *command {
+	return &command{
+		name:     "service undamp",
+		args:     "[options] [node]",
+		synopsis: "End the damping of a member and its services",
+		help: `Make all gossip agents forget how often a member and its services have failed, so that they no
+longer count as flapping. Without a name, the command applies to the member of this agent.
+
+If an agent does not confirm, the exit code is 1.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, args []string) error {
+				if len(args) > 1 {
+					return usagef("name one member, or none for this agent")
+				}
+				return r.run(ctx, "Error clearing damping", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.Undamp(ctx, api.UndampRequest{Node: strings.Join(args, "")})
+					var b strings.Builder
+					fmt.Fprintf(&b, "Cleared the damping of %s on %d of %d agents\n", clean(resp.Node), resp.Cleared, resp.Cleared+len(resp.Errors))
+					for _, name := range slices.Sorted(maps.Keys(resp.Errors)) {
+						fmt.Fprintf(&b, "%s: %s\n", clean(name), clean(resp.Errors[name]))
+						err = errSilent
+					}
+					return resp, b.String(), err
+				})
+			}
+		},
+	}
+}

@@ -1,0 +1,26 @@
+package dnsbridge
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+func TestResolver(t *testing.T) {
+	t.Parallel()
+	store, cfg := view.NewStore("a"), config.Config{DNSZone: "gossip.invalid."}
+	store.Publish([]*view.Member{member("Db.1", "10.0.0.2", view.StatusAlive), member("a", "10.0.0.1", view.StatusAlive)})
+	for host, want := range map[string]string{
+		"A.node.gossip.invalid.":      "[10.0.0.1] <nil>",
+		"db_x2e1.node.gossip.invalid": "[10.0.0.2] <nil>",
+		"b.node.gossip.invalid":       "[] lookup b.node.gossip.invalid: no such member",
+		"web.service.gossip.invalid":  "[] <nil>",
+		"db.invalid":                  "[] lookup db.invalid: no such host",
+	} {
+		if got := fmt.Sprint(Resolver(cfg, store)(t.Context(), host)); got != want {
+			t.Errorf("%s: got %s, want %s", host, got, want)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package agent
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/simnet"
+	"github.com/gossip/gossip/agent/service"
+)
+
+func offersWeb(cfg *Config) { cfg.Tags = map[string]string{"svc:web": "80"} }
+
+// expectActive checks how many instances get traffic in the view of an agent.
+func (b *bubble) expectActive(when string, agent, want int) {
+	b.t.Helper()
+	got, snap := 0, b.agents[nthName(agent)].View().Load()
+	for _, d := range service.Select(snap.Candidates(service.Selector{Name: "web"})) {
+		if d.Traffic == service.TrafficActive {
+			got++
+		}
+	}
+	if got != want {
+		b.t.Errorf("%s: agent %d has %d active instances, want %d; %+v", when, agent, got, want, snap.Confidence)
+	}
+}
+
+// TestHold: an isolated agent holds failed members until the limit, also if a tag changes meanwhile.
+func TestHold(t *testing.T) {
+	t.Parallel()
+	small := map[netip.AddrPort]int{nthAddr(0): 1, nthAddr(1): 1}
+	for name, tt := range map[string]struct {
+		fault        func(*simnet.Network)
+		after, other int // instances after the hold, and meanwhile on the last agent
+	}{
+		"minority": {func(n *simnet.Network) { n.Partition(func(a netip.AddrPort) int { return small[a] }) }, 2, 3},
+		"one host rejects": {func(n *simnet.Network) {
+			n.Reject(func(_ string, from, to netip.AddrPort) bool { return from == nthAddr(0) || to == nthAddr(0) })
+		}, 1, 4},
+		"all hosts reject": {func(n *simnet.Network) { n.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return true }) }, 1, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 5, offersWeb, func(t *testing.T, b *bubble) {
+				tt.fault(b.net)
+				time.Sleep(2 * time.Minute)
+				if err := b.agents[nthName(0)].UpdateTags(t.Context(), map[string]string{"version": "2"}, nil); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				b.expectActive("during the hold", 0, 5)
+				b.expectActive("during the hold", 4, tt.other)
+				time.Sleep(4 * time.Minute)
+				b.expectActive("after the hold", 0, tt.after)
+			})
+		})
+	}
+}
+
+func TestUndamp(t *testing.T) {
+	withCluster(t, 5, offersWeb, func(t *testing.T, b *bubble) {
+		for range 3 {
+			b.stop(nthName(4))
+			b.sees(4, everyone, time.Minute)
+			time.Sleep(5 * time.Second)
+			b.startNth(4, offersWeb)
+			b.sees(5, everyone, time.Minute)
+			time.Sleep(5 * time.Second)
+		}
+		b.expectActive("after three crashes", 1, 4)
+		resp, err := b.agents[nthName(0)].Undamp(t.Context(), api.UndampRequest{Node: nthName(4)})
+		if err != nil || resp.Cleared != 5 {
+			t.Fatalf("got %+v, %v", resp, err)
+		}
+		for i := range 5 {
+			b.expectActive("cleared", i, 5)
+		}
+	})
+}
