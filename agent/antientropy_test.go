@@ -2,15 +2,9 @@ package agent
 
 import (
 	"flag"
-	"net/netip"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/state"
-	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 var idleAgents = flag.Int("idle-agents", 40, "number of agents in TestIdleTraffic")
@@ -19,7 +13,7 @@ var idleAgents = flag.Int("idle-agents", 40, "number of agents in TestIdleTraffi
 func TestIdleTraffic(t *testing.T) {
 	n := *idleAgents
 	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
-		if _, err := b.agents[nthName(0)].core.UserEvent(t.Context(), state.UserEvent{Name: "deploy"}); err != nil {
+		if err := b.agents[nthName(0)].UserEvent("deploy", nil, false); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.agents[nthName(1)].Leave(t.Context()); err != nil {
@@ -48,54 +42,13 @@ func TestIdleTraffic(t *testing.T) {
 	})
 }
 
-// Comparisons spread changes that are never gossiped.
-func TestDifferencesAreRepaired(t *testing.T) {
-	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
-		b.stop(nthName(2))
-		b.sees(2, everyone, time.Minute)
-		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
-		var got userEvents
-		got.follow(to)
-		from.core.Post(state.RemoteState{State: &wire.PushPull{
-			LeftMembers: []string{nthName(2)}, StatusLTimes: map[string]lamport.Time{nthName(2): 100},
-			Events: []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "deploy"}}}},
-		}})
+// A comparison spreads an entry whose pushes were lost.
+func TestLostEntryIsFetched(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testing.T, b *bubble) {
 		b.net.Loss(1)
 		b.write(nthName(0), "key", "value")
 		synctest.Wait()
 		b.net.Loss(0)
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
-		if status := b.status(nthName(1), nthName(2)); status != "left" {
-			t.Errorf("the member is %s, want left", status)
-		}
-		if !slices.Equal(got.names, []string{"deploy"}) {
-			t.Errorf("delivered %q, want deploy once", got.names)
-		}
-		if to.kv.Get("key") == nil {
-			t.Error("the entry is missing")
-		}
-	})
-}
-
-// An agent learns a new incarnation number that gossip did not bring, although the tags are the same.
-func TestMissedIncarnationIsRepaired(t *testing.T) {
-	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
-		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
-		meta, err := wire.EncodeTags(from.Tags(), uint8(from.cfg.Protocol))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.net.Reject(func(network string, _, _ netip.AddrPort) bool { return network == "udp" })
-		if err := from.gossip.UpdateMeta(meta, time.Second); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
-		time.Sleep(30 * time.Second)
-		want, _ := from.gossip.Incarnation(nthName(0))
-		if got, _ := to.gossip.Incarnation(nthName(0)); got != want || got < 2 {
-			t.Errorf("incarnation %d, want %d", got, want)
-		}
+		b.same("key=value", 10*time.Second)
 	})
 }

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 // Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
@@ -18,18 +15,7 @@ func (a *Agent) Check(ctx context.Context) error {
 	if a.addrs, err = a.cfg.Addresses(ctx); err != nil {
 		return err
 	}
-	if _, err := wire.EncodeTags(a.Tags(), uint8(a.cfg.Protocol)); err != nil {
-		return err
-	}
-	interval, err := gossip.QueryInterval(a.cfg.Profile)
-	if err != nil {
-		return err
-	}
-	state := a.stateConfig(interval)
-	if err := state.Validate(); err != nil {
-		return err
-	}
-	if _, err := a.discoveryInterface(); err != nil {
+	if err := a.cluster.Check(); err != nil {
 		return err
 	}
 	for _, file := range []struct{ setting, path string }{{"snapshot_path", a.cfg.SnapshotPath}, {"tags_file", a.cfg.TagsFile}} {

@@ -3,13 +3,12 @@ package agent
 import (
 	"context"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
 	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/rollback"
 )
 
 // openKV loads the key-value store.
@@ -27,52 +26,26 @@ func (a *Agent) openKV() error {
 			}
 			return script.Run(a.life)
 		},
-		View: a.view, Network: kvNetwork{a}, Now: a.host.Now, Log: a.logs.Logger("kv"),
+		View: a.View(), Network: a.cluster, Now: a.host.Now, Log: a.logs.Logger("kv"),
 	})
 	if err != nil {
 		return err
 	}
-	a.onStop("entries", a.kv.Stop)
+	a.life.OnStop("entries", a.kv.Stop)
+	a.cluster.Handle(peer.KindCompare, a.kv.Answer)
+	a.cluster.Handle(peer.KindEntry, a.kv.AnswerStatus)
 	a.catalog = catalog.New(catalog.Config{
-		Self: a.cfg.NodeName, Store: a.kv, View: a.view, OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
+		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
 	})
 	a.life.Every(catalog.SweepInterval, a.catalog.Sweep)
-	a.trustTracker.setReview(func(members []*view.Member, c *view.Confidence) { a.kv.Review(members, a.joins.Load() > 0, c) })
+	rollbacks := rollback.New(rollback.Config{
+		View: a.View(), ProbeKind: peer.KindEntry, HintKind: peer.KindRollback, Log: a.logs.Logger("services"),
+		Ask: func(ctx context.Context, member string, kind uint8, body []byte) error {
+			_, err := a.cluster.Call(ctx, member, kind, body, peer.Options{})
+			return err
+		},
+	})
+	a.cluster.Handle(peer.KindRollback, rollbacks.Answer)
+	a.life.Go(func() { rollbacks.Run(a.life) })
 	return nil
-}
-
-// kvNetwork sends entries to other gossip agents.
-type kvNetwork struct{ a *Agent }
-
-func (n kvNetwork) PushEntry(msg []byte) { n.a.gossip.PushEntry(msg) }
-func (n kvNetwork) EntryRoom() int       { return n.a.gossip.EntryRoom() }
-
-func (n kvNetwork) Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error) {
-	return n.a.peers.Call(ctx, member, kind, body, o)
-}
-
-// KVWrite changes entries and sends the changes to the other members. It waits until they are saved
-// on this host.
-func (a *Agent) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	return a.kv.Write(ctx, req)
-}
-
-// KVList reads entries.
-func (a *Agent) KVList(ctx context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	return a.kv.List(ctx, req)
-}
-
-// KVWatch waits for changes.
-func (a *Agent) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
-	return a.kv.Await(ctx, req)
-}
-
-// KVHistory returns the latest versions of an entry.
-func (a *Agent) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
-	return a.kv.History(ctx, req)
-}
-
-// KVFreeze stops the writes of users on all agents, or allows them again.
-func (a *Agent) KVFreeze(ctx context.Context, req api.KVFreezeRequest) (api.Done, error) {
-	return a.kv.Freeze(ctx, req)
 }

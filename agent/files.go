@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/gossip/gossip/agent/filelock"
 )
@@ -31,7 +32,7 @@ func (a *Agent) lockFiles() error {
 			a.log.Warn("another agent that uses the same file would not be noticed", "setting", file.setting, "err", err)
 			continue
 		}
-		a.onStop("lock of "+file.setting, func(context.Context) error { return lock.Release() })
+		a.life.OnStop("lock of "+file.setting, func(context.Context) error { return lock.Release() })
 	}
 	return nil
 }
@@ -39,4 +40,23 @@ func (a *Agent) lockFiles() error {
 // owner identifies this agent in the lock of a file.
 func (a *Agent) owner() string {
 	return fmt.Sprintf("agent %s (process %d)", a.cfg.NodeName, os.Getpid())
+}
+
+// openDataDir creates and locks this agent's directory in data_dir. The agent runs without it if need be.
+func (a *Agent) openDataDir() {
+	if a.cfg.DataDir == "" {
+		return
+	}
+	dir := a.cfg.NodeDir()
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		var lock *filelock.Lock
+		if lock, err = filelock.Acquire(filepath.Join(dir, "snapshot"), a.owner()); err == nil {
+			a.life.OnStop("lock of data_dir", func(context.Context) error { return lock.Release() })
+			a.dataDir = dir
+			return
+		}
+	}
+	a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
+		"data_dir", a.cfg.DataDir, "err", err)
 }

@@ -25,18 +25,18 @@ func (a *Agent) startHTTP() error {
 		Guard: a.access, TLS: a.tls,
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
-				Backend: a, View: a.view, Entries: a.kv, Services: a.services, EnableScripts: a.cfg.EnableScriptChecks,
+				Backend: a, View: a.View(), Entries: a.kv, Services: a.services, EnableScripts: a.cfg.EnableScriptChecks,
 				DNSAddr: a.DNSAddr(), Version: a.opts.Version,
 			}),
 			"/metrics": status, "/healthz": status, "/readyz": status,
-			webapi.Prefix: webapi.New(webapi.Config{Backend: a, View: a.view, Entries: a.kv, Events: a.events, History: a.history}),
+			webapi.Prefix: webapi.New(webapi.Config{Backend: a, View: a.View(), Entries: a.kv, Events: a.events, History: a.cluster.History()}),
 			ui.Prefix:     ui.Handler{},
 		},
 		Log: a.logs.Std(),
 	})
-	a.onStop("HTTP", func(context.Context) error { return server.Close() })
+	a.life.OnStop("HTTP", func(context.Context) error { return server.Close() })
 	serve := func(l net.Listener, tls bool) {
-		a.spawn(func() {
+		a.life.Go(func() {
 			if err := server.Serve(l, tls); err != nil {
 				a.quit(err)
 			}

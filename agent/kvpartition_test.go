@@ -139,7 +139,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 				got, digests := "", map[kv.Digest]bool{}
 				for name, a := range b.agents {
 					digests[a.kv.Digest()] = true
-					if m, ok := a.view.Load().Member("n2"); ok {
+					if m, ok := a.View().Load().Member("n2"); ok {
 						for _, i := range m.Registered {
 							got += fmt.Sprintf("%s: %s %s; ", name, i.ID, i.Status)
 						}

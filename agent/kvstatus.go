@@ -24,7 +24,7 @@ func (a *Agent) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVSt
 	defer cancel()
 	defer context.AfterFunc(a.life, cancel)()
 	resp := api.KVStatusResponse{OK: true, Members: []api.KVMember{}}
-	for _, m := range a.view.Load().Members {
+	for _, m := range a.View().Load().Members {
 		switch m.Status {
 		case view.StatusAlive:
 			resp.Members = append(resp.Members, api.KVMember{Name: m.Name})
@@ -75,7 +75,7 @@ func (a *Agent) askEntries(ctx context.Context, req api.KVStatusRequest, members
 
 // askEntry fills in the state of one member. It reports whether waiting would not change it.
 func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KVMember) (final bool) {
-	reply, err := a.peers.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: receiptAnswer})
+	reply, err := a.cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: receiptAnswer})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
 		m.Status = api.KVUnknown
@@ -106,3 +106,6 @@ func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KV
 	}
 	return m.Status == api.KVSame && (handled || !req.Handled)
 }
+
+// streamWait is the time limit for a TCP request and its answer.
+const streamWait = 3 * time.Second

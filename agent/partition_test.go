@@ -7,98 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
-	"github.com/gossip/gossip/agent/internal/state"
-	"github.com/gossip/gossip/agent/internal/view"
 )
-
-// bubble is a cluster of agents on a network in memory.
-type bubble struct {
-	t      *testing.T
-	net    *simnet.Network
-	agents map[string]*Agent
-}
-
-func (b *bubble) start(name string, addr netip.AddrPort, change func(*Config)) *Agent {
-	b.t.Helper()
-	cfg := DefaultConfig()
-	cfg.NodeName = name
-	cfg.LogLevel = "ERR"
-	if change != nil {
-		change(&cfg)
-	}
-	b.agents[name] = startSimulated(b.t, b.net, addr, cfg)
-	return b.agents[name]
-}
-
-// startSimulated starts an agent that opens no socket.
-func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg Config) *Agent {
-	tb.Helper()
-	cfg.Bind = addr.String()
-	a, err := New(cfg, Options{})
-	if err != nil {
-		tb.Fatal(err)
-	}
-	endpoint, err := network.Listen(addr)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	on := host.Host{Transport: endpoint, Sockets: new(simnet.Loopback)}
-	if err := a.Start(host.With(tb.Context(), on)); err != nil {
-		tb.Fatal(err)
-	}
-	return a
-}
-
-func (b *bubble) stop(name string) {
-	b.t.Helper()
-	if err := b.agents[name].Stop(b.t.Context()); err != nil {
-		b.t.Error(err)
-	}
-	delete(b.agents, name)
-}
-
-// end stops all agents. Running probes of memberlist end by themselves.
-func (b *bubble) end() {
-	for name := range b.agents {
-		b.stop(name)
-	}
-	time.Sleep(2 * time.Minute)
-}
-
-// sees waits until each agent that which accepts has n live members. It returns the time that this
-// took.
-func (b *bubble) sees(alive int, which func(name string) bool, limit time.Duration) time.Duration {
-	b.t.Helper()
-	start := time.Now()
-	for {
-		bad := ""
-		for name, a := range b.agents {
-			if n := a.view.Load().Count(view.StatusAlive); which(name) && n != alive {
-				bad = fmt.Sprintf("%s sees %d alive, want %d", name, n, alive)
-			}
-		}
-		if bad == "" {
-			return time.Since(start)
-		}
-		if time.Since(start) > limit {
-			b.t.Fatalf("after %v: %s", limit, bad)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-}
-
-// status is a member's status in an agent's view, or "unknown".
-func (b *bubble) status(at, name string) string {
-	m, ok := b.agents[at].view.Load().Member(name)
-	if !ok {
-		return "unknown"
-	}
-	return m.Status.String()
-}
-
-func everyone(string) bool { return true }
 
 // TestPartitionHeals: a network partition lasts longer than failed members stay in the list. When
 // the network is repaired, the parts rejoin, by their seeds or by remembered addresses. Members
@@ -153,7 +63,7 @@ func partition(t *testing.T, n int, seeds bool) {
 	// removed.
 	heardOfLeave := func(at string, i int, status string) bool { return i == n-2 && onRight(at) && status == "left" }
 	b.sees(n/2-2, onRight, time.Minute)
-	if err := b.agents[name(n-3)].core.Do(t.Context(), state.ForceLeave{Name: name(n - 2), Prune: true}, time.Minute); err != nil {
+	if err := b.agents[name(n-3)].ForceLeave(t.Context(), name(n-2), true); err != nil {
 		t.Error(err)
 	}
 	b.sees(n/2, onLeft, 2*time.Minute)

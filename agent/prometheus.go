@@ -7,14 +7,13 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/monitoring"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
 // ready returns why the list of members is not reliable, or nil.
 func (a *Agent) ready() error {
-	if distrust := a.view.Load().Confidence.Distrust(); distrust != "" {
+	if distrust := a.View().Load().Confidence.Distrust(); distrust != "" {
 		return errors.New(distrust)
 	}
 	return nil
@@ -25,20 +24,21 @@ func (a *Agent) collect(p *monitoring.Page) {
 	one := func(value float64, labels ...string) monitoring.Sample {
 		return monitoring.Sample{Value: value, Labels: labels}
 	}
-	snap := a.view.Load()
+	snap := a.View().Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", a.opts.Version, "go", runtime.Version()))
 	collectMembers(p, snap)
 	p.Traffic(snap)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
 	p.Gauge("gossip_view_isolated", "1 if the agent appears isolated, so that failures may be wrong.", monitoring.Bool(snap.Confidence.Isolated))
-	if last := a.gossip.LastPacket(); !last.IsZero() {
+	network := a.cluster.Status()
+	if last := network.LastPacket; !last.IsZero() {
 		p.Gauge("gossip_last_contact_timestamp_seconds", "When the last packet from another member arrived.", monitoring.Value(float64(last.UnixMilli())/1000))
 	}
-	p.Gauge("gossip_health_score", "How slow the agent considers itself; 0 is healthy.", monitoring.Value(a.gossip.HealthScore()))
+	p.Gauge("gossip_health_score", "How slow the agent considers itself; 0 is healthy.", monitoring.Value(network.Score))
 	p.Gauge("gossip_queue_messages", "Messages that wait to be sent.",
-		one(float64(a.gossip.QueueDepth(state.QueueIntent)), "queue", "intents"),
-		one(float64(a.gossip.QueueDepth(state.QueueEvent)), "queue", "events"),
-		one(float64(a.gossip.QueueDepth(state.QueueQuery)), "queue", "queries"))
+		one(float64(network.Intents), "queue", "intents"),
+		one(float64(network.Events), "queue", "events"),
+		one(float64(network.Queries), "queue", "queries"))
 
 	handlers := a.handlers.Stats()
 	p.Counter("gossip_handler_runs_total", "Runs of event handlers.", monitoring.Value(handlers.Run))

@@ -10,7 +10,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/receipt"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -44,8 +43,8 @@ func (a *Agent) FollowEvent(
 	defer cancel()
 	defer context.AfterFunc(a.life, cancel)()
 
-	start, snap := time.Now(), a.view.Load()
-	e, err := a.core.UserEvent(ctx, state.UserEvent{Name: req.Name, Payload: req.Payload, Coalesce: req.Coalesce})
+	start, snap := time.Now(), a.View().Load()
+	e, err := a.cluster.UserEvent(ctx, req.Name, req.Payload, req.Coalesce)
 	if err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
@@ -96,11 +95,11 @@ func (a *Agent) awaitReceipt(ctx context.Context, start time.Time, id receipt.ID
 
 // askReceipt fills in the receipt of one member. It reports whether the receipt is final.
 func (a *Agent) askReceipt(ctx context.Context, id receipt.ID, out *api.EventReceipt) (final bool) {
-	if m, ok := a.view.Load().Member(out.Node); !ok || m.Status != view.StatusAlive {
+	if m, ok := a.View().Load().Member(out.Node); !ok || m.Status != view.StatusAlive {
 		out.Status = api.ReceiptGone
 		return true
 	}
-	reply, err := a.peers.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: receiptAnswer})
+	reply, err := a.cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: receiptAnswer})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
 		out.Status = api.ReceiptUnknown

@@ -10,6 +10,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
+// rejoinLimit is how long a restarted agent waits for its peers.
+const rejoinLimit = 5 * time.Minute
+
 // rejoinBubble is a bubble whose agents save their peers.
 type rejoinBubble struct {
 	*bubble
@@ -60,7 +63,7 @@ func (b rejoinBubble) check(when, name string, synced, isolated bool) {
 	if c := b.agents[name].Confidence(); c.Synced != synced || c.Isolated != isolated {
 		b.t.Errorf("%s: agent %s says %+v, want synced %t and isolated %t", when, name, c, synced, isolated)
 	}
-	if c := b.agents[name].view.Load().Confidence; c.Synced != synced {
+	if c := b.agents[name].View().Load().Confidence; c.Synced != synced {
 		b.t.Errorf("%s: the view of agent %s is synced: %t, want %t", when, name, c.Synced, synced)
 	}
 }

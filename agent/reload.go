@@ -50,7 +50,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.kv.SetHandlers(entrySpecs)
 	a.services.Configure(next.Services, next.Checks)
 	reloadDNS()
-	if err := a.tags.Configure(next.Tags); err != nil {
+	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)
 	}
 	a.settings = next

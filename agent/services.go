@@ -31,7 +31,7 @@ func (a *Agent) servicesFile() string {
 func (a *Agent) startServices() {
 	cfg := registry.Config{
 		Path: a.servicesFile(), Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services"),
-		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.view),
+		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.View()),
 	}
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
@@ -43,13 +43,13 @@ func (a *Agent) startServices() {
 		Alias:    func(id string) service.Status { return a.services.Status(id) },
 		NodeName: a.cfg.NodeName,
 	})
-	a.onStop("checks", checks.Stop)
+	a.life.OnStop("checks", checks.Stop)
 	a.services.Configure(a.cfg.Services, a.cfg.Checks)
 	a.checkRuns = checks.Runs
 	a.services.Start(checks)
 	a.services.Republish() // also without services, to withdraw those of earlier runs
 	a.startedServices.Store(a.services)
-	a.spawn(func() { a.services.Run(a.life) })
+	a.life.Go(func() { a.services.Run(a.life) })
 }
 
 // Services returns the services of this agent.

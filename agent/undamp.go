@@ -15,7 +15,7 @@ import (
 // Undamp ends the damping of a member and of its services. Each agent has its own penalty for the
 // member, so it asks all gossip agents that are alive or held.
 func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
-	snap := a.view.Load()
+	snap := a.View().Load()
 	resp := api.UndampResponse{Node: cmp.Or(req.Node, snap.Local), Errors: map[string]string{}}
 	if !snap.Confidence.Synced {
 		return resp, errors.New(snap.Confidence.Distrust())
@@ -30,7 +30,7 @@ func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampRe
 			continue
 		}
 		asking.Go(func() {
-			_, err := a.peers.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
+			_, err := a.cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -47,8 +47,7 @@ func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampRe
 // answerUndamp forgets the failures of a member. If it is this agent, these are those of its services.
 func (a *Agent) answerUndamp(_ string, name []byte, _ int) ([]byte, error) {
 	if string(name) != a.cfg.NodeName {
-		a.trustTracker.undamp(string(name))
-		a.view.Reassess()
+		a.cluster.Undamp(string(name))
 	} else if services := a.startedServices.Load(); services != nil {
 		services.Undamp()
 	}

@@ -9,54 +9,22 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/history"
 	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 // maxStory is the maximum number of entries in an answer. The newest are kept.
 const maxStory = 4096
 
-// recordIntent adds a join or leave intent to the history.
-func (a *Agent) recordIntent(m wire.Message) {
-	switch m := m.(type) {
-	case *wire.Join:
-		a.history.Intent(time.Now(), m.Node, history.JoinIntent, m.LTime, "")
-	case *wire.Leave:
-		text := ""
-		if m.Prune {
-			text = "to be forgotten at once"
-		}
-		a.history.Intent(time.Now(), m.Node, history.LeaveIntent, m.LTime, text)
-	}
-}
-
-// recordEvidence adds a message of memberlist to the history.
-func (a *Agent) recordEvidence(e gossip.Evidence) {
-	a.history.Add(time.Now(), e.Member, e.Kind, e.Text)
-}
-
-func (a *Agent) noteForceLeave(node string, prune bool) {
-	if _, known := a.view.Load().Member(node); !known {
-		return
-	}
-	text := "over RPC"
-	if prune {
-		text += ", to be forgotten at once"
-	}
-	a.history.Add(time.Now(), node, history.ForceLeave, text)
-}
-
 // answerHistory sends another agent the events of a member.
 func (a *Agent) answerHistory(_ string, request []byte, room int) ([]byte, error) {
-	return a.history.Answer(time.Now(), request, room)
+	return a.cluster.History().Answer(time.Now(), request, room)
 }
 
 // Why returns the history of a member from this agent, or from all gossip agents.
 func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, error) {
-	snap := a.view.Load()
+	snap := a.View().Load()
 	var resp api.WhyResponse
 	if m, ok := snap.Member(req.Node); ok {
 		mark := snap.Marks.Of(m.Name)
@@ -119,7 +87,7 @@ func (a *Agent) askWhy(ctx context.Context, observer, node string) memberHistory
 	h := memberHistory{Observer: api.Observer{Node: observer}}
 	var reply peer.Reply
 	ask := func(request []byte) (_ []byte, err error) {
-		reply, err = a.peers.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
+		reply, err = a.cluster.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
 		return reply.Body, err
 	}
 	r, err := history.Fetch(node, ask)

@@ -46,6 +46,9 @@ func (r *Repairer[H]) Differs(hint H) {
 	}
 }
 
+// fastPace is a pace that no change shortens. A burst of changes then does not wake the goroutine.
+const fastPace = 500 * time.Millisecond
+
 // Run compares until ctx ends.
 func (r *Repairer[H]) Run(ctx context.Context, data Data[H]) {
 	var (
@@ -60,8 +63,12 @@ func (r *Repairer[H]) Run(ctx context.Context, data Data[H]) {
 			pace, due = next, time.After(next/2+rand.N(next))
 		}
 		changed = false
+		wake := r.changed
+		if due != nil && pace <= fastPace {
+			wake = nil
+		}
 		select {
-		case <-r.changed:
+		case <-wake:
 			changed = true
 		case hint := <-r.hints:
 			data.Repair(hint)

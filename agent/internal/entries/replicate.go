@@ -106,3 +106,6 @@ func (s *Store) Answer(from string, question []byte, room int) ([]byte, error) {
 
 // Differs starts a comparison with a member that has other entries. It never blocks.
 func (s *Store) Differs(member string) { s.repairer.Differs(member) }
+
+// Sum returns the digest that members exchange.
+func (s *Store) Sum() uint64 { return uint64(s.Digest()) }

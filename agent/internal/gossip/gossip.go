@@ -6,6 +6,7 @@ import (
 	"log"
 	"net"
 	"net/netip"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -108,6 +109,7 @@ type Transport = memberlist.Transport
 type Gossip struct {
 	cfg       Config
 	list      *memberlist.Memberlist
+	listening atomic.Bool // list is set; memberlist delivers packets before it returns itself
 	ml        *memberlist.Config
 	filter    *labelFilter
 	pushPull  time.Duration // PushPullInterval of the profile
@@ -142,8 +144,23 @@ type Gossip struct {
 // ErrStopped means that the agent is shutting down.
 var ErrStopped = errors.New("the agent is shutting down")
 
-// Start binds the gossip address and begins to listen. It contacts no member: see Join.
+// Start is New and Listen.
 func Start(cfg Config) (*Gossip, error) {
+	g, err := New(cfg)
+	if err == nil {
+		err = g.Listen()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// New returns a Gossip. Until Listen has returned, only PushEntry, EntryRoom and Stop may be called.
+func New(cfg Config) (*Gossip, error) {
+	if err := checkPrivateFields(reflect.TypeFor[memberlist.Memberlist]()); err != nil {
+		return nil, err
+	}
 	timing, err := profile(cfg.Profile)
 	if err != nil {
 		return nil, err
@@ -183,6 +200,12 @@ func Start(cfg Config) (*Gossip, error) {
 		ml.Ping = d
 	}
 	ml.Alive = versionWatch{newNameFilter(cfg.CheckName, cfg.Log), g}
+	return g, nil
+}
+
+// Listen binds the gossip address and begins to listen. It contacts no member: see Join.
+func (g *Gossip) Listen() (err error) {
+	cfg, ml, d := g.cfg, g.ml, (*delegate)(g)
 	if ml.Transport = cfg.Transport; ml.Transport == nil {
 		var direct func([]byte)
 		if !g.throughMemberlist() {
@@ -190,7 +213,7 @@ func Start(cfg Config) (*Gossip, error) {
 		}
 		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, direct)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		ml.Transport = t
 		g.sources = &t.sources
@@ -208,14 +231,15 @@ func Start(cfg Config) (*Gossip, error) {
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
-		return nil, fmt.Errorf("start gossip: %w", err)
+		return fmt.Errorf("start gossip: %w", err)
 	}
+	g.listening.Store(true)
 	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
 	exchange := func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) }
 	g.spawn(func() { g.pauses.run(exchange, g.stop) })
-	return g, nil
+	return nil
 }
 
 // maintain samples the queues and reports new versions of members until Stop.
@@ -343,7 +367,9 @@ func (g *Gossip) Stop() error {
 	case <-g.stop:
 	default:
 		close(g.stop)
-		g.err = g.list.Shutdown()
+		if g.listening.Load() {
+			g.err = g.list.Shutdown()
+		}
 	}
 	g.mu.Unlock()
 	g.stopped.Wait()

@@ -1,22 +1,38 @@
 package gossip
 
 import (
+	"errors"
 	"reflect"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
 )
 
+// checkPrivateFields returns an error unless memberlist has the fields that this file reads. A program
+// that embeds the agent can select another version of it.
+func checkPrivateFields(list reflect.Type) error {
+	has := func(t reflect.Type, name string, want reflect.Type) bool {
+		f, _ := t.FieldByName(name)
+		return f.Type == want
+	}
+	nodes, ok := list.FieldByName("nodes")
+	if ok && nodes.Type.Kind() == reflect.Slice && nodes.Type.Elem().Kind() == reflect.Pointer {
+		node := nodes.Type.Elem().Elem()
+		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
+			has(node, "Name", reflect.TypeFor[string]()) && has(node, "Incarnation", reflect.TypeFor[uint32]()) &&
+			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) {
+			return nil
+		}
+	}
+	return errors.New("this version of memberlist is not supported; build with the one in the agent's go.mod")
+}
+
 // withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.
 //
-// memberlist exports neither, so they are found by reflection. If another version of memberlist has
-// other fields, the tests of the callers fail.
+// memberlist exports neither, so they are found by reflection. See checkPrivateFields.
 func (g *Gossip) withNodes(f func(nodes reflect.Value)) {
 	list := reflect.ValueOf(g.list).Elem()
 	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodes")
-	if !lock.IsValid() || lock.Type() != reflect.TypeFor[sync.RWMutex]() || nodes.Kind() != reflect.Slice {
-		return
-	}
 	mu := (*sync.RWMutex)(lock.Addr().UnsafePointer())
 	mu.RLock()
 	defer mu.RUnlock()

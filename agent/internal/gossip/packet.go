@@ -42,6 +42,9 @@ func (g *Gossip) gossipRoom() int { return g.room() - compoundHead - compoundOve
 
 // pushTo sends a message or a batch to a member.
 func (g *Gossip) pushTo(to peer, msg []byte) {
+	if !g.listening.Load() {
+		return
+	}
 	if err := g.sendPacket(to.addr, to.name, msg); err != nil {
 		g.cfg.Log.Debug("cannot push a message", "node", to.name, "addr", to.addr, "err", err)
 	}

@@ -1,57 +1,20 @@
-package agent
+package cluster
 
 import (
-	"fmt"
 	"net/netip"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/simulation/simnet"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
-
-func nthName(i int) string { return fmt.Sprintf("n%03d", i) }
-
-func nthAddr(i int) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), 7946)
-}
-
-// startNth starts an agent that joins agent 0.
-func (b *bubble) startNth(i int, change func(*Config)) {
-	b.start(nthName(i), nthAddr(i), func(cfg *Config) {
-		if i > 0 {
-			cfg.RetryJoin, cfg.RetryInterval = []string{nthAddr(0).String()}, time.Second
-		}
-		if change != nil {
-			change(cfg)
-		}
-	})
-}
-
-// withCluster runs a parallel test with agents that have known each other for a while. They start at
-// once, and must know each other after three seconds.
-func withCluster(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*Agent{}}
-		defer b.end()
-		for i := range agents {
-			b.startNth(i, change)
-			time.Sleep(time.Millisecond)
-		}
-		t.Logf("%d agents know each other after %v", agents, b.sees(agents, everyone, 3*time.Second))
-		time.Sleep(30 * time.Second)
-		test(t, b)
-	})
-}
 
 // watchFailures returns whether any running agent has marked a member as failed since this call.
 func (b *bubble) watchFailures() *atomic.Bool {
 	var failed atomic.Bool
 	for _, a := range b.agents {
-		a.spawn(func() {
+		a.life.Go(func() {
 			for a.life.Err() == nil {
 				snap, changed := a.view.Watch()
 				if snap.Count(view.StatusFailed) > 0 {
@@ -71,16 +34,16 @@ func (b *bubble) watchFailures() *atomic.Bool {
 func TestCrashIsDetected(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		change      func(*Config)
+		change      func(*config.Config)
 		least, most time.Duration
 	}{
 		"default": {nil, 1250 * time.Millisecond, 1500 * time.Millisecond},
 		"key and cluster name": {
-			func(cfg *Config) { cfg.EncryptKey, cfg.Cluster = "MDEyMzQ1Njc4OWFiY2RlZg==", "prod" },
+			func(cfg *config.Config) { cfg.EncryptKey, cfg.Cluster = "MDEyMzQ1Njc4OWFiY2RlZg==", "prod" },
 			1250 * time.Millisecond, 1500 * time.Millisecond,
 		},
-		"off":           {func(cfg *Config) { cfg.RestartGrace = 0 }, 2 * time.Second, time.Minute},
-		"Serf's timing": {func(cfg *Config) { cfg.Profile = "serf-lan" }, 4 * time.Second, time.Minute},
+		"off":           {func(cfg *config.Config) { cfg.RestartGrace = 0 }, 2 * time.Second, time.Minute},
+		"Serf's timing": {func(cfg *config.Config) { cfg.Profile = "serf-lan" }, 4 * time.Second, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 8, tt.change, func(t *testing.T, b *bubble) {

@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"context"
@@ -6,27 +6,27 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // View returns the store of the newest snapshot of the members.
-func (a *Agent) View() *view.Store { return a.view }
+func (c *Cluster) View() *view.Store { return c.view }
 
 // UserEvent sends a user event to all members, this one included. With coalesce, receivers may
 // deliver only the newest of several events with the same name. Name and payload together are
 // limited (user_event_size_limit).
-func (a *Agent) UserEvent(name string, payload []byte, coalesce bool) error {
-	in := state.UserEvent{Name: name, Payload: payload, Coalesce: coalesce}
-	return a.core.Do(context.Background(), in, 0)
+func (c *Cluster) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) (*event.User, error) {
+	return c.core.UserEvent(ctx, state.UserEvent{Name: name, Payload: payload, Coalesce: coalesce})
 }
 
 // ForceLeave marks a failed member as left, and with prune forgets it immediately. It waits until
 // the message is being sent, at most the broadcast timeout.
-func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
-	a.log.Info("force leaving", "member", node, "prune", prune)
-	a.noteForceLeave(node, prune)
-	err := a.core.Do(ctx, state.ForceLeave{Name: node, Prune: prune}, a.cfg.BroadcastTimeout)
+func (c *Cluster) ForceLeave(ctx context.Context, node string, prune bool) error {
+	c.log.Info("force leaving", "member", node, "prune", prune)
+	c.noteForceLeave(node, prune)
+	err := c.core.Do(ctx, state.ForceLeave{Name: node, Prune: prune}, c.cfg.BroadcastTimeout)
 	if errors.Is(err, core.ErrBroadcast) {
 		return errors.New("timed out broadcasting node removal")
 	}
@@ -35,8 +35,8 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 
 // Query sends a query and returns the answers of the members. The last record has type done. The
 // query ends with ctx.
-func (a *Agent) Query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
-	q, err := a.core.Query(ctx, state.Query{
+func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
+	q, err := c.core.Query(ctx, state.Query{
 		Name: req.Name, Payload: req.Payload, FilterNodes: req.FilterNodes, FilterTags: req.FilterTags,
 		WantAck: req.RequestAck, RelayFactor: req.RelayFactor, Timeout: req.Timeout,
 	})
@@ -44,18 +44,18 @@ func (a *Agent) Query(ctx context.Context, req api.QueryRequest) (<-chan api.Que
 		return nil, err
 	}
 	records := make(chan api.QueryRecord)
-	started := a.spawn(func() {
+	started := c.life.Go(func() {
 		defer close(records)
 		defer q.Cancel()
 		for {
 			select {
 			case answer, open := <-q.Answers:
-				if !a.pass(ctx, records, queryRecord(answer, open)) || !open {
+				if !c.pass(ctx, records, queryRecord(answer, open)) || !open {
 					return
 				}
 			case <-ctx.Done():
 				return
-			case <-a.life.Done():
+			case <-c.life.Done():
 				return
 			}
 		}
@@ -80,12 +80,12 @@ func queryRecord(answer core.Answer, open bool) api.QueryRecord {
 }
 
 // pass delivers a record unless the receiver has gone.
-func (a *Agent) pass(ctx context.Context, records chan<- api.QueryRecord, r api.QueryRecord) bool {
+func (c *Cluster) pass(ctx context.Context, records chan<- api.QueryRecord, r api.QueryRecord) bool {
 	select {
 	case records <- r:
 		return true
 	case <-ctx.Done():
-	case <-a.life.Done():
+	case <-c.life.Done():
 	}
 	return false
 }

@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"context"
@@ -17,27 +17,27 @@ import (
 // (Serf reference 2.10). This file has both sides.
 
 // answerKeyQuery applies a key query to the keyring of this agent and returns the answer.
-func (a *Agent) answerKeyQuery(q state.InternalQuery) []byte {
+func (c *Cluster) answerKeyQuery(q state.InternalQuery) []byte {
 	var room int
-	if !a.core.Inspect(func(s *state.State) { room = s.ResponseRoom(q.LTime, q.ID) }) {
+	if !c.core.Inspect(func(s *state.State) { room = s.ResponseRoom(q.LTime, q.ID) }) {
 		return nil
 	}
-	response := a.keyResponse(q)
+	response := c.keyResponse(q)
 	if !response.Result {
-		a.log.Error("cannot carry out a key request", "query", q.Name, "from", q.From, "err", response.Message)
+		c.log.Error("cannot carry out a key request", "query", q.Name, "from", q.From, "err", response.Message)
 	}
 	return fitKeys(response, room)
 }
 
-func (a *Agent) keyResponse(q state.InternalQuery) *wire.KeyResponse {
-	ring := a.keyring
+func (c *Cluster) keyResponse(q state.InternalQuery) *wire.KeyResponse {
+	ring := c.keyring
 	if ring == nil {
 		if q.Name == wire.ListKeys {
 			return &wire.KeyResponse{Message: "Keyring is empty (encryption not enabled)"}
 		}
 		return &wire.KeyResponse{Message: "No keyring to modify (encryption not enabled)"}
 	}
-	if err := a.checkKeyCommands(); err != nil {
+	if err := c.checkKeyCommands(); err != nil {
 		return &wire.KeyResponse{Message: err.Error()}
 	}
 	request, err := wire.DecodeKeyRequest(q.Payload)
@@ -54,7 +54,7 @@ func (a *Agent) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 	case wire.ListKeys:
 		r := listKeys(ring)
 		if request.Detail {
-			a.addKeyDetail(r)
+			c.addKeyDetail(r)
 		}
 		return r
 	default:
@@ -68,9 +68,9 @@ func (a *Agent) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 
 // checkKeyCommands returns an error while the agent accepts plaintext. A host without the key could
 // otherwise read the keys, or install its own.
-func (a *Agent) checkKeyCommands() error {
-	if a.cfg.AcceptsPlaintext() {
-		return fmt.Errorf("encrypt_mode is %q; key commands need \"require\"", a.cfg.EncryptMode)
+func (c *Cluster) checkKeyCommands() error {
+	if c.cfg.AcceptsPlaintext() {
+		return fmt.Errorf("encrypt_mode is %q; key commands need \"require\"", c.cfg.EncryptMode)
 	}
 	return nil
 }
@@ -108,18 +108,18 @@ const keyPatience = 10 * time.Second
 // Keys carries out a key command on every member: api.CommandInstallKey, CommandUseKey,
 // CommandRemoveKey or, without a key, CommandListKeys. It ends when every live member has answered, or
 // after keyPatience. The response is complete even with an error.
-func (a *Agent) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
+func (c *Cluster) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
 	sum := api.KeyResponse{Messages: map[string]string{}}
 	raw, err := base64.StdEncoding.DecodeString(key)
 	if err != nil {
 		return sum, err
 	}
-	q, err := a.keyQuery(ctx, wire.InternalPrefix+command, &wire.KeyRequest{Key: raw})
+	q, err := c.keyQuery(ctx, wire.InternalPrefix+command, &wire.KeyRequest{Key: raw})
 	if err != nil {
 		return sum, err
 	}
 	defer q.Cancel()
-	sum.NumNodes = a.gossip.NumAlive()
+	sum.NumNodes = c.gossip.NumAlive()
 	if command == api.CommandListKeys {
 		sum.Keys, sum.PrimaryKeys = map[string]int{}, map[string]int{}
 	}
@@ -139,13 +139,13 @@ func (a *Agent) Keys(ctx context.Context, command, key string) (api.KeyResponse,
 	return sum, keyError(sum)
 }
 
-func (a *Agent) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
-	if err := a.checkKeyCommands(); err != nil && len(req.Key) > 0 {
+func (c *Cluster) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
+	if err := c.checkKeyCommands(); err != nil && len(req.Key) > 0 {
 		return nil, err
 	}
 	patience := keyPatience
-	a.core.Inspect(func(s *state.State) { patience = max(patience, s.DefaultQueryTimeout()) })
-	return a.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})
+	c.core.Inspect(func(s *state.State) { patience = max(patience, s.DefaultQueryTimeout()) })
+	return c.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})
 }
 
 func addKeyAnswer(sum *api.KeyResponse, from string, payload []byte) {

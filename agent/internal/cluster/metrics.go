@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"strings"
@@ -37,10 +37,11 @@ func (n *metricNames) pass(name string, now time.Time) (string, bool) {
 		return "", false
 	}
 	n.names[name] = true
-	return printable(name), true
+	return MetricName(name), true
 }
 
-func printable(name string) string {
+// MetricName replaces the characters that could forge a line for statsd.
+func MetricName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '|' || r == unicode.ReplacementChar || !unicode.IsPrint(r) {
 			return '_'
@@ -50,10 +51,10 @@ func printable(name string) string {
 }
 
 // recordMetric records a metric under its Serf name (Serf reference 2.15).
-func (a *Agent) recordMetric(m state.Metric) {
+func (c *Cluster) recordMetric(m state.Metric) {
 	key := strings.Split(m.Name, ".")
 	if m.Detail != "" {
-		name, ok := a.metricNames.pass(m.Detail, time.Now())
+		name, ok := c.metricNames.pass(m.Detail, time.Now())
 		if !ok {
 			key, name = []string{"gossip", "telemetry"}, "dropped"
 		}

@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"errors"
@@ -41,21 +41,24 @@ func (p pinger) PingComplete(node string, rtt time.Duration, payload []byte) {
 
 // Coordinate returns the network coordinate of a member. It is false if coordinates are disabled or
 // the member has none.
-func (a *Agent) Coordinate(node string) (api.Coordinate, bool) {
-	if a.coordinates == nil {
+func (c *Cluster) Coordinate(node string) (api.Coordinate, bool) {
+	if c.coordinates == nil {
 		return api.Coordinate{}, false
 	}
-	c, ok := a.coordinates.Get(node)
+	coord, ok := c.coordinates.Get(node)
 	if !ok {
 		return api.Coordinate{}, false
 	}
-	return api.Coordinate{Vec: c.Vec[:], Error: c.Error, Adjustment: c.Adjustment, Height: c.Height}, true
+	return api.Coordinate{Vec: coord.Vec[:], Error: coord.Error, Adjustment: coord.Adjustment, Height: coord.Height}, true
 }
 
 // forget deletes the coordinate and other data of a member that was forgotten.
-func (a *Agent) forget(node string) {
-	if a.coordinates != nil {
-		a.coordinates.Forget(node)
+func (c *Cluster) forget(node string) {
+	if c.coordinates != nil {
+		c.coordinates.Forget(node)
 	}
-	a.catalog.Forget(node)
+	c.hooks.Forget(node)
 }
+
+// Coordinates returns the coordinates of all members, or nil if they are disabled.
+func (c *Cluster) Coordinates() *coordinate.Cache { return c.coordinates }

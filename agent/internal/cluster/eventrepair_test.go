@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/repair"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
@@ -18,9 +19,9 @@ import (
 // userEvents collects the names of the user events that an agent delivers.
 type userEvents struct{ names []string }
 
-func (u *userEvents) follow(a *Agent) {
+func (u *userEvents) follow(a *member) {
 	r := a.events.Subscribe()
-	a.spawn(func() {
+	a.life.Go(func() {
 		for {
 			e, err := r.Next(a.life)
 			if err != nil {
@@ -54,12 +55,12 @@ func TestMissedEventsAreFetched(t *testing.T) {
 
 func missedEvents(t *testing.T, loss float64, kill bool) {
 	const agents, events = 6, 1200
-	b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*Agent{}}
+	b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*member{}}
 	defer b.end()
 	got := map[string]*userEvents{}
 	for i := range agents {
 		name := fmt.Sprintf("n%d", i)
-		a := b.start(name, netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946), func(cfg *Config) {
+		a := b.start(name, netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946), func(cfg *config.Config) {
 			if i > 0 {
 				cfg.StartJoin = []string{"10.0.0.1:7946"}
 			}
@@ -103,11 +104,11 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 func TestMissedEventAfterInterruption(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*Agent{}}
+		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*member{}}
 		defer b.end()
 		// With the profile wan, no member counts as failed within the interruption.
-		sender := b.start("sender", netip.MustParseAddrPort("10.0.0.1:7946"), func(cfg *Config) { cfg.Profile = "wan" })
-		a := b.start("a", netip.MustParseAddrPort("10.0.0.2:7946"), func(cfg *Config) {
+		sender := b.start("sender", netip.MustParseAddrPort("10.0.0.1:7946"), func(cfg *config.Config) { cfg.Profile = "wan" })
+		a := b.start("a", netip.MustParseAddrPort("10.0.0.2:7946"), func(cfg *config.Config) {
 			cfg.Profile, cfg.StartJoin = "wan", []string{"10.0.0.1:7946"}
 		})
 		b.sees(2, everyone, time.Minute)

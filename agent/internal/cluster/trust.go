@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/gossip"
 	"github.com/gossip/gossip/agent/internal/trust"
@@ -41,7 +41,7 @@ type trustTracker struct {
 
 var _ view.Assessor = (*trustTracker)(nil)
 
-func newTrustTracker(cfg Config, synced func() bool) *trustTracker {
+func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
@@ -138,13 +138,13 @@ func (j *trustTracker) tick(healthScore int) {
 type probeListener struct {
 	gossip.Pinger // may be nil
 	trustTracker  *trustTracker
-	probed        chan<- struct{}
+	probed        func()
 }
 
 // AckPayload is called for each received probe.
 func (w probeListener) AckPayload() []byte {
 	w.trustTracker.contact("")
-	signal(w.probed)
+	w.probed()
 	if w.Pinger == nil {
 		return nil
 	}
@@ -160,41 +160,41 @@ func (w probeListener) PingComplete(node string, rtt time.Duration, payload []by
 }
 
 // watchTrust publishes the members again when the assessment changes.
-func (a *Agent) watchTrust() {
-	quiet := quietProbes * a.gossip.ProbeInterval()
-	a.trustTracker.mu.Lock()
-	a.trustTracker.tracker.Quiet(quiet)
-	a.trustTracker.heard = a.gossip.LastPacket
-	a.trustTracker.mu.Unlock()
+func (c *Cluster) watchTrust() {
+	quiet := quietProbes * c.gossip.ProbeInterval()
+	c.trustTracker.mu.Lock()
+	c.trustTracker.tracker.Quiet(quiet)
+	c.trustTracker.heard = c.gossip.LastPacket
+	c.trustTracker.mu.Unlock()
 	tick := time.NewTicker(quiet / ticksPerQuiet)
 	defer tick.Stop()
 	isolated := false
 	for {
 		select {
 		case <-tick.C:
-		case <-a.life.Done():
+		case <-c.life.Done():
 			return
 		}
-		a.trustTracker.tick(a.gossip.HealthScore())
-		a.view.Reassess()
-		snap := a.view.Load()
-		c := snap.Confidence
-		silent := len(snap.Members) > 1 && time.Since(a.gossip.LastPacket()) > quiet/2
-		if silent || !c.Synced || c.Isolated || c.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
+		c.trustTracker.tick(c.gossip.HealthScore())
+		c.view.Reassess()
+		snap := c.view.Load()
+		confidence := snap.Confidence
+		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
+		if silent || !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
 			tick.Reset(quiet / ticksPerQuiet)
 		} else {
 			tick.Reset(quiet / calmTicksPerQuiet)
 		}
-		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(c.VisibleShare))
-		if c.Isolated == isolated {
+		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(confidence.VisibleShare))
+		if confidence.Isolated == isolated {
 			continue
 		}
-		isolated = c.Isolated
+		isolated = confidence.Isolated
 		metrics.SetGauge([]string{"gossip", "view", "isolated"}, gauge(isolated))
 		if isolated {
-			a.log.Warn("this agent appears isolated from its cluster", "evidence", c.Evidence)
+			c.log.Warn("this agent appears isolated from its cluster", "evidence", confidence.Evidence)
 		} else {
-			a.log.Info("this agent is no longer isolated from its cluster")
+			c.log.Info("this agent is no longer isolated from its cluster")
 		}
 	}
 }
@@ -207,22 +207,28 @@ func gauge(b bool) float32 {
 }
 
 // Confidence returns how reliable the view of this agent is now.
-func (a *Agent) Confidence() api.Confidence { return a.trustTracker.confidence().Confidence }
+func (c *Cluster) Confidence() view.Confidence { return c.trustTracker.confidence() }
 
-// viewStats returns the confidence for `gossip info`.
-func (a *Agent) viewStats() map[string]string {
-	c := a.trustTracker.confidence()
-	suppressed := len(a.view.Load().Marks.Suppressed())
+// ViewStats returns the confidence for `gossip info`.
+func (c *Cluster) ViewStats() map[string]string {
+	confidence := c.trustTracker.confidence()
+	suppressed := len(c.view.Load().Marks.Suppressed())
 	contact := "never"
-	if !c.LastContact.IsZero() {
-		contact = time.Since(c.LastContact).Round(time.Millisecond).String() + " ago"
+	if !confidence.LastContact.IsZero() {
+		contact = time.Since(confidence.LastContact).Round(time.Millisecond).String() + " ago"
 	}
 	return map[string]string{
-		"synced":        strconv.FormatBool(c.Synced),
-		"isolated":      strconv.FormatBool(c.Isolated),
-		"evidence":      c.Evidence,
+		"synced":        strconv.FormatBool(confidence.Synced),
+		"isolated":      strconv.FormatBool(confidence.Isolated),
+		"evidence":      confidence.Evidence,
 		"last_contact":  contact,
-		"visible_share": strconv.FormatFloat(c.VisibleShare, 'f', 2, 64),
+		"visible_share": strconv.FormatFloat(confidence.VisibleShare, 'f', 2, 64),
 		"suppressed":    strconv.Itoa(suppressed),
 	}
+}
+
+// Undamp forgets the failures of a member.
+func (c *Cluster) Undamp(member string) {
+	c.trustTracker.undamp(member)
+	c.view.Reassess()
 }

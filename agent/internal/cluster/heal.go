@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"context"
@@ -70,12 +70,12 @@ func (h *healer) observe(e event.Event, reconnectTimeout time.Duration) {
 
 // remember adds the lost members of the last run. Members that had left are searched for as long as
 // other agents keep them.
-func (a *Agent) remember() {
-	a.healer.with(func(p *heal.Planner) {
-		for _, m := range a.last {
+func (c *Cluster) remember() {
+	c.healer.with(func(p *heal.Planner) {
+		for _, m := range c.last {
 			until := time.Time{}
 			if m.status == view.StatusLeft {
-				until = m.lost.Add(a.cfg.TombstoneTimeout)
+				until = m.lost.Add(c.cfg.TombstoneTimeout)
 			}
 			p.AddLost(m.name, m.addr.String(), m.lost, until)
 		}
@@ -84,41 +84,36 @@ func (a *Agent) remember() {
 
 // heal contacts lost members as planned until the agent stops. It starts after the members of the
 // snapshot were contacted.
-func (a *Agent) heal() {
-	select {
-	case <-a.rejoined:
-	case <-a.life.Done():
-		return
-	}
-	a.remember()
+func (c *Cluster) heal() {
+	c.remember()
 	for {
 		var wait time.Duration
-		a.healer.with(func(p *heal.Planner) { wait = p.Wait(a.view.Load().Count(view.StatusAlive)) })
+		c.healer.with(func(p *heal.Planner) { wait = p.Wait(c.view.Load().Count(view.StatusAlive)) })
 		select {
 		case <-time.After(wait):
-		case <-a.life.Done():
+		case <-c.life.Done():
 			return
 		}
-		if a.checkAlive() != nil {
+		if c.checkAlive() != nil {
 			continue
 		}
 		var targets []heal.Target
-		known := a.known()
-		a.healer.with(func(p *heal.Planner) { targets = p.Turn(time.Now(), known.alive, known.missing) })
+		known := c.known()
+		c.healer.with(func(p *heal.Planner) { targets = p.Turn(time.Now(), known.alive, known.missing) })
 		for _, t := range targets {
-			outcome, err := a.contact(t, &known)
-			a.settle(t, outcome, err)
+			outcome, err := c.contact(t, &known)
+			c.settle(t, outcome, err)
 		}
 	}
 }
 
 // settle records the result of contacting a target.
-func (a *Agent) settle(t heal.Target, outcome heal.Outcome, err error) {
-	if a.life.Err() != nil {
+func (c *Cluster) settle(t heal.Target, outcome heal.Outcome, err error) {
+	if c.life.Err() != nil {
 		return
 	}
 	var refused bool
-	a.healer.with(func(p *heal.Planner) { refused = p.Done(t, outcome) })
+	c.healer.with(func(p *heal.Planner) { refused = p.Done(t, outcome) })
 	who := []any{"addr", t.Addr}
 	if !t.Seed() {
 		who = append(who, "member", t.Name)
@@ -126,22 +121,22 @@ func (a *Agent) settle(t heal.Target, outcome heal.Outcome, err error) {
 	switch {
 	case outcome == heal.Reached:
 		metrics.IncrCounter([]string{"gossip", "heal", "reached"}, 1)
-		a.log.Info("reached a peer that was missing", who...)
+		c.log.Info("reached a peer that was missing", who...)
 	case refused:
-		a.log.Warn("a peer that we look for refuses us; asking rarely from now on", append(who, "err", err)...)
+		c.log.Warn("a peer that we look for refuses us; asking rarely from now on", append(who, "err", err)...)
 	case outcome != heal.Present:
 		metrics.IncrCounter([]string{"gossip", "heal", "failed"}, 1)
-		a.log.Debug("a missing peer is still not there", append(who, "err", err)...)
+		c.log.Debug("a missing peer is still not there", append(who, "err", err)...)
 	}
 }
 
 // contact exchanges state with a target. If the name of a seed has several addresses, it uses one
 // of them: that is enough to learn all members, and avoids that every member contacts every other
 // one.
-func (a *Agent) contact(t heal.Target, known *knownMembers) (heal.Outcome, error) {
+func (c *Cluster) contact(t heal.Target, known *knownMembers) (heal.Outcome, error) {
 	addr := t.Addr
 	if t.Seed() {
-		addrs, err := a.resolveSeed(t.Addr)
+		addrs, err := c.resolveSeed(t.Addr)
 		if err != nil {
 			return heal.Failed, err
 		}
@@ -151,7 +146,7 @@ func (a *Agent) contact(t heal.Target, known *knownMembers) (heal.Outcome, error
 		}
 		addr = addrs[rand.IntN(len(addrs))].String() //nolint:gosec // spreads load, protects nothing
 	}
-	err := a.exchange(t.Name, addr, known.alive > 1)
+	err := c.exchange(t.Name, addr, known.alive > 1)
 	switch {
 	case errors.Is(err, gossip.ErrRefused):
 		return heal.Refused, err
@@ -163,21 +158,21 @@ func (a *Agent) contact(t heal.Target, known *knownMembers) (heal.Outcome, error
 
 // exchange exchanges state with a peer. The first exchange of a run is a join: it is announced, and
 // old user events are left out unless requested.
-func (a *Agent) exchange(name, addr string, met bool) error {
-	if !met && !a.met.Load() && len(a.last) == 0 {
-		_, err := a.Join(a.life, []string{addr}, a.cfg.ReplayOnJoin)
+func (c *Cluster) exchange(name, addr string, met bool) error {
+	if !met && !c.progress().met() && len(c.last) == 0 {
+		_, err := c.Join(c.life, []string{addr}, c.cfg.ReplayOnJoin)
 		return err
 	}
-	return a.gossip.Rejoin(a.life, name, addr)
+	return c.gossip.Rejoin(c.life, name, addr)
 }
 
 // resolveSeed returns the current addresses of a configured address [NODE/]HOST[:PORT].
-func (a *Agent) resolveSeed(seed string) ([]netip.AddrPort, error) {
-	host, port, err := splitSeed(seed, uint16(a.gossip.BindPort()))
+func (c *Cluster) resolveSeed(seed string) ([]netip.AddrPort, error) {
+	host, port, err := splitSeed(seed, uint16(c.gossip.BindPort()))
 	if err != nil {
 		return nil, fmt.Errorf("seed %s: %w", seed, err)
 	}
-	ctx, cancel := context.WithTimeout(a.life, resolveTimeout)
+	ctx, cancel := context.WithTimeout(c.life, resolveTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
@@ -207,12 +202,12 @@ type knownMembers struct {
 	port  uint16                  // of seeds that name none
 }
 
-func (a *Agent) known() knownMembers {
-	members := a.view.Load().Members
+func (c *Cluster) known() knownMembers {
+	members := c.view.Load().Members
 	k := knownMembers{
 		names: make(map[string]bool, len(members)),
 		addrs: make(map[netip.AddrPort]bool, len(members)),
-		port:  uint16(a.gossip.BindPort()),
+		port:  uint16(c.gossip.BindPort()),
 	}
 	for _, m := range members {
 		k.names[m.Name] = !m.Restored() || m.Status != view.StatusFailed // these may be starting, too
@@ -250,37 +245,37 @@ const (
 // probe checks whether a node with this agent's name answers at an address. If not, it is this
 // agent at its previous address. The members accept the new address only after they have marked the
 // old one as failed, so the agent announces itself repeatedly.
-func (a *Agent) probe(addr netip.AddrPort) {
-	a.spawn(func() {
+func (c *Cluster) probe(addr netip.AddrPort) {
+	c.life.Go(func() {
 		alive := false
 		for range probeTries {
-			if alive = a.gossip.Ping(a.cfg.NodeName, addr); alive || a.life.Err() != nil {
+			if alive = c.gossip.Ping(c.cfg.NodeName, addr); alive || c.life.Err() != nil {
 				break
 			}
 		}
-		a.core.Post(state.Probed{Addr: addr, Alive: alive})
-		if !alive && a.replacing.CompareAndSwap(false, true) {
-			a.present()
-			a.replacing.Store(false)
+		c.core.Post(state.Probed{Addr: addr, Alive: alive})
+		if !alive && c.replacing.CompareAndSwap(false, true) {
+			c.present()
+			c.replacing.Store(false)
 		}
 	})
 }
 
 // present exchanges state with random members several times.
-func (a *Agent) present() {
+func (c *Cluster) present() {
 	for range replaceTries {
 		select {
-		case <-time.After(max(a.cfg.ReclaimTimeout, time.Second)):
-		case <-a.life.Done():
+		case <-time.After(max(c.cfg.ReclaimTimeout, time.Second)):
+		case <-c.life.Done():
 			return
 		}
-		members := a.view.Load().RandomPeers(1, func(*view.Member) bool { return true })
+		members := c.view.Load().RandomPeers(1, func(*view.Member) bool { return true })
 		if len(members) == 0 {
 			continue
 		}
 		m := members[0]
-		if err := a.gossip.Rejoin(a.life, m.Name, m.AddrPort().String()); err != nil {
-			a.log.Debug("cannot present ourselves", "member", m.Name, "err", err)
+		if err := c.gossip.Rejoin(c.life, m.Name, m.AddrPort().String()); err != nil {
+			c.log.Debug("cannot present ourselves", "member", m.Name, "err", err)
 		}
 	}
 }

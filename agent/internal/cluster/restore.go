@@ -1,11 +1,10 @@
-package agent
+package cluster
 
 import (
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"sort"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/snapshot"
 	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/trust"
@@ -94,50 +92,31 @@ func (l savedMembers) known(now time.Time, timeout time.Duration) []trust.Known 
 
 // restore reads what the last run of this agent wrote, and keeps that file up to date from now on. A
 // snapshot_path must be usable. Without one the file is in data_dir, and the agent runs without it if need be.
-func (a *Agent) restore() error {
-	if path := a.cfg.SnapshotPath; path != "" {
-		if err := a.openSnapshot(path); err != nil {
+func (c *Cluster) restore() error {
+	if path := c.cfg.SnapshotPath; path != "" {
+		if err := c.openSnapshot(path); err != nil {
 			return fmt.Errorf("%w (-snapshot wants a file in a folder that exists and can be written to)", err)
 		}
 		return nil
 	}
-	if a.dataDir == "" {
+	if c.place.Dir == "" {
 		return nil
 	}
-	if err := a.openSnapshot(filepath.Join(a.dataDir, "snapshot")); err != nil {
-		a.log.Warn("this agent will not remember its cluster after a restart", "err", err)
+	if err := c.openSnapshot(filepath.Join(c.place.Dir, "snapshot")); err != nil {
+		c.log.Warn("this agent will not remember its cluster after a restart", "err", err)
 	}
 	return nil
 }
 
-// openDataDir creates and locks this agent's directory in data_dir. The agent runs without it if need be.
-func (a *Agent) openDataDir() {
-	if a.cfg.DataDir == "" {
-		return
-	}
-	dir := a.cfg.NodeDir()
-	err := os.MkdirAll(dir, 0o700)
-	if err == nil {
-		var lock *filelock.Lock
-		if lock, err = filelock.Acquire(filepath.Join(dir, "snapshot"), a.owner()); err == nil {
-			a.onStop("lock of data_dir", func(context.Context) error { return lock.Release() })
-			a.dataDir = dir
-			return
-		}
-	}
-	a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
-		"data_dir", a.cfg.DataDir, "err", err)
-}
-
 // HasSnapshot reports whether the agent saves its peers, to find its cluster after a restart.
-func (a *Agent) HasSnapshot() bool { return a.snapshot != nil }
+func (c *Cluster) HasSnapshot() bool { return c.snapshot != nil }
 
-func (a *Agent) openSnapshot(path string) error {
+func (c *Cluster) openSnapshot(path string) error {
 	w, last, err := snapshot.Open(snapshot.Config{
 		Path:   path,
-		Rejoin: a.cfg.RejoinAfterLeave,
-		Clock:  a.core.MemberTime,
-		Logger: a.logs.Logger("serf"),
+		Rejoin: c.cfg.RejoinAfterLeave,
+		Clock:  c.core.MemberTime,
+		Logger: c.logs.Logger("serf"),
 		Observe: func(operation string, took time.Duration) {
 			metrics.AddSample([]string{"serf", "snapshot", operation}, float32(took.Seconds()*1000))
 		},
@@ -145,24 +124,26 @@ func (a *Agent) openSnapshot(path string) error {
 	if err != nil {
 		return err
 	}
-	a.snapshot = w
-	a.onStop("snapshot", func(context.Context) error {
+	c.snapshot = w
+	c.life.OnStop("snapshot", func(context.Context) error {
 		if err := w.Close(); err != nil { // the agent has stopped anyway
-			a.log.Warn("the next start may not find the cluster by itself", "err", err)
+			c.log.Warn("the next start may not find the cluster by itself", "err", err)
 		}
 		return nil
 	})
-	a.core.Post(state.Restore{Member: last.Clock, Event: last.EventClock, Query: last.QueryClock})
+	c.core.Post(state.Restore{Member: last.Clock, Event: last.EventClock, Query: last.QueryClock})
 	now := time.Now()
-	a.last = newSavedMembers(last, a.cfg.NodeName, now)
-	if wait := a.last.wait(now); wait > 0 {
-		a.waitUntil = now.Add(wait)
-		a.synced.Store(false)
+	c.last = newSavedMembers(last, c.cfg.NodeName, now)
+	if wait := c.last.wait(now); wait > 0 {
+		c.mu.Lock()
+		c.joining = c.joining.expecting(now.Add(wait))
+		c.mu.Unlock()
+		c.advanceAfter(wait)
 	}
-	a.trustTracker.restore(now, a.last.known(now, a.cfg.ReconnectTimeout))
-	for _, m := range a.last {
+	c.trustTracker.restore(now, c.last.known(now, c.cfg.ReconnectTimeout))
+	for _, m := range c.last {
 		if m.status == view.StatusFailed {
-			a.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
+			c.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package agent
+package cluster
 
 import (
 	"context"
@@ -9,10 +9,10 @@ import (
 )
 
 // discoveryInterface returns the network interface for mDNS. nil lets the system choose.
-func (a *Agent) discoveryInterface() (*net.Interface, error) {
-	name := a.cfg.MDNS.Interface
+func (c *Cluster) discoveryInterface() (*net.Interface, error) {
+	name := c.cfg.MDNS.Interface
 	if name == "" {
-		return a.addrs.Interface, nil
+		return c.place.Addrs.Interface, nil
 	}
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {
@@ -22,32 +22,32 @@ func (a *Agent) discoveryInterface() (*net.Interface, error) {
 }
 
 // startDiscovery starts mDNS discovery if it is configured.
-func (a *Agent) startDiscovery() error {
-	if a.cfg.Discover == "" {
+func (c *Cluster) startDiscovery() error {
+	if c.cfg.Discover == "" {
 		return nil
 	}
-	ifi, err := a.discoveryInterface()
+	ifi, err := c.discoveryInterface()
 	if err != nil {
 		return err
 	}
 	d, err := mdns.Start(mdns.Config{
-		Cluster:     a.cfg.Discover,
-		Node:        a.cfg.NodeName,
-		Addr:        a.gossip.Addr(),
+		Cluster:     c.cfg.Discover,
+		Node:        c.cfg.NodeName,
+		Addr:        c.gossip.Addr(),
 		Interface:   ifi,
-		DisableIPv4: a.cfg.MDNS.DisableIPv4,
-		DisableIPv6: a.cfg.MDNS.DisableIPv6,
+		DisableIPv4: c.cfg.MDNS.DisableIPv4,
+		DisableIPv6: c.cfg.MDNS.DisableIPv6,
 		Join: func(ctx context.Context, addrs []string) {
 			// Join logs errors. Members that were not reached are contacted again: see heal.
-			_, _ = a.Join(ctx, addrs, a.cfg.ReplayOnJoin)
-			a.healer.addSeeds(addrs)
+			_, _ = c.Join(ctx, addrs, c.cfg.ReplayOnJoin)
+			c.healer.addSeeds(addrs)
 		},
-		Log: a.logs.Logger("agent.mdns"),
+		Log: c.logs.Logger("agent.mdns"),
 	})
 	if err != nil {
 		return fmt.Errorf("error starting mDNS listener: %w", err)
 	}
-	a.onStop("mDNS", func(context.Context) error { return d.Stop() })
-	a.spawn(func() { d.Run(a.life) })
+	c.life.OnStop("mDNS", func(context.Context) error { return d.Stop() })
+	c.life.Go(func() { d.Run(c.life) })
 	return nil
 }

@@ -1,0 +1,146 @@
+// Package cluster is the membership of an agent in one cluster, as a value: the core and the gossip
+// layer below it, joining and healing, trust, tags, keys, and requests between members. A process can
+// have several. It knows neither entries nor services nor clients.
+//
+// Call New, Open, Listen and JoinSeeds in this order, and Stop at the end.
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/coordinate"
+	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/crash"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/heal"
+	"github.com/gossip/gossip/agent/internal/history"
+	"github.com/gossip/gossip/agent/internal/life"
+	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/snapshot"
+	"github.com/gossip/gossip/agent/internal/tags"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Place is where a member runs.
+type Place struct {
+	Addrs     config.Addresses
+	Dir       string           // for the snapshot and the tags; "" saves nothing
+	Transport gossip.Transport // nil is the real network
+}
+
+// Hooks connect a cluster to its owner. They must not block.
+type Hooks struct {
+	// Emit receives the events, in order.
+	Emit func(event.Event)
+	// Forget is called when a member is removed from the list.
+	Forget func(member string)
+	// Quit is called when the membership cannot continue. The reason is nil if that is no fault.
+	Quit func(reason error)
+}
+
+// Replica is data that the members replicate; see package entries. Its methods must not block.
+type Replica interface {
+	// Receive processes a message of PushEntry.
+	Receive(raw []byte)
+	// Sum is equal on members with equal data. Differs reports a member with another one.
+	Sum() uint64
+	Differs(member string)
+	// Wake reports that members have joined.
+	Wake()
+	// Review can lower the confidence in a list of members.
+	Review(members []*view.Member, joining bool, c *view.Confidence)
+}
+
+// Cluster is one membership. Safe for concurrent use.
+type Cluster struct {
+	cfg     config.Config
+	place   Place
+	hooks   Hooks
+	replica Replica
+	logs    *logs.Log
+	log     hclog.Logger
+	life    *life.Group
+
+	view         *view.Store
+	core         *core.Core
+	gossip       *gossip.Gossip
+	peers        *peer.Peer
+	keyring      *gossip.Keyring // nil without encryption
+	tags         *tags.Set
+	snapshot     *snapshot.Writer  // nil if off
+	last         savedMembers      // of the last run
+	coordinates  *coordinate.Cache // nil if off
+	history      *history.History
+	trustTracker *trustTracker
+	healer       healer
+	refusals     crash.Refusals
+	eventRepair  *antientropy.Repairer[hint]
+	metricNames  metricNames
+	replacing    atomic.Bool // this agent announces its new address
+
+	mu      sync.Mutex
+	joining joinProgress
+}
+
+// New reads the keyring and tags files. The settings must be complete. Background work ends with ctx.
+func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error) {
+	c := &Cluster{
+		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
+		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
+		refusals: crash.NewRefusals(), eventRepair: antientropy.NewRepairer[hint](),
+		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
+	}
+	if !cfg.DisableCoordinates {
+		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	}
+	if cfg.HealInterval > 0 {
+		c.healer.plan = heal.New(heal.Config{Interval: cfg.HealInterval})
+	}
+	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Log: log.Logger("peer")})
+	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced })
+	c.view.SetAssessor(c.trustTracker)
+	var err error
+	if c.keyring, err = openKeyring(cfg); err != nil {
+		return nil, err
+	}
+	if cfg.AcceptsPlaintext() {
+		c.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/encryption.md)",
+			"encrypt_mode", cfg.EncryptMode)
+	}
+	if cfg.KeyringFile != "" {
+		c.log.Info(fmt.Sprintf("Restored keyring with %d keys from %s", len(c.keyring.Keys()), cfg.KeyringFile))
+		if c.keyring.Damaged() {
+			c.log.Warn("the keyring file is damaged and keys may be missing; install them again with 'gossip keys -install'",
+				"file", cfg.KeyringFile)
+		}
+	}
+	if err := c.openTags(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func openKeyring(cfg config.Config) (*gossip.Keyring, error) {
+	if cfg.KeyringFile != "" {
+		return gossip.LoadKeyring(cfg.KeyringFile)
+	}
+	key, err := cfg.SecretKey()
+	if err != nil || key == nil {
+		return nil, err
+	}
+	return gossip.NewKeyring(key)
+}
+
+// Stop ends the membership immediately, and waits for all that it runs. It may be called again.
+func (c *Cluster) Stop(ctx context.Context) error { return c.life.Stop(ctx) }

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/lamport"
+	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// Two clusters in one process share nothing, although their members have the same names.
+func TestTwoClusters(t *testing.T) {
+	withCluster(t, 3, func(cfg *config.Config) { cfg.Cluster = "east" }, func(t *testing.T, east *bubble) {
+		west := &bubble{t: t, net: east.net, agents: map[string]*member{}}
+		defer west.end()
+		for i := range 2 {
+			west.start(nthName(i), nthAddr(10+i), func(cfg *config.Config) { cfg.Cluster, cfg.StartJoin = "west", []string{nthAddr(10).String()} })
+		}
+		var inEast, inWest userEvents
+		inEast.follow(east.agents[nthName(1)])
+		inWest.follow(west.agents[nthName(1)])
+		if _, err := west.agents[nthName(0)].UserEvent(t.Context(), "deploy", nil, false); err != nil {
+			t.Fatal(err)
+		}
+		east.stop(nthName(0))
+		time.Sleep(30 * time.Second)
+		synctest.Wait()
+		got := fmt.Sprintln(east.status(nthName(1), nthName(0)), inEast.names, west.status(nthName(1), nthName(0)), inWest.names)
+		if want := "failed [] alive [deploy]\n"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// Only the last input of each row makes the agent synced.
+func TestJoinProgress(t *testing.T) {
+	t.Parallel()
+	start := time.Now()
+	seeds, restarted := newJoinProgress(true), newJoinProgress(false).expecting(start.Add(time.Second))
+	for name, tt := range map[string]struct {
+		p      joinProgress
+		inputs []joinInput
+	}{
+		"reaches only itself": {seeds, []joinInput{savedTried, timePassed, joinBegan, seedsTried}},
+		"is joined":           {seeds, []joinInput{savedTried, memberMet}},
+		"finds its members":   {restarted, []joinInput{memberMet, savedTried}},
+		"some are silent":     {restarted, []joinInput{memberMet, timePassed}},
+		"all are silent":      {restarted, []joinInput{savedTried, seedsTried, timePassed}},
+	} {
+		now := start
+		for i, in := range tt.inputs {
+			if in == timePassed {
+				now = now.Add(time.Second)
+			}
+			if tt.p = tt.p.step(now, in); tt.p.synced != (i == len(tt.inputs)-1) {
+				t.Errorf("%s: after input %d: %+v", name, i, tt.p)
+			}
+		}
+	}
+}
+
+// Comparisons spread changes that are never gossiped.
+func TestDifferencesAreRepaired(t *testing.T) {
+	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
+		b.stop(nthName(2))
+		b.sees(2, everyone, time.Minute)
+		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
+		var got userEvents
+		got.follow(to)
+		from.core.Post(state.RemoteState{State: &wire.PushPull{
+			LeftMembers: []string{nthName(2)}, StatusLTimes: map[string]lamport.Time{nthName(2): 100},
+			Events: []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "deploy"}}}},
+		}})
+		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		if status := b.status(nthName(1), nthName(2)); status != "left" {
+			t.Errorf("the member is %s, want left", status)
+		}
+		if !slices.Equal(got.names, []string{"deploy"}) {
+			t.Errorf("delivered %q, want deploy once", got.names)
+		}
+	})
+}
+
+// An agent learns a new incarnation number that gossip did not bring, although the tags are the same.
+func TestMissedIncarnationIsRepaired(t *testing.T) {
+	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
+		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
+		meta, err := wire.EncodeTags(from.Tags(), uint8(from.cfg.Protocol))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.net.Reject(func(network string, _, _ netip.AddrPort) bool { return network == "udp" })
+		if err := from.gossip.UpdateMeta(meta, time.Second); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+		time.Sleep(30 * time.Second)
+		want, _ := from.gossip.Incarnation(nthName(0))
+		if got, _ := to.gossip.Incarnation(nthName(0)); got != want || got < 2 {
+			t.Errorf("incarnation %d, want %d", got, want)
+		}
+	})
+}

@@ -1,0 +1,184 @@
+package cluster
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/lamport"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/repair"
+	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+const (
+	// repairInterval is the average time between two comparisons of recent user events with a random
+	// member, while there are new ones. An event that is younger may still be on its way.
+	repairInterval = 300 * time.Millisecond
+	// repairRounds is with how many members each event is compared, since one of them may have missed it as well.
+	repairRounds = 3
+	// repairTries is how many members are asked in one round if they do not answer.
+	repairTries = 3
+)
+
+// hint is the range in which another member has events that this agent lacks.
+type hint struct {
+	member string
+	times  repair.Range
+}
+
+// eventsDiffer reports that a member has other events in a range of times. It never blocks.
+func (c *Cluster) eventsDiffer(member string, from, to lamport.Time) {
+	c.eventRepair.Differs(hint{member, repair.Range{From: from, To: to}})
+}
+
+// repairEvents fetches the user events that this agent missed. It does nothing while there are none.
+func (c *Cluster) repairEvents() {
+	r := &eventRounds{cluster: c}
+	r.checked, _ = c.eventTimes()
+	c.eventRepair.Run(c.life, r)
+}
+
+// eventRounds is the recent user events as antientropy.Data.
+type eventRounds struct {
+	cluster *Cluster
+	checked lamport.Time               // events before this time need no more comparisons
+	marks   [repairRounds]lamport.Time // up to where the last rounds compared
+	newest  lamport.Time               // the clock of another member, which is ahead if this agent missed the last events
+	next    repair.Range               // of the next round; chosen before the pause, so that its events can arrive
+	silent  string                     // the last member that did not answer
+}
+
+func (r *eventRounds) Pace(changed bool) time.Duration {
+	if changed && r.next.To <= r.checked {
+		r.newest, r.silent = 0, ""
+		r.plan()
+	}
+	if r.next.To <= r.checked {
+		return 0
+	}
+	return repairInterval
+}
+
+func (r *eventRounds) plan() {
+	oldest, clock := r.cluster.eventTimes()
+	r.next = repair.Range{From: max(r.checked, oldest), To: max(clock, min(r.newest, clock+eventTimes))}
+}
+
+func (r *eventRounds) Round() {
+	defer r.plan()
+	if !r.compare() {
+		return
+	}
+	copy(r.marks[:], r.marks[1:])
+	r.marks[repairRounds-1] = r.next.To
+	if r.marks[0] > r.checked {
+		r.cluster.countMissed(repair.Range{From: r.next.From, To: r.marks[0]})
+		r.checked = r.marks[0]
+	}
+}
+
+// compare reports whether a member has answered, or there is none to ask.
+func (r *eventRounds) compare() bool {
+	members := r.cluster.view.Load().RandomPeers(repairTries, (*view.Member).RunsGossip)
+	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+	for _, m := range members {
+		if m.Name == r.silent && len(members) > 1 {
+			continue
+		}
+		clock, err := r.cluster.fetchEvents(m.Name, r.next)
+		r.newest = max(r.newest, clock)
+		if !errors.Is(err, peer.ErrNoAnswer) { // other errors last, such as an older version
+			return true
+		}
+		r.silent = m.Name
+	}
+	return len(members) == 0
+}
+
+func (r *eventRounds) Repair(h hint) { _, _ = r.cluster.fetchEvents(h.member, h.times) }
+
+// countMissed counts Lamport times without a user event. A member advances the clock only when it sends an event, so at least
+// one event of each such time never arrived.
+func (c *Cluster) countMissed(r repair.Range) {
+	if r.Empty() {
+		return
+	}
+	if missed := int(r.To-r.From) - len(c.eventSlots(r)); missed > 0 {
+		metrics.IncrCounter([]string{"gossip", "events", "missed"}, float32(missed))
+		c.log.Warn("user events never arrived, and the members that were asked do not have them", "events", missed)
+	}
+}
+
+// fetchEvents compares a range with a member and fetches the user events that this agent lacks. It
+// returns the member's clock.
+func (c *Cluster) fetchEvents(member string, r repair.Range) (clock lamport.Time, err error) {
+	oldest, _ := c.eventTimes()
+	r.From = max(r.From, oldest)
+	had := -1
+	clock, err = repair.Fetch(c.eventSlots, r, func(question []byte) ([]byte, error) {
+		// A request is padded to the length of its answer, and most answers contain no events.
+		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
+		reply, err := c.peers.Call(c.life, member, peer.KindEvents, question, peer.Options{Tries: 1, Length: short})
+		return reply.Body, err
+	}, func(raw [][]byte) {
+		if had < 0 {
+			had = c.countEvents(r)
+		}
+		c.takeEvents(raw)
+	})
+	if had >= 0 {
+		if fetched := c.countEvents(r) - had; fetched > 0 {
+			metrics.IncrCounter([]string{"gossip", "events", "fetched"}, float32(fetched))
+			c.log.Debug("fetched user events that had not arrived", "events", fetched, "from", member)
+		}
+	}
+	if err != nil && c.life.Err() == nil {
+		c.log.Debug("cannot compare user events with a member", "member", member, "err", err)
+	}
+	return clock, err
+}
+
+// takeEvents hands user events to the core, which drops those that it knows.
+func (c *Cluster) takeEvents(raw [][]byte) {
+	inputs := make([]state.Input, 0, len(raw))
+	for _, raw := range raw {
+		if msg, err := wire.Decode(raw); err == nil && wire.Type(raw[0]) == wire.TypeUserEvent {
+			inputs = append(inputs, state.Receive{Msg: msg, Raw: raw})
+		}
+	}
+	c.core.Post(inputs...)
+}
+
+// answerEvents compares user events with a member that asks.
+func (c *Cluster) answerEvents(from string, body []byte, room int) ([]byte, error) {
+	// A member that left little room asks again with more.
+	_, clock := c.eventTimes()
+	answer, lacking, err := repair.Answer(c.eventSlots, clock, body, max(room, peer.MaxPacket-len(c.cfg.NodeName)-64))
+	if !lacking.Empty() && from != c.cfg.NodeName {
+		c.eventsDiffer(from, lacking.From, lacking.To)
+	}
+	return answer, err
+}
+
+func (c *Cluster) eventTimes() (oldest, clock lamport.Time) {
+	c.core.Inspect(func(s *state.State) { oldest, clock = s.EventTimes() })
+	return oldest, clock
+}
+
+func (c *Cluster) eventSlots(r repair.Range) (slots []*wire.EventSlot) {
+	c.core.Inspect(func(s *state.State) { slots = s.EventSlots(r.From, r.To) })
+	return slots
+}
+
+func (c *Cluster) countEvents(r repair.Range) int {
+	n := 0
+	for _, slot := range c.eventSlots(r) {
+		n += len(slot.Events)
+	}
+	return n
+}

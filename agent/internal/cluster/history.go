@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/history"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// History returns the recent events of each member.
+func (c *Cluster) History() *history.History { return c.history }
+
+// recordIntent adds a join or leave intent to the history.
+func (c *Cluster) recordIntent(m wire.Message) {
+	switch m := m.(type) {
+	case *wire.Join:
+		c.history.Intent(time.Now(), m.Node, history.JoinIntent, m.LTime, "")
+	case *wire.Leave:
+		text := ""
+		if m.Prune {
+			text = "to be forgotten at once"
+		}
+		c.history.Intent(time.Now(), m.Node, history.LeaveIntent, m.LTime, text)
+	}
+}
+
+// recordEvidence adds a message of memberlist to the history.
+func (c *Cluster) recordEvidence(e gossip.Evidence) {
+	c.history.Add(time.Now(), e.Member, e.Kind, e.Text)
+}
+
+func (c *Cluster) noteForceLeave(node string, prune bool) {
+	if _, known := c.view.Load().Member(node); !known {
+		return
+	}
+	text := "over RPC"
+	if prune {
+		text += ", to be forgotten at once"
+	}
+	c.history.Add(time.Now(), node, history.ForceLeave, text)
+}

@@ -1,0 +1,146 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/state"
+)
+
+// ErrRetryJoin means that retry_max_attempts joins failed.
+var ErrRetryJoin = errors.New("maximum retry join attempts made, exiting")
+
+// Join contacts the members at addrs (host, host:port or nodename/host:port) and returns how many
+// were reached. It returns an error if none was. With replay, user events that the members remember
+// are delivered. After a restart, events since the stop are always delivered: the snapshot knows
+// which are new. An empty list is no error. Join waits up to two seconds for the entries and
+// services of the cluster; Confidence reports whether they have arrived.
+func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	n, err := c.join(ctx, addrs, replay)
+	if n > 0 && c.seesOthers() {
+		c.awaitSynced(ctx)
+	}
+	return n, err
+}
+
+// syncWait is how long a join waits until the view can be answered from.
+const syncWait = 2 * time.Second
+
+func (c *Cluster) awaitSynced(ctx context.Context) {
+	limit := time.After(syncWait)
+	for snap, changed := c.view.Watch(); !snap.Confidence.Synced; snap, changed = c.view.Watch() {
+		select {
+		case <-changed:
+		case <-limit:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (c *Cluster) join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	c.advance(joinBegan)
+	defer c.advance(joinEnded)
+	replay = replay || len(c.last) > 0 && !c.progress().met()
+	c.log.Info("joining", "addrs", addrs, "replay", replay)
+	if err := c.checkAlive(); err != nil {
+		return 0, err
+	}
+	n, err := c.gossip.Join(ctx, addrs, !replay)
+	if n > 0 {
+		c.log.Info("joined", "nodes", n)
+		alone := c.gossip.NumAlive() <= 1
+		if alone {
+			c.log.Warn("the join reached only this agent itself; give the address of another member, with its port if that differs from the port of this agent",
+				"addrs", addrs, "our_port", c.gossip.BindPort())
+		}
+		if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
+			return n, err
+		}
+		if !alone {
+			c.advance(memberMet)
+		}
+		c.advance(seedsTried)
+	}
+	if err != nil {
+		c.log.Warn("error joining", "err", err)
+	}
+	return n, err
+}
+
+// checkAlive returns state.ErrNotAlive once a leave has begun.
+func (c *Cluster) checkAlive() error {
+	phase := state.PhaseShutdown
+	c.core.Inspect(func(s *state.State) { phase = s.Phase() })
+	if phase != state.PhaseAlive {
+		return state.ErrNotAlive
+	}
+	return nil
+}
+
+// JoinSeeds runs the joins of the configuration: start_join once, retry_join in the background.
+func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
+	if len(c.cfg.StartJoin) > 0 {
+		joined, err = c.Join(ctx, c.cfg.StartJoin, c.replayAtStart())
+		switch {
+		case err == nil:
+		case errors.Is(err, gossip.ErrRefused), len(c.last) == 0, c.cfg.HealInterval == 0:
+			return 0, err
+		default: // the whole cluster may be starting, and this agent may be the first
+			c.log.Warn("no member at the addresses to join answers yet; this agent was a member before and keeps looking for them",
+				"addrs", c.cfg.StartJoin)
+			if len(c.cfg.RetryJoin) == 0 {
+				c.advance(seedsTried)
+			}
+		}
+		c.healer.addSeeds(c.cfg.StartJoin)
+	}
+	if len(c.cfg.RetryJoin) > 0 {
+		c.life.Go(c.retryJoin)
+	}
+	return joined, nil
+}
+
+// replayAtStart reports whether the joins of the configuration deliver the events that other members remember. After
+// a restart they do: the snapshot knows which of them are new.
+func (c *Cluster) replayAtStart() bool { return c.cfg.ReplayOnJoin || len(c.last) > 0 }
+
+func (c *Cluster) retryJoin() {
+	for attempt := 1; ; attempt++ {
+		n, err := c.Join(c.life, c.cfg.RetryJoin, c.replayAtStart())
+		if err == nil {
+			c.log.Info("join completed", "initial_agents", n)
+			c.healer.addSeeds(c.cfg.RetryJoin)
+			return
+		}
+		if c.life.Err() != nil {
+			return
+		}
+		if limit := c.cfg.RetryMaxAttempts; limit > 0 && attempt > limit {
+			c.log.Error(ErrRetryJoin.Error(), "attempts", attempt)
+			c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
+				ErrRetryJoin, attempt, strings.Join(c.cfg.RetryJoin, ", "), err))
+			return
+		}
+		c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
+		select {
+		case <-time.After(c.cfg.RetryInterval):
+		case <-c.life.Done():
+			return
+		}
+	}
+}
+
+// reconnect tries to reach a failed member for the core.
+func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
+	c.log.Info("attempting reconnect", "member", name, "addr", addr)
+	if err := c.gossip.Rejoin(c.life, name, netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()).String()); err != nil && c.life.Err() == nil {
+		c.log.Debug("reconnect failed", "member", name, "err", err)
+	}
+}

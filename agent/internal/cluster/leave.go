@@ -1,0 +1,43 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/state"
+)
+
+// leavePropagateDelay is how long a leaving agent stays to let the news spread (Serf reference 2.4).
+const leavePropagateDelay = time.Second
+
+// Leave announces that this member leaves and waits for the message to spread: about a second, or
+// up to twice the broadcast timeout more if no member receives it. The agent runs until Stop.
+// Leaving twice is no error.
+func (c *Cluster) Leave(ctx context.Context) error {
+	c.log.Info("requesting graceful leave")
+	if c.snapshot != nil {
+		if err := c.snapshot.Leave(ctx); err != nil {
+			c.log.Error("the snapshot does not know of the leave: a restart will rejoin", "err", err)
+		}
+	}
+	err := c.core.Do(ctx, state.LeaveBegin{}, c.cfg.BroadcastTimeout)
+	switch {
+	case errors.Is(err, state.ErrLeft):
+		return nil
+	case errors.Is(err, core.ErrBroadcast):
+		c.log.Warn("timeout while waiting for graceful leave")
+	case err != nil:
+		return err
+	}
+	if err := c.gossip.Leave(c.cfg.BroadcastTimeout); err != nil {
+		c.log.Warn("the leave may not have reached anyone", "err", err)
+	}
+	select {
+	case <-time.After(leavePropagateDelay):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return c.core.Do(ctx, state.LeaveDone{}, 0)
+}

@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/crash"
+	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/peer"
+)
+
+// startPeers begins to answer requests, to compare digests, and to detect crashes.
+func (c *Cluster) startPeers() {
+	comparer := &antientropy.Comparer{
+		View: c.view, Core: c.core, Network: c.gossip, Peers: c.peers, Kind: peer.KindDigest,
+		Entries:       c.replica.Sum,
+		EntriesDiffer: c.replica.Differs,
+		EventsDiffer:  c.eventsDiffer,
+	}
+	detector := &crash.Detector{
+		View: c.view, Network: c.gossip, Refusals: c.refusals, Peers: c.peers, Kind: peer.KindConnect,
+		Dialed: c.trustTracker.dialed, Closed: c.trustTracker.closed,
+	}
+	if !gossip.HasSerfTiming(c.cfg.Profile) {
+		detector.Grace = c.cfg.RestartGrace
+	}
+	c.peers.Handle(peer.KindDigest, comparer.Answer)
+	c.peers.Handle(peer.KindConnect, detector.Answer)
+	c.peers.Handle(peer.KindEvents, c.answerEvents)
+	c.peers.Start(c.gossip)
+	c.life.Go(func() { comparer.Run(c.life) })
+	c.life.Go(func() { detector.Run(c.life) })
+}
+
+func (c *Cluster) findPeer(name string) (peer.Member, bool) {
+	m, ok := c.view.Load().Member(name)
+	if !ok {
+		return peer.Member{}, false
+	}
+	return peer.Member{Addr: m.AddrPort(), GossipAgent: m.RunsGossip()}, true
+}
+
+// Handle registers the handler for a kind of request. Call it before Listen.
+func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
+
+// Call is peer.Peer.Call.
+func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error) {
+	return c.peers.Call(ctx, member, kind, body, o)
+}
+
+// PushEntry sends a message to the Replica of a few random members.
+func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
+
+// EntryRoom is the maximum size of a message for PushEntry, in bytes.
+func (c *Cluster) EntryRoom() int { return c.gossip.EntryRoom() }

@@ -1,0 +1,59 @@
+package cluster
+
+import "time"
+
+// joinProgress is how far an agent is in finding its cluster. It is a pure state machine.
+type joinProgress struct {
+	waitUntil time.Time // how long to wait for members of the last run; zero if there are none
+	seeded    bool      // the joins of the configuration are done, even if they reached this agent only
+	contacted bool      // the members of the last run have been tried
+	metAt     time.Time // when state was first exchanged with another member, whichever began
+	joins     int       // in progress
+	synced    bool      // the list of members is complete enough to answer from; never reverts
+}
+
+// joinInput is what can happen to a joinProgress.
+type joinInput uint8
+
+const (
+	timePassed joinInput = iota
+	seedsTried
+	savedTried
+	memberMet
+	joinBegan
+	joinEnded
+)
+
+func newJoinProgress(hasSeeds bool) joinProgress {
+	return joinProgress{seeded: !hasSeeds, synced: !hasSeeds}
+}
+
+// expecting returns the initial state of an agent that had members in its last run.
+func (p joinProgress) expecting(until time.Time) joinProgress {
+	p.waitUntil, p.synced = until, false
+	return p
+}
+
+func (p joinProgress) met() bool { return !p.metAt.IsZero() }
+
+// step returns the next state. Time alone changes it at waitUntil, and rejoinGrace after metAt.
+func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
+	switch in {
+	case seedsTried:
+		p.seeded = true
+	case savedTried:
+		p.contacted = true
+	case memberMet:
+		if !p.met() {
+			p.metAt = now
+		}
+	case joinBegan:
+		p.joins++
+	case joinEnded:
+		p.joins--
+	}
+	found := p.met() && (p.contacted || now.Sub(p.metAt) >= rejoinGrace)
+	alone := p.contacted && p.seeded && !now.Before(p.waitUntil)
+	p.synced = p.synced || found || alone
+	return p
+}

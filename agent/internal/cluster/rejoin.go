@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// rejoinLimit is how long an agent that had peers waits for one of them before it answers without them.
+	rejoinLimit = 5 * time.Minute
+	// rejoinBatch is how many peers are contacted at the same time after a restart. More than one, because
+	// the first may have just restarted too and know no other member.
+	rejoinBatch = 8
+	// rejoinGrace is how long the others of a batch have once one peer has answered.
+	rejoinGrace = 500 * time.Millisecond
+)
+
+// rejoin contacts the peers of the last run until one answers. It sends no join intent: the other members did not
+// see this agent leave. Package heal continues to search those that do not answer.
+func (c *Cluster) rejoin() {
+	defer c.advance(savedTried)
+	for batch := range slices.Chunk(c.last.contacts(), rejoinBatch) {
+		if c.rejoinAny(batch) || c.life.Err() != nil {
+			return
+		}
+	}
+	if !c.progress().waitUntil.IsZero() {
+		c.log.Warn("Failed to re-join any previously known node")
+	}
+}
+
+// rejoinAny contacts peers at the same time and reports whether one of them answered.
+func (c *Cluster) rejoinAny(peers savedMembers) bool {
+	results := make(chan error, len(peers))
+	for _, p := range peers {
+		c.life.Go(func() {
+			c.log.Info("Attempting re-join to previously known node", "member", p.name, "addr", p.addr)
+			err := c.gossip.Rejoin(c.life, p.name, p.addr.String())
+			if err == nil {
+				c.log.Info("Re-joined to previously known node", "member", p.name, "addr", p.addr)
+			} else if c.life.Err() == nil {
+				c.log.Debug("re-join failed", "member", p.name, "err", err)
+			}
+			results <- err
+		})
+	}
+	reached := false
+	var grace <-chan time.Time
+	for range peers {
+		select {
+		case err := <-results:
+			if err == nil && !reached {
+				reached, grace = true, time.After(rejoinGrace)
+			}
+		case <-grace:
+			return true
+		case <-c.life.Done():
+			return reached
+		}
+	}
+	return reached
+}
+
+func (c *Cluster) progress() joinProgress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.joining
+}
+
+// advance applies an input to the joinProgress, and publishes the result.
+func (c *Cluster) advance(in joinInput) {
+	c.mu.Lock()
+	was, is := c.joining, c.joining.step(time.Now(), in)
+	c.joining = is
+	c.mu.Unlock()
+	switch {
+	case is.synced != was.synced:
+		if !is.met() && !is.waitUntil.IsZero() {
+			c.log.Warn("none of the members from before the restart answers; DNS answers without them from now on",
+				"members", len(c.last))
+		}
+		c.view.Reassess()
+	case !is.synced && is.met() != was.met():
+		c.advanceAfter(rejoinGrace)
+	}
+}
+
+func (c *Cluster) advanceAfter(wait time.Duration) {
+	c.life.Go(func() {
+		select {
+		case <-time.After(wait):
+			c.advance(timePassed)
+		case <-c.life.Done():
+		}
+	})
+}
+
+// exchanged is called after an exchange of state, when its members are in the view.
+func (c *Cluster) exchanged() {
+	if !c.progress().met() && c.seesOthers() {
+		c.advance(memberMet)
+	}
+}
+
+// probed contacts agents that probe this one before it has exchanged state with a member. It was
+// restarted and has no memory of them, such as a container without a volume. Otherwise members would
+// be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
+func (c *Cluster) probed() {
+	if p := c.progress(); p.met() || !p.synced || p.joins > 0 {
+		return
+	}
+	c.advance(joinBegan)
+	c.life.Go(func() {
+		defer c.advance(joinEnded)
+		for addr := range c.gossip.PacketSources(time.Now().Add(-time.Second)) {
+			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin); n > 0 {
+				return
+			}
+		}
+	})
+}
+
+// seesOthers reports whether any other member is alive.
+func (c *Cluster) seesOthers() bool {
+	return slices.ContainsFunc(c.view.Load().Members, func(m *view.Member) bool {
+		return m.Status == view.StatusAlive && m.Name != c.cfg.NodeName
+	})
+}
+
+// recordUnseen writes down as failed, rejoinLimit after the start, the members of the last run that have not been seen in
+// this one. Otherwise each restart would wait again for hosts that no longer exist.
+func (c *Cluster) recordUnseen() {
+	if !slices.ContainsFunc(c.last, func(m savedMember) bool { return m.status == view.StatusAlive }) {
+		return
+	}
+	select {
+	case <-time.After(rejoinLimit):
+	case <-c.life.Done():
+		return
+	}
+	snap := c.view.Load()
+	failed := &event.Member{Kind: event.TypeMemberFailed}
+	for _, m := range c.last {
+		if _, seen := snap.Member(m.name); !seen && m.status == view.StatusAlive {
+			c.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
+			failed.Members = append(failed.Members, &view.Member{
+				Name: m.name, Addr: m.addr.Addr(), Port: m.addr.Port(), Status: view.StatusFailed,
+			})
+		}
+	}
+	if len(failed.Members) > 0 {
+		c.snapshot.Record(failed)
+	}
+}

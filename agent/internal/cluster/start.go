@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/core"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/gossip"
+	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// eventTimes is the number of Lamport times by which a user event may come late: two seconds at the
+// maximum rate. On a busy host, packets can arrive this late.
+const eventTimes = 8192
+
+// Check validates what Open and Listen would use, without writing or listening.
+func (c *Cluster) Check() error {
+	if _, err := wire.EncodeTags(c.Tags(), uint8(c.cfg.Protocol)); err != nil {
+		return err
+	}
+	if _, err := c.stateConfig(); err != nil {
+		return err
+	}
+	_, err := c.discoveryInterface()
+	return err
+}
+
+// Open reads what the last run has saved, and constructs the rest. Nothing listens yet.
+func (c *Cluster) Open(place Place, hooks Hooks) error {
+	c.place, c.hooks = place, hooks
+	if err := c.restoreTags(); err != nil {
+		return err
+	}
+	cfg, err := c.stateConfig()
+	if err != nil {
+		return err
+	}
+	c.core = core.New(core.Config{
+		State:     state.New(cfg, state.Node{Name: c.cfg.NodeName}),
+		View:      c.view,
+		Emit:      c.emit,
+		Internal:  c.answerKeyQuery,
+		Reconnect: c.reconnect,
+		Intent:    c.recordIntent,
+		Exchanged: c.exchanged,
+		Reaped:    c.forget,
+		Quit:      c.loseName,
+		Probe:     c.probe,
+		Metric:    c.recordMetric,
+		Log:       c.logs.Logger("serf"),
+	})
+	if err := c.restore(); err != nil {
+		return err
+	}
+	return c.newGossip()
+}
+
+func (c *Cluster) newGossip() error {
+	meta, err := wire.EncodeTags(c.Tags(), uint8(c.cfg.Protocol))
+	if err != nil {
+		return err
+	}
+	ping := probeListener{trustTracker: c.trustTracker, probed: c.probed}
+	if c.coordinates != nil {
+		ping.Pinger = pinger{c.coordinates, c.logs.Logger("serf")}
+	}
+	var checkName func(string) error
+	if c.cfg.ValidateNodeNames {
+		checkName = config.CheckNodeName
+	}
+	dialed := func(to netip.AddrPort, err error) {
+		c.trustTracker.dialed(to, err)
+		c.refusals.Dialed(to, err)
+	}
+	c.gossip, err = gossip.New(gossip.Config{
+		Name:          c.cfg.NodeName,
+		BindAddr:      c.place.Addrs.Bind.Addr().String(),
+		BindPort:      int(c.place.Addrs.Bind.Port()),
+		AdvertiseAddr: c.advertiseAddr(),
+		AdvertisePort: int(c.place.Addrs.Advertise.Port()),
+		Profile:       c.cfg.Profile,
+		Protocol:      uint8(c.cfg.Protocol),
+		Cluster:       c.cfg.Cluster,
+		ReclaimTime:   c.cfg.ReclaimTimeout,
+		Keyring:       c.keyring,
+		Compression:   c.cfg.EnableCompression,
+		Meta:          meta,
+		Transport:     c.place.Transport,
+		CheckName:     checkName,
+		Ping:          ping,
+		Dialed:        dialed,
+		PeerMessage:   c.peers.Receive,
+		Entry:         func(raw []byte) { c.replica.Receive(raw) },
+		Inbox:         c.core,
+		Log:           c.logs.Logger("gossip"),
+		Std:           c.logs.Std(),
+		Observe:       c.recordEvidence,
+
+		SendPlaintext:   c.cfg.EncryptMode == config.EncryptAccept,
+		AcceptPlaintext: c.cfg.AcceptsPlaintext(),
+	})
+	return err
+}
+
+// Listen opens the gossip port and contacts the members of the last run. When it returns, the view
+// contains this agent. All handlers must be registered before.
+func (c *Cluster) Listen(replica Replica) error {
+	c.replica = replica
+	c.trustTracker.setReview(func(members []*view.Member, confidence *view.Confidence) {
+		replica.Review(members, c.progress().joins > 0, confidence)
+	})
+	c.life.OnStop("gossip", func(context.Context) error {
+		c.core.Stop()
+		defer c.peers.Stop() // stopping the network ends pending requests
+		return c.gossip.Stop()
+	})
+	if err := c.gossip.Listen(); err != nil {
+		return err
+	}
+	c.startPeers()
+	c.core.Start(c.gossip)
+	c.life.Go(c.watchTrust)
+	c.life.Go(c.repairEvents)
+	c.life.Go(c.recordUnseen)
+	c.life.Go(func() {
+		c.rejoin()
+		if c.cfg.HealInterval > 0 {
+			c.heal()
+		}
+	})
+	if err := c.core.Sync(c.life); err != nil {
+		return err
+	}
+	return c.startDiscovery()
+}
+
+// advertiseAddr returns the configured advertise address, or "".
+func (c *Cluster) advertiseAddr() string {
+	if !c.place.Addrs.Advertise.IsValid() {
+		return ""
+	}
+	return c.place.Addrs.Advertise.Addr().String()
+}
+
+// probation is how long a member that left must be seen alive before it is accepted without a join
+// intent. Every profile detects a dead member sooner.
+const probation = time.Minute
+
+func (c *Cluster) stateConfig() (state.Config, error) {
+	gossipInterval, err := gossip.QueryInterval(c.cfg.Profile)
+	if err != nil {
+		return state.Config{}, err
+	}
+	cfg := state.DefaultConfig()
+	cfg.Protocol = uint8(c.cfg.Protocol)
+	cfg.Tags = c.Tags()
+	cfg.EventSizeLimit = c.cfg.UserEventSizeLimit
+	cfg.QuerySizeLimit = c.cfg.QuerySizeLimit
+	cfg.QueryResponseSizeLimit = c.cfg.QueryResponseSizeLimit
+	cfg.GossipInterval = gossipInterval
+	cfg.EventBuffer = eventTimes
+	cfg.ReconnectInterval = c.cfg.ReconnectInterval
+	cfg.ReconnectTimeout = c.cfg.ReconnectTimeout
+	cfg.TombstoneTimeout = c.cfg.TombstoneTimeout
+	cfg.PruneDelay = c.cfg.BroadcastTimeout + leavePropagateDelay
+	cfg.ResolveConflicts = !c.cfg.DisableNameResolution
+	cfg.ProbeConflicts = true
+	cfg.Probation = probation
+	return cfg, cfg.Validate()
+}
+
+// loseName stops the agent after it lost the vote about its name.
+func (c *Cluster) loseName(reason string) {
+	c.log.Warn("shutting down: " + reason)
+	c.hooks.Quit(nil)
+}
+
+// emit passes an event to the parts of the cluster, and then to its owner.
+func (c *Cluster) emit(e event.Event) {
+	c.healer.observe(e, c.cfg.ReconnectTimeout)
+	if c.snapshot != nil {
+		c.snapshot.Record(e)
+	}
+	switch e := e.(type) {
+	case *event.User:
+		c.eventRepair.Wake()
+	case *event.Member:
+		c.history.Event(time.Now(), e)
+		if e.Kind == event.TypeMemberJoin {
+			c.replica.Wake()
+		}
+	}
+	c.hooks.Emit(e)
+}

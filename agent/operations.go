@@ -1,0 +1,110 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Join contacts the members at addrs (host, host:port or nodename/host:port) and returns how many
+// were reached. It returns an error if none was. With replay, user events that the members remember
+// are delivered. After a restart, events since the stop are always delivered: the snapshot knows
+// which are new. An empty list is no error. Join waits up to two seconds for the entries and
+// services of the cluster; Confidence reports whether they have arrived.
+func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	return a.cluster.Join(ctx, addrs, replay)
+}
+
+// HasSnapshot reports whether the agent saves its peers, to find its cluster after a restart.
+func (a *Agent) HasSnapshot() bool {
+	return a.cluster.HasSnapshot()
+}
+
+// Confidence returns how reliable the view of this agent is now.
+func (a *Agent) Confidence() api.Confidence {
+	return a.cluster.Confidence().Confidence
+}
+
+// UpdateTags changes the tags of this agent and announces them. Tags are deleted first, then set.
+// Nothing changes if the tags are too long (512 bytes encoded) or the tags file cannot be written.
+// If data_dir cannot be written, the change takes effect, and the error says that it is not saved.
+// It waits until the change is being sent, at most the broadcast timeout.
+func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, del []string) error {
+	return a.cluster.UpdateTags(ctx, set, del)
+}
+
+// Tags returns the tags of this agent. They must not be modified.
+func (a *Agent) Tags() map[string]string {
+	return a.cluster.Tags()
+}
+
+// Keys carries out a key command on every member: api.CommandInstallKey, CommandUseKey,
+// CommandRemoveKey or, without a key, CommandListKeys. It ends when every live member has answered, or
+// after keyPatience. The response is complete even with an error.
+func (a *Agent) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
+	return a.cluster.Keys(ctx, command, key)
+}
+
+// CheckKey returns the members that a key command would lock out of the cluster. See api.CheckKeyResponse. Members that do not
+// answer are asked twice, because the network may lose an answer.
+func (a *Agent) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.CheckKeyResponse, err error) {
+	return a.cluster.CheckKey(ctx, req)
+}
+
+// Coordinate returns the network coordinate of a member. It is false if coordinates are disabled or
+// the member has none.
+func (a *Agent) Coordinate(node string) (api.Coordinate, bool) {
+	return a.cluster.Coordinate(node)
+}
+
+// View returns the store of the newest snapshot of the members.
+func (a *Agent) View() *view.Store {
+	return a.cluster.View()
+}
+
+// UserEvent sends a user event to all members, this one included. With coalesce, receivers may
+// deliver only the newest of several events with the same name. Name and payload together are
+// limited (user_event_size_limit).
+func (a *Agent) UserEvent(name string, payload []byte, coalesce bool) error {
+	_, err := a.cluster.UserEvent(context.Background(), name, payload, coalesce)
+	return err
+}
+
+// ForceLeave marks a failed member as left, and with prune forgets it immediately. It waits until
+// the message is being sent, at most the broadcast timeout.
+func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
+	return a.cluster.ForceLeave(ctx, node, prune)
+}
+
+// Query sends a query and returns the answers of the members. The last record has type done. The
+// query ends with ctx.
+func (a *Agent) Query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
+	return a.cluster.Query(ctx, req)
+}
+
+// KVWrite changes entries and sends the changes to the other members. It waits until they are saved
+// on this host.
+func (a *Agent) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	return a.kv.Write(ctx, req)
+}
+
+// KVList reads entries.
+func (a *Agent) KVList(ctx context.Context, req api.KVListRequest) (api.KVListResponse, error) {
+	return a.kv.List(ctx, req)
+}
+
+// KVWatch waits for changes.
+func (a *Agent) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
+	return a.kv.Await(ctx, req)
+}
+
+// KVHistory returns the latest versions of an entry.
+func (a *Agent) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
+	return a.kv.History(ctx, req)
+}
+
+// KVFreeze stops the writes of users on all agents, or allows them again.
+func (a *Agent) KVFreeze(ctx context.Context, req api.KVFreezeRequest) (api.Done, error) {
+	return a.kv.Freeze(ctx, req)
+}
