@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
 
@@ -91,4 +92,45 @@ func TestTLS(t *testing.T) {
 	if members, err := c.Members(t.Context()); err != nil || len(members) != 1 {
 		t.Errorf("members over TLS: got %v, %v, want one", members, err)
 	}
+}
+
+// A change that cannot be saved takes effect, but no protocol confirms it.
+func TestUnsavedChanges(t *testing.T) {
+	t.Parallel()
+	var dir, rpc string
+	a := agenttest.Start(t, "n1", func(cfg *agent.Config) {
+		cfg.HTTPAddr, cfg.RPCAddr, cfg.DataDir = "127.0.0.1:0", loopback.Addr(t), t.TempDir()
+		dir, rpc = cfg.NodeDir(), cfg.RPCAddr
+	})
+	if err := os.MkdirAll(filepath.Join(dir, "services.json", "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	const want = "a restart of the agent would lose it"
+	for _, path := range []string{
+		"service/register", "check/register", "check/warn/web", "check/deregister/web", "service/maintenance/web?enable=true",
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+a.HTTPAddr().String()+"/v1/agent/"+path,
+			strings.NewReader(`{"name":"web","ttl":"1m"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		if resp.Body.Close(); resp.StatusCode != http.StatusInternalServerError || !strings.Contains(string(body), want) {
+			t.Errorf("%s: got %d %s, %v", path, resp.StatusCode, body, err)
+		}
+	}
+	waitServices(t, a, "n1", "web maintenance")
+	c, err := client.Dial(t.Context(), client.Config{Addr: rpc})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web"}); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("RPC: got %v", err)
+	}
+	waitServices(t, a, "n1", "web passing")
 }

@@ -42,13 +42,15 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err != nil {
 		return a.settings, err
 	}
+	if err := a.services.Configure(next.Services, next.Checks); err != nil {
+		return a.settings, err
+	}
 	if kept := a.settings.Kept(cfg); len(kept) > 0 {
 		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(kept, ", "))
 	}
 	a.logs.SetLevel(level)
 	a.handlers.Replace(specs)
 	a.kv.SetHandlers(entrySpecs)
-	a.services.Configure(next.Services, next.Checks)
 	reloadDNS()
 	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)

@@ -30,7 +30,7 @@ func (a *Agent) servicesFile() string {
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
 	cfg := registry.Config{
-		Path: a.servicesFile(), Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services"),
+		Path: a.servicesFile(), Admit: a.catalog.Admit, Publish: a.catalog.Publish, Before: a.catalog.Own(), Log: a.logs.Logger("services"),
 		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.View()),
 	}
 	a.services = registry.New(cfg)
@@ -44,10 +44,13 @@ func (a *Agent) startServices() {
 		NodeName: a.cfg.NodeName,
 	})
 	a.life.OnStop("checks", checks.Stop)
-	a.services.Configure(a.cfg.Services, a.cfg.Checks)
+	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
 	a.services.Start(checks)
-	a.services.Republish() // also without services, to withdraw those of earlier runs
+	a.life.OnStop("services", func(context.Context) error {
+		a.services.Stop()
+		return nil
+	})
 	a.startedServices.Store(a.services)
 	a.life.Go(func() { a.services.Run(a.life) })
 }

@@ -51,6 +51,10 @@ type Result struct {
 	Output string        // printable text of at most definition.MaxOutput bytes; see Shorten
 	Since  time.Time     // when Status last changed; zero before the first result
 	Took   time.Duration // duration of the last run
+
+	// Only Results sets these fields, for Restore.
+	Expires             time.Time // of a ttl check
+	Successes, Failures int       // consecutive
 }
 
 // Config sets up a Runner.
@@ -117,8 +121,8 @@ func New(cfg Config) *Runner {
 }
 
 // Set replaces all checks. The definitions must be complete and valid, with unique IDs. A check
-// whose definition has not changed is not disturbed. A changed check keeps its status until its
-// next result, which comes within a second.
+// whose definition has not changed is not disturbed. A changed check of the same type keeps its
+// status until its next result, which comes within a second.
 func (r *Runner) Set(checks []definition.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -135,7 +139,7 @@ func (r *Runner) Set(checks []definition.Check) {
 			continue
 		}
 		c := &check{def: def, slow: true, result: Result{Status: def.Status}}
-		if was != nil && was.def.ServiceID == def.ServiceID {
+		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
 			c.result = was.result
 		}
 		c.reported, c.tracker.status = c.result, c.result.Status
@@ -167,7 +171,9 @@ func (r *Runner) Results() map[string]Result {
 	defer r.mu.Unlock()
 	results := make(map[string]Result, len(r.checks))
 	for id, c := range r.checks {
-		results[id] = c.result
+		result := c.result
+		result.Expires, result.Successes, result.Failures = c.expires, c.tracker.successes, c.tracker.failures
+		results[id] = result
 	}
 	return results
 }
@@ -187,10 +193,51 @@ func (r *Runner) Update(id string, status service.Status, output string) error {
 	if c.def.Type != definition.TypeTTL {
 		return fmt.Errorf("check %q: %w", id, ErrNotTTL)
 	}
-	c.expires = time.Now().Add(c.def.TTL)
-	c.timer.Reset(c.def.TTL)
+	c.expireIn(c.def.TTL)
 	r.set(c, status, output)
 	return nil
+}
+
+// Renew starts the time of a ttl check again, without changing its status.
+func (r *Runner) Renew(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.checks[id]; c != nil && !c.removed && c.def.Type == definition.TypeTTL {
+		c.expireIn(c.def.TTL)
+	}
+}
+
+// Restore lets a check without a result continue with one of an earlier run of the agent. A ttl
+// check whose time has run out is critical at once.
+func (r *Runner) Restore(id string, last Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.checks[id]
+	if c == nil || c.removed || !c.result.Since.IsZero() {
+		return
+	}
+	if !last.Since.IsZero() {
+		c.result = Result{Status: last.Status, Output: clean(last.Output), Since: last.Since}
+		c.tracker = tracker{status: last.Status, started: true, successes: last.Successes, failures: last.Failures}
+	}
+	if c.def.Type != definition.TypeTTL {
+		return
+	}
+	if left := time.Until(last.Expires); left > 0 {
+		c.expireIn(min(left, c.def.TTL))
+	} else {
+		r.expire(c)
+	}
+}
+
+func (c *check) expireIn(d time.Duration) {
+	c.expires = time.Now().Add(d)
+	c.timer.Reset(d)
+}
+
+// expire makes a ttl check critical. The caller holds mu.
+func (r *Runner) expire(c *check) {
+	r.set(c, service.Critical, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
 }
 
 // Stop stops all checks, kills scripts that run, and waits until they have ended or ctx ends.
@@ -227,7 +274,7 @@ func (r *Runner) start(c *check) {
 	}
 	if c.def.Type == definition.TypeTTL {
 		if !time.Now().Before(c.expires) { // no update came at the last moment
-			r.set(c, service.Critical, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
+			r.expire(c)
 		}
 		r.mu.Unlock()
 		return

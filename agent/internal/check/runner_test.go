@@ -349,3 +349,24 @@ func TestOutput(t *testing.T) {
 	expect(t, "shorten", Shorten("a  b\n\n"+strings.Repeat("é", 100), 8), "a b éé")
 	expect(t, "cut", cut("aé", 2), "a")
 }
+
+func TestRestoreKeepsThresholds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		def := definition.Check{ID: "a", TCP: "localhost:1", Interval: time.Hour, FailuresBeforeCritical: 3}
+		def.Complete()
+		last := Result{Status: service.Passing, Since: time.Now()}
+		for restart, want := range []service.Status{service.Passing, service.Passing, service.Critical} {
+			r := newRig(t, Config{})
+			r.set("a", service.Critical, "refused")
+			r.Set([]definition.Check{def})
+			r.Restore("a", last)
+			for len(r.runs("a")) == 0 {
+				time.Sleep(time.Millisecond)
+			}
+			if last = r.Results()["a"]; last.Status != want {
+				t.Errorf("after failure %d: got %s, want %s", restart+1, last.Status, want)
+			}
+		}
+	})
+}

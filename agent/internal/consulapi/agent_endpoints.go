@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/atomicfile"
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/internal/registry"
@@ -228,6 +229,8 @@ func done(what, id string, err error) (answer, error) {
 	switch {
 	case errors.Is(err, registry.ErrUnknown), errors.Is(err, check.ErrUnknown):
 		return answer{}, unknown(what, id)
+	case errors.Is(err, atomicfile.ErrNotSaved):
+		return answer{}, &statusError{http.StatusInternalServerError, err.Error()}
 	case errors.Is(err, check.ErrNotTTL):
 		return answer{}, &statusError{http.StatusInternalServerError, fmt.Sprintf("CheckID %q does not have associated TTL", id)}
 	case err != nil:
@@ -291,7 +294,7 @@ func (s *Server) registerCheck(q *query) (answer, error) {
 	if err := s.cfg.Services.RegisterCheck(c); errors.Is(err, registry.ErrUnknown) {
 		return answer{}, &statusError{http.StatusNotFound, fmt.Sprintf("ServiceID %q does not exist", c.ServiceID)}
 	} else if err != nil {
-		return answer{}, badRequest(err.Error())
+		return done("check", c.ID, err)
 	}
 	return answer{}, nil
 }

@@ -6,19 +6,31 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Checks returns the checks of the node and of all services, sorted by ID.
 func (r *Registry) Checks() []Check {
-	results := r.checks.Results()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	return r.results()
+}
+
+// results is Checks for callers that hold mu. An unknown status is critical.
+func (r *Registry) results() []Check {
+	results := r.checks.Results()
 	var list []Check
 	for _, c := range r.allChecks() {
-		list = append(list, Check{c, results[c.ID]})
+		result := results[c.ID]
+		if !healthy(result.Status) {
+			result.Status = service.Critical
+		}
+		list = append(list, Check{c, result})
 	}
 	return list
 }
+
+func healthy(s service.Status) bool { return s == service.Passing || s == service.Warning }
 
 // allNodeChecks returns the checks of the node: those of files, and those that were registered at run time. The caller holds mu.
 func (r *Registry) allNodeChecks() []definition.Check {
@@ -38,6 +50,7 @@ func (r *Registry) RegisterCheck(c definition.Check) error {
 		}
 		if c.ServiceID == "" {
 			r.runtimeChecks[c.ID] = c
+			r.renew(c)
 			return nil
 		}
 		if _, ok := r.configured[c.ServiceID]; ok {
@@ -48,6 +61,7 @@ func (r *Registry) RegisterCheck(c definition.Check) error {
 			return fmt.Errorf("%w: there is no service %q on this agent", ErrUnknown, c.ServiceID)
 		}
 		s.Checks = append(without(s.Checks, c.ID), c)
+		r.renew(c)
 		r.registered[s.ID] = s
 		return nil
 	})

@@ -30,10 +30,13 @@ type Check struct {
 
 // Services returns the services of this agent, sorted by ID.
 func (r *Registry) Services() []Service {
-	results := r.checks.Results()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	checks, all := r.allChecks(), r.all()
+	return r.services()
+}
+
+func (r *Registry) services() []Service {
+	checks, all := r.results(), r.all()
 	list := make([]Service, 0, len(all))
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
@@ -41,7 +44,7 @@ func (r *Registry) Services() []Service {
 		one := Service{Service: s, Configured: configured}
 		for _, c := range checks {
 			if c.ServiceID == id || c.ServiceID == "" {
-				one.Checks = append(one.Checks, Check{c, results[c.ID]})
+				one.Checks = append(one.Checks, c)
 			}
 		}
 		one.Instance = r.instance(s, one.Checks)
@@ -64,6 +67,12 @@ func (r *Registry) Status(id string) service.Status {
 func (r *Registry) Refresh() {
 	r.publishing.Lock()
 	defer r.publishing.Unlock()
+	r.refresh()
+	r.saveSoon()
+}
+
+// refresh is Refresh for callers that hold publishing.
+func (r *Registry) refresh() {
 	var instances []service.Instance
 	last := map[string]service.Instance{}
 	services := r.Services()
@@ -73,39 +82,14 @@ func (r *Registry) Refresh() {
 		instances = append(instances, s.Instance)
 		last[s.ID] = s.Instance
 	}
-	r.remember(last)
-	if r.closed || slices.EqualFunc(instances, r.published, service.Instance.Equal) {
+	r.mu.Lock()
+	r.last = last
+	r.mu.Unlock()
+	if r.closed || r.started && slices.EqualFunc(instances, r.published, service.Instance.Equal) {
 		return
 	}
-	r.published = instances
+	r.published, r.started = instances, true
 	r.cfg.Publish(instances)
-}
-
-// remember keeps the published instances, and saves the reports of ttl checks if a status has changed.
-func (r *Registry) remember(last map[string]service.Instance) {
-	results := r.checks.Results()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last = last
-	reports := map[string]report{}
-	for _, c := range r.allChecks() {
-		if result := results[c.ID]; c.Type == definition.TypeTTL && !result.Since.IsZero() {
-			reports[c.ID] = report{result.Status, result.Output}
-		}
-	}
-	if !maps.EqualFunc(reports, r.reports, func(a, b report) bool { return a.Status == b.Status }) {
-		r.reports = reports
-		r.save()
-	}
-}
-
-// Republish publishes the instances although they have not changed.
-func (r *Registry) Republish() {
-	r.publishing.Lock()
-	defer r.publishing.Unlock()
-	if !r.closed {
-		r.cfg.Publish(r.published)
-	}
 }
 
 // Close withdraws all instances, because the agent leaves the cluster. Nothing is published any more.
@@ -130,9 +114,11 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		status, output := c.Result.Status, c.Name+": "+check.Shorten(c.Output, maxOutput)
 		if c.Since.IsZero() {
 			output = c.Name + ": no result yet"
-			if known && status.Worse(last.Status) { // a new check does not interrupt a service before its first result
+			if known && status.Worse(last.Status) && r.resumed[c.ID] {
 				status, output = last.Status, last.Output
 			}
+		} else {
+			delete(r.resumed, c.ID)
 		}
 		if status.Worse(i.Status) {
 			i.Status, i.Output = status, output

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sort"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/atomicfile"
 	"github.com/gossip/gossip/agent/internal/check"
 	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/service"
@@ -25,16 +27,22 @@ type Checks interface {
 	Set(checks []definition.Check)
 	Results() map[string]check.Result
 	Update(id string, status service.Status, output string) error
+	Renew(id string)
+	Restore(id string, last check.Result)
 }
 
 // Config sets up a Registry.
 type Config struct {
-	// Path is the file for what is registered at run time; "" keeps it in memory.
+	// Path is the file for what is registered at run time; "" keeps it in memory. The results of
+	// checks are saved beside it.
 	Path string
 	// Publish receives the instances after each change, sorted by ID. Calls do not overlap.
 	Publish func([]service.Instance)
+	// Admit receives all instances as they would be after a registration or reload. An error refuses
+	// the change. It must not call the registry. Optional.
+	Admit func([]service.Instance) error
 	// Before are the instances that this agent published in its last run. They keep their state until their checks have results, so
-	// that a restart of the agent does not take services out of traffic.
+	// that a quick restart of the agent does not take services out of traffic.
 	Before []service.Instance
 	// FlapHalfLife is the half-life of the penalty for flapping services; 0 turns damping off.
 	FlapHalfLife time.Duration
@@ -50,21 +58,33 @@ type Registry struct {
 	due     *time.Timer   // fires when time alone changes an instance
 	newHost chan struct{} // capacity 1
 
-	mu         sync.Mutex
-	configured map[string]definition.Service // in configuration files, by ID; their checks are in them
-	nodeChecks []definition.Check            // in configuration files; they count for all services
-	registered map[string]definition.Service // at run time, by ID
-	// runtimeChecks are the node checks that were registered at run time, by ID.
-	runtimeChecks map[string]definition.Check
-	states        map[string]state
-	last          map[string]service.Instance // as published, at first in the last run; by ID
-	reports       map[string]report           // of ttl checks, by ID
-	flaps         map[string]flaps            // by ID of the service
-	hosts         map[string][]string         // IP addresses by host name
+	mu sync.Mutex
+	settings
+	// resumed has the checks of the last run that still lack a result. Until they have one, their
+	// instances keep the status of Config.Before.
+	resumed map[string]bool
+	last    map[string]service.Instance // as published, at first in the last run; by ID
+	flaps   map[string]flaps            // by ID of the service
+	hosts   map[string][]string         // IP addresses by host name
 
-	publishing sync.Mutex // held while publishing; guards the fields below
-	published  []service.Instance
-	closed     bool
+	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
+	published       []service.Instance
+	started, closed bool
+
+	files files
+}
+
+// settings is what configuration files and clients have set. Slices in it are never modified.
+type settings struct {
+	configured    map[string]definition.Service // in configuration files, by ID; their checks are in them
+	nodeChecks    []definition.Check            // in configuration files; they count for all services
+	registered    map[string]definition.Service // at run time, by ID
+	runtimeChecks map[string]definition.Check   // of the node, registered at run time, by ID
+	states        map[string]state
+}
+
+func (s settings) clone() settings {
+	return settings{maps.Clone(s.configured), s.nodeChecks, maps.Clone(s.registered), maps.Clone(s.runtimeChecks), maps.Clone(s.states)}
 }
 
 // state is what an operator has ordered for a service, or with an empty ID for all services of the node.
@@ -74,20 +94,18 @@ type state struct {
 	Drain       bool   `json:"drain,omitempty"`
 }
 
-// report is what a service last reported for a ttl check.
-type report struct {
-	Status service.Status `json:"status"`
-	Output string         `json:"output,omitempty"`
-}
-
 // ErrUnknown means that there is no service or check with the ID.
 var ErrUnknown = errors.New("unknown ID")
 
 // New returns a registry with what was registered in earlier runs. Call Start before anything else.
 func New(cfg Config) *Registry {
 	r := &Registry{
-		cfg: cfg, registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
-		states: map[string]state{}, last: map[string]service.Instance{},
+		cfg: cfg,
+		settings: settings{
+			registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
+			states: map[string]state{},
+		},
+		last:  map[string]service.Instance{},
 		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
@@ -97,23 +115,21 @@ func New(cfg Config) *Registry {
 	return r
 }
 
-// Start begins to run the checks. The ttl checks continue with their last report, and their time begins anew.
+// Start begins to run the checks, with their results from the last run, and publishes the instances.
 func (r *Registry) Start(checks Checks) {
 	r.mu.Lock()
-	all, reports := r.allChecks(), r.reports
-	r.mu.Unlock()
 	r.checks = checks
-	checks.Set(all)
-	for id, last := range reports {
-		_ = checks.Update(id, last.Status, last.Output) // fails if the check was deleted
-	}
+	checks.Set(r.allChecks())
+	r.restoreResults()
+	r.mu.Unlock()
 	r.Refresh()
 }
 
 // Configure replaces the services and node checks of the configuration files. They win over registered ones with the same ID,
-// which are deleted.
-func (r *Registry) Configure(services []definition.Service, checks []definition.Check) {
-	_ = r.apply(func() error { // never fails
+// which are deleted. After Start, Config.Admit can refuse the change.
+func (r *Registry) Configure(services []definition.Service, checks []definition.Check) error {
+	err := r.apply(func() error {
+		before := r.all()
 		r.configured = make(map[string]definition.Service, len(services))
 		r.nodeChecks = checks
 		for _, s := range services {
@@ -128,25 +144,65 @@ func (r *Registry) Configure(services []definition.Service, checks []definition.
 				r.registered[id] = s
 			}
 		}
-		return nil
+		return r.admit(before)
 	})
+	if errors.Is(err, atomicfile.ErrNotSaved) {
+		return nil // the configuration files have this change
+	}
+	return err
 }
 
-// apply changes the registry, saves it, and publishes the result.
+// apply makes a change and saves it. If only the save fails, the change stays in effect, so that a
+// host with a full disk can be taken out of traffic. The error then wraps atomicfile.ErrNotSaved.
 func (r *Registry) apply(change func() error) error {
-	r.mu.Lock()
-	if err := change(); err != nil {
-		r.mu.Unlock()
+	r.files.mu.Lock()
+	defer r.files.mu.Unlock()
+	if err := r.commit(change); err != nil || r.checks == nil {
 		return err
 	}
-	r.save()
-	checks := r.allChecks()
-	r.mu.Unlock()
-	if r.checks != nil {
-		r.checks.Set(checks)
-		r.Refresh()
+	return r.save()
+}
+
+// commit changes the settings and the running checks together, and publishes the result. No reader
+// sees one without the other. After an error, nothing has changed.
+func (r *Registry) commit(change func() error) error {
+	r.publishing.Lock()
+	defer r.publishing.Unlock()
+	r.mu.Lock()
+	before := r.clone()
+	err := change()
+	if err != nil {
+		r.settings = before
+	} else if r.checks != nil {
+		r.checks.Set(r.allChecks())
 	}
-	return nil
+	r.mu.Unlock()
+	if err == nil && r.checks != nil {
+		r.refresh()
+	}
+	return err
+}
+
+// admit asks whether the services can be published, if they differ from before. The caller holds mu.
+func (r *Registry) admit(before map[string]definition.Service) error {
+	if r.cfg.Admit == nil || r.checks == nil || reflect.DeepEqual(before, r.all()) {
+		return nil
+	}
+	var instances []service.Instance
+	for _, s := range r.services() {
+		instances = append(instances, s.Instance)
+	}
+	return r.cfg.Admit(instances)
+}
+
+// renew restarts the time of ttl checks that are registered again as healthy. Some clients do that
+// instead of reporting.
+func (r *Registry) renew(checks ...definition.Check) {
+	for _, c := range checks {
+		if healthy(c.Status) {
+			r.checks.Renew(c.ID)
+		}
+	}
 }
 
 // Register adds a service, or replaces one with the same ID. Without replaceChecks, checks that are not in the new definition stay.
@@ -160,7 +216,8 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool) error {
 				return err
 			}
 		}
-		if !replaceChecks {
+		before, given := r.all(), s.Checks
+		if s.Checks = slices.Clone(given); !replaceChecks {
 			for _, c := range r.registered[s.ID].Checks {
 				if !slices.ContainsFunc(s.Checks, func(n definition.Check) bool { return n.ID == c.ID }) {
 					s.Checks = append(s.Checks, c)
@@ -168,6 +225,10 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool) error {
 			}
 		}
 		r.registered[s.ID] = s
+		if err := r.admit(before); err != nil {
+			return err
+		}
+		r.renew(given...)
 		return nil
 	})
 }
@@ -211,9 +272,19 @@ func (r *Registry) order(id string, change func(*state)) error {
 	})
 }
 
-// UpdateCheck sets the status of a check with a TTL.
+// UpdateCheck sets the status of a check with a TTL, and saves it.
 func (r *Registry) UpdateCheck(id string, status service.Status, output string) error {
-	return r.checks.Update(id, status, output)
+	r.files.mu.Lock()
+	defer r.files.mu.Unlock()
+	if err := r.checks.Update(id, status, output); err != nil {
+		return err
+	}
+	if r.files.reports[id].Status == status {
+		r.saveHeartbeat()
+		return nil
+	}
+	r.Refresh()
+	return r.save()
 }
 
 // service finds a definition. The caller holds mu, as for all methods below but Refresh, Services and Expire.
@@ -244,21 +315,23 @@ func (r *Registry) allChecks() []definition.Check {
 
 // Expire deletes services whose check has been critical for longer than their definition allows.
 func (r *Registry) Expire(now time.Time) {
-	results := r.checks.Results()
-	r.mu.Lock()
-	var gone []string
-	for _, c := range r.allChecks() {
-		_, registered := r.registered[c.ServiceID]
-		result := results[c.ID]
-		if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 &&
-			result.Status == service.Critical && !result.Since.IsZero() && now.Sub(result.Since) > limit {
-			gone = append(gone, c.ServiceID)
+	// A failed save is logged and repeated.
+	_ = r.apply(func() error {
+		before := len(r.registered)
+		for _, c := range r.results() {
+			_, registered := r.registered[c.ServiceID]
+			if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 &&
+				c.Result.Status == service.Critical && !c.Since.IsZero() && now.Sub(c.Since) > limit {
+				delete(r.registered, c.ServiceID)
+				delete(r.states, c.ServiceID)
+				r.cfg.Log.Warn("deregistered a service whose check stayed critical", "service", c.ServiceID)
+			}
 		}
-	}
-	r.mu.Unlock()
-	for _, id := range slices.Compact(gone) {
-		if r.Deregister(id) == nil {
-			r.cfg.Log.Warn("deregistered a service whose check stayed critical", "service", id)
+		if len(r.registered) == before {
+			return errUnchanged
 		}
-	}
+		return nil
+	})
 }
+
+var errUnchanged = errors.New("nothing to change")

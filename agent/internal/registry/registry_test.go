@@ -38,6 +38,17 @@ func (f *fakeChecks) Update(id string, status service.Status, output string) err
 	return nil
 }
 
+func (f *fakeChecks) Renew(string) {}
+
+func (f *fakeChecks) Restore(id string, last check.Result) { f.results[id] = last }
+
+func (r *rig) configure(t *testing.T, services []definition.Service, checks []definition.Check) {
+	t.Helper()
+	if err := r.Configure(services, checks); err != nil {
+		t.Fatal(err)
+	}
+}
+
 type rig struct {
 	*Registry
 	checks    *fakeChecks
@@ -82,7 +93,7 @@ func web(id string, checks ...string) definition.Service {
 func TestRegistry(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, filepath.Join(t.TempDir(), "services.json"))
-	r.Configure([]definition.Service{web("file")}, []definition.Check{{ID: "disk", Name: "disk", Status: service.Passing}})
+	r.configure(t, []definition.Service{web("file")}, []definition.Check{{ID: "disk", Name: "disk", Status: service.Passing}})
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -106,14 +117,14 @@ func TestRegistry(t *testing.T) {
 		{"maintenance", func() { must(r.Maintenance("w1", true, "upgrade")) }, "file passing 200; w1 maintenance 200 (upgrade); "},
 		{"drain of the node", func() { must(r.Drain("", true)) }, "file passing 200 drain; w1 maintenance 200 drain (upgrade); "},
 		{"back", func() { must(r.Drain("", false)); must(r.Maintenance("w1", false, "")) }, "file passing 200; w1 passing 200; "},
-		{"registered again: other checks stay, and a new one does not interrupt the service", func() { must(r.Register(web("w1", "c"), false)) },
-			"file passing 200; w1 passing 200; "},
+		{"registered again: other checks stay, and a new one counts with its initial status", func() { must(r.Register(web("w1", "c"), false)) },
+			"file passing 200; w1 critical 200 (c: no result yet); "},
 		{"the new one fails", func() { r.result("c", service.Critical) }, "file passing 200; w1 critical 200 (c: it is critical); "},
 		{"registered again: other checks go", func() { must(r.Register(web("w1", "a"), true)) }, "file passing 200; w1 passing 200; "},
-		{"reload", func() { r.Configure([]definition.Service{web("other")}, nil) }, "other passing 200; w1 passing 200; "},
+		{"reload", func() { r.configure(t, []definition.Service{web("other")}, nil) }, "other passing 200; w1 passing 200; "},
 		{"deregistered", func() { must(r.Deregister("w1")) }, "other passing 200; "},
 		{"leave", r.Close, ""},
-		{"nothing after that", func() { r.Republish(); must(r.Register(web("w2"), false)) }, ""},
+		{"nothing after that", func() { r.Refresh(); must(r.Register(web("w2"), false)) }, ""},
 	} {
 		step.do()
 		if r.published != step.want {
@@ -148,7 +159,7 @@ func TestCheckIDs(t *testing.T) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
-	r.Configure([]definition.Service{web("file", "a")}, nil)
+	r.configure(t, []definition.Service{web("file", "a")}, nil)
 	if got := fmt.Sprint(r.checks.ids); got != "[a b]" {
 		t.Errorf("a file has the same ID: got the checks %s, want [a b]", got)
 	}

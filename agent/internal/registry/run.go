@@ -12,11 +12,12 @@ const expireInterval = 30 * time.Second
 // Run makes the changes that depend on time until ctx ends: it deregisters services, ends damping
 // and keep_critical, and resolves host names. Call it after Start.
 func (r *Registry) Run(ctx context.Context) {
-	var resolving sync.WaitGroup
-	defer resolving.Wait()
+	var running sync.WaitGroup
+	defer running.Wait()
 	if r.cfg.Resolve != nil {
-		resolving.Go(func() { r.resolveHosts(ctx) })
+		running.Go(func() { r.resolveHosts(ctx) })
 	}
+	running.Go(func() { r.keepResults(ctx) })
 	expire := time.NewTicker(expireInterval)
 	defer expire.Stop()
 	for {

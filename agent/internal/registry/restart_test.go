@@ -1,0 +1,283 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/atomicfile"
+	"github.com/gossip/gossip/agent/internal/check"
+	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// node is a registry with real checks and files, in virtual time.
+type node struct {
+	*Registry
+	t     *testing.T
+	dir   string
+	crash func()
+
+	lock      sync.Mutex
+	instances []service.Instance
+	statuses  map[service.Status]bool // published since the start
+}
+
+// The check polled passes within a second.
+const (
+	polled     = `{"name":"web","port":80,"check":{"alias_service":"other"}}`
+	ttl        = `{"name":"web","port":80,"check":{"ttl":"10m"}}`
+	passingTTL = `{"name":"web","port":80,"check":{"ttl":"10m","status":"passing"}}`
+	unchecked  = `{"name":"web","port":80}`
+)
+
+func onNode(t *testing.T, name string, test func(*node)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		synctest.Test(t, func(t *testing.T) {
+			n := &node{t: t, dir: filepath.Join(t.TempDir(), "data")}
+			n.must(os.Mkdir(n.dir, 0o700))
+			n.start()
+			defer func() { n.crash() }()
+			test(n)
+		})
+	})
+}
+
+func (n *node) must(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Error(err)
+	}
+}
+
+func (n *node) start() {
+	n.statuses = map[service.Status]bool{}
+	log := hclog.NewNullLogger()
+	r := New(Config{Path: filepath.Join(n.dir, "services.json"), Before: n.instances, Log: log, Publish: func(list []service.Instance) {
+		n.lock.Lock()
+		defer n.lock.Unlock()
+		n.instances = list
+		for _, i := range list {
+			n.statuses[i.Status] = true
+		}
+	}})
+	runner := check.New(check.Config{
+		Log: log, Changed: func(string, check.Result) { r.Refresh() },
+		Alias: func(string) service.Status { return service.Passing },
+	})
+	n.must(r.Configure(nil, nil))
+	r.Start(runner)
+	ctx, cancel := context.WithCancel(n.t.Context())
+	go r.Run(ctx)
+	n.Registry, n.crash = r, func() {
+		cancel()
+		n.must(runner.Stop(n.t.Context()))
+		synctest.Wait()
+	}
+}
+
+func (n *node) restartAfter(down time.Duration) {
+	n.crash()
+	time.Sleep(down)
+	n.start()
+}
+
+func (n *node) register(text string) error {
+	var object map[string]any
+	n.must(json.Unmarshal([]byte(text), &object))
+	s, err := definition.ServiceFromObject(object, true)
+	n.must(err)
+	return n.Register(s, false)
+}
+
+func (n *node) report(status service.Status) error { return n.UpdateCheck("service:web", status, "") }
+
+func (n *node) write(file, content string) {
+	n.must(os.WriteFile(filepath.Join(n.dir, file), []byte(content), 0o600))
+}
+
+// is checks the published status of the only instance.
+func (n *node) is(want service.Status) {
+	n.t.Helper()
+	synctest.Wait()
+	n.lock.Lock()
+	defer n.lock.Unlock()
+	if len(n.instances) != 1 || n.instances[0].Status != want {
+		n.t.Errorf("got %+v, want one %s instance", n.instances, want)
+	}
+}
+
+// always checks every publication since the start.
+func (n *node) always(want service.Status) {
+	n.t.Helper()
+	synctest.Wait()
+	n.lock.Lock()
+	defer n.lock.Unlock()
+	if len(n.statuses) != 1 || !n.statuses[want] {
+		n.t.Errorf("published %v, want only %s", n.statuses, want)
+	}
+}
+
+func TestConcurrentRegistrations(t *testing.T) {
+	onNode(t, "ttl", func(n *node) {
+		var clients sync.WaitGroup
+		for i := range 32 {
+			clients.Go(func() {
+				n.must(n.register(fmt.Sprintf(`{"name":"s%d","check":{"ttl":"1m"}}`, i)))
+				n.must(n.UpdateCheck(fmt.Sprint("service:s", i), service.Critical, ""))
+			})
+		}
+		clients.Wait()
+		n.always(service.Critical)
+		if n.restartAfter(0); len(n.Checks()) != 32 {
+			n.t.Errorf("%d of 32 checks are saved", len(n.Checks()))
+		}
+	})
+}
+
+func TestChangeOfRunningService(t *testing.T) {
+	for name, tt := range map[string]struct {
+		first, then string
+		want        service.Status
+	}{
+		"new check":          {unchecked, polled, service.Critical},
+		"new critical check": {unchecked, strings.Replace(polled, `"}}`, `","status":"critical"}}`, 1), service.Critical},
+		"new ttl check":      {unchecked, ttl, service.Critical},
+		"new passing check":  {unchecked, passingTTL, service.Passing},
+		"same check":         {polled, polled, service.Passing},
+		"another type":       {polled, ttl, service.Critical},
+	} {
+		onNode(t, name, func(n *node) {
+			n.must(n.register(tt.first))
+			time.Sleep(time.Second)
+			n.is(service.Passing)
+			n.must(n.register(tt.then))
+			n.is(tt.want)
+		})
+	}
+	onNode(t, "registration renews the ttl", func(n *node) {
+		for range 3 {
+			n.must(n.register(passingTTL))
+			time.Sleep(9 * time.Minute)
+		}
+		n.always(service.Passing)
+		n.must(n.report(service.Critical))
+		n.must(n.register(passingTTL))
+		n.is(service.Critical)
+	})
+}
+
+func TestStatusAfterCrash(t *testing.T) {
+	for name, tt := range map[string]struct {
+		service string
+		down    time.Duration
+		want    service.Status
+	}{
+		"short":       {polled, time.Minute, service.Passing},
+		"long":        {polled, 91 * time.Second, service.Critical},
+		"no checks":   {unchecked, time.Hour, service.Passing},
+		"within ttl":  {passingTTL, 4 * time.Minute, service.Passing},
+		"ttl expired": {passingTTL, 6 * time.Minute, service.Critical},
+	} {
+		onNode(t, name, func(n *node) {
+			n.must(n.register(tt.service))
+			time.Sleep(5*time.Minute + 29*time.Second)
+			n.restartAfter(tt.down)
+			n.always(tt.want)
+		})
+	}
+	onNode(t, "deadline of the last report", func(n *node) {
+		n.must(n.register(ttl))
+		n.must(n.report(service.Passing))
+		time.Sleep(5*time.Minute + time.Second)
+		n.must(n.report(service.Passing))
+		n.restartAfter(9 * time.Minute)
+		time.Sleep(59 * time.Second)
+		n.always(service.Passing)
+		time.Sleep(time.Second)
+		n.is(service.Critical)
+	})
+	for _, content := range []string{"", `{"checks":{"service:web":{"service":"web","type":"ttl","status":"passing","expires":"2100-01-01T00:00:00Z"}}}`} {
+		onNode(t, "power failure", func(n *node) {
+			n.must(n.register(passingTTL))
+			n.must(n.report(service.Critical))
+			n.crash()
+			n.write("checks.json", content)
+			n.start()
+			n.always(service.Critical)
+		})
+	}
+	onNode(t, "file of a release without deadlines", func(n *node) {
+		n.must(n.register(ttl))
+		n.crash()
+		n.write("services.json", `{"services":{"web":{"id":"web","name":"web","checks":[{"id":"service:web","service_id":"web",
+			"status":"critical","type":"ttl","ttl":600000000000,"output_max_size":4096}]}},"reports":{"service:web":{"status":"passing"}}}`)
+		n.restartAfter(time.Hour)
+		n.always(service.Passing)
+	})
+}
+
+func TestUnusableFiles(t *testing.T) {
+	onNode(t, "failed save", func(n *node) {
+		synctest.Wait()
+		n.must(os.Remove(n.dir))
+		for i, err := range []error{
+			n.register(ttl), n.report(service.Warning), n.report(service.Warning), n.Drain("", true),
+			n.Maintenance("web", true, ""), n.register(`{"name":"db"}`), n.Deregister("db"),
+		} {
+			if !errors.Is(err, atomicfile.ErrNotSaved) {
+				n.t.Errorf("change %d: got %v", i, err)
+			}
+		}
+		time.Sleep(5 * time.Second)
+		n.is(service.Maintenance)
+		n.must(os.Mkdir(n.dir, 0o700))
+		time.Sleep(2 * time.Second)
+		n.restartAfter(0)
+		n.always(service.Maintenance)
+	})
+	onNode(t, "damaged", func(n *node) {
+		n.must(n.register(unchecked))
+		n.crash()
+		n.write("services.json", "{")
+		n.start()
+		if data, err := os.ReadFile(n.cfg.Path + ".damaged"); string(data) != "{" || len(n.instances) > 0 {
+			n.t.Errorf("kept %q, %v; still published: %v", data, err, n.instances)
+		}
+	})
+	onNode(t, "newer", func(n *node) {
+		n.crash()
+		n.write("checks.json", `{"format":2}`)
+		if err := CheckFile(n.cfg.Path); err == nil || !strings.Contains(err.Error(), "checks.json") {
+			n.t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestAdmit(t *testing.T) {
+	onNode(t, "refusal changes nothing", func(n *node) {
+		n.must(n.register(ttl))
+		full := errors.New("full")
+		n.cfg.Admit = func(list []service.Instance) error { return fmt.Errorf("%w: %d", full, len(list)) }
+		for _, err := range []error{n.register(`{"name":"db"}`), n.Configure([]definition.Service{web("web"), web("db")}, nil)} {
+			if fmt.Sprint(err) != "full: 2" {
+				n.t.Errorf("got %v", err)
+			}
+		}
+		n.must(errors.Join(n.register(ttl), n.Configure(nil, nil), n.report(service.Warning)))
+		n.is(service.Warning)
+		n.restartAfter(0)
+		n.is(service.Warning)
+	})
+}

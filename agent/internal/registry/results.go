@@ -1,0 +1,138 @@
+package registry
+
+import (
+	"context"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/check"
+	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+const (
+	// Results are saved at least every resultsInterval, so that their age is known after a crash.
+	// Older ones than maxResultAge say nothing about a service.
+	resultsInterval = 30 * time.Second
+	maxResultAge    = time.Minute + resultsInterval
+	// savePause is the minimum time between two saves that no client waits for.
+	savePause = 250 * time.Millisecond
+	// Above this rate a second, reports without a new status are saved in the background.
+	heartbeatRate, heartbeatBurst = 10, 50
+)
+
+// savedResults is the content of the file of results.
+type savedResults struct {
+	Format int                    `json:"format"`
+	Time   time.Time              `json:"time"`
+	Checks map[string]savedResult `json:"checks"` // by ID
+}
+
+type savedResult struct {
+	Service   string         `json:"service,omitempty"`
+	Type      string         `json:"type"`
+	Status    service.Status `json:"status"`
+	Output    string         `json:"output,omitempty"`
+	Since     time.Time      `json:"since,omitzero"`
+	Expires   time.Time      `json:"expires,omitzero"`
+	Successes int            `json:"successes,omitempty"`
+	Failures  int            `json:"failures,omitempty"`
+}
+
+// saveResults writes the file of results. A failure is logged and repeated, but fails no request:
+// results that are not saved expire. The caller holds files.mu.
+func (r *Registry) saveResults(checks []Check) {
+	content := savedResults{formatVersion, time.Now(), make(map[string]savedResult, len(checks))}
+	for _, c := range checks {
+		if c.Type != definition.TypeTTL { // the next run replaces it
+			c.Output = check.Shorten(c.Output, maxOutput)
+		}
+		content.Checks[c.ID] = savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures}
+	}
+	_ = write(&r.files.results, content, len(checks) == 0)
+}
+
+// saveHeartbeat saves the new deadline of a ttl check. The caller holds files.mu.
+func (r *Registry) saveHeartbeat() {
+	if r.cfg.Path != "" && r.files.heartbeats.Take(time.Now(), 1) {
+		r.saveResults(r.Checks())
+	} else {
+		r.saveSoon()
+	}
+}
+
+func (r *Registry) saveSoon() {
+	select {
+	case r.files.due <- struct{}{}:
+	default:
+	}
+}
+
+// keepResults saves the results after changes, and at intervals, until ctx ends.
+func (r *Registry) keepResults(ctx context.Context) {
+	if r.cfg.Path == "" {
+		return
+	}
+	tick := time.NewTicker(resultsInterval)
+	defer tick.Stop()
+	due := r.files.due
+	var paused <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-paused:
+			due = r.files.due
+			continue
+		case <-due:
+			due, paused = nil, time.After(savePause)
+		case <-tick.C:
+		}
+		r.files.mu.Lock()
+		_ = r.save() // logged and repeated
+		r.files.mu.Unlock()
+	}
+}
+
+// restoreResults gives the checks their results of the last run. The caller holds mu.
+func (r *Registry) restoreResults() {
+	previous := r.files.previous
+	r.resumed = map[string]bool{}
+	if r.files.previous = nil; previous == nil {
+		// Earlier releases did not save results. An upgrade must not interrupt services.
+		for _, c := range r.allChecks() {
+			r.resumed[c.ID] = c.Type != definition.TypeTTL
+		}
+		for id, last := range r.files.reports {
+			_ = r.checks.Update(id, last.Status, last.Output) // fails if the check was deleted
+		}
+		return
+	}
+	now := time.Now()
+	recent := now.Sub(previous.Time).Abs() <= maxResultAge
+	for _, c := range r.allChecks() {
+		last, found := previous.Checks[c.ID]
+		if !recent { // what was published is as old
+			if delete(r.last, c.ServiceID); c.ServiceID == "" {
+				clear(r.last)
+			}
+		}
+		if found && (last.Service != c.ServiceID || last.Type != c.Type) {
+			continue
+		}
+		ttl := c.Type == definition.TypeTTL
+		if report, ok := r.files.reports[c.ID]; ok && ttl && (!found || report.Status.Worse(last.Status)) {
+			last.Status, last.Output, last.Since, found = report.Status, report.Output, now, true // after a power failure
+		}
+		if !found || !recent && !ttl {
+			continue
+		}
+		if last.Status == service.Critical && !last.Since.IsZero() {
+			last.Since = now // the time without an agent does not count for deregistration
+		}
+		r.resumed[c.ID] = !ttl
+		r.checks.Restore(c.ID, check.Result{
+			Status: last.Status, Output: last.Output, Since: last.Since, Expires: last.Expires,
+			Successes: last.Successes, Failures: last.Failures,
+		})
+	}
+}
