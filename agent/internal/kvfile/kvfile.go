@@ -161,7 +161,7 @@ func (f *File) setAside(damage error) error {
 // Run writes changes until ctx ends. Then it writes the rest and closes the file.
 func (f *File) Run(ctx context.Context) {
 	retry := firstRetry
-	for f.watcher.Wait(ctx) == nil {
+	for ctx.Err() == nil && f.watcher.Wait(ctx) == nil { // Wait ignores ctx while changes are unsaved
 		select {
 		case <-time.After(batchDelay):
 		case <-f.hurry:

@@ -138,3 +138,13 @@ func TestDamage(t *testing.T) {
 		}
 	}
 }
+
+func TestStopWithUnsavedEntries(t *testing.T) {
+	t.Parallel()
+	o := open(t, filepath.Join(t.TempDir(), "missing", "kv.db"))
+	o.put(t, 1)
+	if o.Flush(t.Context()) == nil {
+		t.Fatal("saved into a folder that does not exist")
+	}
+	o.stop() // must not retry forever
+}
