@@ -3,21 +3,22 @@ package zone
 // maxAliases is how many aliases inside the zone one query follows. They may form a loop.
 const maxAliases = 8
 
-// followAlias replaces aliases for names of this server by the addresses of the first name that has
-// any. Forwarders such as dnsmasq do not follow a CNAME record themselves. budget is how many more
-// names may be looked up.
-func (z *Zone) followAlias(r Result, t Type, budget *int) Result {
+// follow replaces aliases for names of this server by the addresses of the first name that has any.
+// Forwarders such as dnsmasq do not follow a CNAME record themselves.
+func (z *Zone) follow(r Result, t Type, aliases *int) Result {
+	if r.Answer == nil || r.Answer.Type != TypeCNAME {
+		return r
+	}
+	if aliases == nil {
+		aliases = new(int)
+	}
 	result := Result{NoData, r.Zone, nil}
 	for _, name := range r.Answer.Names {
 		wire, err := ParseName(name)
-		if *budget--; err != nil || *budget < 0 {
+		if *aliases++; err != nil || *aliases > maxAliases {
 			break
 		}
-		next := z.lookup(wire, t)
-		if next.isAlias() {
-			next = z.followAlias(next, t, budget)
-		}
-		switch next.Outcome {
+		switch next := z.lookup(wire, t, aliases); next.Outcome {
 		case Success:
 			return Result{Success, r.Zone, next.Answer.through(r.Answer)}
 		case Refused:
@@ -29,8 +30,6 @@ func (z *Zone) followAlias(r Result, t Type, budget *int) Result {
 	}
 	return result
 }
-
-func (r Result) isAlias() bool { return r.Answer != nil && r.Answer.Type == TypeCNAME }
 
 // through returns the records as an answer in place of an alias: they are not valid for longer.
 func (s *RRset) through(alias *RRset) *RRset {

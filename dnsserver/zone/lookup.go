@@ -35,16 +35,10 @@ type Result struct {
 // 3.1), in upper or lower case. It returns the same set until a member in it changes, and allocates
 // only at the first use of a set. Only services with several tags, and aliases, are computed for
 // each query.
-func (z *Zone) Lookup(qname []byte, t Type) Result {
-	r := z.lookup(qname, t)
-	if r.isAlias() {
-		budget := maxAliases
-		return z.followAlias(r, t, &budget)
-	}
-	return r
-}
+func (z *Zone) Lookup(qname []byte, t Type) Result { return z.lookup(qname, t, nil) }
 
-func (z *Zone) lookup(qname []byte, t Type) Result {
+// lookup is Lookup with the number of aliases that the query has followed; nil means none.
+func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 	var buf [maxName]byte
 	k, ok := parseKey(qname, &buf)
 	if !ok {
@@ -52,7 +46,7 @@ func (z *Zone) lookup(qname []byte, t Type) Result {
 	}
 	in := z.zoneFor(k)
 	if in == nil {
-		return z.lookupAlt(bytes.Clone(k), t) // a copy, so that the buffer stays on the stack
+		return z.follow(z.lookupAlt(bytes.Clone(k), t), t, aliases) // a copy, so that the buffer stays on the stack
 	}
 	rel := k[len(in.origin.key):]
 	n, ok, below := in.names.find(rel)
@@ -62,10 +56,12 @@ func (z *Zone) lookup(qname []byte, t Type) Result {
 	case z.trust == NotReady:
 		return Result{Unready, in, nil}
 	case !ok:
-		return z.lookupMissing(in, rel, below, t)
+		return z.follow(z.lookupMissing(in, rel, below, t), t, aliases)
 	}
-	if set := n.answer(t); set != nil {
+	if set := n.answer(t); set != nil && set.Type != TypeCNAME {
 		return Result{Success, in, set}
+	} else if set != nil {
+		return z.follow(Result{Success, in, set}, t, aliases)
 	}
 	if z.trust == Doubtful && n.hasNoMembers() {
 		return Result{Unsure, in, nil}
