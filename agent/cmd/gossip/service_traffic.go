@@ -64,7 +64,8 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 		self.Registered = append(self.Registered, s.Instance)
 	}
 	if i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == stats["agent"]["name"] }); i >= 0 {
-		self.Status, members = members[i].Status, slices.Delete(members, i, i+1)
+		self.Status = members[i].Status
+		members = slices.Delete(members, i, i+1)
 	}
 	list := decideServices(append(members, self), "")[:len(own)]
 	for i := range list {
