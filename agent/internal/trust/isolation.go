@@ -74,10 +74,13 @@ func (p *peer) refuse(now time.Time) {
 // Closed records that the host of a member closed an idle connection, as it does when the agent ends.
 func (t *Tracker) Closed(now time.Time) { t.closed = now }
 
+// watchDelay is how long after a join the idle connection may still be missing.
+const watchDelay = time.Second
+
 // agentsEnded reports whether refusals since the last sign of life mean that agents have ended, and
-// not that a firewall rejects this agent. Before any contact there is no evidence of a firewall.
+// not that a firewall rejects this agent. Right after a join there is no evidence of a firewall.
 func (t *Tracker) agentsEnded() bool {
-	return t.contact.IsZero() || t.contact.Sub(t.closed) < t.cfg.Quiet
+	return t.contact.Sub(t.joined) < watchDelay || t.contact.Sub(t.closed) < t.cfg.Quiet
 }
 
 // updateIsolation decides whether this agent is isolated.

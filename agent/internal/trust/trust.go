@@ -36,6 +36,7 @@ type Tracker struct {
 	contact  time.Time // last sign of life of another member
 	refused  time.Time // last refusal by another member's host
 	awake    time.Time // silence before this time does not count
+	joined   time.Time // when the first other member appeared
 	closed   time.Time // when a host last closed the watch connection
 	impaired time.Time // when this agent was last overloaded, paused or isolated
 	ticked   time.Time
@@ -159,7 +160,7 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 		return
 	}
 	if t.visible+t.failed == 0 {
-		t.awake = now // there was no other member to hear
+		t.awake, t.joined = now, now // there was no other member to hear
 	}
 	t.count(was, -1)
 	t.count(is, 1)

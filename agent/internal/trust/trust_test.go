@@ -137,6 +137,12 @@ func TestIsolated(t *testing.T) {
 			w.set(1, 4, view.StatusFailed)
 			w.pass(time.Hour, false)
 		}, true, "any of 4 other members since 12:01:00"},
+		{"all agents were killed before one was watched", 3, func(w *world) {
+			w.t.Refused(w.now, addr(1))
+			w.t.Refused(w.now, addr(2))
+			w.set(1, 2, view.StatusFailed)
+			w.pass(time.Minute, false)
+		}, false, ""},
 		{"all agents were killed", 5, func(w *world) {
 			w.pass(time.Minute, true)
 			w.t.Closed(w.now)
