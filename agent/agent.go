@@ -2,30 +2,28 @@ package agent
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frontend"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/life"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/receipt"
 	"github.com/gossip/gossip/agent/internal/registry"
-	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/syslog"
 )
 
@@ -62,8 +60,7 @@ type Agent struct {
 	logs  *logs.Log
 	log   hclog.Logger
 
-	cluster         *cluster.Cluster
-	startedServices atomic.Pointer[registry.Registry] // for requests of peers, which may arrive earlier
+	cluster *cluster.Cluster
 
 	pipeline  *event.Pipeline
 	events    *event.Log
@@ -72,13 +69,9 @@ type Agent struct {
 	kv        *entries.Store
 	catalog   *catalog.Catalog
 	services  *registry.Registry // of this agent
-	rpc       *rpc.Server
-	rpcAddr   string
+	backend   *backend.Backend
+	frontend  *frontend.Frontend
 	checkRuns func() uint64
-	httpAddr  net.Addr // nil: no HTTP
-	httpsAddr net.Addr // nil: no HTTPS
-	access    *access.Guard
-	tls       *tls.Config       // nil: no TLS
 	dns       *dnsbridge.Bridge // nil if off
 	syslog    *syslog.Feed      // nil if off
 
@@ -110,7 +103,7 @@ func New(cfg Config, opts Options) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{
-		cfg: cfg, settings: cfg, opts: opts,
+		cfg: cfg, settings: cfg, opts: opts, frontend: new(frontend.Frontend),
 		life: life.New(context.Background()), done: make(chan struct{}), receipts: receipt.NewStore(0),
 		logs: logs.New(logs.Options{Level: level, Format: logs.Format(cfg.LogFormat), Output: opts.LogOutput, Hold: opts.HoldLog}),
 	}
@@ -132,7 +125,7 @@ func (a *Agent) Logger(name string) hclog.Logger { return a.logs.Logger(name) }
 
 // RPCAddr returns the address of the RPC listener, with the port that the kernel chose if it was 0.
 // It is "" before Start.
-func (a *Agent) RPCAddr() string { return a.rpcAddr }
+func (a *Agent) RPCAddr() string { return a.frontend.RPCAddr() }
 
 // BindAddr returns the address at which gossip listens, with the port that the kernel chose if it
 // was 0. It may be 0.0.0.0; GossipAddr is the advertised address.
@@ -153,3 +146,9 @@ func (a *Agent) DNSAddr() string {
 
 // JoinedAtStart returns how many members start_join reached.
 func (a *Agent) JoinedAtStart() int { return a.joined }
+
+// HTTPAddr returns the address of the HTTP server, or nil if there is none.
+func (a *Agent) HTTPAddr() net.Addr { return a.frontend.HTTPAddr() }
+
+// WebPage returns the address of the web page, or "" if there is none.
+func (a *Agent) WebPage() string { return a.frontend.WebPage() }

@@ -26,7 +26,7 @@ func (a *Agent) Check(ctx context.Context) error {
 			return fmt.Errorf("the folder of %s must exist: %w", file.setting, err)
 		}
 	}
-	if err := a.openAccess(); err != nil {
+	if err := a.openFrontend(); err != nil {
 		return err
 	}
 	if a.addrs.DNS == "" {

@@ -2,23 +2,22 @@ package agent
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/errno"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/frontend"
 	"github.com/gossip/gossip/agent/internal/handler"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/kvhandler"
-	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
-	"github.com/gossip/gossip/agent/internal/rpc"
 	"github.com/gossip/gossip/agent/internal/syslog"
 )
 
@@ -51,29 +50,14 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := registry.CheckFile(a.servicesFile()); err != nil {
 		return err
 	}
-	if err := a.startEvents(); err != nil {
-		return err
-	}
-	if err := a.openCluster(); err != nil {
-		return err
-	}
-	if err := a.openKV(); err != nil {
-		return err
+	for _, step := range []func() error{a.startEvents, a.openCluster, a.openKV} {
+		if err := step(); err != nil {
+			return err
+		}
 	}
 	a.startServices()
-	if err := a.listenCluster(); err != nil {
-		return err
-	}
-	if err := a.openAccess(); err != nil {
-		return err
-	}
-	if err := a.startRPC(); err != nil {
-		return err
-	}
-	if err := a.startDNS(); err != nil {
-		return err
-	}
-	if err := a.startHTTP(); err != nil {
+	a.openBackend()
+	if err := a.listen(); err != nil {
 		return err
 	}
 	a.joined, err = a.cluster.JoinSeeds(ctx)
@@ -159,14 +143,43 @@ func (a *Agent) openCluster() error {
 	)
 }
 
-// listenCluster opens the gossip port, after all parts exist that answer other members.
-func (a *Agent) listenCluster() error {
-	a.cluster.Handle(peer.KindReceipt, a.answerReceipt)
-	a.cluster.Handle(peer.KindUndamp, a.answerUndamp)
-	a.cluster.Handle(peer.KindHistory, a.answerHistory)
-	a.cluster.Handle(peer.KindHealth, a.answerHealth)
-	a.life.OnStop("cluster", a.cluster.Stop) // before these parts
-	return a.cluster.Listen(a.kv)
+func (a *Agent) openBackend() {
+	a.backend = backend.New(a.life, backend.Config{
+		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
+		Cluster: a.cluster, View: a.View(), Entries: a.kv, Registry: a.services, CheckRuns: a.checkRuns,
+		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs,
+	})
+	a.backend.AnswerMembers()
+}
+
+func (a *Agent) openFrontend() error {
+	f, err := frontend.New(a.life, frontend.Config{
+		Settings: a.cfg, Addrs: a.addrs, Sockets: a.host.Sockets, Backend: a.backend, Version: a.opts.Version,
+		Logs: a.logs, Quit: a.quit,
+	})
+	if err == nil {
+		a.frontend = f
+	}
+	return err
+}
+
+// listen opens the ports, after all parts exist that answer on them.
+func (a *Agent) listen() error {
+	if err := a.openFrontend(); err != nil {
+		return err
+	}
+	a.life.OnStop("cluster", a.cluster.Stop) // again, so that it stops before these parts
+	a.life.OnStop("listeners", a.frontend.Stop)
+	if err := a.cluster.Listen(a.kv); err != nil {
+		return err
+	}
+	if err := a.frontend.StartRPC(); err != nil {
+		return err
+	}
+	if err := a.startDNS(); err != nil {
+		return err
+	}
+	return a.frontend.StartHTTP(a.DNSAddr())
 }
 
 // newDNS returns the configured DNS server. It does not listen yet.
@@ -208,53 +221,7 @@ func (a *Agent) startDNS() error {
 		return err
 	}
 	a.dns = bridge
+	a.backend.SetDNS(bridge)
 	a.life.OnStop("DNS", func(context.Context) error { return bridge.Close() })
-	return nil
-}
-
-// startRPC starts the RPC listener. An RPC client can stop the agent.
-func (a *Agent) startRPC() error {
-	log := a.logs.Logger("agent.ipc")
-	l, err := a.listen(a.addrs.RPC)
-	if errors.Is(err, errno.AddrInUse) {
-		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr", a.addrs.RPC, err)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot listen for RPC: %w; choose another address with -rpc-addr", err)
-	}
-	a.rpcAddr = l.Addr().String()
-	if !a.rpcRestricted() && !isLocal(l.Addr()) {
-		log.Warn("RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
-			"addr", a.rpcAddr)
-	}
-	a.rpc = rpc.New(rpc.Config{Access: a.rpcLevel, Watch: a.access.Watch, Logger: log}, a, a.events, a.logs.Ring())
-	a.life.Go(func() {
-		if err := a.rpc.Serve(l); err != nil {
-			a.quit(fmt.Errorf("RPC listener failed: %w", err))
-		}
-	})
-	if a.addrs.RPCTLS != "" {
-		secure, err := a.openListener("RPC-TLS", a.addrs.RPCTLS)
-		if err != nil {
-			a.rpc.Close()
-			return err
-		}
-		a.life.Go(func() {
-			if err := a.rpc.Serve(tls.NewListener(secure, a.tls)); err != nil {
-				a.quit(fmt.Errorf("RPC listener with TLS failed: %w", err))
-			}
-		})
-	}
-	a.life.Go(func() {
-		select {
-		case <-a.rpc.Left():
-			a.quit(nil)
-		case <-a.life.Done():
-		}
-	})
-	a.life.OnStop("RPC", func(context.Context) error {
-		a.rpc.Close()
-		return nil
-	})
 	return nil
 }

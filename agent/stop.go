@@ -44,11 +44,3 @@ func (a *Agent) quit(reason error) {
 		close(a.done)
 	})
 }
-
-// Leave announces that this member leaves and waits for the message to spread: about a second, or
-// up to twice the broadcast timeout more if no member receives it. The agent runs until Stop.
-// Leaving twice is no error.
-func (a *Agent) Leave(ctx context.Context) error {
-	a.services.Close()
-	return a.cluster.Leave(ctx)
-}

@@ -68,7 +68,7 @@ func TestUndamp(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		b.expectActive("after three crashes", 1, 4)
-		resp, err := b.agents[nthName(0)].Undamp(t.Context(), api.UndampRequest{Node: nthName(4)})
+		resp, err := b.agents[nthName(0)].session().Undamp(t.Context(), api.UndampRequest{Node: nthName(4)})
 		if err != nil || resp.Cleared != 5 {
 			t.Fatalf("got %+v, %v", resp, err)
 		}

@@ -18,8 +18,11 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/situation"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/consulapi"
 	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/monitoring"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/webapi"
@@ -46,8 +49,13 @@ func newReaders(t *testing.T) *readers {
 	}
 	r := &readers{t: t, store: view.NewStore("n1"), zone: z}
 	r.store.SetAssessor(r)
-	r.consul, r.page = consulapi.New(consulapi.Config{View: r.store}), webapi.New(webapi.Config{View: r.store})
-	r.metrics = &monitoring.Server{Collect: func(p *monitoring.Page) { p.Traffic(r.store.Load()) }}
+	session := backend.New(t.Context(), backend.Config{View: r.store, Logs: logs.New(logs.Options{})}).As(access.Caller{Level: access.Read})
+	r.consul = consulapi.New(consulapi.Config{Open: func(access.Caller) consulapi.Backend { return session }})
+	r.page = webapi.New(func(access.Caller) webapi.Backend { return session })
+	r.metrics = &monitoring.Server{Collect: func(_ access.Caller, p *monitoring.Page) error {
+		p.Traffic(r.store.Load())
+		return nil
+	}}
 	return r
 }
 

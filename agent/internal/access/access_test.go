@@ -44,7 +44,7 @@ func TestTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	for secret, want := range map[string]Level{"": Read, reader: Read, operator: Operate, "rpc-secret": Operate, reader + "x": None, "grafana": None} {
-		if got := g.Level(Client{Token: secret, Local: true}); got != want {
+		if got := g.Caller(Client{Token: secret, Local: true}).Level; got != want {
 			t.Errorf("level of %.4q...: got %v, want %v", secret, got, want)
 		}
 	}
@@ -53,8 +53,8 @@ func TestTokens(t *testing.T) {
 func TestNoTokens(t *testing.T) {
 	t.Parallel()
 	g, err := New(Config{Default: Operate})
-	if err != nil || g.Level(Client{Token: "", Local: true}) != Operate || g.Level(Client{Token: "any", Local: true}) != Operate || g.Level(Client{Token: "", Local: false}) != None {
-		t.Errorf("without tokens, local clients should have the default level, got %v %v", g.Level(Client{Token: "any", Local: true}), err)
+	if err != nil || g.Caller(Client{Token: "", Local: true}).Level != Operate || g.Caller(Client{Token: "any", Local: true}).Level != Operate || g.Caller(Client{Token: "", Local: false}).Level != None {
+		t.Errorf("without tokens, local clients should have the default level, got %v %v", g.Caller(Client{Token: "any", Local: true}).Level, err)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestReload(t *testing.T) {
 		}
 		time.Sleep(2 * checkInterval)
 		for range 3 {
-			if got := g.Level(Client{Token: secret, Local: true}); got != Write {
+			if got := g.Caller(Client{Token: secret, Local: true}).Level; got != Write {
 				t.Errorf("with a damaged file: got %v, want write", got)
 			}
 		}
@@ -88,7 +88,7 @@ func TestReload(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * checkInterval)
-		if got := g.Level(Client{Token: secret, Local: true}); got != None {
+		if got := g.Caller(Client{Token: secret, Local: true}).Level; got != None {
 			t.Errorf("after the deletion: got %v, want none", got)
 		}
 	})
@@ -167,7 +167,7 @@ func TestCertificates(t *testing.T) {
 		"wrong token":  {Client{TLS: verified("r"), Token: "x"}, None},
 		"not verified": {Client{TLS: &tls.ConnectionState{PeerCertificates: verified("r").VerifiedChains[0]}}, None},
 	} {
-		if got := g.Level(c.client); got != c.want {
+		if got := g.Caller(c.client).Level; got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

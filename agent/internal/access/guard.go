@@ -65,10 +65,10 @@ func New(cfg Config) (*Guard, error) {
 
 func (g *Guard) hasTokens() bool { return g.cfg.TokensFile != "" || g.cfg.Secret != "" }
 
-// Level returns the level of the client's token, else that of its certificate, else the default. An
+// Caller identifies a client by its token, else by its certificate, else as anonymous. An
 // invalid token has the level None, so that mistakes are noticed. An agent without tokens ignores
 // them, because many clients of Consul always send one.
-func (g *Guard) Level(c Client) Level {
+func (g *Guard) Caller(c Client) Caller {
 	if c.Token != "" && g.hasTokens() {
 		hash := sha256.Sum256([]byte(c.Token))
 		g.mu.Lock()
@@ -76,43 +76,45 @@ func (g *Guard) Level(c Client) Level {
 		if g.cfg.TokensFile != "" && time.Since(g.read) >= checkInterval {
 			g.reload()
 		}
-		return g.tokenLevel(hash)
+		return g.tokenCaller(hash)
 	}
-	if level, ok := g.certificateLevel(c.TLS); ok {
-		return level
+	if caller, ok := g.certificateCaller(c.TLS); ok {
+		return caller
 	}
 	if c.Local {
-		return g.cfg.Default
+		return Caller{Anonymous, g.cfg.Default}
 	}
-	return None
+	return Caller{Anonymous, None}
 }
 
-// certificateLevel returns the highest level of the names in a verified certificate.
-func (g *Guard) certificateLevel(state *tls.ConnectionState) (level Level, found bool) {
+// certificateCaller returns the name with the highest level in a verified certificate.
+func (g *Guard) certificateCaller(state *tls.ConnectionState) (caller Caller, found bool) {
 	if state == nil || len(state.VerifiedChains) == 0 {
-		return None, false
+		return Caller{}, false
 	}
 	cert := state.VerifiedChains[0][0]
 	for name, l := range g.cfg.Names {
 		if name == cert.Subject.CommonName || slices.Contains(cert.DNSNames, name) {
-			level, found = max(level, l), true
+			if !found || l > caller.Level {
+				caller, found = Caller{name, l}, true
+			}
 		}
 	}
-	return level, found
+	return caller, found
 }
 
-// tokenLevel compares hashes, so its duration reveals nothing about a token. The caller holds mu.
-func (g *Guard) tokenLevel(hash [sha256.Size]byte) Level {
+// tokenCaller compares hashes, so its duration reveals nothing about a token. The caller holds mu.
+func (g *Guard) tokenCaller(hash [sha256.Size]byte) Caller {
 	if g.cfg.Secret != "" && hash == sha256.Sum256([]byte(g.cfg.Secret)) {
-		return Operate
+		return Caller{"rpc_auth", Operate}
 	}
-	level := None
+	caller := Caller{Anonymous, None}
 	for _, t := range g.tokens {
-		if t.hash == hash {
-			level = max(level, t.Level)
+		if t.hash == hash && t.Level >= caller.Level {
+			caller = Caller{t.Name, t.Level}
 		}
 	}
-	return level
+	return caller
 }
 
 // reload reads the file again. The caller holds mu.
@@ -163,7 +165,7 @@ func (g *Guard) checkWatches() {
 	}
 	g.reload()
 	for w := range g.watches {
-		if g.tokenLevel(w.hash) < w.level {
+		if g.tokenCaller(w.hash).Level < w.level {
 			delete(g.watches, w)
 			w.revoked()
 		}

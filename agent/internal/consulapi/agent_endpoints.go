@@ -12,32 +12,31 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/atomicfile"
-	"github.com/gossip/gossip/agent/internal/check"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/definition"
-	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
 )
 
 var agentEndpoints = map[string]endpoint{
-	"GET agent/self":                 {serve: (*Server).self},
-	"GET agent/members":              {serve: (*Server).members},
-	"GET agent/services":             {serve: (*Server).agentServices},
-	"GET agent/service/":             {serve: (*Server).agentService},
-	"GET agent/checks":               {serve: (*Server).agentChecks},
-	"GET agent/health/service/id/":   {serve: (*Server).healthByID},
-	"GET agent/health/service/name/": {serve: (*Server).healthByName},
-	"PUT agent/service/register":     {level: access.Write, serve: (*Server).register},
-	"PUT agent/service/deregister/":  {level: access.Write, serve: (*Server).deregister},
-	"PUT agent/service/maintenance/": {level: access.Write, serve: (*Server).maintenance},
-	"PUT agent/maintenance":          {level: access.Write, serve: (*Server).maintenance},
-	"PUT agent/check/register":       {level: access.Write, serve: (*Server).registerCheck},
-	"PUT agent/check/deregister/":    {level: access.Write, serve: (*Server).deregisterCheck},
-	"PUT agent/check/pass/":          {level: access.Write, serve: report(service.Passing)},
-	"PUT agent/check/warn/":          {level: access.Write, serve: report(service.Warning)},
-	"PUT agent/check/fail/":          {level: access.Write, serve: report(service.Critical)},
-	"PUT agent/check/update/":        {level: access.Write, serve: (*Server).updateCheck},
+	"GET agent/self":                 (*Server).self,
+	"GET agent/members":              (*Server).members,
+	"GET agent/services":             (*Server).agentServices,
+	"GET agent/service/":             (*Server).agentService,
+	"GET agent/checks":               (*Server).agentChecks,
+	"GET agent/health/service/id/":   (*Server).healthByID,
+	"GET agent/health/service/name/": (*Server).healthByName,
+	"PUT agent/service/register":     (*Server).register,
+	"PUT agent/service/deregister/":  (*Server).deregister,
+	"PUT agent/service/maintenance/": (*Server).maintenance,
+	"PUT agent/maintenance":          (*Server).maintenance,
+	"PUT agent/check/register":       (*Server).registerCheck,
+	"PUT agent/check/deregister/":    (*Server).deregisterCheck,
+	"PUT agent/check/pass/":          report(service.Passing),
+	"PUT agent/check/warn/":          report(service.Warning),
+	"PUT agent/check/fail/":          report(service.Critical),
+	"PUT agent/check/update/":        (*Server).updateCheck,
 }
 
 // maxDefinition is the limit for the body of a registration, in bytes.
@@ -47,8 +46,8 @@ const maxDefinition = 1 << 20
 const consulVersion = "1.16.0"
 
 // self describes this agent. Prometheus, Fabio and Nomad do not start without some of the fields.
-func (s *Server) self(*query) (answer, error) {
-	snap := s.cfg.View.Load()
+func (s *Server) self(q *query) (answer, error) {
+	snap := q.view.Load()
 	m, ok := snap.Member(snap.Local)
 	if !ok {
 		return answer{}, errors.New("the agent is starting")
@@ -58,7 +57,11 @@ func (s *Server) self(*query) (answer, error) {
 		port, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
 		addrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
 	}
-	coord, _ := s.cfg.Backend.Coordinate(m.Name) // without one, all numbers are 0
+	known, err := q.backend.Coordinate(m.Name) // without one, all numbers are 0
+	if err != nil {
+		return answer{}, err
+	}
+	coord := known.Coord
 	coord.Vec = notNil(coord.Vec)
 	return answer{body: map[string]any{
 		"Config": map[string]any{
@@ -73,8 +76,8 @@ func (s *Server) self(*query) (answer, error) {
 	}}, nil
 }
 
-func (s *Server) members(*query) (answer, error) {
-	members := s.cfg.View.Load().Members
+func (s *Server) members(q *query) (answer, error) {
+	members := q.view.Load().Members
 	list := make([]memberShape, len(members))
 	for i, m := range members {
 		list[i] = newMember(m)
@@ -83,7 +86,7 @@ func (s *Server) members(*query) (answer, error) {
 }
 
 // localService returns a service of this agent as it was registered. Clients compare it with what they have sent.
-func localService(r registry.Service) serviceShape {
+func localService(r backend.LocalService) serviceShape {
 	ip, _ := netip.ParseAddr(r.Address) // a host name is no address
 	s := serviceShape{
 		ID: r.ID, Service: r.Name, Tags: notNil(r.Tags), Address: r.Address, TaggedAddresses: taggedAddresses(ip, r.Port, r.TaggedAddresses),
@@ -94,9 +97,9 @@ func localService(r registry.Service) serviceShape {
 }
 
 // localCheck returns a check of this agent.
-func (s *Server) localCheck(c registry.Check, of *registry.Service) checkShape {
+func (q *query) localCheck(c backend.LocalCheck, of *backend.LocalService) checkShape {
 	shape := checkShape{
-		Node: s.cfg.View.Load().Local, CheckID: c.ID, Name: c.Name, Status: c.Result.Status, Notes: c.Notes, Output: c.Output,
+		Node: q.view.Load().Local, CheckID: c.ID, Name: c.Name, Status: c.Result.Status, Notes: c.Notes, Output: c.Output,
 		Type: c.Type, Interval: duration(c.Interval), Timeout: duration(c.Timeout), ServiceTags: []string{},
 	}
 	if of != nil && c.ServiceID != "" {
@@ -112,9 +115,13 @@ func duration(d time.Duration) string {
 	return d.String()
 }
 
-func (s *Server) agentServices(*query) (answer, error) {
+func (s *Server) agentServices(q *query) (answer, error) {
 	services := map[string]serviceShape{}
-	for _, r := range s.cfg.Services.Services() {
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
 		one := localService(r)
 		one.ContentHash = ""
 		services[r.ID] = one
@@ -123,11 +130,14 @@ func (s *Server) agentServices(*query) (answer, error) {
 }
 
 // find returns a service of this agent.
-func (s *Server) find(id string) (registry.Service, error) {
-	services := s.cfg.Services.Services()
-	i := slices.IndexFunc(services, func(r registry.Service) bool { return r.ID == id })
+func (q *query) find(id string) (backend.LocalService, error) {
+	services, err := q.backend.LocalServices()
+	if err != nil {
+		return backend.LocalService{}, err
+	}
+	i := slices.IndexFunc(services, func(r backend.LocalService) bool { return r.ID == id })
 	if i < 0 {
-		return registry.Service{}, unknown("service", id)
+		return backend.LocalService{}, unknown("service", id)
 	}
 	return services[i], nil
 }
@@ -137,18 +147,26 @@ func unknown(what, id string) error {
 }
 
 func (s *Server) agentService(q *query) (answer, error) {
-	r, err := s.find(q.arg)
+	r, err := q.find(q.arg)
 	return answer{body: localService(r)}, err
 }
 
-func (s *Server) agentChecks(*query) (answer, error) {
-	services := map[string]*registry.Service{}
-	for _, r := range s.cfg.Services.Services() {
+func (s *Server) agentChecks(q *query) (answer, error) {
+	services := map[string]*backend.LocalService{}
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
 		services[r.ID] = &r
 	}
 	checks := map[string]checkShape{}
-	for _, c := range s.cfg.Services.Checks() {
-		checks[c.ID] = s.localCheck(c, services[c.ServiceID])
+	all, err := q.backend.LocalChecks()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, c := range all {
+		checks[c.ID] = q.localCheck(c, services[c.ServiceID])
 	}
 	return answer{body: checks}, nil
 }
@@ -160,10 +178,10 @@ type localHealth struct {
 	Checks           []checkShape
 }
 
-func (s *Server) localHealth(r registry.Service) localHealth {
+func (q *query) localHealth(r backend.LocalService) localHealth {
 	h := localHealth{AggregatedStatus: r.Instance.Status, Service: localService(r), Checks: []checkShape{}}
 	for _, c := range r.Checks {
-		h.Checks = append(h.Checks, s.localCheck(c, &r))
+		h.Checks = append(h.Checks, q.localCheck(c, &r))
 	}
 	return h
 }
@@ -181,21 +199,25 @@ func healthCode(status service.Status) int {
 }
 
 func (s *Server) healthByID(q *query) (answer, error) {
-	r, err := s.find(q.arg)
+	r, err := q.find(q.arg)
 	if err != nil {
 		return answer{}, err
 	}
 	if q.values.Get("format") == "text" {
 		return answer{body: []byte(r.Instance.Status), code: healthCode(r.Instance.Status), plain: true}, nil
 	}
-	return answer{body: s.localHealth(r), code: healthCode(r.Instance.Status)}, nil
+	return answer{body: q.localHealth(r), code: healthCode(r.Instance.Status)}, nil
 }
 
 func (s *Server) healthByName(q *query) (answer, error) {
 	list, worst := []localHealth{}, service.Passing
-	for _, r := range s.cfg.Services.Services() {
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
 		if r.Name == q.arg {
-			list = append(list, s.localHealth(r))
+			list = append(list, q.localHealth(r))
 			if r.Instance.Status.Worse(worst) {
 				worst = r.Instance.Status
 			}
@@ -227,14 +249,16 @@ func readObject(q *query) (map[string]any, error) {
 // done returns the answer to a change of the registry.
 func done(what, id string, err error) (answer, error) {
 	switch {
-	case errors.Is(err, registry.ErrUnknown), errors.Is(err, check.ErrUnknown):
+	case backend.Unknown(err):
 		return answer{}, unknown(what, id)
 	case errors.Is(err, atomicfile.ErrNotSaved):
 		return answer{}, &statusError{http.StatusInternalServerError, err.Error()}
-	case errors.Is(err, check.ErrNotTTL):
+	case errors.Is(err, backend.ErrNotTTL):
 		return answer{}, &statusError{http.StatusInternalServerError, fmt.Sprintf("CheckID %q does not have associated TTL", id)}
+	case errors.Is(err, definition.ErrScripts):
+		return answer{}, badRequest("Invalid check: " + err.Error())
 	case err != nil:
-		return answer{}, badRequest(err.Error())
+		return answer{}, rejected(err)
 	}
 	return answer{}, nil
 }
@@ -253,14 +277,12 @@ func (s *Server) register(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest(err.Error())
 	}
-	if d.HasScript() && !s.cfg.EnableScripts {
-		return answer{}, badRequest("Invalid check: " + definition.ErrScripts.Error())
-	}
-	return done("service", d.ID, s.cfg.Services.Register(d, replace))
+	return done("service", d.ID, q.backend.Register(d, replace))
 }
 
 func (s *Server) deregister(q *query) (answer, error) {
-	return done("service", q.arg, s.cfg.Services.Deregister(q.arg))
+	_, err := q.backend.ServiceDeregister(q.Context(), api.ServiceDeregisterRequest{ID: q.arg})
+	return done("service", q.arg, err)
 }
 
 // maintenance takes a service, or without an ID all services of this agent, out of traffic.
@@ -276,7 +298,8 @@ func (s *Server) maintenance(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest(fmt.Sprintf("Invalid value for enable: %q", text))
 	}
-	return done("service", q.arg, s.cfg.Services.Maintenance(q.arg, on, q.values.Get("reason")))
+	_, err = q.backend.ServiceMaintenance(q.Context(), api.ServiceMaintenanceRequest{ID: q.arg, On: on, Reason: q.values.Get("reason")})
+	return done("service", q.arg, err)
 }
 
 func (s *Server) registerCheck(q *query) (answer, error) {
@@ -288,10 +311,7 @@ func (s *Server) registerCheck(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest(err.Error())
 	}
-	if c.HasScript() && !s.cfg.EnableScripts {
-		return answer{}, badRequest("Invalid check: " + definition.ErrScripts.Error())
-	}
-	if err := s.cfg.Services.RegisterCheck(c); errors.Is(err, registry.ErrUnknown) {
+	if err := q.backend.RegisterCheck(c); backend.Unknown(err) {
 		return answer{}, &statusError{http.StatusNotFound, fmt.Sprintf("ServiceID %q does not exist", c.ServiceID)}
 	} else if err != nil {
 		return done("check", c.ID, err)
@@ -300,13 +320,13 @@ func (s *Server) registerCheck(q *query) (answer, error) {
 }
 
 func (s *Server) deregisterCheck(q *query) (answer, error) {
-	return done("check", q.arg, s.cfg.Services.DeregisterCheck(q.arg))
+	return done("check", q.arg, q.backend.DeregisterCheck(q.arg))
 }
 
 // report returns an endpoint that sets the status of a ttl check.
 func report(status service.Status) func(*Server, *query) (answer, error) {
-	return func(s *Server, q *query) (answer, error) {
-		return done("check", q.arg, s.cfg.Services.UpdateCheck(q.arg, status, q.values.Get("note")))
+	return func(_ *Server, q *query) (answer, error) {
+		return q.setCheck(status, q.values.Get("note"))
 	}
 }
 
@@ -323,5 +343,10 @@ func (s *Server) updateCheck(q *query) (answer, error) {
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical}, status) {
 		return answer{}, badRequest(fmt.Sprintf("Invalid check status: '%s'", definition.Printable(update.Status)))
 	}
-	return done("check", q.arg, s.cfg.Services.UpdateCheck(q.arg, status, update.Output))
+	return q.setCheck(status, update.Output)
+}
+
+func (q *query) setCheck(status service.Status, output string) (answer, error) {
+	_, err := q.backend.CheckUpdate(q.Context(), api.CheckUpdateRequest{ID: q.arg, Status: status, Output: output})
+	return done("check", q.arg, err)
 }

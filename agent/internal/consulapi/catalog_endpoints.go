@@ -12,24 +12,24 @@ import (
 )
 
 var catalogEndpoints = map[string]endpoint{
-	"GET status/leader":       {serve: func(s *Server, _ *query) (answer, error) { return answer{body: s.address()}, nil }},
-	"GET status/peers":        {serve: func(s *Server, _ *query) (answer, error) { return answer{body: []string{s.address()}}, nil }},
-	"GET catalog/datacenters": {serve: func(*Server, *query) (answer, error) { return answer{body: []string{Datacenter}}, nil }},
-	"GET catalog/nodes":       {serve: (*Server).nodes},
-	"GET catalog/services":    {serve: (*Server).services},
-	"GET catalog/service/":    {serve: (*Server).catalogService},
-	"GET catalog/node/":       {serve: (*Server).catalogNode},
-	"GET health/service/":     {serve: (*Server).healthService},
-	"GET health/checks/":      {serve: (*Server).healthChecks},
-	"GET health/node/":        {serve: (*Server).healthNode},
-	"GET health/state/":       {serve: (*Server).healthState},
+	"GET status/leader":       func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
+	"GET status/peers":        func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
+	"GET catalog/datacenters": func(*Server, *query) (answer, error) { return answer{body: []string{Datacenter}}, nil },
+	"GET catalog/nodes":       (*Server).nodes,
+	"GET catalog/services":    (*Server).services,
+	"GET catalog/service/":    (*Server).catalogService,
+	"GET catalog/node/":       (*Server).catalogNode,
+	"GET health/service/":     (*Server).healthService,
+	"GET health/checks/":      (*Server).healthChecks,
+	"GET health/node/":        (*Server).healthNode,
+	"GET health/state/":       (*Server).healthState,
 }
 
 // joined returns an error until the agent has reached its cluster. With an empty answer, clients
 // would remove all servers. Status 500 is what Consul answers without a leader: clients keep their
 // data and try again.
-func (s *Server) joined() error {
-	if c := s.cfg.View.Load().Confidence; !c.Synced {
+func (q *query) joined() error {
+	if c := q.view.Load().Confidence; !c.Synced {
 		return &statusError{http.StatusInternalServerError, c.Distrust()}
 	}
 	return nil
@@ -37,16 +37,16 @@ func (s *Server) joined() error {
 
 // view waits until the index of a part of the catalog is above that of the query.
 func (s *Server) view(q *query, index func() uint64) (uint64, error) {
-	if err := s.joined(); err != nil {
+	if err := q.joined(); err != nil {
 		return 0, err
 	}
 	return q.block(subject{
 		index: func() uint64 {
-			s.catalog.update(s.cfg.View.Load())
+			s.catalog.update(q.view.Load())
 			return index()
 		},
 		watch: func() func(context.Context) {
-			_, newer := s.cfg.View.Watch()
+			_, newer := q.view.Watch()
 			return func(ctx context.Context) {
 				select {
 				case <-newer:
@@ -58,8 +58,8 @@ func (s *Server) view(q *query, index func() uint64) (uint64, error) {
 }
 
 // address returns the address of this agent, in place of that of a leader. Clients only test that there is one.
-func (s *Server) address() string {
-	if m, ok := s.cfg.View.Load().Member(s.cfg.View.Load().Local); ok {
+func (q *query) address() string {
+	if m, ok := q.view.Load().Member(q.view.Load().Local); ok {
 		return m.AddrPort().String()
 	}
 	return "127.0.0.1:0"

@@ -19,8 +19,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/check"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -31,40 +36,35 @@ type fixture struct {
 	*Server
 	t       testing.TB
 	view    *view.Store
-	entries *kv.Store
+	entries *entries.Store
 	members map[string]*view.Member
 }
 
-// backend writes entries without limits.
-type backend struct{ entries *kv.Store }
+// session is the real backend without a cluster.
+type session struct{ backend.Session }
 
-func (b backend) KVWrite(_ context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	for _, w := range req.Writes {
-		writes := []kv.Write{{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete}}
-		if w.Prefix {
-			writes = nil
-			b.entries.Each(w.Key, "", func(e *kv.Entry) bool {
-				writes = append(writes, kv.Write{Key: e.Key, Delete: true})
-				return true
-			})
-		}
-		if _, err := b.entries.Write(time.Now(), writes...); err != nil {
-			return api.KVWriteResponse{}, err
-		}
-	}
-	return api.KVWriteResponse{}, nil
+// alone is a network without other members.
+type alone struct{}
+
+func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Reply, error) {
+	return peer.Reply{}, peer.ErrStock
 }
 
-func (backend) UserEvent(name string, _ []byte, _ bool) error {
+func (alone) PushEntry([]byte) {}
+func (alone) EntryRoom() int   { return 1000 }
+
+func (session) UserEvent(name string, _ []byte, _ bool) error {
 	if name == "" {
 		return fmt.Errorf("no name")
 	}
 	return nil
 }
-func (backend) Coordinate(string) (api.Coordinate, bool) { return api.Coordinate{}, false }
+func (session) Coordinate(string) (api.CoordinateResponse, error) {
+	return api.CoordinateResponse{}, nil
+}
 
 func newFixture(t testing.TB) *fixture {
-	f := &fixture{t: t, view: view.NewStore("n1"), entries: kv.New(kv.Config{Writer: "n1", Limit: 8 << 20, TombstoneTTL: time.Hour}), members: map[string]*view.Member{}}
+	f := &fixture{t: t, view: view.NewStore("n1"), members: map[string]*view.Member{}}
 	f.synced(true)
 	services := registry.New(registry.Config{Publish: func(list []service.Instance) {
 		f.view.Register(map[string][]service.Instance{"n1": list})
@@ -72,7 +72,18 @@ func newFixture(t testing.TB) *fixture {
 	checks := check.New(check.Config{Log: hclog.NewNullLogger(), Changed: func(string, check.Result) { services.Refresh() }})
 	t.Cleanup(func() { _ = checks.Stop(context.Background()) })
 	services.Start(checks)
-	f.Server = New(Config{Backend: backend{f.entries}, View: f.view, Entries: f.entries, Services: services, DNSAddr: "127.0.0.1:8600", Version: "1"})
+	var err error
+	f.entries, err = entries.Open(t.Context(), entries.Config{
+		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{},
+		Now: time.Now, Log: hclog.NewNullLogger(),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.entries.Stop(context.Background()) })
+	b := backend.New(t.Context(), backend.Config{View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
+	open := func(access.Caller) Backend { return session{b.As(access.Caller{Level: access.Operate})} }
+	f.Server = New(Config{Open: open, DNSAddr: "127.0.0.1:8600", Version: "1"})
 	f.member("n1", view.StatusAlive, nil)
 	return f
 }
@@ -234,7 +245,7 @@ func TestBlocking(t *testing.T) {
 			"old index":        {fmt.Sprintf("health/service/web?index=%d", index-1), nil, 0, 0},
 			"of another agent": {fmt.Sprintf("health/service/web?index=%d", index+1e9), nil, time.Second, time.Second},
 			"a key appears": {"kv/new?index=1&wait=1m", func() {
-				_, _ = f.entries.Write(time.Now(), kv.Write{Key: "other"}, kv.Write{Key: "new", Value: []byte("x")})
+				_, _ = f.entries.Write(f.t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "other"}, {Key: "new", Value: []byte("x")}}})
 			}, 3 * time.Second, 3 * time.Second},
 		} {
 			start := time.Now()

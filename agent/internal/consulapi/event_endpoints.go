@@ -6,12 +6,11 @@ import (
 	"net/http"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/access"
 )
 
 var eventEndpoints = map[string]endpoint{
-	"PUT event/fire/":      {level: access.Operate, serve: (*Server).fire},
-	"GET coordinate/nodes": {serve: (*Server).coordinates},
+	"PUT event/fire/":      (*Server).fire,
+	"GET coordinate/nodes": (*Server).coordinates,
 }
 
 // maxPayload is above every limit for user events, whose error is better.
@@ -28,8 +27,8 @@ func (s *Server) fire(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if err := s.cfg.Backend.UserEvent(q.arg, payload, false); err != nil {
-		return answer{}, badRequest(err.Error())
+	if err := q.backend.UserEvent(q.arg, payload, false); err != nil {
+		return answer{}, rejected(err)
 	}
 	id := make([]byte, 16)
 	_, _ = rand.Read(id) // never fails
@@ -42,14 +41,18 @@ func (s *Server) fire(q *query) (answer, error) {
 	}{ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), Name: q.arg, Payload: payload, Version: 1}}, nil
 }
 
-func (s *Server) coordinates(*query) (answer, error) {
+func (s *Server) coordinates(q *query) (answer, error) {
 	type node struct {
 		Node, Segment string
 		Coord         api.Coordinate
 	}
 	list := []node{}
-	for _, m := range s.cfg.View.Load().Members {
-		if coord, ok := s.cfg.Backend.Coordinate(m.Name); ok {
+	for _, m := range q.view.Load().Members {
+		known, err := q.backend.Coordinate(m.Name)
+		if err != nil {
+			return answer{}, err
+		}
+		if coord := known.Coord; known.Ok {
 			coord.Vec = notNil(coord.Vec)
 			list = append(list, node{Node: m.Name, Coord: coord})
 		}

@@ -1,8 +1,6 @@
 package consulapi
 
 import (
-	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,17 +8,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/backend"
 )
 
 var kvEndpoints = map[string]endpoint{
-	"GET kv/":    {serve: (*Server).kvGet},
-	"PUT kv/":    {level: access.Write, serve: (*Server).kvPut},
-	"DELETE kv/": {level: access.Write, serve: (*Server).kvDelete},
+	"GET kv/":    (*Server).kvGet,
+	"PUT kv/":    (*Server).kvPut,
+	"DELETE kv/": (*Server).kvDelete,
 }
 
 // kvGet returns entries. The index also counts for entries that do not exist, so that clients can wait for them.
@@ -33,39 +29,16 @@ func (s *Server) kvGet(q *query) (answer, error) {
 		return answer{}, badRequest("Missing key name")
 	}
 	many := recurse || keys
-	index, err := q.block(subject{
-		index: func() uint64 {
-			if many {
-				return s.prefixes.index(s.cfg.Entries, q.arg)
-			}
-			if e := s.cfg.Entries.Get(q.arg); e != nil {
-				return uint64(e.Version)
-			}
-			return 1
-		},
-		watch: func() func(context.Context) {
-			w := s.cfg.Entries.Watch(q.arg)
-			w.Continue(s.cfg.Entries.Changes())
-			return func(ctx context.Context) { _ = w.Wait(ctx) } // the caller checks ctx
-		},
-	})
+	watched, err := q.backend.KVIndex(q.arg, many)
 	if err != nil {
 		return answer{}, err
 	}
-	var entries []*kv.Entry
-	if !many {
-		if e := s.cfg.Entries.Get(q.arg); e != nil && !e.Deleted {
-			entries = append(entries, e)
-		}
-	} else {
-		s.cfg.Entries.Each(q.arg, "", func(e *kv.Entry) bool {
-			if !e.Deleted && !kv.Hidden(q.arg, e.Key) {
-				entries = append(entries, e)
-			}
-			return true
-		})
+	index, err := q.block(subject{index: watched.Value, watch: watched.Watch})
+	if err != nil {
+		return answer{}, err
 	}
-	if err := s.joined(); err != nil && len(entries) == 0 {
+	entries, err := q.entries(many)
+	if err != nil {
 		return answer{}, err
 	}
 	switch {
@@ -78,7 +51,7 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	}
 	list := make([]kvShape, len(entries))
 	for i, e := range entries {
-		list[i] = kvShape{Key: e.Key, Flags: e.Flags, Value: e.Value, CreateIndex: uint64(e.Created), ModifyIndex: uint64(e.Version)}
+		list[i] = kvShape{Key: e.Key, Flags: e.Flags, Value: e.Value, CreateIndex: e.Created, ModifyIndex: e.Version}
 		if len(e.Value) == 0 {
 			list[i].Value = nil
 		}
@@ -86,44 +59,18 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	return answer{body: list, index: index}, nil
 }
 
-// prefixes has the indexes of prefixes that clients have asked for. An index is the newest version
-// below the prefix, which is the same on all agents. But an entry can arrive after a newer one of
-// another writer. Then the index must rise, too, or clients would ignore the change.
-type prefixes struct {
-	mu   sync.Mutex
-	seen map[[sha256.Size]byte]prefixState
-}
-
-type prefixState struct{ index, versions uint64 } // versions is their sum
-
-// maxPrefixes limits the memory of prefixes.
-const maxPrefixes = 16384
-
-func (p *prefixes) index(store kv.Reader, prefix string) uint64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var now prefixState
-	store.Each(prefix, "", func(e *kv.Entry) bool {
-		if !e.Deleted && !kv.Hidden(prefix, e.Key) {
-			now.versions += uint64(e.Version)
+// entries reads the entry of a request, or all below its prefix.
+func (q *query) entries(prefix bool) (all []api.Entry, err error) {
+	for req := (api.KVListRequest{Key: q.arg, Prefix: prefix}); ; req.After = all[len(all)-1].Key {
+		resp, err := q.backend.KVList(q.Context(), req)
+		if all = append(all, resp.Entries...); err != nil || !resp.More {
+			return all, err
 		}
-		return true
-	})
-	key := sha256.Sum256([]byte(prefix))
-	last, known := p.seen[key]
-	if now.versions != last.versions {
-		last.index++
 	}
-	now.index = max(last.index, uint64(store.Index(prefix)))
-	if p.seen == nil || !known && len(p.seen) >= maxPrefixes {
-		p.seen = map[[sha256.Size]byte]prefixState{}
-	}
-	p.seen[key] = now
-	return now.index
 }
 
 // keyNames returns the keys, cut behind the first separator after the prefix.
-func keyNames(entries []*kv.Entry, prefix, separator string) []string {
+func keyNames(entries []api.Entry, prefix, separator string) []string {
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
 		name := e.Key
@@ -142,12 +89,11 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 			return answer{}, &statusError{http.StatusNotImplemented, "?" + name + ": " + errSessions}
 		}
 	}
-	_, err := s.cfg.Backend.KVWrite(q.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
-	var full *kv.FullError
+	_, err := q.backend.KVWrite(q.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
 	switch {
-	case errors.Is(err, kv.ErrKey):
+	case errors.Is(err, backend.ErrKey):
 		return answer{}, badRequest(err.Error())
-	case errors.Is(err, kv.ErrValueSize), errors.As(err, &full):
+	case backend.TooLarge(err):
 		return answer{}, &statusError{http.StatusRequestEntityTooLarge, err.Error()}
 	case errors.Is(err, api.ErrWriteRate):
 		return answer{}, &statusError{http.StatusTooManyRequests, err.Error()}
@@ -169,7 +115,7 @@ func (s *Server) kvPut(q *query) (answer, error) {
 		}
 	}
 	var err error
-	if w.Value, err = readBody(q, kv.MaxValue); err != nil {
+	if w.Value, err = readBody(q, backend.MaxValue); err != nil {
 		return answer{}, err
 	}
 	return s.write(q, w)

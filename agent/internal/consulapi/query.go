@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // Times that a blocking query waits.
@@ -30,11 +33,21 @@ func (e *statusError) Error() string { return e.text }
 
 func badRequest(text string) error { return &statusError{http.StatusBadRequest, text} }
 
+// rejected returns the answer to an error of the backend that has no status of its own.
+func rejected(err error) error {
+	if access.Denied(err) {
+		return err
+	}
+	return badRequest(err.Error())
+}
+
 // query is a request with its parameters.
 type query struct {
 	*http.Request
-	values url.Values
-	arg    string // the end of the path, such as the name of a service
+	backend Backend
+	view    *view.Store
+	values  url.Values
+	arg     string // the end of the path, such as the name of a service
 
 	index uint64 // of a blocking query; 0 if it does not block
 	wait  time.Duration

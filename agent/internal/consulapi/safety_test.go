@@ -66,7 +66,7 @@ func TestIndexRisesWithLateEntry(t *testing.T) {
 	}
 	f.do(http.MethodPut, "kv/app/b", "x")
 	before := f.get("kv/app?recurse").index
-	f.entries.Merge(time.Now(), late...)
+	f.entries.Receive(late[0].Append(nil))
 	if after, again := f.get("kv/app?recurse").index, f.get("kv/app?recurse").index; after <= before || again != after {
 		t.Errorf("got the indexes %d, %d, %d; want one rise", before, after, again)
 	}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -24,40 +24,43 @@ const Prefix = "/v1/"
 // Datacenter is the name that clients see. A gossip cluster has no datacenters, and most clients expect Consul's default.
 const Datacenter = "dc1"
 
-// Backend is the agent.
+// Backend is a backend.Session.
 type Backend interface {
-	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	View() (*view.Store, error)
+	Coordinate(node string) (api.CoordinateResponse, error)
 	UserEvent(name string, payload []byte, coalesce bool) error
-	Coordinate(node string) (api.Coordinate, bool)
+	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
+	KVIndex(key string, prefix bool) (backend.EntryIndex, error)
+	LocalServices() ([]backend.LocalService, error)
+	LocalChecks() ([]backend.LocalCheck, error)
+	Register(d definition.Service, replaceChecks bool) error
+	RegisterCheck(definition.Check) error
+	DeregisterCheck(id string) error
+	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
+	ServiceMaintenance(context.Context, api.ServiceMaintenanceRequest) (api.Done, error)
+	CheckUpdate(context.Context, api.CheckUpdateRequest) (api.Done, error)
 }
 
 // Config sets up a Server.
 type Config struct {
-	Backend  Backend
-	View     *view.Store
-	Entries  kv.Reader
-	Services *registry.Registry
-	// EnableScripts allows clients to register checks that run commands on this host.
-	EnableScripts bool
-	DNSAddr       string // "" without DNS
-	Version       string // of this program
+	// Open returns the operations for a client.
+	Open    func(access.Caller) Backend
+	DNSAddr string // "" without DNS
+	Version string // of this program
 }
 
 // Server answers requests. It needs memory only after the first one. Safe for concurrent use.
 type Server struct {
-	cfg      Config
-	catalog  *catalog
-	prefixes prefixes
+	cfg     Config
+	catalog *catalog
 }
 
 // New returns a Server.
 func New(cfg Config) *Server { return &Server{cfg: cfg, catalog: newCatalog()} }
 
 // endpoint answers the requests of one path and method.
-type endpoint struct {
-	level access.Level // 0 is access.Read
-	serve func(*Server, *query) (answer, error)
-}
+type endpoint func(*Server, *query) (answer, error)
 
 // answer is a successful response.
 type answer struct {
@@ -96,10 +99,16 @@ func find(path string) (methods map[string]endpoint, arg string) {
 	return nil, ""
 }
 
-// Level returns what a request needs.
+// Level returns the level below which the backend would certainly refuse a request.
 func (s *Server) Level(r *http.Request) access.Level {
-	methods, _ := find(strings.TrimPrefix(r.URL.Path, Prefix))
-	return max(access.Read, methods[method(r)].level)
+	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	switch methods, _ := find(path); {
+	case method(r) == http.MethodGet || methods[method(r)] == nil:
+		return access.Read
+	case strings.HasPrefix(path, "event/"):
+		return access.Needs(access.Change, access.Events)
+	}
+	return access.Write
 }
 
 // method returns the method that answers a request.
@@ -128,6 +137,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		code := http.StatusInternalServerError
 		if e, ok := errors.AsType[*statusError](err); ok {
 			code = e.code
+		} else if access.Denied(err) {
+			code = http.StatusForbidden
 		}
 		if a.allow != "" {
 			w.Header().Set("Allow", a.allow)
@@ -190,7 +201,11 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	return e.serve(s, q)
+	q.backend = s.cfg.Open(access.CallerOf(r.Context()))
+	if q.view, err = q.backend.View(); err != nil { // the catalog is cached for all callers
+		return answer{}, err
+	}
+	return e(s, q)
 }
 
 // refused has the answers to requests that need a leader, by the beginning of their path. An invented answer would be worse: a

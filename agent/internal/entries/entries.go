@@ -66,6 +66,7 @@ type Store struct {
 	file     *kvfile.File // nil without a directory
 	handlers *kvhandler.Runner
 	repairer *antientropy.Repairer[string]
+	prefixes prefixes
 	restored bool      // the file had entries
 	run      uint64    // identifies this run of the agent for clients that watch
 	volatile sync.Once // for the warning that entries are only in memory

@@ -35,7 +35,8 @@ const (
 // Handler answers the requests below a path.
 type Handler interface {
 	http.Handler
-	// Level returns what a client must be allowed to do for this request.
+	// Level returns the level below which a request is rejected before its body is read. Unless that
+	// is access.None, the context of the request has the caller.
 	Level(r *http.Request) access.Level
 }
 
@@ -149,7 +150,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	default:
 		client.Local = true
 	}
-	if s.cfg.Guard.Level(client) < needs {
+	caller := s.cfg.Guard.Caller(client)
+	if caller.Level < needs {
 		http.Error(w, fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, reason), http.StatusForbidden)
 		return
 	}
@@ -163,7 +165,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if batch, ok := c.nc.(*batchConn); ok {
 		w = batchWriter{w, batch}
 	}
-	h.ServeHTTP(w, r)
+	h.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
 }
 
 // embedded reports whether a page of another site has sent the request, other than by a link. Even

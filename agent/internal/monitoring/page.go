@@ -64,8 +64,8 @@ func (p *Page) add(kind, name, help string, samples []Sample) {
 
 // Server serves /metrics, /healthz and /readyz.
 type Server struct {
-	// Collect adds the present metrics.
-	Collect func(*Page)
+	// Collect adds the present metrics, unless the caller may not read them.
+	Collect func(access.Caller, *Page) error
 	// Ready returns why the agent cannot answer questions about the cluster yet, or nil.
 	Ready func() error
 }
@@ -84,7 +84,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/metrics":
 		var p Page
-		s.Collect(&p)
+		if err := s.Collect(access.CallerOf(r.Context()), &p); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 		_, _ = w.Write(p.text.Bytes()) // the client has disconnected
 	case "/readyz":

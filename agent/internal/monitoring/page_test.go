@@ -5,16 +5,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/access"
 )
 
 func TestServer(t *testing.T) {
 	t.Parallel()
 	var ready error
 	s := &Server{
-		Collect: func(p *Page) {
+		Collect: func(_ access.Caller, p *Page) error {
 			p.Gauge("members", "Members by status.", Sample{3, []string{"status", "alive", "x", "a\"\\\nb\xff"}}, Sample{0.5, nil})
 			p.Gauge("empty", "Not shown.")
 			p.Counter("runs_total", "Runs.", Value(uint64(7)))
+			return nil
 		},
 		Ready: func() error { return ready },
 	}

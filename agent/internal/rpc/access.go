@@ -12,27 +12,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
-// levels has what clients need for a command. All other commands need access.Operate. That
-// includes monitor, because the log has the commands and the output of handlers.
-var levels = map[string]access.Level{
-	api.CommandMembers: access.Read, api.CommandMembersFiltered: access.Read, api.CommandStats: access.Read,
-	api.CommandGetCoordinate: access.Read, api.CommandStream: access.Read, api.CommandStop: access.Read,
-	api.CommandWhy: access.Read, api.CommandDoctor: access.Read, api.CommandServices: access.Read,
-	api.CommandKVList: access.Read, api.CommandKVWatch: access.Read, api.CommandKVHistory: access.Read, api.CommandKVStatus: access.Read,
-
-	api.CommandTags: access.Write, api.CommandKVWrite: access.Write, api.CommandServiceRegister: access.Write,
-	api.CommandServiceDeregister: access.Write, api.CommandServiceMaintenance: access.Write, api.CommandCheckUpdate: access.Write,
-	api.CommandUndamp: access.Write,
-}
-
-// needs returns what clients need for a command.
-func needs(command string) access.Level {
-	if level, ok := levels[command]; ok {
-		return level
-	}
-	return access.Operate
-}
-
 // handshakeTLS reports whether the connection is ready for requests. It logs one failure a minute,
 // because any host can cause them.
 func (c *conn) handshakeTLS() bool {
@@ -53,8 +32,8 @@ func (c *conn) handshakeTLS() bool {
 	return false
 }
 
-// allowed returns what the client may do with a token, or without one.
-func (c *conn) allowed(token string) access.Level {
+// identify returns the caller with a token, or without one.
+func (c *conn) identify(token string) access.Caller {
 	if c.srv.cfg.Access != nil {
 		tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
 		client := access.Client{Token: token, Local: !ok || tcp.IP.IsLoopback()}
@@ -64,22 +43,30 @@ func (c *conn) allowed(token string) access.Level {
 		return c.srv.cfg.Access(client)
 	}
 	if token != "" {
-		return access.None
+		return access.Caller{}
 	}
-	return access.Operate
+	return access.Caller{Name: access.Anonymous, Level: access.Operate}
 }
 
-// permit returns an error if the client may not use a command. A client with too low a level gets Serf's error, because other errors are
-// followed by a body for some commands.
+// become makes all further requests those of a caller.
+func (c *conn) become(caller access.Caller) { c.level, c.backend = caller.Level, c.srv.open(caller) }
+
+// permit rejects the commands of unknown clients. The backend decides about all others.
 func (c *conn) permit(command string) api.ProtocolError {
-	switch {
-	case command == api.CommandAuth || command == api.CommandHandshake:
-	case c.level == access.None:
-		c.srv.cfg.Logger.Warn("Client sending commands before auth: client: " + c.name)
-		return api.ErrAuthRequired
-	case c.level < needs(command):
-		c.srv.cfg.Logger.Warn(fmt.Sprintf("Client has the level %s, and %s needs %s: client: %s", c.level, command, needs(command), c.name))
-		return api.ErrAuthRequired
+	if c.level > access.None || command == api.CommandAuth || command == api.CommandHandshake {
+		return ""
 	}
-	return ""
+	c.srv.cfg.Logger.Warn("Client sending commands before auth: client: " + c.name)
+	return api.ErrAuthRequired
+}
+
+// run carries out a command. A client that may not use it gets Serf's error, because other errors are
+// followed by a body for some commands.
+func (c *conn) run(cmd command, h api.RequestHeader, body []byte) (answer, error) {
+	a, err := cmd.run(c, h, body)
+	if access.Denied(a.err) {
+		c.srv.cfg.Logger.Warn(fmt.Sprintf("%v: command: %s: client: %s", a.err, h.Command, c.name))
+		return answer{err: api.ErrAuthRequired}, nil
+	}
+	return a, err
 }

@@ -12,22 +12,22 @@ import (
 )
 
 // secret accepts one token.
-func secret(c access.Client) access.Level {
+func secret(c access.Client) access.Caller {
 	if c.Token == "secret" {
-		return access.Operate
+		return access.Caller{Level: access.Operate}
 	}
-	return access.None
+	return access.Caller{Level: access.None}
 }
 
 // A token with a low level allows only some commands. The same applies to clients without a token.
 func TestLevels(t *testing.T) {
 	t.Parallel()
 	levels := map[string]access.Level{"": access.Read, "w": access.Write, "o": access.Operate}
-	s := serve(t, rpc.Config{Access: func(c access.Client) access.Level {
+	s := serve(t, rpc.Config{Access: func(c access.Client) access.Caller {
 		if !c.Local {
-			return access.None
+			return access.Caller{Level: access.None}
 		}
-		return levels[c.Token]
+		return access.Caller{Level: levels[c.Token]}
 	}}, newBackend())
 	for token, level := range levels {
 		c := dial(t, s, token)

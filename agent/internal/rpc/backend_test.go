@@ -1,6 +1,7 @@
 package rpc_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/rpc"
@@ -86,7 +89,7 @@ func (b *fakeBackend) call(format string, args ...any) error {
 }
 
 // View returns Store.
-func (b *fakeBackend) View() *view.Store { return b.Store }
+func (b *fakeBackend) View() (*view.Store, error) { return b.Store, nil }
 
 // Join records the call, and waits if Block is set.
 func (b *fakeBackend) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
@@ -163,13 +166,46 @@ func (b *fakeBackend) Keys(_ context.Context, command, key string) (api.KeyRespo
 }
 
 // Coordinate returns a value of Coords.
-func (b *fakeBackend) Coordinate(node string) (api.Coordinate, bool) {
+func (b *fakeBackend) Coordinate(node string) (api.CoordinateResponse, error) {
 	c, ok := b.Coords[node]
-	return c, ok
+	return api.CoordinateResponse{Coord: c, Ok: ok}, nil
 }
 
 // Stats returns Stat.
-func (b *fakeBackend) Stats() api.Stats { return b.Stat }
+func (b *fakeBackend) Stats() (api.Stats, error) { return b.Stat, nil }
+
+// fakeSession is a fakeBackend for one caller. Commands that need no cluster are the real ones.
+type fakeSession struct {
+	*fakeBackend
+	real   backend.Session
+	caller access.Caller
+	ring   *logs.Ring
+}
+
+func sessions(b *fakeBackend, events *event.Log, ring *logs.Ring) func(access.Caller) rpc.Backend {
+	real := backend.New(context.Background(), backend.Config{Events: events, Logs: logs.New(logs.Options{})})
+	return func(c access.Caller) rpc.Backend { return fakeSession{b, real.As(c), c, ring} }
+}
+
+func (s fakeSession) Log() (*logs.Ring, error)                     { return s.ring, nil }
+func (s fakeSession) Subscribe() (*event.Cursor, error)            { return s.real.Subscribe() }
+func (s fakeSession) Respond(q *event.Query, payload []byte) error { return s.real.Respond(q, payload) }
+
+func (s fakeSession) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	if len(addrs) == 0 {
+		return s.real.Join(ctx, addrs, replay)
+	}
+	return s.fakeBackend.Join(ctx, addrs, replay)
+}
+
+func (s fakeSession) UpdateTags(ctx context.Context, set map[string]string, del []string) error {
+	return cmp.Or(access.Allow(s.caller, access.Change, access.Tags, ""), s.fakeBackend.UpdateTags(ctx, set, del))
+}
+
+func (s fakeSession) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
+	resp, err := s.fakeBackend.Keys(ctx, command, key)
+	return resp, cmp.Or(access.Allow(s.caller, access.Change, access.Keys, ""), err)
+}
 
 // testServer is a server with its backend.
 type testServer struct {
@@ -188,7 +224,7 @@ func serve(t testing.TB, cfg rpc.Config, b *fakeBackend) *testServer {
 	if cfg.Logger == nil {
 		cfg.Logger = s.Log.Logger("agent.ipc")
 	}
-	s.Server = rpc.New(cfg, b, s.Events, s.Log.Ring())
+	s.Server = rpc.New(cfg, sessions(b, s.Events, s.Log.Ring()))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(s.listener) }()
 	t.Cleanup(func() {

@@ -7,14 +7,19 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Backend is the agent. Its methods are called from many goroutines at a time. The client gets the text of their errors, so
+// Backend is a backend.Session. Its methods are called from many goroutines at a time. The client gets the text of their errors, so
 // Serf's texts must come from here. If the context ends, the client has disconnected or the server closes.
 type Backend interface {
 	// View returns the store of the members.
-	View() *view.Store
+	View() (*view.Store, error)
+	Subscribe() (*event.Cursor, error)
+	Log() (*logs.Ring, error)
+	Respond(q *event.Query, payload []byte) error
 	// Join returns how many of the addresses were reached; with at least one there is no error.
 	Join(ctx context.Context, addrs []string, replay bool) (int, error)
 	// Leave leaves the cluster. It does not stop the agent: see Server.Left.
@@ -29,8 +34,8 @@ type Backend interface {
 	// Keys carries out a key command. If it fails, the response has the results so far.
 	Keys(ctx context.Context, command, key string) (api.KeyResponse, error)
 	// Coordinate returns a member's network coordinate if it is known.
-	Coordinate(node string) (api.Coordinate, bool)
-	Stats() api.Stats
+	Coordinate(node string) (api.CoordinateResponse, error)
+	Stats() (api.Stats, error)
 
 	// Commands that Serf does not have: see package api.
 	EventReceipts(context.Context, api.EventReceiptsRequest) (api.EventReceiptsResponse, error)
@@ -71,7 +76,7 @@ var commands = map[string]command{
 	api.CommandUseKey:          changeKey(api.CommandUseKey),
 	api.CommandRemoveKey:       changeKey(api.CommandRemoveKey),
 	api.CommandListKeys:        plain(func(c *conn) answer { return c.keys(api.CommandListKeys, "") }),
-	api.CommandStats:           plain(func(c *conn) answer { return answer{body: c.srv.backend.Stats()} }),
+	api.CommandStats:           plain(func(c *conn) answer { return result(c.backend.Stats()) }),
 	api.CommandGetCoordinate:   with((*conn).coordinate),
 
 	api.CommandEventReceipts: call(Backend.EventReceipts),
@@ -103,10 +108,11 @@ type command struct {
 // call returns a command that passes its request to the backend and returns the response.
 func call[Req, Resp any](method func(Backend, context.Context, Req) (Resp, error)) command {
 	return with(func(c *conn, _ uint64, req Req) answer {
-		resp, err := method(c.srv.backend, c.ctx, req)
-		return answer{err: err, body: resp}
+		return result(method(c.backend, c.ctx, req))
 	})
 }
+
+func result[Resp any](resp Resp, err error) answer { return answer{err: err, body: resp} }
 
 // with returns a command whose body is a Req.
 func with[Req any](run func(c *conn, seq uint64, req Req) answer) command {
@@ -132,47 +138,47 @@ func (c *conn) handshake(_ uint64, req api.HandshakeRequest) answer {
 		return answer{err: api.ErrHandshakeDone}
 	}
 	c.greeted = true
-	c.level = c.allowed("")
+	c.become(c.identify(""))
 	return answer{}
 }
 
 func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
-	level := c.allowed(req.AuthKey)
-	if level == access.None {
+	caller := c.identify(req.AuthKey)
+	if caller.Level == access.None {
 		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: " + c.name)
 		return answer{err: api.ErrInvalidToken}
 	}
-	c.level = level
+	c.become(caller)
 	if watch := c.srv.cfg.Watch; watch != nil {
 		c.unwatch()
-		c.unwatch = watch(req.AuthKey, level, c.abort)
+		c.unwatch = watch(req.AuthKey, caller.Level, c.abort)
 	}
 	return answer{}
 }
 
 func (c *conn) userEvent(_ uint64, req api.EventRequest) answer {
-	return answer{err: c.srv.backend.UserEvent(req.Name, req.Payload, req.Coalesce)}
+	return answer{err: c.backend.UserEvent(req.Name, req.Payload, req.Coalesce)}
 }
 
 func (c *conn) forceLeave(_ uint64, req api.ForceLeaveRequest) answer {
-	return answer{err: c.srv.backend.ForceLeave(c.ctx, req.Node, req.Prune)}
+	return answer{err: c.backend.ForceLeave(c.ctx, req.Node, req.Prune)}
 }
 
 func (c *conn) join(_ uint64, req api.JoinRequest) answer {
-	if len(req.Existing) == 0 {
-		return answer{body: api.JoinResponse{}}
-	}
-	n, err := c.srv.backend.Join(c.ctx, req.Existing, req.Replay)
+	n, err := c.backend.Join(c.ctx, req.Existing, req.Replay)
 	return answer{err: err, body: api.JoinResponse{Num: int32(n)}}
 }
 
 func (c *conn) updateTags(_ uint64, req api.TagsRequest) answer {
-	return answer{err: c.srv.backend.UpdateTags(c.ctx, req.Tags, req.DeleteTags)}
+	return answer{err: c.backend.UpdateTags(c.ctx, req.Tags, req.DeleteTags)}
 }
 
 func (c *conn) leave() answer {
+	err := c.backend.Leave(c.ctx)
+	if access.Denied(err) {
+		return answer{err: err}
+	}
 	c.srv.cfg.Logger.Info("Graceful leave triggered")
-	err := c.srv.backend.Leave(c.ctx)
 	if err != nil {
 		c.srv.cfg.Logger.Error("leave failed: " + err.Error())
 	}
@@ -187,7 +193,7 @@ func changeKey(name string) command {
 // keys sends the body even on error, and in it a map of messages even if there are none, as Serf does.
 // As in Serf, only list-keys returns keys.
 func (c *conn) keys(command, key string) answer {
-	resp, err := c.srv.backend.Keys(c.ctx, command, key)
+	resp, err := c.backend.Keys(c.ctx, command, key)
 	if resp.Messages == nil {
 		resp.Messages = map[string]string{}
 	}
@@ -198,8 +204,7 @@ func (c *conn) keys(command, key string) answer {
 }
 
 func (c *conn) coordinate(_ uint64, req api.CoordinateRequest) answer {
-	coord, ok := c.srv.backend.Coordinate(req.Node)
-	return answer{body: api.CoordinateResponse{Coord: coord, Ok: ok}}
+	return result(c.backend.Coordinate(req.Node))
 }
 
 // reserved reports whether a query name belongs to Serf. Clients may send a ping without payload

@@ -38,6 +38,7 @@ type conn struct {
 	in       *frame.Reader
 	greeted  bool         // the handshake is done
 	level    access.Level // what the client may do after the handshake
+	backend  Backend      // for this client; nil before the handshake
 	unwatch  func()       // stops watching the token
 	bodyless bool         // the last command has no body, but the client may send one
 
@@ -172,7 +173,7 @@ func (c *conn) request() bool {
 		return c.reply(h.Seq, answer{err: refusal})
 	}
 	metrics.IncrCounter([]string{"agent", "ipc", "command"}, 1)
-	a, err := cmd.run(c, h, body)
+	a, err := c.run(cmd, h, body)
 	if err != nil {
 		return c.undecodable(h, err)
 	}

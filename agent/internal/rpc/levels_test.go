@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
 )
 
 // All commands that are not listed here require the level Operate.
@@ -28,10 +30,18 @@ func TestLevelOfEachCommand(t *testing.T) {
 	} {
 		allowed = append(allowed, more...)
 		c := &conn{srv: &Server{cfg: Config{Logger: hclog.NewNullLogger()}}, greeted: true, level: access.Level(level)}
+		c.backend = new(backend.Backend).As(access.Caller{Level: c.level})
 		for command := range commands {
-			if got := c.gate(command) == ""; got != slices.Contains(allowed, command) {
+			if got := c.gate(command) == "" && !denied(&conn{srv: c.srv, backend: c.backend}, command); got != slices.Contains(allowed, command) {
 				t.Errorf("level %v, %s: allowed is %v", c.level, command, got)
 			}
 		}
 	}
+}
+
+// denied runs a command with a backend without parts, which panics if it reaches one.
+func denied(c *conn, command string) bool {
+	defer func() { _ = recover() }()
+	a, _ := c.run(commands[command], api.RequestHeader{}, []byte{0x80}) // an empty map
+	return errors.Is(a.err, api.ErrAuthRequired) && a.body == nil && a.then == nil
 }

@@ -50,16 +50,26 @@ func convert(members []*view.Member, marks view.Marks) []api.Member {
 	return list
 }
 
-func (c *conn) listMembers() answer { return c.srv.members.answer(c.srv.backend.View().Load()) }
+func (c *conn) listMembers() answer {
+	members, err := c.backend.View()
+	if err != nil {
+		return answer{err: err}
+	}
+	return c.srv.members.answer(members.Load())
+}
 
 func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
+	members, err := c.backend.View()
+	if err != nil {
+		return answer{err: err}
+	}
+	snap := members.Load()
 	f, err := newMemberFilter(req)
 	if err != nil {
 		// Serf hangs up. Its clients take an error, too, but always read a body.
 		c.srv.cfg.Logger.Warn(err.Error())
-		return answer{err: err, body: response(c.srv.backend.View().Load(), nil)}
+		return answer{err: err, body: response(snap, nil)}
 	}
-	snap := c.srv.backend.View().Load()
 	if f.all() {
 		return c.srv.members.answer(snap)
 	}

@@ -7,6 +7,10 @@ import (
 
 // startMonitor subscribes to log lines: those in the ring, then new ones.
 func (c *conn) startMonitor(seq uint64, req api.MonitorRequest) answer {
+	ring, err := c.backend.Log()
+	if err != nil {
+		return answer{err: err}
+	}
 	level, err := logs.ParseLevel(req.LogLevel)
 	if err != nil {
 		return answer{err: err} // Serf's text
@@ -15,7 +19,7 @@ func (c *conn) startMonitor(seq uint64, req api.MonitorRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
-	lines := c.srv.logs.Subscribe(level)
+	lines := ring.Subscribe(level)
 	return answer{then: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)

@@ -298,7 +298,7 @@ func TestLastAnswerArrives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := rpc.New(rpc.Config{}, newBackend(), event.NewLog(0), nil)
+	s := rpc.New(rpc.Config{}, sessions(newBackend(), event.NewLog(0), nil))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	for range 20 {
@@ -414,7 +414,7 @@ func TestServeReturnsListenerErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = l.Close()
-	s := rpc.New(rpc.Config{}, newBackend(), event.NewLog(0), nil)
+	s := rpc.New(rpc.Config{}, sessions(newBackend(), event.NewLog(0), nil))
 	if err := s.Serve(l); err == nil {
 		t.Error("serving a closed listener succeeded")
 	}
@@ -469,8 +469,8 @@ func TestVerdictsAreEncodedAlike(t *testing.T) {
 	at := time.Unix(1_800_000_000, 5)
 	v := &verdict{Confidence: view.Confidence{Confidence: api.Confidence{Synced: true, VisibleShare: 0.75}}}
 	b := newBackend()
-	b.View().SetAssessor(v)
-	b.View().Publish([]*view.Member{newMember("a", "10.0.0.1"), newMember("b", "10.0.0.2")})
+	b.Store.SetAssessor(v)
+	b.Store.Publish([]*view.Member{newMember("a", "10.0.0.1"), newMember("b", "10.0.0.2")})
 	s := serve(t, rpc.Config{}, b)
 	raw, c := rawDial(t, s), dial(t, s, "")
 	for _, want := range []api.MembersResponse{
@@ -503,7 +503,7 @@ func TestVerdictsAreEncodedAlike(t *testing.T) {
 				list[i].Note, list[i].Damped, list[i].Since, list[i].Until = "", false, 0, 0
 			}
 		}
-		b.View().Reassess()
+		b.Store.Reassess()
 		want.Members = list
 		for i := range want.Members {
 			want.Members[i].Addr = want.Members[i].Addr.To4()

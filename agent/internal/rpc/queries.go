@@ -15,7 +15,7 @@ func (c *conn) startQuery(seq uint64, req api.QueryRequest) answer {
 	if !c.addTask() {
 		return answer{err: errTooMany}
 	}
-	records, err := c.srv.backend.Query(c.ctx, req)
+	records, err := c.backend.Query(c.ctx, req)
 	if err != nil {
 		c.removeTask()
 		return answer{err: err}
@@ -94,8 +94,5 @@ func (c *conn) respond(_ uint64, req api.RespondRequest) answer {
 		q = nil
 	}
 	c.mu.Unlock()
-	if q == nil {
-		return answer{err: api.ErrNoSuchQuery}
-	}
-	return answer{err: q.Respond(req.Payload)}
+	return answer{err: c.backend.Respond(q, req.Payload)}
 }

@@ -132,7 +132,7 @@ func TestSerfCommandLine(t *testing.T) {
 	}
 	log := logs.New(logs.Options{})
 	events := event.NewLog(0)
-	srv := rpc.New(rpc.Config{Access: secret, Logger: log.Logger("agent.ipc")}, b, events, log.Ring())
+	srv := rpc.New(rpc.Config{Access: secret, Logger: log.Logger("agent.ipc")}, sessions(b, events, log.Ring()))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 // Package rpc serves Serf's RPC protocol (Serf reference section 4) with the extensions of package
-// api. Requests become calls of a Backend. Streams read the event log and the ring of log lines.
+// api. Requests become calls of a Backend.
 // The package reads views, and does not know the core.
 //
 // Each connection has one goroutine that handles its requests in order, and one for each stream and
@@ -21,15 +21,13 @@ import (
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/logs"
 )
 
 // Config sets up a Server. Zero values mean the defaults.
 type Config struct {
-	// Access returns what a client may do. nil allows everything without a token, and accepts no
+	// Access identifies a client. nil allows everything without a token, and accepts no
 	// token.
-	Access func(access.Client) access.Level
+	Access func(access.Client) access.Caller
 	// Watch is that of access.Guard. If a token is revoked, its connections are closed. Optional.
 	Watch func(token string, level access.Level, revoked func()) (stop func())
 	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a limit, the longest idle connection is
@@ -49,9 +47,7 @@ type Config struct {
 // Server serves RPC on any number of listeners.
 type Server struct {
 	cfg     Config
-	backend Backend
-	events  *event.Log
-	logs    *logs.Ring
+	open    func(access.Caller) Backend
 	members memberCache
 
 	left     chan struct{}
@@ -70,8 +66,8 @@ type Server struct {
 	tlsLogged      time.Time // when the log last had a failed TLS handshake
 }
 
-// New returns a server. Streams read events and log lines from the given sources.
-func New(cfg Config, backend Backend, events *event.Log, lines *logs.Ring) *Server {
+// New returns a server. open returns the operations for a client.
+func New(cfg Config, open func(access.Caller) Backend) *Server {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 1024
 	}
@@ -92,9 +88,7 @@ func New(cfg Config, backend Backend, events *event.Log, lines *logs.Ring) *Serv
 	}
 	s := &Server{
 		cfg:       cfg,
-		backend:   backend,
-		events:    events,
-		logs:      lines,
+		open:      open,
 		left:      make(chan struct{}),
 		listeners: make(map[net.Listener]struct{}),
 		conns:     make(map[*conn]struct{}),

@@ -119,19 +119,26 @@ func (c *conn) startStream(seq uint64, req api.StreamRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
+	members, err := c.backend.View()
+	if err != nil {
+		return answer{err: err}
+	}
+	cursor, err := c.backend.Subscribe()
+	if err != nil {
+		return answer{err: err}
+	}
 	ctx, st, err := c.addStream(seq, false)
 	if err != nil {
 		return answer{err: err}
 	}
-	cursor := c.srv.events.Subscribe()
-	_, changed := c.srv.backend.View().Watch()
+	_, changed := members.Watch()
 	return answer{then: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)
 			var revisions sync.WaitGroup
 			defer revisions.Wait()
 			if f.revisions {
-				revisions.Go(func() { c.streamRevisions(ctx, seq, changed) })
+				revisions.Go(func() { c.streamRevisions(ctx, seq, members, changed) })
 			}
 			if !f.noEvents {
 				c.streamEvents(ctx, seq, cursor, f)
@@ -142,7 +149,7 @@ func (c *conn) startStream(seq uint64, req api.StreamRequest) answer {
 
 // streamRevisions sends a record when there is a newer snapshot. A slow client gets only the
 // newest.
-func (c *conn) streamRevisions(ctx context.Context, seq uint64, changed <-chan struct{}) {
+func (c *conn) streamRevisions(ctx context.Context, seq uint64, members *view.Store, changed <-chan struct{}) {
 	for {
 		select {
 		case <-changed:
@@ -150,7 +157,7 @@ func (c *conn) streamRevisions(ctx context.Context, seq uint64, changed <-chan s
 			return
 		}
 		var snap *view.Snapshot
-		snap, changed = c.srv.backend.View().Watch()
+		snap, changed = members.Watch()
 		if !c.record(seq, api.RevisionRecord{Event: api.FilterRevision, Revision: snap.Rev}) {
 			return
 		}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -176,8 +175,8 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 
 // members sends a "view" with all members, then a "change" with those that have changed. After an interruption, a client gets a new
 // "view".
-func (s *Server) members(ctx context.Context, send func(message) bool) {
-	snap, newer := s.cfg.View.Watch()
+func (s *session) members(ctx context.Context, send func(message) bool) {
+	snap, newer := s.view.Watch()
 	shown := decide(snap)
 	for m := (message{kind: "view", id: snap.Rev, data: shown.view()}); send(m); {
 		select {
@@ -191,7 +190,7 @@ func (s *Server) members(ctx context.Context, send func(message) bool) {
 			return
 		}
 		old := shown
-		snap, newer = s.cfg.View.Watch()
+		snap, newer = s.view.Watch()
 		shown = decide(snap)
 		m = message{kind: "change", id: snap.Rev, data: change(old, shown)}
 	}
@@ -201,23 +200,18 @@ func (s *Server) members(ctx context.Context, send func(message) bool) {
 const maxChanges = 100
 
 // entries sends "entries" with those that have changed, except for those of the agents themselves.
-func (s *Server) entries(ctx context.Context, send func(message) bool) {
-	w := s.cfg.Entries.Watch("")
-	w.Continue(s.cfg.Entries.Changes())
-	for {
-		changes, all, err := w.Next(ctx)
-		if err != nil {
-			return
-		}
-		changes = slices.DeleteFunc(changes, func(e *kv.Entry) bool { return kv.Reserved(e.Key) })
+func (s *session) entries(ctx context.Context, send func(message) bool) {
+	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
+	for err == nil && ctx.Err() == nil {
+		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
+		changes, all := last.Changes, last.Resync
 		if len(changes) == 0 && !all {
 			continue
 		}
 		list := []api.Entry{}
 		for _, e := range changes[:min(len(changes), maxChanges)] {
-			list = append(list, api.Entry{
-				Key: e.Key, Size: len(e.Value), Version: uint64(e.Version), Time: e.Version.Time(), Writer: e.Writer, Deleted: e.Deleted,
-			})
+			e.Value = nil
+			list = append(list, e)
 		}
 		if !send(message{kind: "entries", data: map[string]any{"entries": list, "more": all || len(changes) > maxChanges}}) {
 			return
@@ -235,8 +229,11 @@ type userEvent struct {
 }
 
 // events sends each user event as "event", and "lost" if the client was too slow for some.
-func (s *Server) events(ctx context.Context, send func(message) bool) {
-	cursor := s.cfg.Events.Subscribe()
+func (s *session) events(ctx context.Context, send func(message) bool) {
+	cursor, err := s.backend.Subscribe()
+	if err != nil {
+		return
+	}
 	for {
 		e, err := cursor.Next(ctx)
 		m := message{kind: "event"}

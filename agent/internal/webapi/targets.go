@@ -18,16 +18,16 @@ type targetGroup struct {
 }
 
 // targets returns the instances of a service, also those of failed members: their metrics must be missed.
-func (s *Server) targets(r *http.Request) (any, error) {
+func (s *session) targets(r *http.Request) (any, error) {
 	name := r.FormValue("service")
 	if name == "" {
 		return nil, errors.New("name a service: ?service=NAME")
 	}
-	if c := s.cfg.View.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
+	if c := s.view.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
 		return nil, errors.New(c.Distrust())
 	}
 	groups := []targetGroup{}
-	for _, m := range s.cfg.View.Load().Members {
+	for _, m := range s.view.Load().Members {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
 			continue
 		}

@@ -14,14 +14,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/history"
-	"github.com/gossip/gossip/agent/internal/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // Prefix is where the API is served.
 const Prefix = "/v1/gossip/"
 
-// Backend is the agent. Its methods are those of RPC.
+// Backend is a backend.Session.
 type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
@@ -29,29 +28,29 @@ type Backend interface {
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
-	Stats() api.Stats
-}
-
-// Config sets up a Server.
-type Config struct {
-	Backend Backend
-	View    *view.Store
-	Entries kv.Reader
-	Events  *event.Log
-	History *history.History
+	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
+	Stats() (api.Stats, error)
+	View() (*view.Store, error)
+	Subscribe() (*event.Cursor, error)
+	Recent(since time.Time, limit int) ([]history.Change, error)
 }
 
 // Server answers requests. Safe for concurrent use.
-type Server struct{ cfg Config }
+type Server struct{ open func(access.Caller) Backend }
 
-// New returns a Server.
-func New(cfg Config) *Server { return &Server{cfg} }
+// session is what one request may use.
+type session struct {
+	backend Backend
+	view    *view.Store
+}
+
+// New returns a Server. open returns the operations for a client.
+func New(open func(access.Caller) Backend) *Server { return &Server{open} }
 
 // endpoint answers the requests of a path with the response as JSON.
 type endpoint struct {
 	method string
-	level  access.Level
-	serve  func(*Server, *http.Request) (any, error)
+	serve  func(*session, *http.Request) (any, error)
 }
 
 // replicationWait is how long members may take to get a new entry before they are reported as different.
@@ -62,36 +61,36 @@ const maxRecent = 1000
 
 // endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
 var endpoints = map[string]endpoint{
-	"view": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return decide(s.cfg.View.Load()).view(), nil }},
-	"info": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) { return s.cfg.Backend.Stats(), nil }},
-	"recent": {http.MethodGet, access.Read, func(s *Server, _ *http.Request) (any, error) {
-		return s.cfg.History.Changes(time.Now().Add(-time.Hour), maxRecent), nil
+	"view": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return decide(s.view.Load()).view(), nil }},
+	"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
+	"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
+		return s.backend.Recent(time.Now().Add(-time.Hour), maxRecent)
 	}},
-	"why": {http.MethodGet, access.Read, func(s *Server, r *http.Request) (any, error) {
+	"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		_, node := route(r)
-		return s.cfg.Backend.Why(r.Context(), api.WhyRequest{Node: node, All: r.URL.Query().Has("all")})
+		return s.backend.Why(r.Context(), api.WhyRequest{Node: node, All: r.URL.Query().Has("all")})
 	}},
-	"doctor": {http.MethodPost, access.Read, func(s *Server, r *http.Request) (any, error) { // sends packets to all members
-		return s.cfg.Backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
+	"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
+		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
 	}},
-	"entries": {http.MethodGet, access.Read, func(s *Server, r *http.Request) (any, error) {
-		return s.cfg.Backend.KVList(r.Context(), api.KVListRequest{Key: r.FormValue("prefix"), Prefix: true, After: r.FormValue("after"), NoData: true})
+	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVList(r.Context(), api.KVListRequest{Key: r.FormValue("prefix"), Prefix: true, After: r.FormValue("after"), NoData: true})
 	}},
-	"history": {http.MethodGet, access.Read, func(s *Server, r *http.Request) (any, error) {
-		return s.cfg.Backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
+	"history": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
 	}},
-	"replication": {http.MethodGet, access.Read, func(s *Server, r *http.Request) (any, error) {
-		return s.cfg.Backend.KVStatus(r.Context(), api.KVStatusRequest{Key: r.FormValue("key"), Wait: replicationWait})
+	"replication": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVStatus(r.Context(), api.KVStatusRequest{Key: r.FormValue("key"), Wait: replicationWait})
 	}},
-	"targets": {http.MethodGet, access.Read, (*Server).targets},
-	"event":   {http.MethodPost, access.Operate, (*Server).sendEvent},
+	"targets": {http.MethodGet, (*session).targets},
+	"event":   {http.MethodPost, (*session).sendEvent},
 	// These only tell a client with a token what it may do.
-	"level/read":    {http.MethodGet, access.Read, done},
-	"level/write":   {http.MethodGet, access.Write, done},
-	"level/operate": {http.MethodGet, access.Operate, done},
+	"level/read":    {http.MethodGet, done},
+	"level/write":   {http.MethodGet, done},
+	"level/operate": {http.MethodGet, done},
 }
 
-func done(*Server, *http.Request) (any, error) { return api.Done{}, nil }
+func done(*session, *http.Request) (any, error) { return api.Done{}, nil }
 
 // route returns the path of the endpoint, and the NODE of why/NODE, which can contain slashes.
 func route(r *http.Request) (path, node string) {
@@ -102,14 +101,39 @@ func route(r *http.Request) (path, node string) {
 	return path, ""
 }
 
-// Level returns what a request needs.
+// Level returns the level below which the backend would certainly refuse a request.
 func (s *Server) Level(r *http.Request) access.Level {
 	path, _ := route(r)
-	return max(access.Read, endpoints[path].level)
+	if path == "event" {
+		return access.Needs(access.Change, access.Events)
+	}
+	if name, ok := strings.CutPrefix(path, "level/"); ok {
+		level, _ := access.ParseLevel(name) // ServeHTTP rejects other names
+		return max(access.Read, level)
+	}
+	return access.Read
 }
 
 // ServeHTTP answers a request below Prefix.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	backend := s.open(access.CallerOf(r.Context()))
+	members, err := backend.View()
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	(&session{backend, members}).serve(w, r)
+}
+
+func fail(w http.ResponseWriter, err error) {
+	code := http.StatusBadRequest
+	if access.Denied(err) {
+		code = http.StatusForbidden
+	}
+	http.Error(w, err.Error(), code)
+}
+
+func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	path, _ := route(r)
 	e, ok := endpoints[path]
 	switch {
@@ -129,7 +153,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := e.serve(s, r)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		fail(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -144,15 +168,15 @@ func eventRequest(r *http.Request) api.EventReceiptsRequest {
 }
 
 // sendEvent sends a user event, and waits for its results on the members.
-func (s *Server) sendEvent(r *http.Request) (any, error) {
-	return s.cfg.Backend.FollowEvent(r.Context(), eventRequest(r), func(api.EventReceipt) {})
+func (s *session) sendEvent(r *http.Request) (any, error) {
+	return s.backend.FollowEvent(r.Context(), eventRequest(r), func(api.EventReceipt) {})
 }
 
 // followEvent sends a user event. The client gets each "receipt" as it arrives, then the "result" or an "error".
-func (s *Server) followEvent(r *http.Request) source {
+func (s *session) followEvent(r *http.Request) source {
 	req := eventRequest(r)
 	return func(ctx context.Context, send func(message) bool) {
-		resp, err := s.cfg.Backend.FollowEvent(ctx, req, func(r api.EventReceipt) { send(message{kind: "receipt", data: r}) })
+		resp, err := s.backend.FollowEvent(ctx, req, func(r api.EventReceipt) { send(message{kind: "receipt", data: r}) })
 		if err != nil {
 			send(message{kind: "error", data: err.Error(), last: true})
 			return

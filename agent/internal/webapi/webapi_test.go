@@ -16,11 +16,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/history"
-	"github.com/gossip/gossip/agent/internal/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-type backend struct{ Backend }
+type backend struct {
+	Backend
+	members *view.Store
+	events  *event.Log
+}
 
 func (backend) Why(_ context.Context, req api.WhyRequest) (api.WhyResponse, error) {
 	if req.Node == "" {
@@ -42,11 +45,19 @@ func (synced) Assess([]*view.Member) view.Assessment {
 	return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: true}}}
 }
 
-func fixture() Config {
-	return Config{
-		Backend: backend{}, View: view.NewStore("n1"), Events: event.NewLog(10), History: history.New("n1", time.Now()),
-		Entries: kv.New(kv.Config{Writer: "n1", Limit: 1 << 20, TombstoneTTL: time.Hour}),
-	}
+func fixture() backend { return backend{members: view.NewStore("n1"), events: event.NewLog(10)} }
+
+func (b backend) open(access.Caller) Backend        { return b }
+func (b backend) View() (*view.Store, error)        { return b.members, nil }
+func (b backend) Subscribe() (*event.Cursor, error) { return b.events.Subscribe(), nil }
+
+func (backend) Recent(since time.Time, limit int) ([]history.Change, error) {
+	return history.New("n1", time.Now()).Changes(since, limit), nil
+}
+
+func (backend) KVWatch(ctx context.Context, _ api.KVWatchRequest) (api.KVWatchResponse, error) {
+	<-ctx.Done()
+	return api.KVWatchResponse{}, nil
 }
 
 func testMember(name string, status view.Status) *view.Member {
@@ -58,9 +69,9 @@ func TestRequests(t *testing.T) {
 	cfg := fixture()
 	one := testMember("n1", view.StatusAlive)
 	one.Tags["svc:api"] = "81"
-	cfg.View.SetAssessor(synced{})
-	cfg.View.Publish([]*view.Member{one})
-	s := New(cfg)
+	cfg.members.SetAssessor(synced{})
+	cfg.members.Publish([]*view.Member{one})
+	s := New(cfg.open)
 	for _, tc := range []struct {
 		method, path string
 		code         int
@@ -94,7 +105,7 @@ func TestReceiptsAsTheyArrive(t *testing.T) {
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Accept", "text/event-stream")
 	w := httptest.NewRecorder()
-	New(fixture()).ServeHTTP(w, r)
+	New(fixture().open).ServeHTTP(w, r)
 	first, second, _ := strings.Cut(w.Body.String(), "\n\n")
 	if !strings.HasPrefix(first, "event: receipt\ndata: {\"name\":\"n1\",\"status\":\"ok\"") || !strings.HasPrefix(second, "event: result\n") {
 		t.Errorf("got %s, want a receipt and the result", w.Body)
@@ -127,8 +138,8 @@ func TestStream(t *testing.T) {
 	t.Parallel()
 	cfg := fixture()
 	one, two := testMember("n1", view.StatusAlive), testMember("n2", view.StatusAlive)
-	cfg.View.Publish([]*view.Member{one, two})
-	server := httptest.NewServer(New(cfg))
+	cfg.members.Publish([]*view.Member{one, two})
+	server := httptest.NewServer(New(cfg.open))
 	defer server.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -162,7 +173,7 @@ func TestStream(t *testing.T) {
 	if err := json.Unmarshal([]byte(next("view")), &v); err != nil || len(v.Members) != 2 || v.Node != "n1" {
 		t.Fatalf("first message: got %+v, %v, want two members", v, err)
 	}
-	cfg.View.Publish([]*view.Member{one, testMember("n3", view.StatusFailed)})
+	cfg.members.Publish([]*view.Member{one, testMember("n3", view.StatusFailed)})
 	v = View{}
 	if err := json.Unmarshal([]byte(next("change")), &v); err != nil || len(v.Members) != 1 || v.Members[0].Status != "failed" || len(v.Removed) != 1 {
 		t.Errorf("change: got %+v, %v, want n3 new and n2 removed", v, err)
@@ -174,7 +185,7 @@ func TestStream(t *testing.T) {
 		for tick := time.NewTicker(10 * time.Millisecond); ; {
 			select {
 			case <-tick.C:
-				cfg.Events.Append(&event.User{Name: "deploy", Payload: []byte("v\n2")})
+				cfg.events.Append(&event.User{Name: "deploy", Payload: []byte("v\n2")})
 			case <-stop:
 				return
 			}

@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"cmp"
@@ -12,10 +12,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Undamp ends the damping of a member and of its services. Each agent has its own penalty for the
+// undamp ends the damping of a member and of its services. Each agent has its own penalty for the
 // member, so it asks all gossip agents that are alive or held.
-func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
-	snap := a.View().Load()
+func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
+	snap := b.cfg.View.Load()
 	resp := api.UndampResponse{Node: cmp.Or(req.Node, snap.Local), Errors: map[string]string{}}
 	if !snap.Confidence.Synced {
 		return resp, errors.New(snap.Confidence.Distrust())
@@ -30,7 +30,7 @@ func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampRe
 			continue
 		}
 		asking.Go(func() {
-			_, err := a.cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
+			_, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -45,11 +45,11 @@ func (a *Agent) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampRe
 }
 
 // answerUndamp forgets the failures of a member. If it is this agent, these are those of its services.
-func (a *Agent) answerUndamp(_ string, name []byte, _ int) ([]byte, error) {
-	if string(name) != a.cfg.NodeName {
-		a.cluster.Undamp(string(name))
-	} else if services := a.startedServices.Load(); services != nil {
-		services.Undamp()
+func (b *Backend) answerUndamp(_ string, name []byte, _ int) ([]byte, error) {
+	if string(name) != b.cfg.Self {
+		b.cfg.Cluster.Undamp(string(name))
+	} else {
+		b.cfg.Registry.Undamp()
 	}
 	return nil, nil
 }

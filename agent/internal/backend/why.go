@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"context"
@@ -18,13 +18,13 @@ import (
 const maxStory = 4096
 
 // answerHistory sends another agent the events of a member.
-func (a *Agent) answerHistory(_ string, request []byte, room int) ([]byte, error) {
-	return a.cluster.History().Answer(time.Now(), request, room)
+func (b *Backend) answerHistory(_ string, request []byte, room int) ([]byte, error) {
+	return b.cfg.Cluster.History().Answer(time.Now(), request, room)
 }
 
-// Why returns the history of a member from this agent, or from all gossip agents.
-func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, error) {
-	snap := a.View().Load()
+// why returns the history of a member from this agent, or from all gossip agents.
+func (b *Backend) why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, error) {
+	snap := b.cfg.View.Load()
 	var resp api.WhyResponse
 	if m, ok := snap.Member(req.Node); ok {
 		mark := snap.Marks.Of(m.Name)
@@ -34,10 +34,10 @@ func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, e
 			Services: m.Registered,
 		}
 	}
-	observers := []string{a.cfg.NodeName}
+	observers := []string{b.cfg.Self}
 	if req.All {
 		for _, m := range snap.Members {
-			if m.Status == view.StatusAlive && m.Name != a.cfg.NodeName {
+			if m.Status == view.StatusAlive && m.Name != b.cfg.Self {
 				observers = append(observers, m.Name)
 			}
 		}
@@ -45,7 +45,7 @@ func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, e
 	histories := make([]memberHistory, len(observers))
 	var asking sync.WaitGroup
 	for i, name := range observers {
-		asking.Go(func() { histories[i] = a.askWhy(ctx, name, req.Node) })
+		asking.Go(func() { histories[i] = b.askWhy(ctx, name, req.Node) })
 	}
 	asking.Wait()
 	if resp.Since.IsZero() && resp.Known {
@@ -83,11 +83,11 @@ type memberHistory struct {
 }
 
 // askWhy requests the history of a member from one agent.
-func (a *Agent) askWhy(ctx context.Context, observer, node string) memberHistory {
+func (b *Backend) askWhy(ctx context.Context, observer, node string) memberHistory {
 	h := memberHistory{Observer: api.Observer{Node: observer}}
 	var reply peer.Reply
 	ask := func(request []byte) (_ []byte, err error) {
-		reply, err = a.cluster.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
+		reply, err = b.cfg.Cluster.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
 		return reply.Body, err
 	}
 	r, err := history.Fetch(node, ask)
@@ -99,7 +99,7 @@ func (a *Agent) askWhy(ctx context.Context, observer, node string) memberHistory
 		return h
 	}
 	var skew time.Duration
-	if observer != a.cfg.NodeName {
+	if observer != b.cfg.Self {
 		skew = r.Now.Sub(reply.Middle())
 	}
 	h.Began, h.Flaps, h.Skew = r.Began.Add(-skew), r.Flaps, api.Duration(skew)

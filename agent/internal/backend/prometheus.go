@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"errors"
@@ -11,26 +11,26 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// ready returns why the list of members is not reliable, or nil.
-func (a *Agent) ready() error {
-	if distrust := a.View().Load().Confidence.Distrust(); distrust != "" {
+// Ready returns why the view is not reliable, or nil. Every client may know that.
+func (b *Backend) Ready() error {
+	if distrust := b.cfg.View.Load().Confidence.Distrust(); distrust != "" {
 		return errors.New(distrust)
 	}
 	return nil
 }
 
 // collect adds the metrics that docs/monitoring.md lists.
-func (a *Agent) collect(p *monitoring.Page) {
+func (b *Backend) collect(p *monitoring.Page) {
 	one := func(value float64, labels ...string) monitoring.Sample {
 		return monitoring.Sample{Value: value, Labels: labels}
 	}
-	snap := a.View().Load()
-	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", a.opts.Version, "go", runtime.Version()))
+	snap := b.cfg.View.Load()
+	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", b.cfg.Version, "go", runtime.Version()))
 	collectMembers(p, snap)
 	p.Traffic(snap)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
 	p.Gauge("gossip_view_isolated", "1 if the agent appears isolated, so that failures may be wrong.", monitoring.Bool(snap.Confidence.Isolated))
-	network := a.cluster.Status()
+	network := b.cfg.Cluster.Status()
 	if last := network.LastPacket; !last.IsZero() {
 		p.Gauge("gossip_last_contact_timestamp_seconds", "When the last packet from another member arrived.", monitoring.Value(float64(last.UnixMilli())/1000))
 	}
@@ -40,26 +40,26 @@ func (a *Agent) collect(p *monitoring.Page) {
 		one(float64(network.Events), "queue", "events"),
 		one(float64(network.Queries), "queue", "queries"))
 
-	handlers := a.handlers.Stats()
+	handlers := b.cfg.Handlers.Stats()
 	p.Counter("gossip_handler_runs_total", "Runs of event handlers.", monitoring.Value(handlers.Run))
 	p.Counter("gossip_handler_failures_total", "Runs of event handlers that failed.", monitoring.Value(handlers.Failed))
 	p.Counter("gossip_handler_dropped_total", "Events for which a handler did not run.", monitoring.Value(handlers.Dropped+handlers.Lost))
 	p.Gauge("gossip_handler_waiting", "Events that wait for a handler.", monitoring.Value(handlers.Waiting))
 
-	entries := a.kv.Stats()
+	entries := b.cfg.Entries.Stats()
 	p.Gauge("gossip_entries", "Entries of the key-value store.", monitoring.Value(entries.Entries))
 	p.Gauge("gossip_entries_size_bytes", "Size of the key-value store.", monitoring.Value(entries.Size))
 	p.Gauge("gossip_entries_limit_bytes", "Maximum size of the key-value store.", monitoring.Value(entries.Limit))
 	p.Counter("gossip_entries_conflicts_total", "Entries that were overwritten by an agent that did not know them.", monitoring.Value(entries.Conflicts))
-	if synced := a.kv.Presence().Synced; !synced.IsZero() {
+	if synced := b.cfg.Entries.Presence().Synced; !synced.IsZero() {
 		p.Gauge("gossip_entries_synced_timestamp_seconds", "When the store last had all entries of another agent.", monitoring.Value(float64(synced.Unix())))
 	}
-	if hasFile, saved := a.kv.Saved(); hasFile {
+	if hasFile, saved := b.cfg.Entries.Saved(); hasFile {
 		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(saved))
 	}
 
 	checks := map[service.Status]int{}
-	for _, c := range a.services.Checks() {
+	for _, c := range b.cfg.Registry.Checks() {
 		checks[c.Result.Status]++
 	}
 	var samples []monitoring.Sample
@@ -67,10 +67,10 @@ func (a *Agent) collect(p *monitoring.Page) {
 		samples = append(samples, one(float64(checks[status]), "status", string(status)))
 	}
 	p.Gauge("gossip_checks", "Health checks of this agent.", samples...)
-	p.Counter("gossip_check_runs_total", "Runs of health checks.", monitoring.Value(a.checkRuns()))
+	p.Counter("gossip_check_runs_total", "Runs of health checks.", monitoring.Value(b.cfg.CheckRuns()))
 
-	if a.dns != nil {
-		counts, gauges := a.dns.Metrics()
+	if dns := b.dns.Load(); dns != nil {
+		counts, gauges := dns.Metrics()
 		for _, name := range slices.Sorted(maps.Keys(counts)) {
 			p.Counter("gossip_dns_"+name+"_total", "See 'gossip info', section dns.", monitoring.Value(counts[name]))
 		}

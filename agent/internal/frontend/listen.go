@@ -1,4 +1,4 @@
-package agent
+package frontend
 
 import (
 	"fmt"
@@ -14,22 +14,22 @@ import (
 )
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
-func (a *Agent) listen(addr string) (net.Listener, error) {
-	if a.host.Sockets != nil {
-		return a.host.Sockets.Listen(addr), nil
+func (f *Frontend) listen(addr string) (net.Listener, error) {
+	if f.cfg.Sockets != nil {
+		return f.cfg.Sockets.Listen(addr), nil
 	}
 	path, unix := strings.CutPrefix(addr, "unix://")
 	if !unix {
-		return new(net.ListenConfig).Listen(a.life, "tcp", addr)
+		return new(net.ListenConfig).Listen(f.life, "tcp", addr)
 	}
-	mode, group, err := a.socketAccess()
+	mode, group, err := f.socketAccess()
 	if err != nil {
 		return nil, err
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return nil, fmt.Errorf("%s exists and is not a socket", path)
 	}
-	if conn, err := new(net.Dialer).DialContext(a.life, "unix", path); err == nil {
+	if conn, err := new(net.Dialer).DialContext(f.life, "unix", path); err == nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: %w", path, errno.AddrInUse)
 	}
@@ -40,13 +40,13 @@ func (a *Agent) listen(addr string) (net.Listener, error) {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	private := filepath.Join(dir, "s")
-	l, err := new(net.ListenConfig).Listen(a.life, "unix", private)
+	l, err := new(net.ListenConfig).Listen(f.life, "unix", private)
 	if err != nil {
 		return nil, err
 	}
 	if err = os.Chmod(private, mode); err == nil && group >= 0 {
 		if err = os.Chown(private, -1, group); err != nil {
-			err = fmt.Errorf("the user of the agent must be a member of socket_group %q: %w", a.cfg.SocketGroup, err)
+			err = fmt.Errorf("the user of the agent must be a member of socket_group %q: %w", f.cfg.Settings.SocketGroup, err)
 		}
 	}
 	if err == nil {
@@ -60,9 +60,9 @@ func (a *Agent) listen(addr string) (net.Listener, error) {
 }
 
 // socketAccess returns the mode of Unix sockets, and the ID of their group or -1.
-func (a *Agent) socketAccess() (mode fs.FileMode, group int, err error) {
+func (f *Frontend) socketAccess() (mode fs.FileMode, group int, err error) {
 	mode, group = 0o600, -1
-	if id := a.cfg.SocketGroup; id != "" {
+	if id := f.cfg.Settings.SocketGroup; id != "" {
 		if g, err := user.LookupGroup(id); err == nil {
 			id = g.Gid
 		}
@@ -71,10 +71,10 @@ func (a *Agent) socketAccess() (mode fs.FileMode, group int, err error) {
 		}
 		mode = 0o660
 	}
-	if a.cfg.SocketMode != "" {
-		bits, err := strconv.ParseUint(a.cfg.SocketMode, 8, 9)
+	if f.cfg.Settings.SocketMode != "" {
+		bits, err := strconv.ParseUint(f.cfg.Settings.SocketMode, 8, 9)
 		if err != nil {
-			return 0, 0, fmt.Errorf("socket_mode is %q, but must be an octal mode such as 0660", a.cfg.SocketMode)
+			return 0, 0, fmt.Errorf("socket_mode is %q, but must be an octal mode such as 0660", f.cfg.Settings.SocketMode)
 		}
 		mode = fs.FileMode(bits)
 	}

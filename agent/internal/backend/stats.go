@@ -1,4 +1,4 @@
-package agent
+package backend
 
 import (
 	"maps"
@@ -9,12 +9,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/handler"
 )
 
-// Stats returns the statistics of the agent by section and key: those of Serf (Serf reference 4.6),
+// stats returns the statistics of the agent by section and key: those of Serf (Serf reference 4.6),
 // and additional ones under "gossip", "view" and "dns".
-func (a *Agent) Stats() api.Stats {
-	handled := a.handlers.Stats()
+func (b *Backend) stats() api.Stats {
+	handled := b.cfg.Handlers.Stats()
 	stats := api.Stats{
-		"agent": {"name": a.cfg.NodeName},
+		"agent": {"name": b.cfg.Self},
 		"runtime": {
 			"os":         runtime.GOOS,
 			"arch":       runtime.GOARCH,
@@ -23,22 +23,22 @@ func (a *Agent) Stats() api.Stats {
 			"goroutines": strconv.Itoa(runtime.NumGoroutine()),
 			"cpu_count":  strconv.Itoa(runtime.NumCPU()),
 		},
-		"serf":           a.cluster.SerfStats(),
-		"tags":           maps.Clone(a.Tags()),
-		"event_handlers": handler.Describe(a.handlers.Specs()),
+		"serf":           b.cfg.Cluster.SerfStats(),
+		"tags":           maps.Clone(b.cfg.Cluster.Tags()),
+		"event_handlers": handler.Describe(b.cfg.Handlers.Specs()),
 		"gossip": {
-			"version":          a.opts.Version,
-			"cluster":          a.cfg.Cluster,
-			"revision":         strconv.FormatUint(a.View().Load().Rev, 10),
+			"version":          b.cfg.Version,
+			"cluster":          b.cfg.ClusterName,
+			"revision":         strconv.FormatUint(b.cfg.View.Load().Rev, 10),
 			"handlers_run":     strconv.FormatUint(handled.Run, 10),
 			"handlers_failed":  strconv.FormatUint(handled.Failed, 10),
 			"handlers_dropped": strconv.FormatUint(handled.Dropped+handled.Lost, 10),
 		},
 	}
-	stats["view"] = a.cluster.ViewStats()
-	stats["kv"] = a.kv.Info()
-	if a.dns != nil {
-		stats["dns"] = a.dns.Stats()
+	stats["view"] = b.cfg.Cluster.ViewStats()
+	stats["kv"] = b.cfg.Entries.Info()
+	if dns := b.dns.Load(); dns != nil {
+		stats["dns"] = dns.Stats()
 	}
 	return stats
 }

@@ -1,11 +1,10 @@
-package agent
+package backend
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -15,16 +14,16 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// KVStatus compares what the members have with what this agent has.
-func (a *Agent) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
-	if err := a.kv.Ready(); err != nil {
+// kvStatus compares what the members have with what this agent has.
+func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
+	if err := b.cfg.Entries.Ready(); err != nil {
 		return api.KVStatusResponse{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(max(req.Wait, streamWait), api.MaxReceiptWait))
 	defer cancel()
-	defer context.AfterFunc(a.life, cancel)()
+	defer context.AfterFunc(b.life, cancel)()
 	resp := api.KVStatusResponse{OK: true, Members: []api.KVMember{}}
-	for _, m := range a.View().Load().Members {
+	for _, m := range b.cfg.View.Load().Members {
 		switch m.Status {
 		case view.StatusAlive:
 			resp.Members = append(resp.Members, api.KVMember{Name: m.Name})
@@ -32,8 +31,8 @@ func (a *Agent) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVSt
 			resp.Failed = append(resp.Failed, m.Name)
 		}
 	}
-	a.askEntries(ctx, req, resp.Members)
-	if e := a.kv.Get(req.Key); e != nil {
+	b.askEntries(ctx, req, resp.Members)
+	if e := b.cfg.Entries.Get(req.Key); e != nil {
 		own := entries.ToAPI(e, false)
 		resp.Entry = &own
 	}
@@ -49,22 +48,13 @@ func (a *Agent) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVSt
 // askEntries fills in the states of the members. The entries of this agent can change in the
 // meantime. Then members that had the same before are asked again: equal to this agent at different
 // times does not mean equal.
-func (a *Agent) askEntries(ctx context.Context, req api.KVStatusRequest, members []api.KVMember) {
+func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, members []api.KVMember) {
 	until := time.Now().Add(req.Wait)
 	expired := func() bool { return !time.Now().Before(until) }
-	open := make([]*api.KVMember, len(members))
-	for i := range members {
-		open[i] = &members[i]
-	}
+	open := pointers(members)
 	repeat(ctx, func() bool {
-		var asking sync.WaitGroup
-		for _, m := range open {
-			asking.Go(func() {
-				repeat(ctx, func() bool { return a.askEntry(ctx, req, m) || expired() })
-			})
-		}
-		asking.Wait()
-		own := a.kv.Status(req.Key)
+		askUntilDone(ctx, open, func(m *api.KVMember) bool { return b.askEntry(ctx, req, m) || expired() })
+		own := b.cfg.Entries.Status(req.Key)
 		open = slices.DeleteFunc(open, func(m *api.KVMember) bool { return m.Status != api.KVSame || own.Equals(req.Key, *m) })
 		return len(open) == 0 || expired()
 	})
@@ -74,8 +64,8 @@ func (a *Agent) askEntries(ctx context.Context, req api.KVStatusRequest, members
 }
 
 // askEntry fills in the state of one member. It reports whether waiting would not change it.
-func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KVMember) (final bool) {
-	reply, err := a.cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: receiptAnswer})
+func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KVMember) (final bool) {
+	reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
 		m.Status = api.KVUnknown
@@ -89,7 +79,7 @@ func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KV
 		m.Status = api.KVSilent
 		return true
 	}
-	own := a.kv.Status(req.Key)
+	own := b.cfg.Entries.Status(req.Key)
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
 	handled := true
 	for _, h := range theirs.Handlers {
@@ -109,3 +99,6 @@ func (a *Agent) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KV
 
 // streamWait is the time limit for a TCP request and its answer.
 const streamWait = 3 * time.Second
+
+// EntryIndex is the index of a key or a prefix.
+type EntryIndex = entries.Index

@@ -1,0 +1,73 @@
+package archtest
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestLayers: packages are named by the last element of their path.
+func TestLayers(t *testing.T) {
+	t.Parallel()
+	pkgs := packages(t)
+	for _, r := range []struct{ from, to, reason string }{
+		{"frontend rpc consulapi webapi httpserver", "kv entries registry check catalog cluster", "clients reach the agent through backend"},
+		{"backend", "frontend rpc consulapi webapi", "backend knows no protocol"},
+		{"catalog", "backend registry cluster", "catalog connects the store and the view"},
+		{"entries", "backend catalog registry service", "only catalog knows the keys of services"},
+		{"cluster", "backend catalog registry entries kv", "a membership knows neither entries nor services"},
+	} {
+		for name := range strings.FieldsSeq(r.from) {
+			i := slices.IndexFunc(pkgs, func(p pkg) bool { return filepath.Base(p.ImportPath) == name })
+			if i < 0 {
+				t.Fatalf("package %s is gone: mend this rule", name)
+			}
+			for _, imp := range pkgs[i].Imports {
+				if in(imp, module) && slices.Contains(strings.Fields(r.to), filepath.Base(imp)) {
+					t.Errorf("%s imports %s: %s", name, imp, r.reason)
+				}
+			}
+		}
+	}
+}
+
+// TestNoPartHoldsTheAgent: the parts cannot import the root package, so they could get an Agent only
+// as an interface. The methods of Agent therefore use their receiver only to select from it.
+func TestNoPartHoldsTheAgent(t *testing.T) {
+	t.Parallel()
+	names, _ := filepath.Glob("../../*.go")
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+	fset, methods := token.NewFileSet(), 0
+	for _, name := range names {
+		file, err := parser.ParseFile(fset, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			f, ok := decl.(*ast.FuncDecl)
+			if !ok || f.Recv == nil {
+				continue
+			}
+			methods++
+			ast.Inspect(f.Body, func(n ast.Node) bool {
+				switch n := n.(type) {
+				case *ast.SelectorExpr:
+					_, direct := n.X.(*ast.Ident)
+					return !direct
+				case *ast.Ident:
+					if n.Name == f.Recv.List[0].Names[0].Name {
+						t.Errorf("%s: the whole agent is passed on", fset.Position(n.Pos()))
+					}
+				}
+				return true
+			})
+		}
+	}
+	if methods == 0 {
+		t.Fatal("no methods found")
+	}
+}

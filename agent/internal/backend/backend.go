@@ -1,0 +1,105 @@
+// Package backend is the only way from a client into the agent. RPC, the HTTP APIs and the methods of
+// Agent decode a request and call a Session, which checks the caller. Rules that all protocols share
+// are here or below, and so are the operations that ask other members.
+package backend
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster"
+	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/handler"
+	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/receipt"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Config has the parts of an agent.
+type Config struct {
+	Self, ClusterName, Version string
+	// EnableScripts allows clients to register checks that run commands on this host.
+	EnableScripts bool
+
+	Cluster   *cluster.Cluster
+	View      *view.Store
+	Entries   *entries.Store
+	Registry  *registry.Registry
+	CheckRuns func() uint64
+	Events    *event.Log
+	Handlers  *handler.Runner
+	Receipts  *receipt.Store
+	Logs      *logs.Log
+}
+
+// Backend carries out the operations of clients. Safe for concurrent use.
+type Backend struct {
+	cfg  Config
+	life context.Context
+	log  hclog.Logger
+	// The listeners start after the backend, which reports on them.
+	rpc atomic.Pointer[rpcListener]
+	dns atomic.Pointer[dnsbridge.Bridge]
+}
+
+type rpcListener struct {
+	addr       string
+	restricted bool
+}
+
+// New returns a Backend. Operations that wait end with ctx.
+func New(ctx context.Context, cfg Config) *Backend {
+	b := &Backend{cfg: cfg, life: ctx, log: cfg.Logs.Logger("agent")}
+	b.SetRPC("", false)
+	return b
+}
+
+// AnswerMembers registers the requests of other agents. Call it before the cluster listens.
+func (b *Backend) AnswerMembers() {
+	b.cfg.Cluster.Handle(peer.KindReceipt, b.answerReceipt)
+	b.cfg.Cluster.Handle(peer.KindUndamp, b.answerUndamp)
+	b.cfg.Cluster.Handle(peer.KindHistory, b.answerHistory)
+	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)
+}
+
+// SetRPC records the address of RPC, and whether any setting restricts its clients.
+func (b *Backend) SetRPC(addr string, restricted bool) { b.rpc.Store(&rpcListener{addr, restricted}) }
+
+// SetDNS records the running DNS server.
+func (b *Backend) SetDNS(dns *dnsbridge.Bridge) { b.dns.Store(dns) }
+
+func (b *Backend) coordinate(node string) api.CoordinateResponse {
+	coord, ok := b.cfg.Cluster.Coordinate(node)
+	return api.CoordinateResponse{Coord: coord, Ok: ok}
+}
+
+func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	if len(addrs) == 0 {
+		return 0, nil
+	}
+	return b.cfg.Cluster.Join(ctx, addrs, replay)
+}
+
+func (b *Backend) leave(ctx context.Context) error {
+	b.cfg.Registry.Close()
+	return b.cfg.Cluster.Leave(ctx)
+}
+
+func (b *Backend) userEvent(name string, payload []byte, coalesce bool) error {
+	_, err := b.cfg.Cluster.UserEvent(context.Background(), name, payload, coalesce)
+	return err
+}
+
+func respond(q *event.Query, payload []byte) error {
+	if q == nil {
+		return api.ErrNoSuchQuery
+	}
+	return q.Respond(payload)
+}

@@ -1,0 +1,28 @@
+package backend
+
+import (
+	"errors"
+
+	"github.com/gossip/gossip/agent/internal/check"
+	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/registry"
+)
+
+// MaxValue is the size of the largest value of an entry, in bytes.
+const MaxValue = kv.MaxValue
+
+// Errors that protocols report in a form of their own.
+var (
+	ErrKey    = kv.ErrKey
+	ErrNotTTL = check.ErrNotTTL
+)
+
+// Unknown reports whether err means that no service or check has an ID.
+func Unknown(err error) bool {
+	return errors.Is(err, registry.ErrUnknown) || errors.Is(err, check.ErrUnknown)
+}
+
+// TooLarge reports whether err means that an entry does not fit.
+func TooLarge(err error) bool {
+	return errors.Is(err, kv.ErrValueSize) || errors.As(err, new(*kv.FullError))
+}

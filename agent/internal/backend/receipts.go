@@ -1,0 +1,92 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/receipt"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// answerReceipt returns the receipt of an event to another agent.
+func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error) {
+	id, err := receipt.DecodeID(body)
+	if err != nil {
+		return nil, err
+	}
+	// If the request left too little room, the other agent asks again with more.
+	return receipt.Encode(b.cfg.Receipts.Find(id), max(room, peer.MaxPacket-len(b.cfg.Self)-64))
+}
+
+// followEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
+func (b *Backend) followEvent(
+	ctx context.Context, req api.EventReceiptsRequest, report func(api.EventReceipt),
+) (api.EventReceiptsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(max(req.Wait, 0), api.DefaultReceiptWait), api.MaxReceiptWait))
+	defer cancel()
+	defer context.AfterFunc(b.life, cancel)()
+
+	start, snap := time.Now(), b.cfg.View.Load()
+	e, err := b.cfg.Cluster.UserEvent(ctx, req.Name, req.Payload, req.Coalesce)
+	if err != nil {
+		return api.EventReceiptsResponse{}, err
+	}
+	resp := api.EventReceiptsResponse{LTime: uint64(e.LTime), OK: true, Receipts: []api.EventReceipt{}}
+	for _, m := range snap.Members {
+		if m.Status == view.StatusAlive {
+			resp.Receipts = append(resp.Receipts, api.EventReceipt{Node: m.Name, Status: api.ReceiptSilent, Handlers: []api.HandlerRun{}})
+		}
+	}
+	id := receipt.IDOf(e)
+	finish := func(r *api.EventReceipt) {
+		r.Took = api.Duration(time.Since(start))
+		report(*r)
+	}
+	undone := askUntilDone(ctx, pointers(resp.Receipts), func(r *api.EventReceipt) bool {
+		before := r.Status
+		final := b.askReceipt(ctx, id, r)
+		if final {
+			finish(r)
+		} else if r.Status != before {
+			report(*r)
+		}
+		return final
+	})
+	for _, r := range undone {
+		finish(r)
+	}
+	resp.Took = api.Duration(time.Since(start))
+	for _, r := range resp.Receipts {
+		resp.OK = resp.OK && r.Acceptable()
+	}
+	return resp, nil
+}
+
+// askReceipt fills in the receipt of one member. It reports whether the receipt is final.
+func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, out *api.EventReceipt) (final bool) {
+	if m, ok := b.cfg.View.Load().Member(out.Node); !ok || m.Status != view.StatusAlive {
+		out.Status = api.ReceiptGone
+		return true
+	}
+	reply, err := b.cfg.Cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: answerWait})
+	switch {
+	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+		out.Status = api.ReceiptUnknown
+		return true
+	case err != nil:
+		return false
+	}
+	r, err := receipt.Decode(reply.Body)
+	if err != nil {
+		b.log.Warn("cannot read the receipt of a member", "member", out.Node, "err", err)
+		out.Status = api.ReceiptSilent // clients of all releases count it as a failure
+		return true
+	}
+	r.Node = out.Node
+	*out = r
+	return receipt.Final(r)
+}

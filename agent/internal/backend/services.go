@@ -1,0 +1,82 @@
+package backend
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry"
+)
+
+type (
+	// LocalService is a service of this agent with its state.
+	LocalService = registry.Service
+	// LocalCheck is a check of this agent with its latest result.
+	LocalCheck = registry.Check
+)
+
+func parseService(text []byte) (definition.Service, error) {
+	var object map[string]any
+	if err := json.Unmarshal(text, &object); err != nil {
+		return definition.Service{}, fmt.Errorf("the definition is not a JSON object: %w", err)
+	}
+	return definition.ServiceFromObject(object, true)
+}
+
+func (b *Backend) register(d definition.Service, replaceChecks bool) error {
+	if d.HasScript() && !b.cfg.EnableScripts {
+		return definition.ErrScripts
+	}
+	return b.cfg.Registry.Register(d, replaceChecks)
+}
+
+func (b *Backend) registerCheck(c definition.Check) error {
+	if c.HasScript() && !b.cfg.EnableScripts {
+		return definition.ErrScripts
+	}
+	return b.cfg.Registry.RegisterCheck(c)
+}
+
+// services returns the services of this agent.
+func (b *Backend) services() api.ServicesResponse {
+	resp := api.ServicesResponse{Services: []api.LocalService{}}
+	for _, s := range b.cfg.Registry.Services() {
+		one := api.LocalService{Instance: s.Instance, Configured: s.Configured, Checks: []api.CheckResult{}}
+		for _, c := range s.Checks {
+			one.Checks = append(one.Checks, api.CheckResult{
+				ID: c.ID, Name: c.Name, Type: c.Type, Target: target(c.Check), Node: c.ServiceID == "", Interval: api.Duration(c.Interval),
+				Status: c.Result.Status, Since: c.Since, Output: c.Output,
+			})
+		}
+		resp.Services = append(resp.Services, one)
+	}
+	return resp
+}
+
+// serviceMaintenance takes a service out of traffic, or back.
+func (b *Backend) serviceMaintenance(req api.ServiceMaintenanceRequest) (api.Done, error) {
+	if req.Drain {
+		return api.Done{}, b.cfg.Registry.Drain(req.ID, req.On)
+	}
+	return api.Done{}, b.cfg.Registry.Maintenance(req.ID, req.On, req.Reason)
+}
+
+// target returns what a check contacts or runs, or how long it waits for a report.
+func target(c definition.Check) string {
+	if c.Type == definition.TypeTTL {
+		return c.TTL.String()
+	}
+	// Clients of level read see this text. Arguments and the other parts of a URL may be secret.
+	if u, err := url.Parse(c.HTTP); err == nil && c.HTTP != "" {
+		return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+	}
+	command := strings.Join(c.Args, " ")
+	if len(c.Args) > 1 {
+		command = c.Args[0] + " ..."
+	}
+	return cmp.Or(c.GRPC, c.TCP, c.UDP, c.H2Ping, c.AliasService, command)
+}

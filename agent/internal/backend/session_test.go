@@ -1,0 +1,54 @@
+package backend
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+)
+
+// Each operation is allowed from its level on. One that is not listed here needs Operate.
+func TestLevelOfEachOperation(t *testing.T) {
+	t.Parallel()
+	needs := map[string]access.Level{}
+	for level, names := range map[access.Level]string{
+		access.Read: `View Stats Metrics Coordinate Recent Why Doctor Subscribe KVList KVWatch KVIndex KVHistory
+			KVStatus Services LocalServices LocalChecks`,
+		access.Write: `UpdateTags KVWrite Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
+			RegisterCheck DeregisterCheck CheckUpdate`,
+	} {
+		for name := range strings.FieldsSeq(names) {
+			needs[name] = level
+		}
+	}
+	for level := range access.Operate + 1 {
+		session := reflect.ValueOf(new(Backend).As(access.Caller{Level: level}))
+		for i := range session.NumMethod() {
+			name := session.Type().Method(i).Name
+			if got := denied(session.Method(i)); got != (level < cmp.Or(needs[name], access.Operate)) {
+				t.Errorf("%s with the level %v: denied is %t", name, level, got)
+			}
+		}
+	}
+	reader := new(Backend).As(access.Caller{Name: "grafana", Level: access.Read})
+	_, err := reader.KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "a"}}})
+	if want := `Permission denied: grafana has the level read, and needs write to change entries ("a")`; fmt.Sprint(err) != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
+
+// denied calls an operation of a backend without parts, which panics if it reaches one.
+func denied(operation reflect.Value) bool {
+	defer func() { _ = recover() }()
+	args := make([]reflect.Value, operation.Type().NumIn())
+	for i := range args {
+		args[i] = reflect.Zero(operation.Type().In(i))
+	}
+	results := operation.Call(args)
+	err, _ := results[len(results)-1].Interface().(error)
+	return access.Denied(err)
+}

@@ -1,0 +1,55 @@
+// Package frontend has the listeners for RPC and HTTP. It identifies each client, and the packages of
+// the protocols translate its requests into calls of a backend.Session.
+package frontend
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/life"
+	"github.com/gossip/gossip/agent/internal/logs"
+)
+
+// Config sets up a Frontend.
+type Config struct {
+	Settings config.Config
+	Addrs    config.Addresses
+	Sockets  host.Sockets // nil: those of the machine
+	Backend  *backend.Backend
+	Version  string
+	Logs     *logs.Log
+	// Quit is called when a listener fails, or with nil when a client has made the agent leave.
+	Quit func(reason error)
+}
+
+// Frontend serves the clients of an agent. The zero value has no listeners.
+type Frontend struct {
+	cfg    Config
+	log    hclog.Logger
+	life   *life.Group
+	access *access.Guard
+	tls    *tls.Config // nil: no TLS
+
+	rpcAddr   string
+	httpAddr  net.Addr // nil: no HTTP
+	httpsAddr net.Addr // nil: no HTTPS
+}
+
+// New reads the tokens and certificates. Nothing listens yet.
+func New(ctx context.Context, cfg Config) (*Frontend, error) {
+	f := &Frontend{cfg: cfg, log: cfg.Logs.Logger("agent"), life: life.New(ctx)}
+	if err := f.openAccess(); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// Stop closes the listeners and their connections.
+func (f *Frontend) Stop(ctx context.Context) error { return f.life.Stop(ctx) }

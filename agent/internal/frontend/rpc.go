@@ -1,0 +1,64 @@
+package frontend
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/errno"
+	"github.com/gossip/gossip/agent/internal/rpc"
+)
+
+// StartRPC starts the RPC listener. An RPC client can stop the agent.
+func (f *Frontend) StartRPC() error {
+	log := f.cfg.Logs.Logger("agent.ipc")
+	l, err := f.listen(f.cfg.Addrs.RPC)
+	if errors.Is(err, errno.AddrInUse) {
+		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr", f.cfg.Addrs.RPC, err)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot listen for RPC: %w; choose another address with -rpc-addr", err)
+	}
+	f.rpcAddr = l.Addr().String()
+	if !f.rpcRestricted() && !isLocal(l.Addr()) {
+		log.Warn("RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
+			"addr", f.rpcAddr)
+	}
+	f.cfg.Backend.SetRPC(f.rpcAddr, f.rpcRestricted())
+	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
+	server := rpc.New(rpc.Config{Access: f.rpcCaller, Watch: f.access.Watch, Logger: log}, open)
+	f.life.Go(func() {
+		if err := server.Serve(l); err != nil {
+			f.cfg.Quit(fmt.Errorf("RPC listener failed: %w", err))
+		}
+	})
+	if f.cfg.Addrs.RPCTLS != "" {
+		secure, err := f.openListener("RPC-TLS", f.cfg.Addrs.RPCTLS)
+		if err != nil {
+			server.Close()
+			return err
+		}
+		f.life.Go(func() {
+			if err := server.Serve(tls.NewListener(secure, f.tls)); err != nil {
+				f.cfg.Quit(fmt.Errorf("RPC listener with TLS failed: %w", err))
+			}
+		})
+	}
+	f.life.Go(func() {
+		select {
+		case <-server.Left():
+			f.cfg.Quit(nil)
+		case <-f.life.Done():
+		}
+	})
+	f.life.OnStop("RPC", func(context.Context) error {
+		server.Close()
+		return nil
+	})
+	return nil
+}
+
+// RPCAddr returns the address of the RPC listener, or "" before it has started.
+func (f *Frontend) RPCAddr() string { return f.rpcAddr }
