@@ -30,7 +30,10 @@ func (d *Detector) watchNext(ctx context.Context) {
 		if addr.IsValid() {
 			running.Go(func() { d.watch(watching, addr) })
 		}
-		for next(snap) == addr && sleep(ctx, switchPause) {
+		for next(snap) == addr && ctx.Err() == nil {
+			if addr.IsValid() { // the first member is watched at once
+				sleep(ctx, switchPause)
+			}
 			select {
 			case <-changed:
 				snap, changed = d.View.Watch()
