@@ -1,5 +1,5 @@
 // Package agent is a whole agent as a value: what runs on every host of a cluster. It puts the parts together
-// (gossip, core, events, handlers, RPC, DNS), starts them bottom-up, and stops them in reverse. The command line
+// (cluster, entries, catalog, backend, listeners), starts them bottom-up, and stops them in reverse. The command line
 // in cmd/gossip turns flags and signals into calls of this package; other programs may embed an agent the same way.
 //
 //	cfg := agent.DefaultConfig()
