@@ -105,11 +105,13 @@ func newIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", n>>16, n>>8&255, n&255)
 }
 
+var childAttributes syscall.SysProcAttr
+
 // command does not pass on the environment, so that no program finds a real agent or its files.
 func command(ctx context.Context, dir string, env []string, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.WaitDelay = dir, 5*time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &childAttributes
 	cmd.Env = append([]string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + dir, "TMPDIR=" + dir,
 		"GOSSIP_RPC_ADDR=" + nowhere, "GOSSIP_DNS_ADDR=" + nowhere,

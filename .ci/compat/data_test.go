@@ -1,0 +1,231 @@
+package compat
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// bothWays runs a test as an upgrade from each release, and as a rollback to it.
+func bothWays(t *testing.T, test func(t *testing.T, writer, reader *build)) {
+	bothWaysWith(t, "agent", test)
+}
+
+// bothWaysWith is bothWays for the releases that have a command.
+func bothWaysWith(t *testing.T, command string, test func(t *testing.T, writer, reader *build)) {
+	begin(t)
+	if !releases[len(releases)-1].has(t, command) {
+		t.Fatalf("did not find the command %s in the latest release", command)
+	}
+	for _, release := range releases {
+		if release.has(t, command) {
+			parallel(t, "from "+release.name, func(t *testing.T) { test(t, release, tree) })
+			parallel(t, "back to "+release.name, func(t *testing.T) { test(t, tree, release) })
+		}
+	}
+}
+
+func same(t *testing.T, what, before, after string) {
+	t.Helper()
+	// Agents print an empty value in either way, depending on whether they have restarted.
+	empty := strings.NewReplacer(`"value": null`, `"value": ""`)
+	if before == "" || empty.Replace(before) != empty.Replace(after) {
+		t.Errorf("%s was\n%.2000s\nand is now\n%.2000s", what, before, after)
+	}
+}
+
+func TestPeersTagsAndKeys(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		hosts, key := newCluster(t, peerMemory(t, writer, reader), writer, writer), newKey()
+		hosts[0].cli("tags", "-set", "note=a ü").ok(t)
+		hosts[0].cli("keys", "-install", key).ok(t)
+		hosts[1].stop()
+		for _, h := range hosts {
+			h.start(reader)
+		}
+		awaitMembers(t, hosts)
+		hosts[1].cli("members", "-format=json").ok(t, "a ü")
+		hosts[1].cli("keys", "-use", key).ok(t)
+	})
+}
+
+// The agent is alone, so that no peer can replace what it loses.
+func TestEntries(t *testing.T) {
+	bothWaysWith(t, "kv", func(t *testing.T, writer, reader *build) {
+		h := newCluster(t, nil, writer)[0]
+		values := map[string]string{"app/empty": "", "app/ü": "\x00\xff\n", "app/large": strings.Repeat("x", 100_000), "deleted": "x"}
+		for key, value := range values {
+			h.cli("kv", "put", "-wait=50s", key, "@"+write(t, h.dir, "value", value)).ok(t)
+		}
+		h.cli("kv", "import", write(t, h.dir, "import", `[{"key": "flagged", "flags": 42, "value": "eA=="}]`)).ok(t)
+		h.cli("kv", "rm", "deleted").ok(t)
+		h.cli("kv", "freeze", "-reason=migration").ok(t)
+		// One client reads before and after, so that only the data can differ.
+		view := func() string {
+			return h.client(releaseOf(writer, reader), "kv", "ls", "-format=json", "app/").ok(t, "app/large")
+		}
+		export, list, handled := h.cli("kv", "export").ok(t, "flagged"), view(), read(t, h.dir, "handled")
+
+		h.start(reader)
+		h.await("kv get flagged")
+		same(t, "the export", export, h.client(writer, "kv", "export").ok(t))
+		same(t, "the list with versions", list, view())
+		if r := h.cli("kv", "put", "a", "b"); r.code == 0 || !strings.Contains(r.stderr, "migration") {
+			t.Errorf("the store was frozen, but: %v", r)
+		}
+		h.cli("info").ok(t, "tombstones = 1")
+		h.cli("kv", "thaw").ok(t)
+		h.cli("kv", "put", "-wait=50s", "app/new", "x").ok(t)
+		same(t, "the runs of the entry handler", handled+"app/new\n", read(t, h.dir, "handled"))
+
+		empty := newCluster(t, nil, reader)[0]
+		empty.cli("kv", "import", write(t, empty.dir, "export", export)).ok(t)
+		same(t, "the imported export", export, empty.client(writer, "kv", "export").ok(t))
+	})
+}
+
+func releaseOf(a, b *build) *build {
+	if a == tree {
+		return b
+	}
+	return a
+}
+
+func TestRegisteredServices(t *testing.T) {
+	bothWaysWith(t, "service", func(t *testing.T, writer, reader *build) {
+		var broken atomic.Bool
+		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if broken.Load() {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		}))
+		defer web.Close()
+		h := newCluster(t, nil, writer)[0]
+		for _, name := range []string{"api", "drained", "stopped"} {
+			h.register(name)
+		}
+		h.cli("service", "drain", "drained", "on").ok(t)
+		h.cli("service", "maintenance", "-reason=repair", "stopped", "on").ok(t)
+		h.cli("service", "register", "-name=checked", "-port=19005", "-interval=1s", "-check-http", web.URL).ok(t)
+		h.await("resolve -short checked.service.gossip", h.ip)
+		view := func() string {
+			client := releaseOf(writer, reader)
+			list := h.client(client, "service", "ls", "-format=json").ok(t, "repair") +
+				h.client(client, "service", "show", "-format=json", "checked").ok(t, web.URL)
+			return strings.Join(slices.DeleteFunc(contentLines(list), func(line string) bool {
+				return strings.HasPrefix(line, `"since"`) || strings.HasPrefix(line, `"output"`)
+			}), " ")
+		}
+		before := view()
+		h.start(reader)
+		h.await("service show checked", "200 OK")
+		same(t, "the list of services", before, view())
+		broken.Store(true)
+		h.await("service ls -format=json", "critical")
+	})
+}
+
+func TestTokens(t *testing.T) {
+	bothWaysWith(t, "token", func(t *testing.T, writer, reader *build) {
+		dir := tempDir(t)
+		levels, tokens := []string{"read", "write", "operate"}, []string{}
+		for _, level := range levels {
+			tokens = append(tokens, writer.run(t, dir, gossip, "token", "new", "-tokens-file=tokens", "-level", level, "to-"+level).ok(t))
+		}
+		reader.run(t, dir, gossip, "token", "new", "-tokens-file=tokens", "later").ok(t)
+		writer.run(t, dir, gossip, "token", "ls", "-tokens-file=tokens").ok(t, "to-read", "to-write", "to-operate", "later")
+		h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, reader)[0]
+		for has, token := range tokens {
+			for needs, line := range []string{"members", "kv put a b", "event a"} {
+				if r := h.cli(append(strings.Fields(line), "-rpc-auth", token)...); (r.code == 0) != (has >= needs) {
+					t.Errorf("with the level %s: %v", levels[has], r)
+				}
+			}
+		}
+	})
+}
+
+func TestDNSKeysAndMemberLists(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		for _, algorithm := range []string{"ecdsap256sha256", "ed25519"} {
+			dir := tempDir(t)
+			key := writer.run(t, dir, gossip, "dns", "keygen", "-dir", dir, "-algorithm", algorithm).ok(t)
+			same(t, "the DS record", writer.run(t, dir, gossip, "dns", "ds", key).ok(t), reader.run(t, dir, gossip, "dns", "ds", key).ok(t))
+			h := newCluster(t, object{"dns_dnssec_key": []string{key}}, reader)[0]
+			record := strings.Fields(read(t, key+".key"))
+			h.await("resolve gossip. DNSKEY", record[len(record)-1])
+
+			members := write(t, dir, "members.json", h.client(writer, "members", "-format=json").ok(t))
+			reader.run(t, dir, gossip, "dns", "export", "-members-file", members).ok(t, h.ip, "19005")
+		}
+	})
+}
+
+// ring returns all that decides where twemproxy puts a key, without the addresses of this run.
+func ring(t *testing.T, config string) string {
+	servers := matches(`(?m)^ *- "?[\d.]+:\d+:([^"\n]*)`, config)
+	if len(servers) == 0 {
+		t.Fatalf("found no servers in %s", config)
+	}
+	return fmt.Sprintf("%q %q", matches(`(?m)^ *((?:hash|hash_tag|distribution):.*)`, config), servers)
+}
+
+func TestRing(t *testing.T) {
+	guard(t, "ring", func(t *testing.T, b *build) surface {
+		lb, s := &balancer{t: t, dir: tempDir(t)}, surface{}
+		lb.configure(newIP(), nowhere)
+		for _, weights := range []string{"1 1 1", "2 4 6", "1 100 256", "200 400 600", "1 257 65535"} {
+			var members []object
+			for i, weight := range strings.Fields(weights) {
+				members = append(members, object{
+					"name": []string{"n9", "n10", "DB_1.east"}[i], "addr": newIP() + ":19001", "port": 19001, "status": "alive",
+					"tags": object{"svc:store": "19006,w=" + weight},
+				})
+			}
+			write(t, lb.dir, "members", encode(t, object{"members": members}))
+			s["weights "+weights] = ring(t, lb.cli(b, "render -from members twemproxy/kv").ok(t))
+		}
+		return s
+	})
+}
+
+func TestLbsyncState(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		// The releases reduce weights above 256 in different ways. An upgrade must keep either ring,
+		// but an earlier release cannot know the rule of a later one.
+		weights := []int{200, 400, 600}
+		if reader != tree && reader != releases[len(releases)-1] {
+			weights = []int{20, 40, 60}
+		}
+		lb := newBalancer(t, writer, weights...)
+		stop := lb.start(writer)
+		// Only the state knows a failed member's slot and place on the ring, and the orders.
+		lb.hosts[1].stop()
+		awaitPage(t, "http://"+lb.http+"/status", `"suspect"`)
+		lb.cli(writer, "drain -ahead web n9").ok(t)
+		lb.cli(writer, "hold web").ok(t)
+		view := func(b *build) string {
+			status := decode[struct {
+				Services []struct {
+					Name    string
+					Servers []struct{ Name, Address, State string }
+				}
+				Overrides any
+			}](t, lb.cli(b, "status -format=json").ok(t, "n2", "n9"))
+			return fmt.Sprintln(status, ring(t, read(t, lb.dir, "pools.yml")), strings.Fields(read(t, lb.dir, "restarts")),
+				matches(`server (slot\d+ \S+:19005)`, read(t, lb.dir, "backend.cfg")))
+		}
+		before := view(writer)
+		stop()
+		// A daemon can be ready while changes still wait. 'once' completes them; 3 means held removals.
+		if r := lb.cli(reader, "once"); r.code != 0 && r.code != 3 {
+			t.Fatal(r)
+		}
+		lb.start(reader)
+		same(t, "the state", before, view(reader))
+	})
+}

@@ -1,0 +1,93 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var findTerraform = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.Command(filepath.Join(tree.src, ".ci", "terraform"))
+	cmd.Stderr = os.Stderr
+	return cmd.Output()
+})
+
+const providerSource = "registry.terraform.io/gossip/gossip"
+
+// terraform runs Terraform with the provider of a build, and without access to a registry.
+func (b *build) terraform(t *testing.T, dir string, args ...string) result {
+	t.Helper()
+	program, err := findTerraform()
+	must(t, err)
+	config := write(t, dir, "terraformrc", fmt.Sprintf(`provider_installation {
+  dev_overrides { %q = %q }
+  filesystem_mirror { path = %q }
+}`, providerSource, b.bin, dir))
+	env := []string{"TF_CLI_CONFIG_FILE=" + config, "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color"}
+	return run(t, dir, env, strings.TrimSpace(string(program)), args...)
+}
+
+// workspace returns a directory with files of testdata, and a provider for this agent.
+func (h *host) workspace(files ...string) string {
+	dir := tempDir(h.t)
+	write(h.t, dir, "provider.tf", fmt.Sprintf(`terraform {
+  required_providers {
+    gossip = { source = %q }
+  }
+}
+provider "gossip" { address = %q }
+`, providerSource, h.rpc()))
+	for _, name := range files {
+		write(h.t, dir, name, read(h.t, own("testdata", name)))
+	}
+	return dir
+}
+
+func TestTerraformState(t *testing.T) {
+	bothWays(t, func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, tree, tree)
+		files := []string{"resources.tf"}
+		if writer.has(t, "kv") && reader.has(t, "kv") {
+			files = append(files, "entry.tf")
+		}
+		dir := hosts[0].workspace(files...)
+		write(t, dir, "terraform.tfvars.json", encode(t, object{"peer": hosts[1].bind(), "key": newKey()}))
+		writer.terraform(t, dir, "apply", "-auto-approve").ok(t)
+		if writer != tree {
+			state := read(t, dir, "terraform.tfstate")
+			for kind := range decode[struct{ ResourceSchemas object }](t, providerSchema(t, writer)).ResourceSchemas {
+				if !strings.Contains(state, `"`+kind+`"`) {
+					t.Errorf("testdata has no resource %s", kind)
+				}
+			}
+		}
+		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+
+		// The private state says which tags belong to the resource.
+		reader.terraform(t, dir, "destroy", "-auto-approve", "-target=gossip_tags.this").ok(t)
+		if members := hosts[0].cli("members", "-name=n1").ok(t, "svc:web"); strings.Contains(members, "release=") {
+			t.Errorf("the tag of the destroyed resource remains: %s", members)
+		}
+	})
+}
+
+// A change of cloud_init can replace machines.
+func TestCloudInit(t *testing.T) {
+	guard(t, "bootstrap", func(t *testing.T, b *build) surface {
+		dir, s := tempDir(t), surface{}
+		must(t, os.CopyFS(dir+"/module", os.DirFS(filepath.Join(b.src, "modules", "agent-bootstrap"))))
+		write(t, dir, "main.tf", read(t, own("testdata", "bootstrap.tf")))
+		b.terraform(t, dir, "get").ok(t)
+		b.terraform(t, dir, "apply", "-auto-approve").ok(t)
+		for name, output := range decode[map[string]struct{ Value object }](t, b.terraform(t, dir, "output", "-json").ok(t, "#cloud-config")) {
+			for key, value := range output.Value {
+				s[name+" "+key] = encode(t, value)
+			}
+		}
+		return s
+	})
+}
