@@ -173,6 +173,7 @@ func HAProxyWith(t testing.TB, lines func(*Balancer) HAProxyLines) *Balancer {
 defaults
     mode http
     timeout connect 2s
+    timeout check 2s # the default is the interval, which a busy machine can miss
     timeout client 10s
     timeout server 10s
     timeout queue 5s
