@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -37,7 +36,11 @@ var (
 
 func TestMain(m *testing.M) {
 	// The tests mostly wait, so more of them run at a time than there are processors.
-	if err := errors.Join(flag.Set("test.parallel", "6"), findBuilds()); err != nil {
+	err := flag.Set("test.parallel", "6")
+	flag.Parse()
+	// 'go test' caches results without regard to files outside this module, which are the subject of
+	// these tests. Without the log of accessed files, it caches nothing.
+	if err := errors.Join(err, flag.Set("test.testlogfile", ""), findBuilds()); err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)
 		os.Exit(1)
 	}
@@ -123,18 +126,6 @@ func buildRelease(repository, commit string) (*build, error) {
 func goEnv(src string) []string {
 	return append(os.Environ(), "GOWORK="+filepath.Join(src, "go.work"),
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "MAKEFLAGS=")
-}
-
-// 'go test' caches results without regard to files outside this module, which are the subject of
-// these tests. It does regard the time of each working directory, and this one is always new.
-var preventCaching = sync.OnceValue(func() error {
-	return errors.Join(os.Chdir("/proc/self"), os.Chdir(own()))
-})
-
-// begin starts each test that looks at the builds.
-func begin(t *testing.T) {
-	must(t, preventCaching())
-	t.Parallel()
 }
 
 // own returns a path in this module.

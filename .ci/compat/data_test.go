@@ -17,7 +17,7 @@ func bothWays(t *testing.T, test func(t *testing.T, writer, reader *build)) {
 
 // bothWaysWith is bothWays for the releases that have a command.
 func bothWaysWith(t *testing.T, command string, test func(t *testing.T, writer, reader *build)) {
-	begin(t)
+	t.Parallel()
 	if !releases[len(releases)-1].has(t, command) {
 		t.Fatalf("did not find the command %s in the latest release", command)
 	}

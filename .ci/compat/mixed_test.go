@@ -17,7 +17,7 @@ func parallel(t *testing.T, name string, test func(*testing.T)) {
 // TestMixedClients tries every mix of a release and the tree as client, its agent, and the member on
 // which a handler fails.
 func TestMixedClients(t *testing.T) {
-	begin(t)
+	t.Parallel()
 	for _, release := range releases {
 		pair := []*build{release, tree}
 		for i := range 4 {
@@ -104,7 +104,7 @@ func tryProvider(t *testing.T, client *build, h *host) {
 }
 
 func TestUpgradeAndRollback(t *testing.T) {
-	begin(t)
+	t.Parallel()
 	for _, release := range releases {
 		parallel(t, release.name, func(t *testing.T) {
 			r := &rollout{t: t, hosts: newCluster(t, peerMemory(t, release), release, release, release), registered: map[*host]bool{}}

@@ -105,7 +105,7 @@ func newIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", n>>16, n>>8&255, n&255)
 }
 
-var childAttributes syscall.SysProcAttr
+var childAttributes = syscall.SysProcAttr{Setpgid: true}
 
 // command does not pass on the environment, so that no program finds a real agent or its files.
 func command(ctx context.Context, dir string, env []string, program string, args ...string) *exec.Cmd {
@@ -184,6 +184,7 @@ func daemon(t *testing.T, dir, program string, args ...string) (stop func()) {
 	stop = sync.OnceFunc(func() {
 		cancel()
 		_ = cmd.Wait()
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the rest of its process group
 	})
 	t.Cleanup(func() {
 		stop()

@@ -74,7 +74,7 @@ func incompatible(t *testing.T, from, to *build) map[string]string {
 }
 
 func TestGoAPI(t *testing.T) {
-	begin(t)
+	t.Parallel()
 	var found []difference
 	for i, release := range releases {
 		changes := incompatible(t, release, tree)

@@ -109,7 +109,7 @@ func report(t *testing.T, kind string, found []difference) {
 // nil for a release from before the surface existed.
 func guard(t *testing.T, kind string, extract func(*testing.T, *build) surface) {
 	t.Helper()
-	begin(t)
+	t.Parallel()
 	var names []string
 	var all []surface
 	for _, b := range builds {
