@@ -140,7 +140,12 @@ func TestRestartInSmallerPart(t *testing.T) {
 		})
 		b.down("a")
 		b.up("a")
-		time.Sleep(20 * time.Second) // in one run of 50, the last of the four others is only detected as failed after 18 s
+		// The order of probes is random, and a suspicion that b does not confirm lasts six times as
+		// long. So the detection takes 7 to over 20 s. The isolation must follow it at once.
+		restarted := func(name string) bool { return name == "a" }
+		b.sees(6, restarted, time.Second)
+		b.sees(2, restarted, time.Minute)
+		time.Sleep(time.Second)
 		b.check("apart", "a", true, true)
 		b.net.Partition(func(netip.AddrPort) int { return 0 })
 		b.sees(6, everyone, 5*time.Minute)
