@@ -206,6 +206,10 @@ func (s *session) entries(ctx context.Context, send func(message) bool) {
 		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
 		changes, all := last.Changes, last.Resync
 		if len(changes) == 0 && !all {
+			select { // the store of an agent that stops returns at once
+			case <-time.After(minInterval):
+			case <-ctx.Done():
+			}
 			continue
 		}
 		list := []api.Entry{}
