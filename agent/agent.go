@@ -11,20 +11,20 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/backend/receipt"
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/frontend"
-	"github.com/gossip/gossip/agent/internal/handler"
-	"github.com/gossip/gossip/agent/internal/host"
-	"github.com/gossip/gossip/agent/internal/life"
 	"github.com/gossip/gossip/agent/internal/logs"
-	"github.com/gossip/gossip/agent/internal/receipt"
+	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/registry"
-	"github.com/gossip/gossip/agent/internal/syslog"
+	"github.com/gossip/gossip/agent/internal/system/host"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // Config is an agent's settings.

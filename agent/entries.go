@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/gossip/gossip/agent/internal/catalog"
+	"github.com/gossip/gossip/agent/internal/catalog/rollback"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
-	"github.com/gossip/gossip/agent/internal/handler"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
-	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/rollback"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 )
 
 // openKV loads the key-value store.

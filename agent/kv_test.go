@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 func writeEntry(t *testing.T, a *agent.Agent, key, value string) api.Entry {

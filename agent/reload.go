@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
-	"github.com/gossip/gossip/agent/internal/handler"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/check"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/service"
 )
 

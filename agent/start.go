@@ -10,15 +10,15 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
-	"github.com/gossip/gossip/agent/internal/errno"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/frontend"
-	"github.com/gossip/gossip/agent/internal/handler"
-	"github.com/gossip/gossip/agent/internal/host"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/registry"
-	"github.com/gossip/gossip/agent/internal/syslog"
+	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/host"
 )
 
 // eventLog is the number of events by which a stream may be behind: two seconds at the maximum rate.

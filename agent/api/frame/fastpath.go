@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // Lists of members are the only large messages; headers and user events are the most frequent. This

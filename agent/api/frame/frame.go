@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // Errors of Reader.Next besides those of the connection.

@@ -23,7 +23,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
-	"github.com/gossip/gossip/agent/internal/telemetry"
+	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/subprocess"
 	"github.com/gossip/gossip/agent/systemd"
 )

@@ -17,9 +17,9 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/mirror"
 	"github.com/gossip/gossip/agent/internal/logs"
-	"github.com/gossip/gossip/agent/internal/mirror"
 )
 
 func dnsCommand() *command {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/dnspath"
+	"github.com/gossip/gossip/agent/internal/dns/dnspath"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 

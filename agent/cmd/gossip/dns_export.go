@@ -11,8 +11,8 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
-	"github.com/gossip/gossip/agent/internal/mirror"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/mirror"
 	"github.com/gossip/gossip/dnsserver/masterfile"
 	"github.com/gossip/gossip/dnsserver/zone"
 )

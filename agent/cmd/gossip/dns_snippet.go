@@ -12,7 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/dnssnippet"
+	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 

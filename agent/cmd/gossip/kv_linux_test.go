@@ -16,7 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

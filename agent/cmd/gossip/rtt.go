@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/coordinate"
+	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
 )
 
 func rttCommand() *command {

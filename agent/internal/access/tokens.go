@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/internal/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 )
 
 // Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 130 random bits, so a plain hash

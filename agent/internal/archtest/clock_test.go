@@ -17,7 +17,7 @@ func TestStateReadsNoClock(t *testing.T) {
 		"NewTimer": true, "NewTicker": true, "Sleep": true, "Tick": true}
 	fset := token.NewFileSet()
 	noTests := func(info fs.FileInfo) bool { return !strings.HasSuffix(info.Name(), "_test.go") }
-	pkgs, err := parser.ParseDir(fset, "../state", noTests, 0) //nolint:staticcheck // build tags do not matter here
+	pkgs, err := parser.ParseDir(fset, "../cluster/state", noTests, 0) //nolint:staticcheck // build tags do not matter here
 	if err != nil {
 		t.Fatal(err)
 	}

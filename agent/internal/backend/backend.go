@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/receipt"
 	"github.com/gossip/gossip/agent/internal/cluster"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/handler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
-	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/receipt"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/view"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
-	"github.com/gossip/gossip/agent/internal/doctor"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

@@ -3,9 +3,9 @@ package backend
 import (
 	"errors"
 
-	"github.com/gossip/gossip/agent/internal/check"
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/check"
 )
 
 // MaxValue is the size of the largest value of an entry, in bytes.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

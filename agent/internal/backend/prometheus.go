@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/gossip/gossip/agent/internal/monitoring"
+	"github.com/gossip/gossip/agent/internal/backend/monitoring"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/receipt"
+	"github.com/gossip/gossip/agent/internal/backend/receipt"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

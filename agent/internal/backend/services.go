@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/definition"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 type (

@@ -7,11 +7,11 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/backend/monitoring"
+	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/history"
 	"github.com/gossip/gossip/agent/internal/logs"
-	"github.com/gossip/gossip/agent/internal/monitoring"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/handler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 )
 
 // stats returns the statistics of the agent by section and key: those of Serf (Serf reference 4.6),

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/history"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/internal/check"
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
 

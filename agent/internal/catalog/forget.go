@@ -3,7 +3,7 @@ package catalog
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/service"
 )
 

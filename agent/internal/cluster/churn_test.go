@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
-	"github.com/gossip/gossip/agent/internal/state"
 )
 
 // BenchmarkChurn measures the cost of a member that joins and fails, for an agent with DNS. The

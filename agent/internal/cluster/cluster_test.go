@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // Two clusters in one process share nothing, although their members have the same names.

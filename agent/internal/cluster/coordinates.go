@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/coordinate"
+	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
 )
 
 // pinger updates the network coordinates from the probes of memberlist.

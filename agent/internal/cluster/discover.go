@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/gossip/gossip/agent/internal/mdns"
+	"github.com/gossip/gossip/agent/internal/cluster/mdns"
 )
 
 // discoveryInterface returns the network interface for mDNS. nil lets the system choose.

@@ -7,12 +7,12 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/repair"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/repair"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 const (

@@ -14,11 +14,11 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/heal"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/heal"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

@@ -3,8 +3,8 @@ package cluster
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/history"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

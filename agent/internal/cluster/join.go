@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 )
 
 // ErrRetryJoin means that retry_max_attempts joins failed.

@@ -6,7 +6,7 @@ import (
 	"sort"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/keycheck"
+	"github.com/gossip/gossip/agent/internal/cluster/keycheck"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/core"
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/core"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

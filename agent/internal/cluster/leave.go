@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/core"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/core"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 )
 
 // leavePropagateDelay is how long a leaving agent stays to let the news spread (Serf reference 2.4).

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 )
 
 // Members choose the names of events and queries, which become part of names of metrics. At most

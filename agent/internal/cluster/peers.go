@@ -3,10 +3,10 @@ package cluster
 import (
 	"context"
 
-	"github.com/gossip/gossip/agent/internal/antientropy"
-	"github.com/gossip/gossip/agent/internal/crash"
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/crash"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 )
 
 // startPeers begins to answer requests, to compare digests, and to detect crashes.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

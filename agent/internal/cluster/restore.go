@@ -12,10 +12,10 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/snapshot"
-	"github.com/gossip/gossip/agent/internal/state"
-	"github.com/gossip/gossip/agent/internal/trust"
+	"github.com/gossip/gossip/agent/internal/cluster/snapshot"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/trust"
 )
 
 // savedMember is another member that the last run of this agent knew.

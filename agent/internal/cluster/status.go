@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/doctor"
-	"github.com/gossip/gossip/agent/internal/peer"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )

@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 
-	"github.com/gossip/gossip/agent/internal/state"
-	"github.com/gossip/gossip/agent/internal/tags"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/cluster/tags"
 )
 
 func (c *Cluster) openTags() (err error) {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/errno"
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/trust"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/trust"
 )
 
 const (

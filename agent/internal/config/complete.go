@@ -12,10 +12,10 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/gossip/gossip/agent/internal/definition"
-	"github.com/gossip/gossip/agent/internal/handler"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 // ErrKeySize means that the length of an encryption key is not that of AES-128, AES-192 or AES-256.

@@ -9,7 +9,7 @@ package config
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 // The protocol versions an agent can speak (Serf reference 6).

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 // isDefinition reports whether a key contains definitions of services or checks. Such keys can be

@@ -18,12 +18,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/antientropy"
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/kvfile"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
-	"github.com/gossip/gossip/agent/internal/life"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kvfile"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/rate"
 )

@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"sync"
 
-	"github.com/gossip/gossip/agent/internal/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 // Index is a number that rises with each change of a key, or of the keys below a prefix.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

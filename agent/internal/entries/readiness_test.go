@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

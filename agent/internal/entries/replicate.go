@@ -3,8 +3,8 @@ package entries
 import (
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 // spread sends new entries to a few random members.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

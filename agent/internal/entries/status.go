@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/kv"
-	"github.com/gossip/gossip/agent/internal/kvhandler"
-	"github.com/gossip/gossip/agent/internal/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

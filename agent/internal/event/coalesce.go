@@ -6,8 +6,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // Periods are how long events are held so that several can be combined. The first held event starts

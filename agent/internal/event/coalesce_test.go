@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 func member(kind event.Type, names ...string) *event.Member {

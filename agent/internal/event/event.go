@@ -5,8 +5,8 @@ package event
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // Type is the type of an event, in the spelling of handlers, streams and filters.

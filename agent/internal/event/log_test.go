@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/lamport"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 func user(n int) *event.User { return &event.User{LTime: lamport.Time(n), Name: fmt.Sprint("e", n)} }

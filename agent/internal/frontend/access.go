@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/httpserver"
+	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
 )
 
 // openAccess reads the tokens of HTTP and RPC clients, and the certificate for them.

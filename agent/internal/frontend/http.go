@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/consulapi"
-	"github.com/gossip/gossip/agent/internal/errno"
-	"github.com/gossip/gossip/agent/internal/httpserver"
-	"github.com/gossip/gossip/agent/internal/monitoring"
-	"github.com/gossip/gossip/agent/internal/ui"
-	"github.com/gossip/gossip/agent/internal/webapi"
+	"github.com/gossip/gossip/agent/internal/backend/monitoring"
+	"github.com/gossip/gossip/agent/internal/frontend/consulapi"
+	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
+	"github.com/gossip/gossip/agent/internal/frontend/ui"
+	"github.com/gossip/gossip/agent/internal/frontend/webapi"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 )
 
 // StartHTTP starts the HTTP server if it is enabled, without and with TLS.

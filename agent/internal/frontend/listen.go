@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/errno"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 )
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/errno"
-	"github.com/gossip/gossip/agent/internal/rpc"
+	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 )
 
 // StartRPC starts the RPC listener. An RPC client can stop the agent.

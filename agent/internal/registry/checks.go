@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
 

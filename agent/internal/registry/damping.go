@@ -5,8 +5,8 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/definition"
-	"github.com/gossip/gossip/agent/internal/trust"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view/trust"
 	"github.com/gossip/gossip/agent/service"
 )
 

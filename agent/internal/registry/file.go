@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/internal/atomicfile"
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/rate"
 	"github.com/gossip/gossip/agent/service"
 )

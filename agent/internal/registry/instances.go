@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/check"
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/internal/atomicfile"
-	"github.com/gossip/gossip/agent/internal/check"
-	"github.com/gossip/gossip/agent/internal/definition"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/service"
 )
 

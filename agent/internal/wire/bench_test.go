@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 func BenchmarkMessages(b *testing.B) {

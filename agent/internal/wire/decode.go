@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // ErrEmpty means that a message has no bytes. Serf ignores such messages silently.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // DigestRequest is the body of a Request for a Digest. Both are encoded as their fields in order,

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"net/netip"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // Encode returns the whole message: the type byte and the msgpack value.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // Filter is one condition of a query on its receivers: a *NodeFilter or a *TagFilter (Serf

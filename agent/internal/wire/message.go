@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // Type is the first byte of a message (Serf reference 1.4).

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // The types below are the messages in the form that Serf's codec needs. The tests compare the

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gossip/gossip/agent/internal/msgpack"
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
 // TagsLimit is the maximum size of a member's encoded tags: memberlist's limit for a node's meta.

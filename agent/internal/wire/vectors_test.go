@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 func unhex(t testing.TB, s string) []byte {

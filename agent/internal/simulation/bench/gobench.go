@@ -174,12 +174,12 @@ func (b *bench) testFunctions() error {
 			{"encode a join", "ns", "Messages/encode/join", "ns/op", 1},
 			{"decode a join", "ns", "Messages/decode/join", "ns/op", 1},
 		}),
-		b.goRows("./agent/internal/state", benchtime, []goRow{
+		b.goRows("./agent/internal/cluster/state", benchtime, []goRow{
 			{"handle a new user event", "ns", "UserEvent/new", "ns/op", 1},
 			{"handle a duplicate", "ns", "UserEvent/duplicate", "ns/op", 1},
 			{"handle 10,000 joins", "ms", "Join10000/publish each false", "ns/op", 1e6},
 		}),
-		b.goRows("./agent/internal/rpc", benchtime, []goRow{
+		b.goRows("./agent/internal/frontend/rpc", benchtime, []goRow{
 			{"a client reads 10,000 members over RPC", "ms", "ClientMembers", "ns/op", 1e6},
 		}),
 		b.goRows("./dnsserver", benchtime, []goRow{

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

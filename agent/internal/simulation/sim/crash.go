@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/gossip/gossip/agent/internal/crash"
+import "github.com/gossip/gossip/agent/internal/cluster/crash"
 
 // This file models package crash. Connection attempts of checks take no time and are not counted.
 

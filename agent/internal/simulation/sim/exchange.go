@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 )
 
 // half is an agent's half of a push/pull.

@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/heal"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 

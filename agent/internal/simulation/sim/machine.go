@@ -3,8 +3,8 @@ package sim
 import (
 	"net/netip"
 
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )

@@ -13,18 +13,18 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/internal/antientropy"
-	"github.com/gossip/gossip/agent/internal/coordinate"
-	"github.com/gossip/gossip/agent/internal/core"
-	"github.com/gossip/gossip/agent/internal/crash"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
+	"github.com/gossip/gossip/agent/internal/cluster/core"
+	"github.com/gossip/gossip/agent/internal/cluster/crash"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/gossip"
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/peer"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
-	"github.com/gossip/gossip/agent/internal/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // engine is an agent without package agent: gossip, core, state and view.

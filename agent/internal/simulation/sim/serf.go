@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/lamport"
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // serfModel implements the rules of package state for members, intents and user events with small

@@ -22,7 +22,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/state"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )

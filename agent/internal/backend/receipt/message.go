@@ -1,0 +1,82 @@
+package receipt
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// Encode returns the request for the event's receipt: Lamport time and hash.
+func (id ID) Encode() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(id.LTime)), id.Hash[:]...)
+}
+
+// DecodeID decodes the result of ID.Encode.
+func DecodeID(b []byte) (ID, error) {
+	if len(b) != 16 {
+		return ID{}, fmt.Errorf("a receipt request has 16 bytes, not %d", len(b))
+	}
+	return ID{LTime: lamport.Time(binary.BigEndian.Uint64(b)), Hash: [8]byte(b[8:])}, nil
+}
+
+// message is a receipt between agents.
+type message struct {
+	api.EventReceipt
+	oldReceipt
+}
+
+// Encode returns a receipt as JSON, so that later versions can add fields, in at most limit bytes.
+// Long texts are cut. If runs must be left out, successful ones go first.
+func Encode(r api.EventReceipt, limit int) ([]byte, error) {
+	r.Handlers = slices.Clone(r.Handlers)
+	for i := range r.Handlers {
+		run := &r.Handlers[i]
+		run.Command, run.Error, run.Output = shorten(run.Command), shorten(run.Error), shorten(run.Output)
+	}
+	b, err := json.Marshal(message{r, toOld(r)})
+	if err != nil || len(b) <= limit {
+		return b, err
+	}
+	sort.SliceStable(r.Handlers, func(i, j int) bool { return rank(r.Handlers[i].State) < rank(r.Handlers[j].State) })
+	m := message{r, toOld(r)}
+	for err == nil && len(b) > limit && len(m.Handlers) > 0 {
+		if !m.shrink() {
+			m.Handlers = m.Handlers[:len(m.Handlers)-1]
+			m.More++
+		}
+		b, err = json.Marshal(m)
+	}
+	return b, err
+}
+
+// Decode reads the receipt of an agent of any release. An unknown status is an error, because old
+// clients would count it as success.
+func Decode(b []byte) (api.EventReceipt, error) {
+	var m message
+	if err := json.Unmarshal(b, &m); err != nil {
+		return api.EventReceipt{}, err
+	}
+	r := m.EventReceipt
+	if r.Status == "" && m.Phase != nil {
+		r = m.current()
+	}
+	if r.Handlers == nil {
+		r.Handlers = []api.HandlerRun{} // never null in JSON
+	}
+	switch r.Status {
+	case api.ReceiptOK, api.ReceiptNoHandler, api.ReceiptSuperseded, api.ReceiptWaiting,
+		api.ReceiptRunning, api.ReceiptFailed, api.ReceiptLost, api.ReceiptMissing:
+		return r, nil
+	}
+	return api.EventReceipt{}, fmt.Errorf("unknown status %q", r.Status)
+}
+
+// rank orders states by importance.
+func rank(state string) int {
+	return slices.Index([]string{api.HandlerQueued, api.HandlerRunning, api.HandlerFailed, api.HandlerDropped, api.HandlerOK}, state)
+}

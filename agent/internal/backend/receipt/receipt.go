@@ -1,0 +1,235 @@
+// Package receipt records how this agent handled recent user events: whether an event arrived, and
+// the result of each handler. The core and package handler report to it.
+package receipt
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// DefaultSize is the default number of events in a Store. That is at least one second at the
+// highest rate a cluster carries, and usually hours.
+const DefaultSize = 4096
+
+// ID identifies a user event in the whole cluster.
+type ID struct {
+	LTime lamport.Time
+	Hash  [8]byte // first bytes of the SHA-256 of name and payload
+}
+
+// IDOf returns an event's ID.
+func IDOf(e *event.User) ID {
+	text := binary.AppendUvarint(make([]byte, 0, 16+len(e.Name)+len(e.Payload)), uint64(len(e.Name)))
+	sum := sha256.Sum256(append(append(text, e.Name...), e.Payload...))
+	return ID{LTime: e.LTime, Hash: [8]byte(sum[:8])}
+}
+
+// Final reports whether a receipt can no longer change.
+func Final(r api.EventReceipt) bool {
+	return r.Status != api.ReceiptMissing && r.Status != api.ReceiptWaiting && r.Status != api.ReceiptRunning &&
+		!slices.ContainsFunc(r.Handlers, func(run api.HandlerRun) bool {
+			return run.State == api.HandlerQueued || run.State == api.HandlerRunning
+		})
+}
+
+// Store holds the receipts. Safe for concurrent use; no method blocks for long.
+type Store struct {
+	size int
+
+	mu      sync.Mutex
+	byID    map[ID]*record
+	records []*record // in order of arrival; a ring once it is full
+	arrived int       // number of events since the start
+	// Events reach the handlers in order, so those before these are lost or superseded.
+	handed int                     // number of the last event without coalescing that reached them
+	newest map[string]lamport.Time // the same for events with coalescing, by name
+}
+
+type record struct {
+	id       ID
+	number   int // in order of arrival
+	name     string
+	coalesce bool
+	lost     bool             // it was dropped before it reached the handlers
+	handed   bool             // it reached the handlers
+	runs     []api.HandlerRun // in the order of the configuration
+}
+
+var _ interface {
+	Handed(event.Event, []string)
+	Started(event.Event, string)
+	Ended(event.Event, string, time.Duration, error, string)
+	Dropped(event.Event, string)
+} = (*Store)(nil) // handler.Watch
+
+// NewStore returns an empty Store for size events. 0 or less means DefaultSize.
+func NewStore(size int) *Store {
+	if size <= 0 {
+		size = DefaultSize
+	}
+	return &Store{size: size, byID: map[ID]*record{}, newest: map[string]lamport.Time{}}
+}
+
+// Heard records an event that arrived. Events must be reported in the order in which they go to the
+// handlers.
+func (t *Store) Heard(e *event.User) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	id := IDOf(e)
+	if _, known := t.byID[id]; known {
+		return
+	}
+	r := &record{id: id, number: t.arrived, name: e.Name, coalesce: e.Coalesce}
+	if len(t.records) < t.size {
+		t.records = append(t.records, r)
+	} else {
+		old := &t.records[t.arrived%t.size]
+		delete(t.byID, (*old).id)
+		if t.newest[(*old).name] == (*old).id.LTime {
+			delete(t.newest, (*old).name)
+		}
+		*old = r
+	}
+	t.arrived++
+	t.byID[id] = r
+}
+
+// Gone marks a waiting event as lost.
+func (t *Store) Gone(e *event.User) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.byID[IDOf(e)]; r != nil && !r.handed {
+		r.lost = true
+	}
+}
+
+// Handed implements handler.Watch.
+func (t *Store) Handed(e event.Event, commands []string) {
+	u, ok := e.(*event.User)
+	if !ok {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.byID[IDOf(u)]
+	if r == nil || r.lost {
+		return
+	}
+	for _, command := range commands {
+		r.runs = append(r.runs, api.HandlerRun{Command: command, State: api.HandlerQueued})
+	}
+	r.handed = true
+	if r.coalesce {
+		t.newest[r.name] = max(t.newest[r.name], r.id.LTime)
+	} else {
+		t.handed = max(t.handed, r.number)
+	}
+}
+
+// Started implements handler.Watch.
+func (t *Store) Started(e event.Event, command string) {
+	t.change(e, command, api.HandlerQueued, func(r *api.HandlerRun) { r.State = api.HandlerRunning })
+}
+
+// Dropped implements handler.Watch.
+func (t *Store) Dropped(e event.Event, command string) {
+	t.change(e, command, api.HandlerQueued, func(r *api.HandlerRun) { r.State = api.HandlerDropped })
+}
+
+// Ended implements handler.Watch.
+func (t *Store) Ended(e event.Event, command string, took time.Duration, err error, said string) {
+	t.change(e, command, api.HandlerRunning, func(r *api.HandlerRun) {
+		r.State, r.Took = api.HandlerOK, api.Duration(took)
+		if err == nil {
+			return
+		}
+		r.State, r.Error, r.Output = api.HandlerFailed, err.Error(), said
+		var exit interface{ ExitCode() int }
+		if errors.As(err, &exit) {
+			r.Exit = exit.ExitCode()
+		}
+	})
+}
+
+// change updates the first run of the command that is in the given state.
+func (t *Store) change(e event.Event, command, in string, f func(*api.HandlerRun)) {
+	u, ok := e.(*event.User)
+	if !ok {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rec := t.byID[IDOf(u)]
+	if rec == nil {
+		return
+	}
+	for i := range rec.runs {
+		if r := &rec.runs[i]; r.Command == command && r.State == in {
+			f(r)
+			return
+		}
+	}
+}
+
+// Find returns the receipt of an event, without the name of the member.
+func (t *Store) Find(id ID) api.EventReceipt {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rec := t.byID[id]
+	if rec == nil {
+		return api.EventReceipt{Status: api.ReceiptMissing, Handlers: []api.HandlerRun{}}
+	}
+	r := api.EventReceipt{Handlers: append([]api.HandlerRun{}, rec.runs...)}
+	switch {
+	case rec.lost, !rec.handed && !rec.coalesce && rec.number < t.handed:
+		r.Status = api.ReceiptLost
+	case !rec.handed && rec.coalesce && rec.id.LTime < t.newest[rec.name]:
+		r.Status = api.ReceiptSuperseded
+	case !rec.handed:
+		r.Status = api.ReceiptWaiting
+	default:
+		r.Status = statusOf(rec.runs)
+	}
+	return r
+}
+
+// statusOf returns the status of an event that reached the handlers.
+func statusOf(runs []api.HandlerRun) string {
+	in := func(states ...string) bool {
+		return slices.ContainsFunc(runs, func(run api.HandlerRun) bool { return slices.Contains(states, run.State) })
+	}
+	switch {
+	case in(api.HandlerFailed, api.HandlerDropped):
+		return api.ReceiptFailed
+	case in(api.HandlerQueued, api.HandlerRunning):
+		return api.ReceiptRunning
+	case len(runs) == 0:
+		return api.ReceiptNoHandler
+	default:
+		return api.ReceiptOK
+	}
+}
+
+// maxText is the maximum length of a command, an error or a line of output in a receipt, in bytes.
+const maxText = 160
+
+// shorten cuts text to maxText bytes, between two characters.
+func shorten(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	cut := maxText
+	for cut > 0 && !utf8.RuneStart(text[cut]) {
+		cut--
+	}
+	return text[:cut] + "…"
+}

@@ -1,0 +1,166 @@
+// Package rollback finds members that were rolled back to a release without registered services.
+// Their entries stay in the stores of other members, but no agent runs their checks any more.
+//
+// Such a release announces the same protocol versions as this one, and a quick restart causes no
+// member event. So each agent asks one member at a time whether it knows entries. An agent that
+// finds a change sends a hint to all others, which then ask the member themselves.
+package rollback
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	interval = 5 * time.Second // between the periodic requests of one agent
+	parallel = 8               // simultaneous requests
+	maxHints = 256             // waiting; the periodic requests make up for dropped ones
+)
+
+// Config sets up a Detector.
+type Config struct {
+	View *view.Store
+	// Ask sends a request to a member. Its errors are those of package peer.
+	Ask func(ctx context.Context, member string, kind uint8, body []byte) error
+	// ProbeKind is a request that exactly the releases with registered services know. HintKind is
+	// the request that Detector.Answer handles.
+	ProbeKind, HintKind uint8
+	Log                 hclog.Logger
+}
+
+// Detector takes the registered services of rolled-back members out of the view.
+type Detector struct {
+	cfg   Config
+	hints chan string
+
+	// Only Run uses these fields.
+	owners     map[string]bool // live gossip agents with registered services
+	rolledBack map[string]bool
+	round      []string // the owners that are still to be asked in this round
+}
+
+// New returns a Detector. Call Run.
+func New(cfg Config) *Detector {
+	return &Detector{
+		cfg: cfg, hints: make(chan string, maxHints),
+		owners: map[string]bool{}, rolledBack: map[string]bool{},
+	}
+}
+
+// Answer is the peer.Handler for hints. The body is the name of a member.
+func (d *Detector) Answer(_ string, member []byte, _ int) ([]byte, error) {
+	select {
+	case d.hints <- string(member):
+	default:
+	}
+	return nil, nil
+}
+
+// Run works until ctx ends.
+func (d *Detector) Run(ctx context.Context) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	var last []*view.Member
+	for {
+		snap, changed := d.cfg.View.Watch()
+		d.probe(ctx, d.follow(last, snap))
+		last = snap.Members
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case member := <-d.hints:
+			if d.owners[member] {
+				d.probe(ctx, []string{member})
+			}
+		case <-tick.C:
+			for _, member := range d.probe(ctx, d.next()) {
+				peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
+				each(len(peers), func(i int) {
+					// A member that misses the hint finds the change in its own round.
+					_ = d.cfg.Ask(ctx, peers[i].Name, d.cfg.HintKind, []byte(member))
+				})
+			}
+		}
+	}
+}
+
+// follow updates the owners, and returns those that are new or have returned.
+func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []string) {
+	for was, m := range view.Changes(last, snap.Members) {
+		switch {
+		case m == nil:
+			delete(d.owners, was.Name)
+			d.set(was.Name, false)
+		case m.Name == snap.Local || m.Status != view.StatusAlive || !m.RunsGossip(),
+			len(m.Registered) == 0 && !d.rolledBack[m.Name]:
+			delete(d.owners, m.Name)
+		case !d.owners[m.Name]:
+			d.owners[m.Name] = true
+			added = append(added, m.Name)
+		}
+	}
+	return added
+}
+
+// next returns the next owner of the round, if there is any.
+func (d *Detector) next() []string {
+	d.round = slices.DeleteFunc(d.round, func(member string) bool { return !d.owners[member] })
+	if len(d.round) == 0 {
+		d.round = slices.Collect(maps.Keys(d.owners))
+		rand.Shuffle(len(d.round), func(i, j int) { d.round[i], d.round[j] = d.round[j], d.round[i] })
+	}
+	next := d.round[:min(1, len(d.round))]
+	d.round = d.round[len(next):]
+	return next
+}
+
+// probe asks members, and returns those whose answer has changed. Silence changes nothing.
+func (d *Detector) probe(ctx context.Context, members []string) (changed []string) {
+	errs := make([]error, len(members))
+	each(len(members), func(i int) { errs[i] = d.cfg.Ask(ctx, members[i], d.cfg.ProbeKind, nil) })
+	for i, err := range errs {
+		old := errors.Is(err, peer.ErrUnknownKind)
+		if (old || err == nil) && d.set(members[i], old) {
+			changed = append(changed, members[i])
+		}
+	}
+	return changed
+}
+
+func (d *Detector) set(member string, rolledBack bool) (changed bool) {
+	if d.rolledBack[member] == rolledBack {
+		return false
+	}
+	delete(d.rolledBack, member)
+	if rolledBack {
+		d.rolledBack[member] = true
+		d.cfg.Log.Warn("ignoring the registered services of a member: its release does not run checks",
+			"member", member)
+	}
+	d.cfg.View.SetUnmaintained(member, rolledBack)
+	return true
+}
+
+// each calls f for 0 to n-1, a few at a time, and waits for all calls.
+func each(n int, f func(int)) {
+	var running sync.WaitGroup
+	for first := range min(n, parallel) {
+		running.Go(func() {
+			for i := first; i < n; i += parallel {
+				f(i)
+			}
+		})
+	}
+	running.Wait()
+}

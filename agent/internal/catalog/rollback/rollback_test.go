@@ -1,0 +1,140 @@
+package rollback
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+const size, subject, hintKind = 20, "m00", 2
+
+// cluster has members with a registered service each. All but the subject run a Detector.
+type cluster struct {
+	members   []*view.Member
+	detectors map[string]*Detector
+
+	mu       sync.Mutex
+	answer   error // of the subject
+	requests int
+}
+
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{detectors: map[string]*Detector{}}
+	services := map[string][]service.Instance{}
+	for i := range size {
+		name := fmt.Sprintf("m%02d", i)
+		c.members = append(c.members, &view.Member{Name: name, Status: view.StatusAlive, DelegateMax: view.GossipVersion})
+		services[name] = []service.Instance{{ID: "web", Name: "web"}}
+	}
+	for _, m := range c.members[1:] {
+		st := view.NewStore(m.Name)
+		st.Register(services)
+		st.Publish(c.members)
+		c.detectors[m.Name] = New(Config{View: st, Ask: c.ask, HintKind: hintKind, Log: hclog.NewNullLogger()})
+	}
+	for _, d := range c.detectors {
+		go d.Run(t.Context())
+	}
+	synctest.Wait()
+	return c
+}
+
+func (c *cluster) ask(_ context.Context, member string, kind uint8, body []byte) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.requests++; member == subject {
+		return c.answer
+	}
+	if kind == hintKind {
+		_, err = c.detectors[member].Answer("", body, 0)
+	}
+	return err
+}
+
+// answers sets the answer of the subject, and returns the number of requests since the last call.
+func (c *cluster) answers(err error) (requests int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.answer, c.requests, requests = err, 0, c.requests
+	return requests
+}
+
+func (c *cluster) announce(status view.Status, version uint8) {
+	c.members = slices.Clone(c.members)
+	c.members[0] = &view.Member{Name: subject, Status: status, DelegateMax: version}
+	for _, d := range c.detectors {
+		d.cfg.View.Publish(c.members)
+	}
+	synctest.Wait()
+}
+
+// listed reports whether the service of the subject counts. All agents must agree.
+func (c *cluster) listed(t *testing.T) bool {
+	t.Helper()
+	synctest.Wait()
+	n := 0
+	for _, d := range c.detectors {
+		n += len(d.cfg.View.Load().Members[0].Registered)
+	}
+	if n != 0 && n != len(c.detectors) {
+		t.Fatalf("%d of %d agents list the service", n, len(c.detectors))
+	}
+	return n > 0
+}
+
+func TestRestartWithoutMemberEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for _, step := range []struct {
+			name         string
+			answer       error
+			listed, idle bool
+		}{
+			{"same release", nil, true, true},
+			{"silence", peer.ErrNoAnswer, true, true},
+			{"rollback", peer.ErrUnknownKind, false, false},
+			{"silence after the rollback", peer.ErrNoAnswer, false, true},
+			{"upgrade", nil, true, false},
+		} {
+			c.answers(step.answer)
+			listed := false
+			for range size - 1 { // one round
+				time.Sleep(interval)
+				listed = c.listed(t)
+			}
+			if listed != step.listed {
+				t.Errorf("%s: listed is %v", step.name, listed)
+			}
+			if n := c.answers(step.answer); step.idle && n != (size-1)*(size-1) {
+				t.Errorf("%s: %d requests, want one for each agent and interval", step.name, n)
+			}
+		}
+	})
+}
+
+func TestReturningMemberIsAskedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for _, step := range []struct {
+			version uint8
+			answer  error
+		}{{5, peer.ErrStock}, {6, nil}, {6, peer.ErrUnknownKind}, {5, peer.ErrStock}, {6, nil}} {
+			c.announce(view.StatusFailed, c.members[0].DelegateMax)
+			c.answers(step.answer)
+			c.announce(view.StatusAlive, step.version)
+			if listed := c.listed(t); listed != (step.answer == nil) {
+				t.Errorf("version %d, answer %v: listed is %v", step.version, step.answer, listed)
+			}
+		}
+	})
+}

@@ -1,0 +1,162 @@
+// Package antientropy finds and repairs what gossip has missed (Demers et al., "Epidemic Algorithms
+// for Replicated Database Maintenance", 1987). It replaces memberlist's periodic push/pull, whose
+// size grows with the cluster and which almost never contains anything new.
+//
+// Every few seconds, an agent asks a random member for a digest of its members, user events and
+// entries. Missing events and entries are fetched. The agent exchanges its full state:
+//
+//   - when Serf would, unless the digests are equal;
+//   - after a join, as long as the members differ;
+//   - if the members differ twice in a row, and gossip brought no change in between;
+//   - rarely without a reason, because a digest does not cover everything.
+package antientropy
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// Core owns the state; see package core.
+type Core interface {
+	Inspect(func(*state.State)) bool
+	Post(...state.Input)
+}
+
+// Network is the gossip layer; see package gossip.
+type Network interface {
+	Exchange(name, addr string)
+	IncarnationSum() uint32
+	Joined() <-chan struct{}
+	Intervals() (gossip, pushPull time.Duration)
+	ProbeTimeout() time.Duration
+}
+
+// Comparer compares digests with other agents. Set all fields before the first call. Its functions
+// must not block.
+type Comparer struct {
+	View    *view.Store
+	Core    Core
+	Network Network
+	Peers   *peer.Peer
+	// Kind is the kind of requests for which Answer is the handler.
+	Kind uint8
+	// Entries returns the digest of the key-value store.
+	Entries func() uint64
+	// EntriesDiffer is called if a member has other entries, or if its pushes may not arrive.
+	EntriesDiffer func(member string)
+	// EventsDiffer is called if a member has other user events from one time up to another.
+	EventsDiffer func(member string, from, to lamport.Time)
+}
+
+// Answer is the peer.Handler that returns this agent's digest.
+func (c *Comparer) Answer(_ string, body []byte, _ int) ([]byte, error) {
+	request, err := wire.DecodeDigest[wire.DigestRequest](body)
+	if err != nil {
+		return nil, err
+	}
+	var d wire.Digest
+	if !c.Core.Inspect(func(s *state.State) { d = s.Digest(request) }) {
+		return nil, peer.ErrStopped
+	}
+	d.Incarnations, d.Entries = c.Network.IncarnationSum(), c.Entries()
+	return wire.EncodeDigest(d), nil
+}
+
+// Run compares digests until ctx ends. An exchange in progress ends when the network stops.
+func (c *Comparer) Run(ctx context.Context) {
+	var t Timing
+	t.Gossip, t.PushPull = c.Network.Intervals()
+	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	for {
+		select {
+		case <-time.After(schedule.Pause()):
+			c.round(ctx, schedule)
+		case <-c.Network.Joined():
+			schedule.Joined()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// round compares digests with a random member, and exchanges state if the schedule requires it.
+func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
+	all := schedule.IncludesSerf(time.Now())
+	picked := c.View.Load().RandomPeers(1, func(m *view.Member) bool { return all || m.RunsGossip() })
+	if len(picked) == 0 {
+		schedule.Skipped()
+		return
+	}
+	var (
+		request wire.DigestRequest
+		members int
+		hash    uint64
+	)
+	if !c.Core.Inspect(func(s *state.State) {
+		request, members, hash = s.DigestRequest(), s.Counts().Live(), s.MembersHash()
+	}) {
+		return
+	}
+	m, incarnations := picked[0], c.Network.IncarnationSum()
+	result := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
+	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
+		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
+		c.Network.Exchange(m.Name, m.AddrPort().String())
+	}
+}
+
+func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) Result {
+	ask := c.Peers.Call
+	if joining { // a silent member has probably not heard of this agent yet
+		ask = c.Peers.Ask
+	}
+	body := wire.EncodeDigest(request)
+	reply, err := ask(ctx, member, c.Kind, body, peer.Options{
+		Tries: 1, Wait: c.Network.ProbeTimeout(),
+		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
+	})
+	if errors.Is(err, peer.ErrNoAnswer) {
+		return MembersDiffer
+	}
+	if err != nil {
+		return Unsupported
+	}
+	d, err := wire.DecodeDigest[wire.Digest](reply.Body)
+	if err != nil {
+		return Unsupported
+	}
+	c.Core.Post(state.RemoteClocks{Member: d.LTime, Event: d.EventLTime, Query: d.QueryLTime})
+	var diff state.Difference
+	if !c.Core.Inspect(func(s *state.State) { diff = s.Compare(d) }) {
+		return Equal
+	}
+	if d.Entries != c.Entries() || reply.NoUDP {
+		c.EntriesDiffer(member)
+	}
+	if diff.Events {
+		c.EventsDiffer(member, d.EventsFrom, d.EventLTime)
+	}
+	diff.Members = diff.Members || d.Incarnations != incarnations
+	return ResultOf(diff)
+}
+
+// ResultOf returns the result of a comparison that was answered.
+func ResultOf(d state.Difference) Result {
+	switch {
+	case d.Members:
+		return MembersDiffer
+	case d.Events:
+		return EventsDiffer
+	}
+	return Equal
+}

@@ -1,0 +1,164 @@
+package gossip
+
+import (
+	"bytes"
+	"net/netip"
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// delegate is the Gossip in the role of memberlist's delegates. Its methods are called from
+// memberlist's goroutines, those about nodes with memberlist's lock held: they copy, post and
+// return.
+type delegate Gossip
+
+var (
+	_ memberlist.Delegate         = (*delegate)(nil)
+	_ memberlist.EventDelegate    = (*delegate)(nil)
+	_ memberlist.ConflictDelegate = (*delegate)(nil)
+	_ memberlist.PingDelegate     = (*delegate)(nil)
+)
+
+// NodeMeta returns the encoded tags.
+func (d *delegate) NodeMeta(limit int) []byte {
+	meta := *d.meta.Load()
+	if len(meta) > limit {
+		// UpdateMeta and the configuration check the size, so this cannot be reached with the limit
+		// that memberlist has; an empty meta is what every peer can still read.
+		return nil
+	}
+	return meta
+}
+
+// NotifyMsg receives one gossiped or direct message. memberlist reuses buf.
+func (d *delegate) NotifyMsg(buf []byte) {
+	if len(buf) == 0 {
+		return
+	}
+	metrics.AddSample([]string{"serf", "msgs", "received"}, float32(len(buf)))
+	if wire.IsPeerMessage(buf) {
+		if d.cfg.PeerMessage != nil {
+			d.cfg.PeerMessage(buf)
+		}
+		return
+	}
+	by := routeRelayed
+	msgs := [][]byte{buf}
+	if t := wire.Type(buf[0]); t == wire.TypeBatch || t == wire.TypeDirect {
+		var err error
+		if msgs, err = wire.SplitBatch(buf); err != nil {
+			d.cfg.Log.Warn("dropping messages that cannot be decoded", "err", err)
+			return
+		}
+		if t == wire.TypeDirect {
+			by = routeDirect
+		}
+	}
+	var inputs []state.Input
+	for _, raw := range msgs {
+		if !d.seen.receive(raw, by) {
+			continue
+		}
+		if wire.Type(raw[0]) == wire.TypeEntry {
+			if d.cfg.Entry != nil {
+				d.cfg.Entry(raw[1:])
+			}
+			continue
+		}
+		raw = bytes.Clone(raw)
+		msg, err := wire.Decode(raw)
+		if err != nil {
+			d.cfg.Log.Warn("dropping a message that cannot be decoded", "err", err)
+			continue
+		}
+		inputs = append(inputs, state.Receive{Msg: msg, Raw: raw})
+	}
+	if len(inputs) > 0 {
+		d.cfg.Inbox.Post(inputs...)
+	}
+}
+
+// GetBroadcasts fills a packet.
+func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
+	d.pauses.tick()
+	msgs := d.queues.drain(overhead, limit)
+	if empty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead; !empty {
+		msgs = d.lazy.fill(msgs, overhead, limit)
+	}
+	for _, msg := range msgs {
+		metrics.AddSample([]string{"serf", "msgs", "sent"}, float32(len(msg)))
+	}
+	return msgs
+}
+
+// LocalState returns this agent's half of a push/pull.
+func (d *delegate) LocalState(bool) []byte { return d.cfg.Inbox.LocalState() }
+
+// MergeRemoteState receives the peer's half of a push/pull.
+func (d *delegate) MergeRemoteState(buf []byte, join bool) {
+	remote, err := wire.DecodePushPull(buf)
+	if err != nil {
+		d.cfg.Log.Error(err.Error())
+		return
+	}
+	d.cfg.Inbox.Post(state.RemoteState{State: remote, IgnoreOld: join && d.ignoreOld.Load() > 0})
+}
+
+// NotifyJoin reports a node that is now alive.
+func (d *delegate) NotifyJoin(n *memberlist.Node) {
+	d.pauses.tick()
+	d.peerList.put(n)
+	d.piggyback.heard()
+	d.pauses.join(node(n))
+}
+
+// NotifyLeave reports a node that failed or left.
+func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.peerList.remove(n.Name)
+	d.piggyback.heard()
+	d.pauses.leave(node(n))
+}
+
+// NotifyUpdate reports a node with a new address, meta or version.
+func (d *delegate) NotifyUpdate(n *memberlist.Node) {
+	d.peerList.put(n)
+	d.piggyback.heard()
+	d.cfg.Inbox.Post(state.NodeUpdate{Node: node(n)})
+}
+
+// NotifyConflict reports two nodes with the same name.
+func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
+	d.cfg.Inbox.Post(state.NameConflict{Existing: node(existing), Other: node(other)})
+}
+
+// AckPayload returns the payload of an acknowledgement. It is sent as often as by Serf, not with
+// each of the more frequent probes, where it would be half of the bytes.
+func (d *delegate) AckPayload() []byte {
+	now, last := time.Now().UnixNano(), d.payload.Load()
+	if now-last < int64(d.payloadPause) || !d.payload.CompareAndSwap(last, now) {
+		return nil
+	}
+	return d.cfg.Ping.AckPayload()
+}
+
+// NotifyPingComplete reports the round-trip time of a probe.
+func (d *delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
+	d.cfg.Ping.PingComplete(other.Name, rtt, payload)
+}
+
+func node(n *memberlist.Node) state.Node {
+	addr, _ := netip.AddrFromSlice(n.Addr) // an odd length gives the zero address, which nothing answers at
+	return state.Node{
+		Name:        n.Name,
+		Addr:        addr,
+		Port:        n.Port,
+		Meta:        bytes.Clone(n.Meta),
+		ProtocolMin: n.PMin, ProtocolMax: n.PMax, ProtocolCur: n.PCur,
+		DelegateMin: n.DMin, DelegateMax: n.DMax, DelegateCur: n.DCur,
+	}
+}

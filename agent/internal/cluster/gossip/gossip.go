@@ -1,0 +1,384 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"net/netip"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Versions of Serf's protocol that this agent advertises. Stock agents accept a maximum above their
+// own, so gossip agents recognise each other by it.
+const (
+	delegateMin = 2
+	delegateMax = view.GossipVersion
+)
+
+// memberlistProtocol is the memberlist protocol of all Serf versions (Serf reference 1.1).
+const memberlistProtocol = 2
+
+// Inbox receives events and messages from memberlist. Its methods are called from memberlist's
+// goroutines, some with memberlist's locks held: Post must not block and must not call back into
+// Gossip.
+type Inbox interface {
+	// Post adds inputs, in order. It keeps every node event. It may drop messages above a limit,
+	// and must count them.
+	Post(in ...state.Input)
+	// LocalState returns this agent's half of a push/pull, a message of type 2. It may wait for the
+	// core.
+	LocalState() []byte
+	// NumMembers is the number of members of every status. The number of retransmissions depends on
+	// it.
+	NumMembers() int
+}
+
+// Pinger receives the results of direct probes and adds a payload to acknowledgements. Safe for
+// concurrent use.
+type Pinger interface {
+	AckPayload() []byte
+	PingComplete(node string, rtt time.Duration, payload []byte)
+}
+
+// Config sets up a Gossip. Zero values are not defaults except where stated.
+type Config struct {
+	Name string
+	// BindAddr is an IP address; BindPort 0 lets the kernel choose.
+	BindAddr string
+	BindPort int
+	// AdvertiseAddr and AdvertisePort are the address that peers get. "" and 0
+	// keep the bound one.
+	AdvertiseAddr string
+	AdvertisePort int
+	// Profile is the name of a timing profile: see Profiles.
+	Profile string
+	// Protocol is the version of Serf's protocol to speak, 2 to 5.
+	Protocol uint8
+	// Cluster is a name that all members of the cluster share, at most 255 bytes. Members of other
+	// clusters are rejected. It may be empty.
+	Cluster string
+	// ReclaimTime is how long a member must have been failed before another address may take its
+	// name. 0 means until memberlist has forgotten the member.
+	ReclaimTime time.Duration
+	// Keyring turns encryption on. nil means no encryption.
+	Keyring *Keyring
+	// SendPlaintext and AcceptPlaintext relax encryption while a running cluster introduces it.
+	SendPlaintext, AcceptPlaintext bool
+	// Compression of larger messages; peers understand both.
+	Compression bool
+	// Meta is the initial node meta (encoded tags).
+	Meta []byte
+	// CheckName returns what is wrong with a peer's name. Peers with an invalid name are ignored.
+	// nil accepts every name. It is called with memberlist's lock held.
+	CheckName func(name string) error
+	// Ping may be nil.
+	Ping Pinger
+	// Dialed receives the result of each connection to a peer. It must be quick, and may be nil.
+	Dialed func(to netip.AddrPort, err error)
+	// PeerMessage receives requests and answers between gossip agents (package peer). nil drops
+	// them. It must neither block nor keep raw.
+	PeerMessage func(raw []byte)
+	// Entry receives changed entries (package entries). nil drops them. It must neither block nor
+	// keep msg.
+	Entry func(msg []byte)
+	// Inbox receives everything else.
+	Inbox Inbox
+	Log   hclog.Logger
+	// Std receives memberlist's log messages, with the level in brackets.
+	Std *log.Logger
+	// Observe receives what they say about members. It must be quick, and may be nil.
+	Observe func(Evidence)
+	// Transport replaces UDP and TCP in tests; nil means the real network.
+	Transport Transport
+}
+
+// Transport carries packets and streams.
+type Transport = memberlist.Transport
+
+// Gossip is a running memberlist with Serf's queues on it. Safe for concurrent use.
+type Gossip struct {
+	cfg       Config
+	list      *memberlist.Memberlist
+	listening atomic.Bool // list is set; memberlist delivers packets before it returns itself
+	ml        *memberlist.Config
+	filter    *labelFilter
+	pushPull  time.Duration // PushPullInterval of the profile
+	queues    queues
+	lazy      lazyQueue
+	peerList  peerList
+	eagerPush *eagerPush
+	piggyback *piggyback
+	pauses    *pauseFilter
+	seen      *seen
+	meta      atomic.Pointer[[]byte]
+	// payload is when an acknowledgement last carried a payload, in Unix nanoseconds. payloadPause
+	// is the minimum time between two.
+	payload      atomic.Int64
+	payloadPause time.Duration
+	// sources are the addresses of received packets; nil if the transport does not report them.
+	sources *sources
+	// lastPacket is LastPacket; nil if the transport does not report it.
+	lastPacket func() time.Time
+	// ignoreOld is above zero during a join that leaves out old events.
+	ignoreOld atomic.Int32
+	joined    chan struct{} // capacity 1
+	versions  chan struct{} // capacity 1; see versionWatch
+	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
+
+	mu      sync.Mutex // guards the step from running to stopping
+	stop    chan struct{}
+	stopped sync.WaitGroup
+	err     error
+}
+
+// ErrStopped means that the agent is shutting down.
+var ErrStopped = errors.New("the agent is shutting down")
+
+// Start is New and Listen.
+func Start(cfg Config) (*Gossip, error) {
+	g, err := New(cfg)
+	if err == nil {
+		err = g.Listen()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// New returns a Gossip. Until Listen has returned, only PushEntry, EntryRoom and Stop may be called.
+func New(cfg Config) (*Gossip, error) {
+	if err := checkPrivateFields(reflect.TypeFor[memberlist.Memberlist]()); err != nil {
+		return nil, err
+	}
+	timing, err := profile(cfg.Profile)
+	if err != nil {
+		return nil, err
+	}
+	ml := timing.ml
+	// labelFilter checks labels before memberlist sees a packet.
+	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
+	ml.DeadNodeReclaimTime = cfg.ReclaimTime
+	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
+	g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1)
+	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
+	g.meta.Store(&cfg.Meta)
+	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
+	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
+	g.payloadPause = timing.payload
+	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
+	g.pauses = newPauseFilter(ml, &g.peerList, cfg.Inbox.Post, g.reportPause)
+
+	ml.Name = cfg.Name
+	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
+	ml.AdvertiseAddr, ml.AdvertisePort = cfg.AdvertiseAddr, cfg.AdvertisePort
+	ml.ProtocolVersion = memberlistProtocol
+	ml.DelegateProtocolMin, ml.DelegateProtocolMax = delegateMin, delegateMax
+	ml.DelegateProtocolVersion = cfg.Protocol
+	// Compression must come before encryption, so memberlist does both. Without encryption, see
+	// compression.go.
+	ml.EnableCompression = cfg.Compression && cfg.Keyring != nil
+	ml.LogOutput = nil
+	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected}, "", 0)
+	if cfg.Keyring != nil {
+		ml.Keyring = cfg.Keyring.ring
+		ml.GossipVerifyOutgoing, ml.GossipVerifyIncoming = !cfg.SendPlaintext, !cfg.AcceptPlaintext
+	}
+	d := (*delegate)(g)
+	ml.Delegate, ml.Events, ml.Conflict = d, d, d
+	if cfg.Ping != nil {
+		ml.Ping = d
+	}
+	ml.Alive = versionWatch{newNameFilter(cfg.CheckName, cfg.Log), g}
+	return g, nil
+}
+
+// Listen binds the gossip address and begins to listen. It contacts no member: see Join.
+func (g *Gossip) Listen() (err error) {
+	cfg, ml, d := g.cfg, g.ml, (*delegate)(g)
+	if ml.Transport = cfg.Transport; ml.Transport == nil {
+		var direct func([]byte)
+		if !g.throughMemberlist() {
+			direct = d.NotifyMsg
+		}
+		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, direct)
+		if err != nil {
+			return err
+		}
+		ml.Transport = t
+		g.sources = &t.sources
+		if cfg.BindPort == 0 {
+			ml.BindPort = t.port()
+			if ml.AdvertisePort == 0 {
+				ml.AdvertisePort = ml.BindPort
+			}
+		}
+	}
+	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
+		g.lastPacket = t.LastPacket
+	}
+	g.filter = newLabelFilter(ml.Transport, cfg)
+	ml.Transport = g.filter
+	if g.list, err = memberlist.Create(ml); err != nil {
+		_ = ml.Transport.Shutdown() // the error at hand says more
+		return fmt.Errorf("start gossip: %w", err)
+	}
+	g.listening.Store(true)
+	g.spawn(g.maintain)
+	g.spawn(func() { g.eagerPush.run(g.stop) })
+	g.spawn(func() { g.piggyback.run(g.stop) })
+	exchange := func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) }
+	g.spawn(func() { g.pauses.run(exchange, g.stop) })
+	return nil
+}
+
+// maintain samples the queues and reports new versions of members until Stop.
+func (g *Gossip) maintain() {
+	tick := time.NewTicker(queueCheckInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			g.queues.check(g.cfg.Log)
+		case <-g.versions:
+			g.reportVersions()
+		case <-g.stop:
+			return
+		}
+	}
+}
+
+// Addr returns the advertised address.
+func (g *Gossip) Addr() netip.AddrPort {
+	n := g.list.LocalNode()
+	addr, _ := netip.AddrFromSlice(n.Addr)
+	return netip.AddrPortFrom(addr.Unmap(), n.Port)
+}
+
+// BindPort returns the bound port, which the kernel chose if Config.BindPort was 0.
+func (g *Gossip) BindPort() int { return g.ml.BindPort }
+
+// spawn runs f in a goroutine that Stop waits for. It returns false once Stop has begun.
+func (g *Gossip) spawn(f func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	select {
+	case <-g.stop:
+		return false
+	default:
+		g.stopped.Go(f)
+		return true
+	}
+}
+
+// Broadcast sends one message to all members: by eager push to a few, which pass it on, and by
+// gossip, which repairs losses. sent, if not nil, is closed after the last retransmission. That
+// never happens while no other member is alive.
+func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
+	by := g.seen.forward(msg)
+	g.eagerPush.push(msg, by)
+	if q == state.QueueEvent && by == routeDirect && sent == nil && g.eagerPush.fanout > 0 {
+		// Serf agents depend on gossip rounds, because they do not fetch missed events.
+		others, extended := g.peerList.size()
+		if others == extended && g.lazy.add(msg, time.Duration(others)*copyDelay) {
+			return
+		}
+	}
+	b := &broadcast{msg: msg, sent: sent}
+	if sent != nil {
+		b.done = g.piggyback.expedite()
+	}
+	if len(msg) > g.gossipRoom() {
+		b.Finished() // it would wait for ever for a packet with so much room
+		return
+	}
+	g.queues.add(q, b, g.eagerPush.fanout > 0)
+}
+
+// QueueDepth returns how many messages wait in a queue.
+func (g *Gossip) QueueDepth(q state.Queue) int { return g.queues[q].NumQueued() }
+
+// UpdateMeta changes the node meta and announces it. It waits until the change is being sent, or
+// returns an error after timeout; the change is made in both cases.
+func (g *Gossip) UpdateMeta(meta []byte, timeout time.Duration) error {
+	if len(meta) > memberlist.MetaMaxSize {
+		return fmt.Errorf("node meta of %d bytes exceeds the limit of %d", len(meta), memberlist.MetaMaxSize)
+	}
+	g.meta.Store(&meta)
+	defer g.piggyback.expedite()()
+	if g.piggyback.fanout > 0 {
+		// On a busy host, the message can be sent before memberlist waits for that. Then memberlist
+		// waits until the timeout, and a second attempt is needed.
+		timeout /= 2
+		if g.list.UpdateNode(timeout) == nil {
+			return nil
+		}
+	}
+	return g.list.UpdateNode(timeout)
+}
+
+// LastPacket returns when the last UDP packet arrived. It is zero if there was none, or if the
+// transport does not report it.
+func (g *Gossip) LastPacket() time.Time {
+	if g.lastPacket == nil {
+		return time.Time{}
+	}
+	return g.lastPacket()
+}
+
+// ProbeInterval is the time between two probes of this agent. On average, it is also probed this
+// often.
+func (g *Gossip) ProbeInterval() time.Duration { return g.ml.ProbeInterval }
+
+// ProbeTimeout is the time limit for a round trip to a member.
+func (g *Gossip) ProbeTimeout() time.Duration { return g.ml.ProbeTimeout }
+
+// Intervals returns the profile's time between two gossip ticks, and between two push/pulls.
+func (g *Gossip) Intervals() (gossip, pushPull time.Duration) { return g.ml.GossipInterval, g.pushPull }
+
+// NumAlive returns the number of members that memberlist considers alive, this one included.
+func (g *Gossip) NumAlive() int { return g.list.NumMembers() }
+
+// HealthScore is memberlist's awareness score of this agent: 0 is healthy, higher means slow.
+func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
+
+// Leave announces the leave. It waits until the message is being sent, or returns an error after
+// timeout. Gossip continues until Stop.
+func (g *Gossip) Leave(timeout time.Duration) error {
+	defer g.piggyback.expedite()()
+	return g.list.Leave(timeout)
+}
+
+// Stop ends gossip immediately. Without a Leave before, peers mark this member as failed. It waits
+// for the goroutines of this package; those of memberlist end shortly after.
+func (g *Gossip) Stop() error {
+	g.mu.Lock()
+	select {
+	case <-g.stop:
+	default:
+		close(g.stop)
+		if g.listening.Load() {
+			g.err = g.list.Shutdown()
+		}
+	}
+	g.mu.Unlock()
+	g.stopped.Wait()
+	return g.err
+}
+
+// Ping reports whether an agent of that name answers at the address by UDP. It takes at most as
+// long as a failed probe.
+func (g *Gossip) Ping(name string, addr netip.AddrPort) bool {
+	_, err := g.list.Ping(name, net.UDPAddrFromAddrPort(addr))
+	return err == nil
+}

@@ -1,0 +1,167 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hashicorp/go-multierror"
+
+	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/internal/system/errno"
+)
+
+// JoinError lists, in order, the addresses that could not be joined and why.
+type JoinError struct{ Failures []error }
+
+func (e *JoinError) Error() string {
+	texts := make([]string, len(e.Failures))
+	for i, err := range e.Failures {
+		texts[i] = err.Error()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Unwrap returns the single failures.
+func (e *JoinError) Unwrap() []error { return e.Failures }
+
+// Join exchanges state with every address: host, host:port or nodename/host:port. It returns how
+// many were reached, with a *JoinError if none was. With ignoreOld, user events from before the
+// join are not delivered. When ctx ends Join returns at once; an exchange under way may still
+// succeed behind it.
+func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int, error) {
+	type result struct {
+		n   int
+		err error
+	}
+	done := make(chan result, 1)
+	started := g.spawn(func() {
+		if ignoreOld { // the others do not disturb each other, and may well take half a minute
+			g.joining.Lock()
+			defer g.joining.Unlock()
+		}
+		if ctx.Err() != nil {
+			done <- result{0, ctx.Err()}
+			return
+		}
+		if ignoreOld {
+			g.ignoreOld.Add(1)
+			defer g.ignoreOld.Add(-1)
+		}
+		n, err := g.list.Join(addrs)
+		if n > 0 {
+			select {
+			case g.joined <- struct{}{}:
+			default:
+			}
+		}
+		done <- result{n, g.joinError(err)}
+	})
+	if !started {
+		return 0, fmt.Errorf("join: %w", ErrStopped)
+	}
+	select {
+	case r := <-done:
+		return r.n, r.err
+	case <-ctx.Done():
+		return 0, fmt.Errorf("join: %w", ctx.Err())
+	case <-g.stop:
+		return 0, fmt.Errorf("join: %w", ErrStopped)
+	}
+}
+
+// Rejoin exchanges state with a member whose name and address, ip:port, are known. It announces
+// nothing.
+func (g *Gossip) Rejoin(ctx context.Context, name, addr string) error {
+	_, err := g.Join(ctx, []string{joinAddr(name, addr)}, false)
+	return err
+}
+
+// Joined returns a channel that receives after a successful Join or Rejoin. It is for one reader.
+func (g *Gossip) Joined() <-chan struct{} { return g.joined }
+
+// Exchange exchanges state with a live member, and logs an error if that fails. Stop ends it.
+// Package antientropy decides when to call it: memberlist's periodic push/pull is off.
+func (g *Gossip) Exchange(name, addr string) {
+	_, err := g.list.Join([]string{joinAddr(name, addr)})
+	if err = g.joinError(err); err != nil && g.filter.alive.Err() == nil {
+		g.cfg.Log.Warn("cannot exchange state with a member", "member", name, "err", err)
+		g.observe(Evidence{Member: name, Kind: history.ExchangeFailed, Text: err.Error()})
+	}
+}
+
+// ErrRefused means that the peer belongs to another cluster or has another key. Another attempt
+// soon is useless.
+var ErrRefused = errors.New("refused")
+
+// refused marks an error as ErrRefused.
+type refused struct{ error }
+
+func (refused) Is(target error) bool { return target == ErrRefused }
+
+func (r refused) Unwrap() error { return r.error }
+
+func (g *Gossip) joinError(err error) error {
+	if err == nil {
+		return nil
+	}
+	failures := []error{err}
+	var many *multierror.Error
+	if errors.As(err, &many) {
+		failures = many.Errors
+	}
+	for i, f := range failures {
+		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Cluster)
+	}
+	return &JoinError{Failures: failures}
+}
+
+// explain adds advice to errors of memberlist.
+func explain(err error, encrypted bool, cluster string) error {
+	text := strings.TrimSpace(err.Error())
+	var hint string
+	hard := true
+	switch {
+	case strings.Contains(text, mismatch):
+		hint = "compare -cluster of both agents"
+	case strings.Contains(text, "o installed keys could decrypt"):
+		hint = "the keys of the two sides differ; compare -encrypt and the keyring file"
+	case strings.Contains(text, "encryption is not configured"):
+		hint = "the peer encrypts its gossip; start with the cluster's key (-encrypt or -keyring-file)"
+	case strings.Contains(text, "encryption is configured but remote state is not encrypted"):
+		hint = "the peer does not encrypt its gossip; start without a key, or configure the key of this cluster there"
+	case strings.HasSuffix(text, "EOF"), strings.Contains(text, errno.ConnReset.Error()):
+		hard = false
+		switch {
+		case cluster != "":
+			hint = fmt.Sprintf("the peer hung up without an answer; it may not be of cluster %q, not have our key, or not be an agent", cluster)
+		case encrypted:
+			hint = "the peer hung up without an answer; it may not have our key, or not be an agent"
+		default:
+			hint = "the peer hung up without an answer; it may want an encryption key, or not be an agent"
+		}
+	case strings.Contains(text, errno.ConnRefused.Error()):
+		hint, hard = "nothing listens there; is the agent running?", false
+	case strings.Contains(text, "strconv.Parse"), strings.Contains(text, "lookup : "):
+		hint, hard = "write HOST or HOST:PORT, with a port up to 65535", false
+	case strings.Contains(text, "i/o timeout"), strings.Contains(text, "deadline exceeded"):
+		hint, hard = "no answer; check the address and the firewall", false
+	default:
+		return err
+	}
+	err = fmt.Errorf("%w (%s)", err, hint)
+	if hard {
+		return refused{err}
+	}
+	return err
+}
+
+// joinAddr returns the address of a member in memberlist's form. Names with a slash are left out,
+// because memberlist would split them in the wrong place.
+func joinAddr(name, addr string) string {
+	if name == "" || strings.Contains(name, "/") {
+		return addr
+	}
+	return name + "/" + addr
+}

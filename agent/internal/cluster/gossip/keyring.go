@@ -1,0 +1,140 @@
+package gossip
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+)
+
+// Keyring is the set of gossip keys, the first of which encrypts; all of them decrypt. Changes are written
+// to the file, if there is one, before they are reported as done. Safe for concurrent use.
+type Keyring struct {
+	mu   sync.Mutex // serialises changes together with the write of the file
+	ring *memberlist.Keyring
+	path string // "" keeps the keys in memory only
+	cut  bool   // the file was damaged, and some keys may be missing
+	key  []byte // of NewKeyring
+}
+
+// ErrKeyringDamaged means that a crash left a keyring file without a key. Starting without encryption would be unsafe, and
+// with a new key the agent could not join its cluster.
+var ErrKeyringDamaged = errors.New("the file is empty or damaged, so the keys are lost; copy the keyring file of another member")
+
+// NewKeyring returns a keyring with one key of 16, 24 or 32 bytes, kept in memory only.
+func NewKeyring(key []byte) (*Keyring, error) {
+	ring, err := memberlist.NewKeyring(nil, key)
+	if err != nil {
+		return nil, err
+	}
+	return &Keyring{ring: ring, key: key}, nil
+}
+
+// LoadKeyring reads a keyring file: a JSON array of keys in base64, the primary first (Serf reference 2.10).
+// Errors name the file and never a key. If a crash cut the file off, the keys before that place are used: the key that
+// encrypts is the first.
+func LoadKeyring(path string) (*Keyring, error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read keyring file: %w; copy the file of another member, or create the first one with 'gossip keys init FILE'", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read keyring file: %w", err)
+	}
+	var texts []string
+	cut := false
+	if err := json.Unmarshal(data, &texts); err != nil {
+		if texts, cut = atomicfile.Salvage(data, '['); !cut {
+			return nil, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, withoutValue(err))
+		}
+		if len(texts) == 0 {
+			return nil, fmt.Errorf("keyring file %s: %w", path, ErrKeyringDamaged)
+		}
+	}
+	if len(texts) == 0 {
+		return nil, fmt.Errorf("keyring file %s contains no keys", path)
+	}
+	keys := make([][]byte, len(texts))
+	for i, text := range texts {
+		if keys[i], err = base64.StdEncoding.DecodeString(text); err != nil {
+			return nil, fmt.Errorf("keyring file %s: key %d: %w", path, i+1, err)
+		}
+		if err := memberlist.ValidateKey(keys[i]); err != nil {
+			return nil, fmt.Errorf("keyring file %s: key %d: %w", path, i+1, err)
+		}
+	}
+	ring, err := memberlist.NewKeyring(keys, keys[0])
+	if err != nil {
+		return nil, fmt.Errorf("keyring file %s: %w", path, err)
+	}
+	return &Keyring{ring: ring, path: path, cut: cut}, nil
+}
+
+// Damaged reports whether the keyring file was cut off, so that keys may be missing.
+func (k *Keyring) Damaged() bool { return k.cut }
+
+// InMemory reports whether changes of the keys are lost at a restart, and the only key that the agent has then.
+func (k *Keyring) InMemory() (start []byte, ok bool) { return k.key, k.path == "" }
+
+// withoutValue drops from a JSON error what might quote the content of a file of secrets.
+func withoutValue(err error) error {
+	var syntax *json.SyntaxError
+	if errors.As(err, &syntax) {
+		return fmt.Errorf("syntax error at byte %d", syntax.Offset)
+	}
+	return errors.New("an element is not a string")
+}
+
+// Keys returns all keys, the primary first.
+func (k *Keyring) Keys() [][]byte { return k.ring.GetKeys() }
+
+// Primary returns the key that encrypts.
+func (k *Keyring) Primary() []byte { return k.ring.GetPrimaryKey() }
+
+// Install adds a key; one that is there already is no error.
+func (k *Keyring) Install(key []byte) error {
+	return k.change(func() error { return k.ring.AddKey(key) })
+}
+
+// Use makes an installed key the one that encrypts.
+func (k *Keyring) Use(key []byte) error {
+	return k.change(func() error { return k.ring.UseKey(key) })
+}
+
+// Remove drops a key; one that is not there is no error. The primary cannot be removed.
+func (k *Keyring) Remove(key []byte) error {
+	return k.change(func() error { return k.ring.RemoveKey(key) })
+}
+
+func (k *Keyring) change(do func() error) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err := do(); err != nil {
+		return err
+	}
+	return k.save()
+}
+
+// save replaces the file in one step, so that a crash leaves the old keys or the new ones, never half a file.
+func (k *Keyring) save() error {
+	if k.path == "" {
+		return nil
+	}
+	keys := k.ring.GetKeys()
+	texts := make([]string, len(keys))
+	for i, key := range keys {
+		texts[i] = base64.StdEncoding.EncodeToString(key)
+	}
+	data, err := json.MarshalIndent(texts, "", "  ")
+	if err != nil {
+		return fmt.Errorf("encode keyring: %w", err)
+	}
+	return atomicfile.Write(k.path, data, 0o600)
+}

@@ -1,0 +1,310 @@
+// Package history keeps recent events for each member, as this agent observed them: joins, leaves,
+// failures and returns, failed probes, suspicions and refutations, conflicts of names and
+// addresses. People read it with "gossip why"; the agent makes no decision by it. Its sources are
+// member events, intents and memberlist's log messages. Its size is bounded.
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// Limits of what is kept.
+const (
+	PerMember  = 64   // entries per member
+	MaxMembers = 4096 // if there are more, those without recent entries are evicted
+	maxText    = 160  // bytes of an entry's text
+)
+
+// Values of api.WhyEntry.Kind.
+const (
+	Join           = "join"
+	Leave          = "leave"
+	Failed         = "failed"
+	Update         = "update"
+	Reap           = "reap"
+	ProbeFailed    = "probe-failed"    // no answer to a UDP probe of this agent
+	TCPOnly        = "tcp-only"        // answers by TCP but not by UDP
+	Suspect        = "suspect"         // this agent suspects the member and gossips that
+	DeclaredFailed = "declared-failed" // the member did not refute the suspicion in time, or its host refuses connections
+	Refuted        = "refuted"         // other members suspected this agent, or marked it as failed, and it refuted that
+	Paused         = "paused"          // this agent did not run for some time, or dropped a failure that resulted from that
+	Conflict       = "conflict"        // two agents use the same name
+	ExchangeFailed = "exchange-failed" // a push/pull with the member failed
+	Address        = "address"         // the member has a new address
+	JoinIntent     = "join-intent"     // the member announced its join
+	LeaveIntent    = "leave-intent"    // the member, or a force-leave, announced its leave
+	ForceLeave     = "force-leave"     // this agent received the force-leave
+)
+
+// History holds the entries of all members. Safe for concurrent use; no method blocks for long.
+type History struct {
+	self  string
+	began time.Time // since when it records
+
+	mu      sync.Mutex
+	members map[string]*member
+}
+
+type member struct {
+	entries []api.WhyEntry // without By
+	seen    *view.Member
+	status  string    // the latest of Join, Leave and Failed
+	since   time.Time // start of status
+	flaps   int
+}
+
+// repeats reports whether events of the kind may recur every second while a fault lasts.
+func repeats(kind string) bool {
+	switch kind {
+	case ProbeFailed, TCPOnly, Suspect, Refuted, Conflict, ExchangeFailed:
+		return true
+	default:
+		return false
+	}
+}
+
+// New returns an empty History for the agent with the name self.
+func New(self string, now time.Time) *History {
+	return &History{self: self, began: now, members: map[string]*member{}}
+}
+
+// Add adds an entry. An empty name means this agent.
+func (h *History) Add(now time.Time, name, kind, text string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.member(cmp.Or(name, h.self)).add(api.WhyEntry{Time: now, Kind: kind, Text: text})
+}
+
+// Intent adds an intent once: it arrives from several members. Intents about unknown members are
+// ignored, since any member can invent them.
+func (h *History) Intent(now time.Time, name, kind string, ltime lamport.Time, text string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	m := h.members[name]
+	if m == nil {
+		return
+	}
+	known := func(e api.WhyEntry) bool { return e.Kind == kind && e.LTime == uint64(ltime) }
+	if !slices.ContainsFunc(m.entries, known) {
+		m.add(api.WhyEntry{Time: now, Kind: kind, LTime: uint64(ltime), Text: text})
+	}
+}
+
+// Event adds a member event.
+func (h *History) Event(now time.Time, e *event.Member) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, v := range e.Members {
+		h.member(v.Name).changed(now, e.Kind, v)
+	}
+}
+
+// member returns the record of a name, and creates it if needed. The caller holds mu.
+func (h *History) member(name string) *member {
+	m := h.members[name]
+	if m == nil {
+		if len(h.members) >= MaxMembers {
+			h.evictOldest()
+		}
+		m = &member{}
+		h.members[name] = m
+	}
+	return m
+}
+
+// evictOldest removes a sixteenth of the members at once, because finding them takes a pass over
+// all.
+func (h *History) evictOldest() {
+	names := make([]string, 0, len(h.members))
+	last := make(map[string]time.Time, len(h.members))
+	for name, m := range h.members {
+		if name != h.self {
+			names, last[name] = append(names, name), m.last()
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return last[a].Compare(last[b]) })
+	for _, name := range names[:len(names)/16+1] {
+		delete(h.members, name)
+	}
+}
+
+// last returns the time of the latest entry. Every member has at least one.
+func (m *member) last() time.Time {
+	var last time.Time
+	for _, e := range m.entries {
+		if e.Last.After(last) {
+			last = e.Last
+		}
+	}
+	return last
+}
+
+// maxCycle is how many different events may alternate and still be counted instead of added.
+const maxCycle = 4
+
+// add appends an entry. If it equals one of the last few, and only repeating events came in
+// between, it is counted there instead.
+func (m *member) add(e api.WhyEntry) {
+	if len(e.Text) > maxText {
+		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "…"
+	}
+	e.Count, e.Last = 1, e.Time
+	for i := len(m.entries) - 1; i >= max(0, len(m.entries)-maxCycle); i-- {
+		last := &m.entries[i]
+		if last.Kind == e.Kind && last.Text == e.Text && last.LTime == e.LTime {
+			last.Count++
+			last.Last = e.Time
+			return
+		}
+		if !repeats(e.Kind) || !repeats(last.Kind) {
+			break
+		}
+	}
+	if len(m.entries) >= PerMember {
+		m.evict()
+	}
+	m.entries = append(m.entries, e)
+}
+
+// evict removes one entry. Changes of status are kept longer than repeating events, but not
+// forever.
+func (m *member) evict() {
+	i := 0
+	if at := slices.IndexFunc(m.entries, func(e api.WhyEntry) bool { return repeats(e.Kind) }); at >= 0 && at < PerMember/2 {
+		i = at
+	}
+	m.entries = slices.Delete(m.entries, i, i+1)
+}
+
+// confirmWindow is how long after this agent's own declaration a failure is explained by it.
+const confirmWindow = 5 * time.Second
+
+func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
+	e := api.WhyEntry{Time: now}
+	switch kind {
+	case event.TypeMemberJoin:
+		var parts []string
+		if m.status == Failed || m.status == Leave {
+			what := map[string]string{Failed: "failed", Leave: "gone"}[m.status]
+			parts = append(parts, fmt.Sprintf("back after it was %s for %v", what, now.Sub(m.since).Round(time.Millisecond)))
+		}
+		if m.status == Failed {
+			m.flaps++
+		}
+		if m.seen == nil || m.seen.AddrPort() == v.AddrPort() {
+			parts = append(parts, v.AddrPort().String())
+		}
+		if d := diff(m.seen, v); d != "" {
+			parts = append(parts, d)
+		}
+		e.Kind, e.Text = Join, strings.Join(parts, "; ")
+	case event.TypeMemberLeave:
+		e.Kind = Leave
+	case event.TypeMemberFailed:
+		e.Kind, e.Text = Failed, "other members declared it failed"
+		for i := len(m.entries) - 1; i >= 0 && now.Sub(m.entries[i].Last) < confirmWindow; i-- {
+			if m.entries[i].Kind == DeclaredFailed {
+				e.Text = "this agent declared it failed"
+				break
+			}
+		}
+	case event.TypeMemberUpdate:
+		e.Kind, e.Text = Update, diff(m.seen, v)
+	case event.TypeMemberReap:
+		e.Kind, e.Text = Reap, "forgotten by this agent"
+	default:
+		return
+	}
+	if e.Kind == Join || e.Kind == Leave || e.Kind == Failed {
+		m.status, m.since = e.Kind, now
+	}
+	m.seen = v
+	m.add(e)
+}
+
+// diff describes the changes between two records of a member.
+func diff(old, v *view.Member) string {
+	if old == nil {
+		return ""
+	}
+	var parts []string
+	if old.AddrPort() != v.AddrPort() {
+		parts = append(parts, fmt.Sprintf("address %s, was %s", v.AddrPort(), old.AddrPort()))
+	}
+	if old.RunsGossip() != v.RunsGossip() {
+		parts = append(parts, map[bool]string{true: "runs gossip, ran Serf", false: "runs Serf, ran gossip"}[v.RunsGossip()])
+	}
+	keys := maps.Clone(v.Tags)
+	if keys == nil {
+		keys = map[string]string{}
+	}
+	maps.Copy(keys, old.Tags)
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		was, had := old.Tags[key]
+		is, has := v.Tags[key]
+		switch {
+		case !had:
+			parts = append(parts, fmt.Sprintf("tag %s=%q", key, is))
+		case !has:
+			parts = append(parts, fmt.Sprintf("tag %s deleted, was %q", key, was))
+		case is != was:
+			parts = append(parts, fmt.Sprintf("tag %s=%q, was %q", key, is, was))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Change is a change of a member's status or tags.
+type Change struct {
+	Node string `json:"name"`
+	api.WhyEntry
+}
+
+// Changes returns the newest changes of all members since a time, oldest first, and at most limit.
+func (h *History) Changes(since time.Time, limit int) []Change {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	changes := []Change{}
+	for name, m := range h.members {
+		for _, e := range m.entries {
+			switch e.Kind {
+			case Join, Leave, Failed, Update, Reap:
+				if e.Last.After(since) {
+					changes = append(changes, Change{name, e})
+				}
+			}
+		}
+	}
+	slices.SortFunc(changes, func(a, b Change) int { return cmp.Or(a.Last.Compare(b.Last), strings.Compare(a.Node, b.Node)) })
+	return changes[max(0, len(changes)-limit):]
+}
+
+// Record is what an agent knows about a member.
+type Record struct {
+	Now     time.Time // by the clock of the agent
+	Began   time.Time // since when the agent records
+	Flaps   int       // how often the member returned after a failure
+	Entries []api.WhyEntry
+}
+
+// Of returns the record of a member.
+func (h *History) Of(now time.Time, name string) Record {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := Record{Now: now, Began: h.began}
+	if m := h.members[name]; m != nil {
+		r.Flaps, r.Entries = m.flaps, slices.Clone(m.entries)
+	}
+	return r
+}

@@ -1,0 +1,283 @@
+package snapshot
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+const (
+	// A file is compacted when it is larger than minCompactSize and than compactFactor times its
+	// estimated minimum (Serf reference 2.14).
+	minCompactSize  = 128 << 10 // bytes
+	bytesPerNode    = 128       // estimated size of a node's lines
+	compactFactor   = 2
+	compactSuffix   = ".compact"
+	recoverInterval = 30 * time.Second // between attempts to recover from a write error
+)
+
+// journal is the snapshot file and its state. It is pure apart from the file: time is an argument.
+// Only the Writer's goroutine uses it.
+type journal struct {
+	path    string
+	files   FS
+	rejoin  bool
+	log     hclog.Logger
+	observe func(operation string, took time.Duration)
+
+	state state
+	left  bool // nothing is recorded after a leave
+
+	file   File
+	buf    *bufio.Writer
+	size   int64     // of the file, including buffered data
+	broken bool      // a write failed; only a compaction makes the file match the state again
+	warned bool      // the failure of compactions has been logged
+	retry  time.Time // no compaction before
+}
+
+// record updates the snapshot with an event.
+func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
+	if j.left {
+		return
+	}
+	switch e := e.(type) {
+	case *event.Member:
+		j.recordMembers(now, e)
+		j.recordClock(now, clock)
+	case *event.User:
+		if e.LTime > j.state.eventClock {
+			j.state.eventClock = e.LTime
+			j.append(now, clockLine("event-clock", e.LTime))
+		}
+	case *event.Query:
+		if e.LTime > j.state.queryClock {
+			j.state.queryClock = e.LTime
+			j.append(now, clockLine("query-clock", e.LTime))
+		}
+	}
+}
+
+func (j *journal) recordMembers(now time.Time, e *event.Member) {
+	for _, m := range e.Members {
+		if m.Name == "" || strings.ContainsRune(m.Name, '\n') {
+			// Lines cannot contain such a name. The member is found again by gossip.
+			continue
+		}
+		switch e.Kind {
+		case event.TypeMemberJoin:
+			addr := m.AddrPort().String()
+			j.state.markAlive(m.Name, addr)
+			j.append(now, aliveLine(m.Name, addr))
+		case event.TypeMemberLeave, event.TypeMemberFailed:
+			g := Gone{
+				Node: Node{Name: m.Name, Addr: m.AddrPort().String()},
+				Time: now.Truncate(time.Second), Left: e.Kind == event.TypeMemberLeave,
+			}
+			j.state.markGone(g)
+			j.append(now, notAliveLine(m.Name)+goneLine(g))
+		case event.TypeMemberReap:
+			// Failed members are kept, because the agent still tries to reach them. Members that
+			// left are removed.
+			if _, known := j.state.gone[m.Name]; known && m.Status != view.StatusFailed {
+				delete(j.state.gone, m.Name)
+				j.append(now, forgetLine(m.Name))
+			}
+		}
+	}
+}
+
+// recordClock records the member clock, minus one, if it has changed.
+func (j *journal) recordClock(now time.Time, clock lamport.Time) {
+	if clock > 0 && clock-1 > j.state.clock && !j.left {
+		j.state.clock = clock - 1
+		j.append(now, clockLine("clock", j.state.clock))
+	}
+}
+
+// leave records that the agent left, syncs the file, and ends all recording.
+func (j *journal) leave(now time.Time) error {
+	if j.left {
+		return nil
+	}
+	var err error
+	for range 2 { // the second attempt uses a new file
+		if j.broken {
+			j.retry = time.Time{}
+			j.recover(now)
+		}
+		if j.broken {
+			err = fmt.Errorf("snapshot %s does not contain the leave of this agent, because it could not be written", j.path)
+			break
+		}
+		if err = j.put(leaveLine); err == nil {
+			err = j.sync()
+		}
+		if err == nil {
+			break
+		}
+		j.fail(now, err)
+	}
+	j.left = true
+	if !j.rejoin {
+		j.state.forget()
+	}
+	return err
+}
+
+// append writes lines for a change that the state already has. It compacts the file if it is too
+// large.
+func (j *journal) append(now time.Time, lines string) {
+	if j.broken {
+		j.recover(now) // this writes the whole state
+		return
+	}
+	start := time.Now()
+	if err := j.put(lines); err != nil {
+		j.fail(now, err)
+		return
+	}
+	j.observe("appendLine", time.Since(start))
+	limit := max(minCompactSize, int64(len(j.state.alive)+len(j.state.gone))*bytesPerNode*compactFactor)
+	if j.size <= limit || now.Before(j.retry) {
+		return
+	}
+	if err := j.compact(); err != nil {
+		j.retry = now.Add(recoverInterval)
+		j.log.Error(fmt.Sprintf("Failed to compact snapshot, will reattempt after %v: %v", recoverInterval, err))
+	}
+}
+
+func (j *journal) put(line string) error {
+	n, err := j.buf.WriteString(line)
+	j.size += int64(n)
+	return err
+}
+
+// flush writes buffered data to the file, or tries to recover.
+func (j *journal) flush(now time.Time) {
+	if j.broken {
+		j.recover(now)
+		return
+	}
+	if j.buf.Buffered() == 0 {
+		return
+	}
+	if err := j.buf.Flush(); err != nil {
+		j.fail(now, err)
+	}
+}
+
+func (j *journal) sync() error {
+	if err := errors.Join(j.buf.Flush(), j.file.Sync()); err != nil {
+		return fmt.Errorf("snapshot %s: %w", j.path, err)
+	}
+	return nil
+}
+
+// close flushes and closes the file.
+func (j *journal) close(now time.Time) error {
+	if j.broken {
+		j.retry = time.Time{}
+		j.recover(now)
+	}
+	if j.broken {
+		return fmt.Errorf("snapshot %s is incomplete, because it could not be written", j.path)
+	}
+	return errors.Join(j.sync(), j.file.Close())
+}
+
+// fail closes the file after a write error and tries to replace it.
+func (j *journal) fail(now time.Time, err error) {
+	j.log.Error("Failed to update snapshot: " + err.Error())
+	if j.file != nil {
+		_ = j.file.Close()
+		j.file, j.buf = nil, nil
+	}
+	j.broken = true
+	j.recover(now)
+}
+
+// recover writes a new file, at most once in recoverInterval.
+func (j *journal) recover(now time.Time) {
+	if now.Before(j.retry) || j.left {
+		return
+	}
+	j.retry = now.Add(recoverInterval)
+	if err := j.compact(); err != nil {
+		if !j.warned { // log it once: a disk may be full for days
+			j.warned = true
+			j.log.Error(fmt.Sprintf("Compaction failed, will reattempt after %v: %v", recoverInterval, err))
+		}
+		return
+	}
+	j.warned = false
+	j.log.Info("Finished compaction, successfully recovered from error state")
+}
+
+// compact replaces the file by the shortest one with the same state. The old file is kept until the
+// new one is synced. If an error leaves no file open, the journal is broken.
+func (j *journal) compact() error {
+	start := time.Now()
+	temp := j.path + compactSuffix
+	size, err := j.writeNew(temp)
+	if err != nil {
+		return fmt.Errorf("write compacted snapshot: %w", err)
+	}
+	if j.file != nil { // Windows cannot replace an open file
+		_ = j.file.Close()
+		j.file, j.buf, j.broken = nil, nil, true
+	}
+	if err := j.files.Rename(temp, j.path); err != nil {
+		return fmt.Errorf("replace snapshot by its compacted form: %w", err)
+	}
+	if err := j.open(size); err != nil {
+		return err
+	}
+	j.broken = false
+	j.observe("compact", time.Since(start))
+	return nil
+}
+
+// writeNew writes and syncs the state to path.
+func (j *journal) writeNew(path string) (size int64, err error) {
+	f, err := j.files.Create(path)
+	if err != nil {
+		return 0, err
+	}
+	w := bufio.NewWriter(f)
+	for _, line := range j.state.previous().lines() {
+		n, _ := w.WriteString(line) // Flush returns the error
+		size += int64(n)
+	}
+	return size, errors.Join(w.Flush(), f.Sync(), f.Close())
+}
+
+// open truncates the file to size bytes and opens it for appending.
+func (j *journal) open(size int64) error {
+	f, err := j.files.Append(j.path, size)
+	if err != nil {
+		return fmt.Errorf("failed to open snapshot: %w", err)
+	}
+	j.file, j.buf, j.size = f, bufio.NewWriter(f), size
+	return nil
+}
+
+// restore sets the state from prev.
+func (j *journal) restore(prev Previous) {
+	j.state = *newState()
+	for _, n := range prev.Alive {
+		j.state.alive[n.Name] = n.Addr
+	}
+	for _, g := range prev.Gone {
+		j.state.gone[g.Name] = g
+	}
+	j.state.clock, j.state.eventClock, j.state.queryClock = prev.Clock, prev.EventClock, prev.QueryClock
+}

@@ -1,0 +1,326 @@
+// Package snapshot reads and writes Serf's snapshot file (Serf reference 2.14). After a restart, an
+// agent finds its cluster again with it, and does not handle old events again. The files are
+// compatible with Serf in both directions.
+//
+// Reading is a pure function. A Writer has one goroutine for the file. The agent passes it the
+// events (package event) before they are coalesced.
+package snapshot
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// Node is a member that was alive at the last write.
+type Node struct {
+	Name string
+	Addr string // "ip:port"; an IPv6 address is in brackets
+}
+
+// Gone is a member that had failed or left at the last write.
+type Gone struct {
+	Node
+	Time time.Time // when it failed or left, in whole seconds
+	Left bool      // true if it left, or was removed by force-leave
+}
+
+// Previous is the state at the last write.
+type Previous struct {
+	Alive []Node // sorted by name; may include the agent itself
+	Gone  []Gone // sorted by name
+	// The largest times seen, or 0. Clocks must start above them: events and queries up to
+	// EventClock and QueryClock are old.
+	Clock, EventClock, QueryClock lamport.Time
+	Left                          bool // the agent left the cluster and has not rejoined
+	Unrecognized                  int  // number of unrecognized lines
+	IgnoredLeave                  bool // there was a leave, but rejoin was set
+}
+
+// maxLine is the maximum length of a line. Names are usually at most 128 bytes long, and always fit
+// a packet.
+const maxLine = 64 << 10
+
+// Read reads a snapshot. A leave discards everything before it, unless rejoin is set. Unrecognized
+// lines, and lines of more than 64 KiB, are counted and passed to unrecognized, if it is not nil.
+// An unfinished last line is ignored. complete is the length of all finished lines in bytes.
+//
+// After a power failure, a file may contain zero bytes where data was not yet on the disk. They are
+// reported like an unrecognized line, and the rest is read.
+func Read(r io.Reader, rejoin bool, unrecognized func(line string)) (prev Previous, complete int64, err error) {
+	st := newState()
+	odd := func(text string) {
+		st.unrecognized++
+		if unrecognized != nil {
+			unrecognized(text)
+		}
+	}
+	lines := lineReader{r: bufio.NewReader(r)}
+	for {
+		l, err := lines.next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return st.previous(), complete, nil
+		case err != nil:
+			return Previous{}, 0, fmt.Errorf("read snapshot: %w", err)
+		}
+		complete += l.size
+		if l.damaged > 0 {
+			odd(fmt.Sprintf("%d damaged bytes before %.200q", l.damaged, l.text))
+		}
+		switch {
+		case l.tooLong:
+			odd("line of more than 64 KiB")
+		case !st.replay(l.text, rejoin):
+			odd(printable(l.text))
+		}
+	}
+}
+
+// printable returns a line for the log: unchanged, or shortened and in quotes if it is damaged.
+func printable(line string) string {
+	if !utf8.ValidString(line) || strings.ContainsFunc(line, unicode.IsControl) {
+		return fmt.Sprintf("%.200q", line)
+	}
+	return line
+}
+
+// lineReader splits a snapshot into lines.
+type lineReader struct {
+	r   *bufio.Reader
+	buf []byte
+}
+
+type line struct {
+	text    string // text after the last zero byte, without the newline
+	tooLong bool   // text is empty, because the line is longer than maxLine
+	damaged int64  // number of bytes up to the last zero byte
+	size    int64  // number of bytes in the file
+}
+
+// next returns the next finished line. Then it returns io.EOF.
+func (lr *lineReader) next() (line, error) {
+	var l line
+	lr.buf = lr.buf[:0]
+	for {
+		part, err := lr.r.ReadSlice('\n')
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			return line{}, err
+		}
+		if i := bytes.LastIndexByte(part, 0) + 1; i > 0 {
+			l.damaged = l.size + int64(i)
+			l.tooLong, lr.buf = false, lr.buf[:0]
+			part = part[i:]
+			l.size += int64(i)
+		}
+		l.size += int64(len(part))
+		if l.tooLong = l.tooLong || len(lr.buf)+len(part) > maxLine; l.tooLong {
+			lr.buf = lr.buf[:0]
+		} else {
+			lr.buf = append(lr.buf, part...)
+		}
+		if err == nil {
+			l.text = string(bytes.TrimSuffix(lr.buf, []byte{'\n'}))
+			return l, nil
+		}
+	}
+}
+
+// Replay reads the snapshot at path. A missing file is an empty snapshot.
+func Replay(path string, rejoin bool, unrecognized func(line string)) (Previous, error) {
+	prev, _, err := replayFile(osFS{}, path, rejoin, unrecognized)
+	return prev, err
+}
+
+func replayFile(files FS, path string, rejoin bool, unrecognized func(line string)) (Previous, int64, error) {
+	f, err := files.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Previous{}, 0, nil
+	}
+	if err != nil {
+		return Previous{}, 0, fmt.Errorf("failed to open snapshot: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	prev, complete, err := Read(f, rejoin, unrecognized)
+	if err != nil {
+		return Previous{}, 0, fmt.Errorf("%s: %w", path, err)
+	}
+	return prev, complete, nil
+}
+
+// state is the content of a snapshot.
+type state struct {
+	alive                         map[string]string // name to address
+	gone                          map[string]Gone
+	clock, eventClock, queryClock lamport.Time
+	left, ignoredLeave            bool
+	unrecognized                  int
+}
+
+func newState() *state { return &state{alive: make(map[string]string), gone: make(map[string]Gone)} }
+
+// maxGone is the maximum number of failed and left members in a snapshot.
+const maxGone = 1024
+
+// markGone records that a member failed or left. If there are too many, the oldest is dropped.
+func (s *state) markGone(g Gone) {
+	delete(s.alive, g.Name)
+	s.gone[g.Name] = g
+	if len(s.gone) <= maxGone {
+		return
+	}
+	first := g
+	for _, other := range s.gone {
+		if cmp.Or(other.Time.Compare(first.Time), cmp.Compare(other.Name, first.Name)) < 0 {
+			first = other
+		}
+	}
+	delete(s.gone, first.Name)
+}
+
+func (s *state) markAlive(name, addr string) {
+	s.alive[name] = addr
+	delete(s.gone, name)
+}
+
+// replay applies one line. It returns false if the line is not recognized.
+func (s *state) replay(line string, rejoin bool) bool {
+	key, value, found := strings.Cut(line, ": ")
+	switch {
+	case s.replayGone(line):
+		return true
+	case line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "coordinate:"):
+		return true
+	case line == "leave":
+		if rejoin {
+			s.ignoredLeave = true
+			return true
+		}
+		s.forget()
+		s.left = true
+		return true
+	case !found:
+		return false
+	}
+	switch key {
+	case "alive":
+		i := strings.LastIndexByte(value, ' ')
+		if i < 1 || i == len(value)-1 {
+			return false
+		}
+		s.markAlive(value[:i], value[i+1:])
+		s.left = false
+		return true
+	case "not-alive":
+		delete(s.alive, value)
+		return true
+	case "clock":
+		return replayClock(&s.clock, value)
+	case "event-clock":
+		return replayClock(&s.eventClock, value)
+	case "query-clock":
+		return replayClock(&s.queryClock, value)
+	default:
+		return false
+	}
+}
+
+const (
+	seenPrefix   = "# gossip:seen "
+	forgetPrefix = "# gossip:forget "
+)
+
+// replayGone applies a comment that gossip agents write. It returns false for all other lines. Serf
+// ignores comments.
+func (s *state) replayGone(line string) bool {
+	if name, ok := strings.CutPrefix(line, forgetPrefix); ok {
+		delete(s.gone, name)
+		return true
+	}
+	rest, ok := strings.CutPrefix(line, seenPrefix)
+	if !ok {
+		return false
+	}
+	status, rest, _ := strings.Cut(rest, " ")
+	when, rest, _ := strings.Cut(rest, " ")
+	addr, name, _ := strings.Cut(rest, " ")
+	seconds, err := strconv.ParseInt(when, 10, 64)
+	if err != nil || addr == "" || name == "" || (status != "failed" && status != "left") {
+		return false
+	}
+	s.markGone(Gone{Node: Node{Name: name, Addr: addr}, Time: time.Unix(seconds, 0), Left: status == "left"})
+	return true
+}
+
+func replayClock(clock *lamport.Time, value string) bool {
+	n, err := strconv.ParseUint(value, 10, 64)
+	if err != nil {
+		return false
+	}
+	*clock = lamport.Time(n)
+	return true
+}
+
+// forget clears the state, as a leave does.
+func (s *state) forget() {
+	clear(s.alive)
+	clear(s.gone)
+	s.clock, s.eventClock, s.queryClock = 0, 0, 0
+}
+
+func (s *state) previous() Previous {
+	p := Previous{Clock: s.clock, EventClock: s.eventClock, QueryClock: s.queryClock,
+		Left: s.left, Unrecognized: s.unrecognized, IgnoredLeave: s.ignoredLeave}
+	for _, name := range slices.Sorted(maps.Keys(s.alive)) {
+		p.Alive = append(p.Alive, Node{Name: name, Addr: s.alive[name]})
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.gone)) {
+		p.Gone = append(p.Gone, s.gone[name])
+	}
+	return p
+}
+
+// lines returns the shortest snapshot with this state.
+func (p Previous) lines() []string {
+	lines := make([]string, 0, len(p.Alive)+len(p.Gone)+3)
+	for _, n := range p.Alive {
+		lines = append(lines, aliveLine(n.Name, n.Addr))
+	}
+	for _, g := range p.Gone {
+		lines = append(lines, goneLine(g))
+	}
+	return append(lines, clockLine("clock", p.Clock), clockLine("event-clock", p.EventClock), clockLine("query-clock", p.QueryClock))
+}
+
+func aliveLine(name, addr string) string { return "alive: " + name + " " + addr + "\n" }
+
+func notAliveLine(name string) string { return "not-alive: " + name + "\n" }
+
+func goneLine(g Gone) string {
+	status := "failed"
+	if g.Left {
+		status = "left"
+	}
+	return fmt.Sprintf("%s%s %d %s %s\n", seenPrefix, status, g.Time.Unix(), g.Addr, g.Name)
+}
+
+func forgetLine(name string) string { return forgetPrefix + name + "\n" }
+
+func clockLine(which string, t lamport.Time) string {
+	return which + ": " + strconv.FormatUint(uint64(t), 10) + "\n"
+}
+
+const leaveLine = "leave\n"

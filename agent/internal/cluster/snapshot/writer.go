@@ -1,0 +1,175 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+const (
+	// tickInterval is the time until the member clock is checked after an event, and between
+	// attempts to repair the file. Otherwise idleInterval applies, because waking up is what costs an
+	// idle agent processor time. The clock seldom advances without an event.
+	tickInterval = 500 * time.Millisecond
+	idleInterval = 10 * time.Second
+	// queueSize is the maximum number of waiting events, as in Serf.
+	queueSize = 2048
+)
+
+// ErrClosed is the error of calls after Close.
+var ErrClosed = errors.New("snapshot is closed")
+
+// Config sets up a Writer.
+type Config struct {
+	Path string
+	// Rejoin keeps the state when the agent leaves the cluster (rejoin_after_leave).
+	Rejoin bool
+	// Clock returns the member clock. It is called from the Writer's goroutine.
+	Clock  func() lamport.Time
+	Logger hclog.Logger // nil disables logging
+	// Observe, if not nil, receives the duration of each append ("appendLine") and compaction
+	// ("compact").
+	Observe func(operation string, took time.Duration)
+	Files   FS // nil means the real file system
+}
+
+// Writer keeps a snapshot up to date. Only its goroutine uses the file. Safe for concurrent use.
+type Writer struct {
+	journal journal
+	clock   func() lamport.Time
+
+	events  chan event.Event
+	leaving chan chan error
+	quit    chan struct{}
+	done    chan struct{}
+	dropped atomic.Uint64
+	once    sync.Once
+	err     error // of the last flush; valid after done is closed
+}
+
+// Open reads the snapshot and starts a Writer. Call Close to end it.
+func Open(cfg Config) (*Writer, Previous, error) {
+	if cfg.Files == nil {
+		cfg.Files = osFS{}
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = hclog.NewNullLogger()
+	}
+	if cfg.Observe == nil {
+		cfg.Observe = func(string, time.Duration) {}
+	}
+	prev, complete, err := replayFile(cfg.Files, cfg.Path, cfg.Rejoin, func(line string) {
+		cfg.Logger.Warn("Unrecognized snapshot line: " + line)
+	})
+	if err != nil {
+		return nil, Previous{}, err
+	}
+	if prev.IgnoredLeave {
+		cfg.Logger.Info("Ignoring previous leave in snapshot")
+	}
+	w := &Writer{
+		journal: journal{path: cfg.Path, files: cfg.Files, rejoin: cfg.Rejoin, log: cfg.Logger, observe: cfg.Observe},
+		clock:   cfg.Clock,
+		events:  make(chan event.Event, queueSize),
+		leaving: make(chan chan error),
+		quit:    make(chan struct{}),
+		done:    make(chan struct{}),
+	}
+	w.journal.restore(prev)
+	if err := w.journal.open(complete); err != nil {
+		return nil, Previous{}, err
+	}
+	go w.run()
+	return w, prev, nil
+}
+
+// Record records an event. It never waits. If 2048 events are waiting for a slow disk, the event is
+// dropped and counted. Then the agent may handle an event twice after a restart, or find a member
+// only by gossip.
+func (w *Writer) Record(e event.Event) {
+	select {
+	case w.events <- e:
+	default:
+		w.dropped.Add(1)
+	}
+}
+
+// Dropped returns the number of dropped events.
+func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
+
+// Leave records that the agent leaves its cluster, after all earlier events, and waits until this
+// is on the disk. Later events are ignored.
+func (w *Writer) Leave(ctx context.Context) error {
+	answer := make(chan error, 1)
+	select {
+	case w.leaving <- answer:
+	case <-w.done:
+		return ErrClosed
+	case <-ctx.Done():
+		return fmt.Errorf("write leave to snapshot: %w", ctx.Err())
+	}
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("write leave to snapshot: %w", ctx.Err())
+	}
+}
+
+// Close writes all earlier events and waits until they are on the disk. It may be called more than
+// once.
+func (w *Writer) Close() error {
+	w.once.Do(func() { close(w.quit) })
+	<-w.done
+	return w.err
+}
+
+func (w *Writer) run() {
+	defer close(w.done)
+	tick := time.NewTicker(tickInterval)
+	defer tick.Stop()
+	for idle := false; ; {
+		select {
+		case e := <-w.events:
+			if idle {
+				idle = false
+				tick.Reset(tickInterval)
+			}
+			w.journal.record(time.Now(), e, w.clock())
+			if len(w.events) == 0 { // flush now, so that a crash loses no event
+				w.journal.flush(time.Now())
+			}
+		case <-tick.C:
+			now := time.Now()
+			w.journal.recordClock(now, w.clock())
+			w.journal.flush(now)
+			if idle = !w.journal.broken; idle {
+				tick.Reset(idleInterval)
+			} else {
+				tick.Reset(tickInterval)
+			}
+		case answer := <-w.leaving:
+			w.drain()
+			answer <- w.journal.leave(time.Now())
+		case <-w.quit:
+			w.drain()
+			w.journal.recordClock(time.Now(), w.clock())
+			w.err = w.journal.close(time.Now())
+			return
+		}
+	}
+}
+
+// drain records all waiting events.
+func (w *Writer) drain() {
+	for range len(w.events) {
+		w.journal.record(time.Now(), <-w.events, w.clock())
+	}
+}

@@ -1,0 +1,144 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
+)
+
+// maxPerTime limits the user events, or queries, of one Lamport time. Agents that send at the same
+// moment share a time, so thousands are possible. Further ones are dropped, because an event that
+// is not stored would be delivered repeatedly.
+const maxPerTime = 4096
+
+// sharedTimes is the number of Lamport times in a push/pull. Serf agents look back this far.
+const sharedTimes = 512
+
+// EventRing contains the user events of the last len(slots) Lamport times, to deliver each once and
+// to send them to new members (reference 2.6).
+type EventRing struct {
+	slots []*wire.EventSlot // slot t mod len holds time t; a slot is replaced, never modified
+	min   lamport.Time      // older events are ignored
+	since lamport.Time      // the agent was not in the cluster when older events were sent
+}
+
+// NewEventRing returns a ring for the given number of Lamport times.
+func NewEventRing(size int) EventRing { return EventRing{slots: make([]*wire.EventSlot, max(size, 1))} }
+
+// Add stores an event and reports whether it is new.
+func (r *EventRing) Add(m *wire.UserEvent) bool {
+	place := &r.slots[uint64(m.LTime)%uint64(len(r.slots))]
+	next := &wire.EventSlot{LTime: m.LTime}
+	if slot := *place; slot != nil {
+		switch {
+		case slot.LTime > m.LTime:
+			return false
+		case slot.LTime == m.LTime:
+			for _, e := range slot.Events {
+				if e.Name == m.Name && bytes.Equal(e.Payload, m.Payload) {
+					return false
+				}
+			}
+			if len(slot.Events) >= maxPerTime {
+				return false
+			}
+			// Readers of the old slot use its length, so both slots can share the memory.
+			next.Events = slot.Events
+		}
+	}
+	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce})
+	*place = next
+	return true
+}
+
+// List returns the slots that a peer with the clock now still accepts.
+func (r *EventRing) List(now lamport.Time) []*wire.EventSlot {
+	list := make([]*wire.EventSlot, 0, 16)
+	for _, slot := range r.slots {
+		if slot != nil && !tooOld(slot.LTime, now, min(len(r.slots), sharedTimes)) {
+			list = append(list, slot)
+		}
+	}
+	return list
+}
+
+// EventTimes returns the range of Lamport times, without to, of which this agent should have all
+// user events.
+func (s *State) EventTimes() (from, to lamport.Time) {
+	to = s.clocks.event.Time()
+	from = max(1, s.events.min, s.events.since) // clocks start at 1
+	if size := lamport.Time(len(s.events.slots)); to > size {
+		from = max(from, to-size)
+	}
+	return min(from, to), to
+}
+
+// EventSlots returns the user events from the Lamport time from up to to, without to, in order of
+// time. The slots are immutable.
+func (s *State) EventSlots(from, to lamport.Time) []*wire.EventSlot {
+	now := s.clocks.event.Time()
+	if size := lamport.Time(len(s.events.slots)); now > size {
+		from = max(from, now-size)
+	}
+	to = min(to, now)
+	var slots []*wire.EventSlot
+	for t := from; t < to; t++ {
+		if slot := s.events.slots[uint64(t)%uint64(len(s.events.slots))]; slot != nil && slot.LTime == t {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+// TooOld reports whether events of the time t are too old for the ring when the clock is at now.
+func (r *EventRing) TooOld(t, now lamport.Time) bool { return tooOld(t, now, len(r.slots)) }
+
+// tooOld reports whether t is too old for a ring of the given size whose clock is at now.
+func tooOld(t, now lamport.Time, size int) bool {
+	return uint64(now) > uint64(size) && uint64(t) < uint64(now)-uint64(size)
+}
+
+// userEvent handles a user event and reports whether to pass it on.
+func (s *State) userEvent(m *wire.UserEvent) bool {
+	clock := &s.clocks.event
+	if !s.witness(clock, m.LTime) || m.LTime < s.events.min {
+		return false
+	}
+	if s.events.TooOld(m.LTime, clock.Time()) {
+		s.logf(hclog.Warn, "received old event %s from time %d (current: %d)", m.Name, m.LTime, clock.Time())
+		return false
+	}
+	if !s.events.Add(m) {
+		return false
+	}
+	s.count("serf.events", "")
+	s.count("serf.events", m.Name)
+	s.emitEvent(&event.User{LTime: m.LTime, Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce})
+	return true
+}
+
+// sendUserEvent sends a user event of this agent (reference 2.6).
+func (s *State) sendUserEvent(in UserEvent) error {
+	m := &wire.UserEvent{LTime: s.clocks.event.Time(), Name: in.Name, Payload: in.Payload, Coalesce: in.Coalesce}
+	if n := len(in.Name) + len(in.Payload); n > s.cfg.EventSizeLimit {
+		return fmt.Errorf("user event exceeds configured limit of %d bytes before encoding", s.cfg.EventSizeLimit)
+	} else if n > EventSizeMax {
+		return fmt.Errorf("user event exceeds sane limit of %d bytes before encoding", EventSizeMax)
+	}
+	raw := wire.Encode(m)
+	switch {
+	case len(raw) > s.cfg.EventSizeLimit:
+		return fmt.Errorf("encoded user event exceeds configured limit of %d bytes after encoding", s.cfg.EventSizeLimit)
+	case len(raw) > EventSizeMax:
+		return fmt.Errorf("encoded user event exceeds reasonable limit of %d bytes after encoding", EventSizeMax)
+	}
+	s.clocks.event.Increment()
+	s.userEvent(m)
+	s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
+	return nil
+}

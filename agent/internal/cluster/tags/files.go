@@ -1,0 +1,130 @@
+package tags
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+)
+
+const (
+	fileName      = "tag-changes.json" // in the data directory
+	formatVersion = 1
+)
+
+type saved struct {
+	Format  int               `json:"format"`
+	Changes map[string]change `json:"changes"`
+}
+
+// Restore applies the changes that are saved in the data directory, and saves all further ones
+// there until Close. Call it before the tags are announced. It does nothing if dir is "" or there
+// is a tags file.
+func (s *Set) Restore(dir string) error {
+	if dir == "" || s.cfg.File != "" {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	path := filepath.Join(dir, fileName)
+	data, err := os.ReadFile(path)
+	if err := format.CheckJSON(path, data, formatVersion); err != nil {
+		return err
+	}
+	s.file.Path, s.file.Log = path, s.cfg.Log
+	var last saved
+	if err == nil {
+		err = json.Unmarshal(data, &last)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.file.SetAside(err, "set its tags again with 'gossip tags'")
+		last = saved{}
+	}
+	if len(last.Changes) == 0 {
+		return nil
+	}
+	for key, c := range last.Changes {
+		if !same(c.Setting, lookup(s.configured, key)) {
+			s.cfg.Log.Info("a changed setting replaces a tag that was changed at run time", "tag", key)
+			delete(last.Changes, key)
+		}
+	}
+	if _, err := s.adopt(s.configured, last.Changes); err != nil {
+		return fmt.Errorf("the configured tags and those in %s do not fit together: %w; "+
+			"shorten the configured tags, or delete that file", path, err)
+	}
+	s.cfg.Log.Info("restored the tags that were changed at run time", "tags", len(s.changes), "file", path)
+	s.file.Assume(data)
+	_ = s.saveChanges() // only drops replaced changes; a failure is logged and repeated
+	return nil
+}
+
+// Close ends the use of the data directory.
+func (s *Set) Close() { s.file.Close() }
+
+// saveChanges writes the changes that differ from their settings. The caller holds mu.
+func (s *Set) saveChanges() error {
+	changes := maps.Clone(s.changes)
+	maps.DeleteFunc(changes, func(_ string, c change) bool { return same(c.Value, c.Setting) })
+	if len(changes) == 0 {
+		return s.file.Save(nil)
+	}
+	data, err := json.Marshal(saved{formatVersion, changes})
+	if err != nil {
+		return err
+	}
+	return s.file.Save(data)
+}
+
+// readTagsFile reads Serf's file. All its tags count as changes.
+func (s *Set) readTagsFile() error {
+	path := s.cfg.File
+	if path == "" {
+		return nil
+	}
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("failed to read tags file: %w", err)
+	}
+	var tags map[string]string
+	if err := json.Unmarshal(data, &tags); err != nil {
+		texts, cutOff := atomicfile.Salvage(data, '{')
+		if !cutOff {
+			return fmt.Errorf("failed to decode tags file %s: want a JSON object of strings: %w", path, err)
+		}
+		s.cfg.Log.Warn("the tags file is damaged and tags may be missing; set them again with 'gossip tags'", "file", path)
+		for tags = map[string]string{}; len(texts) >= 2; texts = texts[2:] {
+			tags[texts[0]] = texts[1]
+		}
+	}
+	for key, value := range tags {
+		s.changes[key] = change{Value: &value}
+	}
+	if len(tags) > 0 {
+		s.cfg.Log.Info(fmt.Sprintf("Restored %d tag(s) from %s", len(tags), path))
+	}
+	return nil
+}
+
+func (s *Set) writeTagsFile(tags map[string]string) error {
+	if s.cfg.File == "" {
+		return nil
+	}
+	data, err := json.MarshalIndent(tags, "", "  ")
+	if err != nil {
+		return fmt.Errorf("failed to encode tags: %w", err)
+	}
+	if err := atomicfile.Write(s.cfg.File, data, 0o600); err != nil {
+		return fmt.Errorf("failed to write tags file: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,273 @@
+// Package dnsbridge builds the DNS zone of an agent from its view of the cluster, and serves it.
+// Convert has the rules for which names a member gets. The names themselves are in dnsserver/zone.
+package dnsbridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/dnsserver"
+	"github.com/gossip/gossip/dnsserver/dnssec"
+	"github.com/gossip/gossip/dnsserver/zone"
+)
+
+// Config has the settings of a Bridge. Settings creates it from the settings of an agent.
+type Config struct {
+	Zone   zone.Config      // New sets Self and Serial
+	Server dnsserver.Config // New sets the functions, keys and signer
+	// RTT returns the estimated round-trip times to members, for answers that are ordered by
+	// distance. Times that differ by less than Band count as equal. Nil means that no time is
+	// known.
+	RTT  func() map[string]time.Duration
+	Band time.Duration
+	// Ready reports whether the view is reliable. Until then, clients get SERVFAIL, never NXDOMAIN.
+	// It is called for each query; nil means always. With AwaitSync, the same applies until the
+	// view is synced.
+	Ready     func() bool
+	AwaitSync bool
+	// StaleLimit is how long mass removals at other DNS servers are held; 0 turns this off.
+	StaleLimit time.Duration
+	// Confidence returns the present reliability of the view, for the status. Nil means that of the
+	// last change of the view.
+	Confidence  func() view.Confidence
+	SigningKeys []string // files of keys that sign the zone
+	Replication config.Replication
+	Log         hclog.Logger // nil: none
+}
+
+// Bridge serves a view as a zone. Its methods are safe for concurrent use.
+type Bridge struct {
+	cfg         Config
+	log         hclog.Logger
+	store       *view.Store
+	server      *dnsserver.Server
+	signer      atomic.Pointer[dnssec.Signer] // nil: DNSSEC is off
+	replication *replication
+	empty       *zone.Zone // used until the view is reliable
+
+	distances atomic.Pointer[zone.Distances]
+
+	writing sync.Mutex // held while zone changes
+	zone    atomic.Pointer[zone.Zone]
+
+	follower follower
+	unsynced atomic.Bool  // AwaitSync is set, and the view is not synced
+	stale    atomic.Int64 // members that are shown as stale
+	lapsed   atomic.Bool  // members that may be alive are missing in the zone
+	problems atomic.Int64 // names that cannot be published unchanged
+	changed  atomic.Int64 // time of the last change, in ns since 1970
+	cancel   context.CancelFunc
+	ctx      context.Context
+	wg       sync.WaitGroup
+}
+
+// New validates the settings. The bridge does nothing before Start.
+func New(cfg Config, store *view.Store) (*Bridge, error) {
+	b := &Bridge{cfg: cfg, log: cfg.Log, store: store}
+	if b.log == nil {
+		b.log = hclog.NewNullLogger()
+	}
+	// The serial starts with the time, so that it is higher after a restart. If the zone has
+	// changed more than once a second for long, secondaries have a higher serial. Then advance
+	// increases that of the zone.
+	cfg.Zone.Self, cfg.Zone.Serial = store.Load().Local, uint32(time.Now().Unix())
+	empty, err := zone.New(cfg.Zone)
+	if err != nil {
+		return nil, fmt.Errorf("dns: %w", err)
+	}
+	b.zone.Store(empty)
+	b.unsynced.Store(cfg.AwaitSync)
+	b.empty = empty.WithTrust(zone.NotReady)
+	b.distances.Store(&zone.Distances{Band: cfg.Band})
+	b.follower.log = b.log
+	b.changed.Store(time.Now().UnixNano())
+	if b.replication, err = newReplication(b); err != nil {
+		return nil, fmt.Errorf("dns: %w", err)
+	}
+	server := cfg.Server
+	if server.Signer, err = newSigner(cfg.SigningKeys, empty); err != nil {
+		return nil, fmt.Errorf("dns: %w", err)
+	}
+	b.signer.Store(server.Signer)
+	server.Source, server.Status, server.Distances = b.source, b.status, b.distances.Load
+	server.Keys, server.Transfers = b.replication.keys.Load(), b.replication.transfers
+	server.Report = func(err error) {
+		b.log.Error("new DNS credentials are invalid; the old ones stay in use", "error", err)
+	}
+	if b.server, err = dnsserver.New(server); err != nil {
+		return nil, err
+	}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b, nil
+}
+
+// source returns the zone for queries. It contains its level of trust.
+func (b *Bridge) source() *zone.Zone {
+	if !b.ready() {
+		return b.empty
+	}
+	return b.zone.Load()
+}
+
+// settled returns the zone for other DNS servers, or nil until the view is reliable.
+func (b *Bridge) settled() *zone.Zone {
+	if !b.ready() {
+		return nil
+	}
+	return b.zone.Load()
+}
+
+// copied returns the zone for secondaries. It is nil if members may be missing in it: secondaries
+// answer NXDOMAIN for names that they do not have, so they should keep their older copy.
+func (b *Bridge) copied() *zone.Zone {
+	if b.lapsed.Load() {
+		return nil
+	}
+	return b.settled()
+}
+
+// ready reports whether the view can be used for answers.
+func (b *Bridge) ready() bool { return !b.unsynced.Load() && (b.cfg.Ready == nil || b.cfg.Ready()) }
+
+// Start builds the first zone and serves it. If the address is in use, the error wraps
+// errno.AddrInUse. After an error, nothing is left running. It must be called at most once.
+func (b *Bridge) Start() error {
+	snap, newer := b.store.Watch()
+	b.apply(snap)
+	if err := b.server.Start(); err != nil {
+		if errors.Is(err, dnsserver.ErrTLS) {
+			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr", b.cfg.Server.TLSAddr, err)
+		}
+		if errors.Is(err, errno.AddrInUse) {
+			return fmt.Errorf("cannot serve DNS on %s: the address is taken (%w); choose another with -dns-addr, or disable DNS with -dns-addr=\"\"",
+				b.cfg.Server.Addr, err)
+		}
+		return fmt.Errorf("cannot serve DNS on %s: %w; choose another address with -dns-addr", b.cfg.Server.Addr, err)
+	}
+	b.replication.start(b.Addr())
+	b.wg.Go(func() { b.follow(newer) })
+	b.wg.Go(b.measure)
+	if b.byDistance() {
+		b.distances.Store(&zone.Distances{RTT: b.cfg.RTT(), Band: b.cfg.Band})
+		b.wg.Go(b.keepDistances)
+	}
+	b.log.Info("serving DNS", "addr", b.Addr(), "zone", b.zone.Load().Origin())
+	if tls := b.server.TLSAddr(); tls != "" {
+		b.log.Info("serving DNS over TLS", "addr", tls)
+	}
+	return nil
+}
+
+// Addr returns the listen address, or "" before Start.
+func (b *Bridge) Addr() string { return b.server.Addr() }
+
+// TLSAddr returns the listen address of DNS over TLS, or "" if it is off.
+func (b *Bridge) TLSAddr() string { return b.server.TLSAddr() }
+
+// Close stops the server and waits for all goroutines. It may be called more than once, and without
+// Start.
+func (b *Bridge) Close() error {
+	b.cancel()
+	b.wg.Wait()
+	b.replication.close()
+	return b.server.Close()
+}
+
+// After each update, the bridge pauses for a multiple of the time that the update took, and then
+// applies all changes since. So updates use at most a fixed share of one core. At 10,000 members,
+// an update takes a fraction of a millisecond, so the pause has no visible effect.
+const (
+	restFactor = 4
+	maxRest    = 50 * time.Millisecond
+)
+
+// follow applies each new view.
+func (b *Bridge) follow(newer <-chan struct{}) {
+	for {
+		select {
+		case <-b.ctx.Done():
+			return
+		case <-newer:
+		}
+		var snap *view.Snapshot
+		start := time.Now()
+		snap, newer = b.store.Watch()
+		b.apply(snap)
+		if rest := min(restFactor*time.Since(start), maxRest); rest > 0 && !b.sleep(rest) {
+			return
+		}
+	}
+}
+
+func (b *Bridge) sleep(d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-b.ctx.Done():
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+// edit replaces the zone by the result of f, and reports whether its serial changed.
+func (b *Bridge) edit(f func(*zone.Zone) *zone.Zone) (now *zone.Zone, changed bool) {
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	old := b.zone.Load()
+	now = f(old)
+	b.zone.Store(now)
+	return now, now.Serial() != old.Serial()
+}
+
+// advance gives a zone a later serial than a secondary has.
+func (b *Bridge) advance(origin string, past uint32) {
+	if _, changed := b.edit(func(z *zone.Zone) *zone.Zone { return z.Advance(origin, past) }); changed {
+		b.replication.changed() // for the other secondaries
+	}
+}
+
+// apply updates the zone from a view.
+func (b *Bridge) apply(snap *view.Snapshot) {
+	changes := b.follower.changes(snap)
+	b.stale.Store(int64(snap.Marks.Held()))
+	trust := zone.Trusted
+	if snap.Confidence.Isolated || snap.Confidence.Stale {
+		trust = zone.Doubtful
+	}
+	lapsed := snap.Confidence.Lapsed
+	if lapsed {
+		b.lapsed.Store(true) // before a secondary can get this zone
+	}
+	next, changed := b.edit(func(z *zone.Zone) *zone.Zone { return z.Update(changes).WithTrust(trust) })
+	b.lapsed.Store(lapsed)
+	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
+	if was := b.unsynced.Swap(unsynced); !changed && was == unsynced {
+		return
+	}
+	b.changed.Store(time.Now().UnixNano())
+	b.replication.changed()
+	problems := next.Problems()
+	b.problems.Store(int64(len(problems)))
+	b.follower.report(problems)
+}
+
+// Build returns the zone of the newest view, without serving it.
+func Build(cfg Config, store *view.Store) (*zone.Zone, error) {
+	cfg.Server, cfg.SigningKeys, cfg.Replication = dnsserver.Config{Addr: "127.0.0.1:0"}, nil, config.Replication{}
+	b, err := New(cfg, store)
+	if err != nil {
+		return nil, err
+	}
+	b.apply(store.Load())
+	return b.zone.Load(), b.Close()
+}

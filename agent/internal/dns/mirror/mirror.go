@@ -1,0 +1,246 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/trust"
+)
+
+const (
+	// settle: for this time after a new connection to the agent, missing members are ignored. The
+	// agent may have just started, and needs some seconds to learn of all members.
+	settle = 10 * time.Second
+	// quiet is trust.Config.Quiet. Every list of the agent is a sign of life, so it only determines
+	// how long an isolation lasts after its signs are gone.
+	quiet = 10 * time.Second
+	// reassessInterval is how often the members of a Serf agent are assessed if nothing changes.
+	reassessInterval = time.Second
+)
+
+// Config sets up a Mirror.
+type Config struct {
+	// Local is the name of the member on this host, or empty.
+	Local string
+	// StaleLimit is how long members are used without a connection to the agent; 0 means not at
+	// all.
+	StaleLimit time.Duration
+	// FlapHalfLife is the agent's setting, for Serf agents.
+	FlapHalfLife time.Duration
+	Log          hclog.Logger // nil: none
+}
+
+// Mirror keeps a view.Store up to date. Call Follow or FollowFile, and only once.
+type Mirror struct {
+	cfg   Config
+	log   hclog.Logger
+	store *view.Store
+	ready atomic.Bool
+
+	// Only the following goroutine uses these.
+	now        time.Time
+	source     client.View
+	marks      view.Marks // that the source reports
+	first      time.Time  // when the first connection was made
+	tracker    *trust.Tracker
+	hold       trust.Hold
+	holdEnds   time.Time       // of the next member; zero if none is held
+	assessment view.Assessment // the last one with a connection
+	ended      bool            // the end of StaleLimit was logged
+}
+
+// New returns a mirror without members.
+func New(cfg Config) *Mirror {
+	m := &Mirror{cfg: cfg, log: cfg.Log, store: view.NewStore(cfg.Local), hold: trust.Hold{Limit: cfg.StaleLimit}}
+	if m.log == nil {
+		m.log = hclog.NewNullLogger()
+	}
+	damping := trust.DefaultDamping()
+	damping.HalfLife = cfg.FlapHalfLife
+	m.tracker = trust.New(trust.Config{Quiet: quiet, Damping: damping}, cfg.Local)
+	m.store.SetAssessor(assessor{m})
+	return m
+}
+
+// Store returns the store with the members.
+func (m *Mirror) Store() *view.Store { return m.store }
+
+// Ready reports whether the view can be used: there was a list of an agent that has joined its
+// cluster, and StaleLimit has not passed. Safe for concurrent use.
+func (m *Mirror) Ready() bool { return m.ready.Load() }
+
+// Follow publishes the members of the watcher's agent until ctx ends. The caller runs the watcher.
+func (m *Mirror) Follow(ctx context.Context, w *client.Watcher) {
+	for {
+		v, newer := w.Watch()
+		again := m.apply(time.Now(), v)
+		var due <-chan time.Time
+		if !again.IsZero() {
+			due = time.After(time.Until(again))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-newer:
+		case <-due:
+		}
+	}
+}
+
+// apply publishes a view. It returns when to call it again although nothing changed; zero means
+// never.
+func (m *Mirror) apply(now time.Time, v client.View) time.Time {
+	again := m.update(now, v)
+	if m.holdEnds.After(now) && (again.IsZero() || m.holdEnds.Before(again)) {
+		return m.holdEnds
+	}
+	return again
+}
+
+// update is apply without regard to the end of holds.
+func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
+	was := m.source
+	m.now, m.source = now, v
+	switch {
+	case v.Updated.IsZero():
+		if v.Err != nil && (was.Err == nil || was.Err.Error() != v.Err.Error()) {
+			m.log.Warn("the agent cannot be reached; DNS answers SERVFAIL until it is", "error", reason(v.Err))
+		}
+		return time.Time{}
+	case !v.Connected:
+		return m.outage(was)
+	case v.Confidence != nil && !v.Confidence.Synced && !m.ready.Load():
+		return time.Time{} // another list follows when it has joined
+	}
+	if m.first.IsZero() {
+		m.first = v.Since
+	}
+	if !was.Connected {
+		m.log.Info("following the agent", "members", len(v.Members))
+	}
+	m.publish(convert(m.withMissing(v.Members), m.store.Load().Members))
+	m.ready.Store(true)
+	m.ended = false
+	if end := v.Since.Add(settle); m.settling() && (v.Confidence != nil || end.Before(now.Add(reassessInterval))) {
+		return end
+	}
+	if v.Confidence == nil {
+		return now.Add(reassessInterval)
+	}
+	return time.Time{}
+}
+
+// withMissing adds the members that an unreliable list lacks, as failed, so that they are held.
+func (m *Mirror) withMissing(list []api.Member) []api.Member {
+	if !m.settling() && m.source.Confidence.Distrust() == "" {
+		return list
+	}
+	last, all := m.store.Load(), slices.Clone(list)
+	for _, old := range last.Members {
+		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
+		if !listed && (old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held) {
+			missing := view.ToAPI(old, view.Mark{})
+			missing.Status = api.StatusFailed
+			all = append(all, missing)
+		}
+	}
+	sortMembers(all)
+	return all
+}
+
+// outage is apply without a connection.
+func (m *Mirror) outage(was client.View) (again time.Time) {
+	if was.Connected && m.cfg.StaleLimit > 0 {
+		m.log.Warn("the agent cannot be reached; DNS answers with what was known last, marked as stale",
+			"error", reason(m.source.Err), "limit", m.cfg.StaleLimit)
+	}
+	m.store.Reassess()
+	end := m.source.Since.Add(m.cfg.StaleLimit)
+	if m.now.Before(end) {
+		return end
+	}
+	m.ready.Store(false)
+	if !m.ended {
+		m.ended = true
+		m.log.Error("the agent could not be reached for too long; DNS answers SERVFAIL until it is",
+			"error", reason(m.source.Err), "limit", m.cfg.StaleLimit)
+	}
+	return time.Time{}
+}
+
+// reason explains a rejected token.
+func reason(err error) error {
+	if errors.Is(err, client.ErrAuth) {
+		return fmt.Errorf("%w: the agent wants its rpc_auth, and was shown none or another", err)
+	}
+	return err
+}
+
+func (m *Mirror) publish(members []*view.Member, marks view.Marks) {
+	m.marks = marks
+	if m.store.Load().Rev > 0 && slices.Equal(members, m.store.Load().Members) {
+		m.store.Reassess()
+		return
+	}
+	m.store.Publish(members)
+}
+
+// settling reports whether the agent was reached again a moment ago.
+func (m *Mirror) settling() bool {
+	return m.source.Since.After(m.first) && m.now.Before(m.source.Since.Add(settle))
+}
+
+// assessor is the assessor of the store.
+type assessor struct{ m *Mirror }
+
+// Assess returns how reliable the members are, and which are held. Serf agents and earlier versions
+// report no holds, and a restarted agent cannot, so the mirror adds its own.
+func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
+	a, j.m.holdEnds = j.m.hold.Apply(j.m.now, members, j.m.assess(members))
+	return a
+}
+
+func (m *Mirror) assess(members []*view.Member) view.Assessment {
+	if !m.source.Connected {
+		v := m.assessment
+		v.Confidence.Stale = true
+		v.Confidence.Evidence = "the agent that provides the members cannot be reached since " + m.source.Since.Format(time.TimeOnly)
+		return v
+	}
+	v := m.agentAssessment(members)
+	switch {
+	case !v.Confidence.Synced:
+		v.Confidence.Isolated, v.Confidence.Evidence = true, "it has not joined its cluster yet"
+	case m.settling() && !v.Confidence.Isolated:
+		v.Confidence.Isolated = true
+		v.Confidence.Evidence = fmt.Sprintf("it was reached again at %s, and may not know everyone yet", m.source.Since.Format(time.TimeOnly))
+	}
+	m.assessment = v
+	return v
+}
+
+// agentAssessment returns the assessment of the agent, or one of package trust for a Serf agent.
+func (m *Mirror) agentAssessment(members []*view.Member) view.Assessment {
+	if c := m.source.Confidence; c != nil {
+		return view.Assessment{
+			Confidence: view.Confidence{Confidence: *c},
+			Marks:      m.marks,
+		}
+	}
+	m.tracker.Members(m.now, members)
+	m.tracker.Contact(m.now, "")
+	m.tracker.Tick(m.now)
+	v := m.tracker.Assess(m.now, true)
+	v.Confidence.LastContact = time.Time{} // that the agent answers says nothing of the others
+	return v
+}

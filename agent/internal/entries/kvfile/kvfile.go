@@ -1,0 +1,269 @@
+// Package kvfile keeps the entries of package kv in a file, so that an agent has them when it starts. The other agents have
+// them as well: if the file is damaged or the disk is full, the agent goes on without it.
+package kvfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// minSize is the size of the smallest file that bbolt accepts.
+var minSize = 2 * int64(os.Getpagesize())
+
+const (
+	lockWait = time.Second // for another agent to release the file
+	// batchDelay is how long changes are collected that no client waits for, and batchSize about how many bytes are written at a
+	// time.
+	batchDelay = 200 * time.Millisecond
+	batchSize  = 1 << 20
+	// Time between attempts to write after a failure. It doubles with each.
+	firstRetry = time.Second
+	lastRetry  = 10 * time.Second
+)
+
+// Config sets up a File.
+type Config struct {
+	Path  string
+	Store *kv.Store
+	Log   hclog.Logger
+}
+
+// File is the file of a store. It is created with the first entry. Safe for concurrent use.
+type File struct {
+	cfg     Config
+	watcher *kv.Watcher // of Run
+
+	mu      sync.Mutex
+	db      *bbolt.DB     // nil until there is an entry, and after damage
+	saved   uint64        // number of changes in the file
+	err     error         // why the latest changes are not in the file
+	written chan struct{} // closed and replaced after each attempt to write
+	closed  bool
+
+	hurry chan struct{} // capacity 1: a client waits for the next write
+}
+
+// Open loads the file into the empty store. A damaged file is renamed and reported in the log, after loading what can be read.
+// Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
+func Open(cfg Config) (*File, error) {
+	f := &File{cfg: cfg, watcher: cfg.Store.Watch(""), written: make(chan struct{}), hurry: make(chan struct{}, 1)}
+	f.watcher.MaxBytes = batchSize
+	if _, err := os.Stat(cfg.Path); errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	db, err := f.open()
+	if err == nil {
+		err = guard(func() error { return load(db, cfg.Store) })
+	}
+	if err == nil {
+		f.watcher.Continue(cfg.Store.Changes())
+		return f, nil
+	}
+	if db != nil {
+		_ = guard(db.Close) // the first error matters more
+	} else if newer := checkBoltFormat(cfg.Path); newer != nil {
+		return nil, newer
+	}
+	if !isDamage(err) {
+		return nil, err
+	}
+	if err = f.setAside(err); !errors.Is(err, errSetAside) {
+		return nil, err
+	}
+	return f, nil
+}
+
+// A damageError means that the content of the file is not what was written.
+type damageError struct{ reason any }
+
+func (e *damageError) Error() string { return fmt.Sprint(e.reason) }
+
+func isDamage(err error) bool {
+	_, ok := errors.AsType[*damageError](err)
+	return ok || errors.Is(err, berrors.ErrInvalid) || errors.Is(err, berrors.ErrChecksum) || errors.Is(err, berrors.ErrVersionMismatch)
+}
+
+// guard calls a function that uses the file. bbolt maps the file into memory. Damage can therefore cause a panic or, beyond
+// the end of the file, a memory fault. Both become a *damageError.
+func guard(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = &damageError{reason}
+		}
+	}()
+	return f()
+}
+
+var errClosed = errors.New("the file of entries is closed, because the agent stops")
+
+// open returns the open file. It creates the file if there is none.
+func (f *File) open() (*bbolt.DB, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed {
+		return nil, errClosed
+	}
+	if f.db != nil {
+		return f.db, nil
+	}
+	info, missing := os.Stat(f.cfg.Path)
+	err := guard(func() (err error) {
+		f.db, err = bbolt.Open(f.cfg.Path, 0o600, &bbolt.Options{Timeout: lockWait})
+		return err
+	})
+	_, system := errors.AsType[*fs.PathError](err)
+	switch {
+	case errors.Is(err, berrors.ErrTimeout):
+		err = errors.New("another agent uses the file; stop that agent, or set another data_dir for this one")
+	case err != nil && missing == nil && !system && info.Size() < minSize:
+		err = &damageError{err}
+	}
+	if err != nil {
+		f.db = nil
+		if errors.Is(missing, fs.ErrNotExist) {
+			_ = os.Remove(f.cfg.Path) // a file that could not be completed, because the disk is full, looks damaged
+		}
+		return nil, fmt.Errorf("cannot open the file of entries %s: %w", f.cfg.Path, err)
+	}
+	return f.db, nil
+}
+
+// errSetAside means that the file was damaged and has been renamed.
+var errSetAside = errors.New("the file was damaged")
+
+// setAside renames the damaged file. The next write creates a new one with all entries.
+func (f *File) setAside(damage error) error {
+	f.mu.Lock()
+	f.db = nil
+	f.mu.Unlock()
+	aside := f.cfg.Path + ".damaged"
+	if err := os.Rename(f.cfg.Path, aside); err != nil {
+		return fmt.Errorf("the file is damaged (%w) and cannot be renamed; delete it: %w", damage, err)
+	}
+	f.cfg.Log.Error("the file of entries was damaged; entries that are missing now are fetched from other members",
+		"damage", damage, "renamed to", aside, "entries read", f.cfg.Store.Stats().Entries)
+	return errSetAside
+}
+
+// Run writes changes until ctx ends. Then it writes the rest and closes the file.
+func (f *File) Run(ctx context.Context) {
+	retry := firstRetry
+	for ctx.Err() == nil && f.watcher.Wait(ctx) == nil { // Wait ignores ctx while changes are unsaved
+		select {
+		case <-time.After(batchDelay):
+		case <-f.hurry:
+		case <-ctx.Done():
+		}
+		if f.write() == nil {
+			retry = firstRetry
+			continue
+		}
+		select {
+		case <-time.After(retry):
+		case <-ctx.Done():
+		}
+		retry = min(2*retry, lastRetry)
+	}
+	_ = f.write() // reports its error
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.closed = true
+	if f.db != nil {
+		if err := guard(f.db.Close); err != nil {
+			f.cfg.Log.Warn("cannot close the file of entries", "err", err)
+		}
+		f.db = nil
+	}
+}
+
+// write saves all changes, and reports the result to Flush and, if it is a new one, in the log.
+func (f *File) write() (err error) {
+	for more := true; more && err == nil; {
+		changes, all := f.watcher.Poll()
+		if more = len(changes) > 0 || all; !more {
+			break
+		}
+		save := func(db *bbolt.DB) error { return save(db, changes, all, f.cfg.Store.Presence()) }
+		if err = f.update(save, len(changes) > 0); err != nil {
+			f.watcher.Restart()
+		}
+		if errors.Is(err, errSetAside) {
+			err = nil // a new file is written next
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case err != nil && f.err == nil:
+		f.cfg.Log.Error("cannot save entries; they are kept in memory, and saving is repeated", "err", err)
+	case err == nil && f.err != nil:
+		f.cfg.Log.Info("all entries are saved again")
+	}
+	if f.err = err; err == nil {
+		f.saved = f.watcher.Position()
+	}
+	close(f.written)
+	f.written = make(chan struct{})
+	return err
+}
+
+// update calls a function with the open file, if there is one or create is true.
+func (f *File) update(change func(*bbolt.DB) error, create bool) error {
+	f.mu.Lock()
+	unused := !f.closed && f.db == nil && !create
+	f.mu.Unlock()
+	if unused {
+		return nil
+	}
+	db, err := f.open()
+	if err != nil {
+		return err
+	}
+	err = guard(func() error { return change(db) })
+	if isDamage(err) {
+		return f.setAside(err) // without closing the file: after a panic, that can wait forever
+	}
+	return err
+}
+
+// Err returns why the latest changes are not in the file, or nil.
+func (f *File) Err() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
+}
+
+// Flush waits until all present entries are in the file. It returns the error of the latest attempt if that failed.
+func (f *File) Flush(ctx context.Context) error {
+	wanted := f.cfg.Store.Changes()
+	for {
+		f.mu.Lock()
+		saved, err, written := f.saved, f.err, f.written
+		f.mu.Unlock()
+		if saved >= wanted || err != nil {
+			return err
+		}
+		select {
+		case f.hurry <- struct{}{}:
+		default:
+		}
+		select {
+		case <-written:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

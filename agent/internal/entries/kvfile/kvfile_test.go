@@ -1,0 +1,150 @@
+package kvfile
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+type opened struct {
+	*File
+	store *kv.Store
+	log   *bytes.Buffer
+	stop  func()
+}
+
+func open(t *testing.T, path string) opened {
+	t.Helper()
+	var log bytes.Buffer
+	store := kv.New(kv.Config{Writer: "a", Limit: 8 << 20, TombstoneTTL: time.Hour})
+	f, err := Open(Config{Path: path, Store: store, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f.Run(ctx)
+	}()
+	stop := func() {
+		cancel()
+		<-done
+	}
+	t.Cleanup(stop)
+	return opened{f, store, &log, stop}
+}
+
+func (o opened) put(t *testing.T, n int) {
+	t.Helper()
+	for i := range n {
+		if _, err := o.store.Write(time.Now(), kv.Write{Key: fmt.Sprintf("key/%04d", i), Value: bytes.Repeat([]byte("v"), 1000)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (o opened) flush(t *testing.T) {
+	t.Helper()
+	if err := o.Flush(t.Context()); err != nil {
+		t.Fatalf("flush: %v", err)
+	}
+}
+
+func TestReopen(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := open(t, path)
+	a.stop()
+	if _, err := os.Stat(path); err == nil {
+		t.Error("there is a file without entries")
+	}
+	a = open(t, path)
+	a.put(t, 50)
+	if _, err := a.store.Write(time.Now(), kv.Write{Key: "key/0007", Delete: true}); err != nil {
+		t.Fatal(err)
+	}
+	a.flush(t)
+	if err := a.SetHandled("app/=./apply", "key/0001", 17); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(Config{Path: path, Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()}); err == nil || !strings.Contains(err.Error(), "another agent") {
+		t.Errorf("opened twice: got error %v", err)
+	}
+	a.stop()
+	if err := a.SetHandled("app/=./apply", "key/0002", 18); !errors.Is(err, errClosed) {
+		t.Errorf("a handler that ends after the agent: got %v, want %v", err, errClosed)
+	}
+
+	b := open(t, path)
+	if got, want := b.store.Stats(), a.store.Stats(); got != want {
+		t.Errorf("after reopening: got %+v, want %+v", got, want)
+	}
+	if got, err := b.Handled("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != 17 {
+		t.Errorf("handled: got %v, %v", got, err)
+	}
+	gone := b.store.Expire(time.Now().Add(2 * time.Hour))
+	if err := b.Forget(gone); err != nil || len(gone) != 1 {
+		t.Fatalf("forget %v: %v", gone, err)
+	}
+	b.stop()
+	if c := open(t, path); c.store.Stats().Tombstones != 0 {
+		t.Error("the tombstone is still in the file")
+	}
+}
+
+// TestDamage: wherever the file is cut off or overwritten, the agent starts and can save entries again.
+func TestDamage(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := open(t, path)
+	a.put(t, 300)
+	a.flush(t)
+	a.stop()
+	whole, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for part := range 16 {
+		at := len(whole) * part / 16
+		for name, content := range map[string][]byte{
+			"cut":         whole[:at],
+			"short":       whole[:part*500],
+			"overwritten": append(append(bytes.Clone(whole[:at]), bytes.Repeat([]byte{0xa5}, len(whole)/16)...), whole[at+len(whole)/16:]...),
+		} {
+			path := filepath.Join(t.TempDir(), "kv.db")
+			if err := os.WriteFile(path, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			b := open(t, path)
+			read := b.store.Stats().Entries
+			b.put(t, 300)
+			b.flush(t)
+			b.stop()
+			if c := open(t, path); c.store.Stats().Entries != 300 {
+				t.Errorf("%s at %d/16: %d entries were read, and %d after writing 300; log:\n%s",
+					name, part, read, c.store.Stats().Entries, b.log)
+			}
+		}
+	}
+}
+
+func TestStopWithUnsavedEntries(t *testing.T) {
+	t.Parallel()
+	o := open(t, filepath.Join(t.TempDir(), "missing", "kv.db"))
+	o.put(t, 1)
+	if o.Flush(t.Context()) == nil {
+		t.Fatal("saved into a folder that does not exist")
+	}
+	o.stop() // must not retry forever
+}

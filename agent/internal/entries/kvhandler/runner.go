@@ -1,0 +1,112 @@
+// Package kvhandler runs scripts for changed entries of the key-value store. Each entry that is new to this node is handled at
+// least once, also if it changed while the agent was down. If it changes several times in the meantime, only the newest version
+// is handled.
+package kvhandler
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sort"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Marks remember which versions a handler has handled. Package kvfile keeps them in a file.
+type Marks interface {
+	Handled(handler string) (map[string]kv.Version, error)
+	SetHandled(handler, key string, version kv.Version) error
+}
+
+// Config sets up a Runner.
+type Config struct {
+	Store *kv.Store
+	// Marks may be nil. All entries are then handled again after a restart.
+	Marks Marks
+	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
+	Run func(command string, env []string, input []byte) (output string, err error)
+	Log hclog.Logger
+}
+
+// Runner runs the handlers. Each handler runs one script at a time, and handlers do not wait for each other. Safe for
+// concurrent use.
+type Runner struct {
+	cfg     Config
+	workers sync.WaitGroup
+
+	mu      sync.Mutex
+	stopped bool
+	running map[string]*worker // by Spec.Text
+}
+
+// Start starts the handlers.
+func Start(cfg Config, specs []Spec) *Runner {
+	r := &Runner{cfg: cfg, running: map[string]*worker{}}
+	r.Replace(specs)
+	return r
+}
+
+// Replace sets the handlers. New handlers get all entries. A script that runs for a removed handler is not interrupted.
+func (r *Runner) Replace(specs []Spec) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopped {
+		return
+	}
+	old := r.running
+	r.running = make(map[string]*worker, len(specs))
+	for _, s := range specs {
+		w := old[s.Text]
+		if w == nil && r.running[s.Text] == nil {
+			w = newWorker(r.cfg, s)
+			r.workers.Go(w.loop)
+		}
+		if w != nil {
+			r.running[s.Text] = w
+			delete(old, s.Text)
+		}
+	}
+	for _, w := range old {
+		w.stop()
+	}
+}
+
+// Stop starts no further script and waits for those that run until ctx ends. They are left alone then: one of them may be
+// restarting the agent.
+func (r *Runner) Stop(ctx context.Context) error {
+	r.mu.Lock()
+	r.stopped = true
+	for _, w := range r.running {
+		w.stop()
+	}
+	r.mu.Unlock()
+	idle := make(chan struct{})
+	go func() {
+		r.workers.Wait()
+		close(idle)
+	}()
+	select {
+	case <-idle:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Status returns the results of the handlers for a key, in the order of their commands.
+func (r *Runner) Status(key string) []Result {
+	r.mu.Lock()
+	workers := slices.Collect(maps.Values(r.running))
+	r.mu.Unlock()
+	var out []Result
+	for _, w := range workers {
+		if w.spec.matches(key) {
+			out = append(out, w.status(key))
+		}
+	}
+	sort.Slice(out, func(i, j int) bool { return out[i].Command < out[j].Command })
+	return out
+}

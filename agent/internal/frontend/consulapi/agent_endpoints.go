@@ -1,0 +1,352 @@
+package consulapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/service"
+)
+
+var agentEndpoints = map[string]endpoint{
+	"GET agent/self":                 (*Server).self,
+	"GET agent/members":              (*Server).members,
+	"GET agent/services":             (*Server).agentServices,
+	"GET agent/service/":             (*Server).agentService,
+	"GET agent/checks":               (*Server).agentChecks,
+	"GET agent/health/service/id/":   (*Server).healthByID,
+	"GET agent/health/service/name/": (*Server).healthByName,
+	"PUT agent/service/register":     (*Server).register,
+	"PUT agent/service/deregister/":  (*Server).deregister,
+	"PUT agent/service/maintenance/": (*Server).maintenance,
+	"PUT agent/maintenance":          (*Server).maintenance,
+	"PUT agent/check/register":       (*Server).registerCheck,
+	"PUT agent/check/deregister/":    (*Server).deregisterCheck,
+	"PUT agent/check/pass/":          report(service.Passing),
+	"PUT agent/check/warn/":          report(service.Warning),
+	"PUT agent/check/fail/":          report(service.Critical),
+	"PUT agent/check/update/":        (*Server).updateCheck,
+}
+
+// maxDefinition is the limit for the body of a registration, in bytes.
+const maxDefinition = 1 << 20
+
+// level of Consul's API that clients compare with. Nomad needs 1.8.0.
+const consulVersion = "1.16.0"
+
+// self describes this agent. Prometheus, Fabio and Nomad do not start without some of the fields.
+func (s *Server) self(q *query) (answer, error) {
+	snap := q.view.Load()
+	m, ok := snap.Member(snap.Local)
+	if !ok {
+		return answer{}, errors.New("the agent is starting")
+	}
+	port, addrs := -1, []string{}
+	if host, text, err := net.SplitHostPort(s.cfg.DNSAddr); err == nil {
+		port, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
+		addrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
+	}
+	known, err := q.backend.Coordinate(m.Name) // without one, all numbers are 0
+	if err != nil {
+		return answer{}, err
+	}
+	coord := known.Coord
+	coord.Vec = notNil(coord.Vec)
+	return answer{body: map[string]any{
+		"Config": map[string]any{
+			"Datacenter": Datacenter, "PrimaryDatacenter": Datacenter, "NodeName": m.Name, "NodeID": nodeID(m.Name),
+			"Revision": "", "Server": false, "Version": consulVersion, "BuildDate": "2024-01-01T00:00:00Z",
+		},
+		"DebugConfig": map[string]any{
+			"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, "DNSPort": port, "DNSAddrs": addrs,
+		},
+		"Coord": coord, "Member": newMember(m), "Stats": struct{}{},
+		"Meta": map[string]string{"implementation": "gossip " + s.cfg.Version},
+	}}, nil
+}
+
+func (s *Server) members(q *query) (answer, error) {
+	members := q.view.Load().Members
+	list := make([]memberShape, len(members))
+	for i, m := range members {
+		list[i] = newMember(m)
+	}
+	return answer{body: list}, nil
+}
+
+// localService returns a service of this agent as it was registered. Clients compare it with what they have sent.
+func localService(r backend.LocalService) serviceShape {
+	ip, _ := netip.ParseAddr(r.Address) // a host name is no address
+	s := serviceShape{
+		ID: r.ID, Service: r.Name, Tags: notNil(r.Tags), Address: r.Address, TaggedAddresses: taggedAddresses(ip, r.Port, r.TaggedAddresses),
+		Meta: notNilMap(r.Meta), Port: int(r.Port), Weights: weightsShape(r.Weights), EnableTagOverride: r.EnableTagOverride, Datacenter: Datacenter,
+	}
+	s.ContentHash = contentHash(s)
+	return s
+}
+
+// localCheck returns a check of this agent.
+func (q *query) localCheck(c backend.LocalCheck, of *backend.LocalService) checkShape {
+	shape := checkShape{
+		Node: q.view.Load().Local, CheckID: c.ID, Name: c.Name, Status: c.Result.Status, Notes: c.Notes, Output: c.Output,
+		Type: c.Type, Interval: duration(c.Interval), Timeout: duration(c.Timeout), ServiceTags: []string{},
+	}
+	if of != nil && c.ServiceID != "" {
+		shape.ServiceID, shape.ServiceName, shape.ServiceTags = of.ID, of.Name, notNil(of.Tags)
+	}
+	return shape
+}
+
+func duration(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return d.String()
+}
+
+func (s *Server) agentServices(q *query) (answer, error) {
+	services := map[string]serviceShape{}
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
+		one := localService(r)
+		one.ContentHash = ""
+		services[r.ID] = one
+	}
+	return answer{body: services}, nil
+}
+
+// find returns a service of this agent.
+func (q *query) find(id string) (backend.LocalService, error) {
+	services, err := q.backend.LocalServices()
+	if err != nil {
+		return backend.LocalService{}, err
+	}
+	i := slices.IndexFunc(services, func(r backend.LocalService) bool { return r.ID == id })
+	if i < 0 {
+		return backend.LocalService{}, unknown("service", id)
+	}
+	return services[i], nil
+}
+
+func unknown(what, id string) error {
+	return &statusError{http.StatusNotFound, fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", what, id, what, what)}
+}
+
+func (s *Server) agentService(q *query) (answer, error) {
+	r, err := q.find(q.arg)
+	return answer{body: localService(r)}, err
+}
+
+func (s *Server) agentChecks(q *query) (answer, error) {
+	services := map[string]*backend.LocalService{}
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
+		services[r.ID] = &r
+	}
+	checks := map[string]checkShape{}
+	all, err := q.backend.LocalChecks()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, c := range all {
+		checks[c.ID] = q.localCheck(c, services[c.ServiceID])
+	}
+	return answer{body: checks}, nil
+}
+
+// localHealth is the state of a service of this agent with its checks.
+type localHealth struct {
+	AggregatedStatus service.Status
+	Service          serviceShape
+	Checks           []checkShape
+}
+
+func (q *query) localHealth(r backend.LocalService) localHealth {
+	h := localHealth{AggregatedStatus: r.Instance.Status, Service: localService(r), Checks: []checkShape{}}
+	for _, c := range r.Checks {
+		h.Checks = append(h.Checks, q.localCheck(c, &r))
+	}
+	return h
+}
+
+// healthCode returns the HTTP status for a state, so that clients need not read the body.
+func healthCode(status service.Status) int {
+	switch status {
+	case service.Passing:
+		return http.StatusOK
+	case service.Warning:
+		return http.StatusTooManyRequests
+	default:
+		return http.StatusServiceUnavailable
+	}
+}
+
+func (s *Server) healthByID(q *query) (answer, error) {
+	r, err := q.find(q.arg)
+	if err != nil {
+		return answer{}, err
+	}
+	if q.values.Get("format") == "text" {
+		return answer{body: []byte(r.Instance.Status), code: healthCode(r.Instance.Status), plain: true}, nil
+	}
+	return answer{body: q.localHealth(r), code: healthCode(r.Instance.Status)}, nil
+}
+
+func (s *Server) healthByName(q *query) (answer, error) {
+	list, worst := []localHealth{}, service.Passing
+	local, err := q.backend.LocalServices()
+	if err != nil {
+		return answer{}, err
+	}
+	for _, r := range local {
+		if r.Name == q.arg {
+			list = append(list, q.localHealth(r))
+			if r.Instance.Status.Worse(worst) {
+				worst = r.Instance.Status
+			}
+		}
+	}
+	a := answer{body: list, code: healthCode(worst)}
+	if len(list) == 0 {
+		a.code, worst = http.StatusNotFound, service.Critical
+	}
+	if q.values.Get("format") == "text" {
+		a.body, a.plain = []byte(worst), true
+	}
+	return a, nil
+}
+
+// readObject reads a JSON object from the body.
+func readObject(q *query) (map[string]any, error) {
+	body, err := readBody(q, maxDefinition)
+	if err != nil {
+		return nil, err
+	}
+	var object map[string]any
+	if err := json.Unmarshal(body, &object); err != nil {
+		return nil, badRequest("Request decode failed: " + err.Error())
+	}
+	return object, nil
+}
+
+// done returns the answer to a change of the registry.
+func done(what, id string, err error) (answer, error) {
+	switch {
+	case backend.Unknown(err):
+		return answer{}, unknown(what, id)
+	case errors.Is(err, atomicfile.ErrNotSaved):
+		return answer{}, &statusError{http.StatusInternalServerError, err.Error()}
+	case errors.Is(err, backend.ErrNotTTL):
+		return answer{}, &statusError{http.StatusInternalServerError, fmt.Sprintf("CheckID %q does not have associated TTL", id)}
+	case errors.Is(err, definition.ErrScripts):
+		return answer{}, badRequest("Invalid check: " + err.Error())
+	case err != nil:
+		return answer{}, rejected(err)
+	}
+	return answer{}, nil
+}
+
+// register adds a service. Fields that are not known are ignored, because newer clients send more.
+func (s *Server) register(q *query) (answer, error) {
+	replace, err := q.is("replace-existing-checks")
+	if err != nil {
+		return answer{}, err
+	}
+	object, err := readObject(q)
+	if err != nil {
+		return answer{}, err
+	}
+	d, err := definition.ServiceFromObject(object, false)
+	if err != nil {
+		return answer{}, badRequest(err.Error())
+	}
+	return done("service", d.ID, q.backend.Register(d, replace))
+}
+
+func (s *Server) deregister(q *query) (answer, error) {
+	_, err := q.backend.ServiceDeregister(q.Context(), api.ServiceDeregisterRequest{ID: q.arg})
+	return done("service", q.arg, err)
+}
+
+// maintenance takes a service, or without an ID all services of this agent, out of traffic.
+func (s *Server) maintenance(q *query) (answer, error) {
+	if strings.HasSuffix(q.URL.Path, "/") {
+		return answer{}, badRequest("Missing service ID")
+	}
+	text := q.values.Get("enable")
+	if text == "" {
+		return answer{}, badRequest("Missing value for enable")
+	}
+	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return answer{}, badRequest(fmt.Sprintf("Invalid value for enable: %q", text))
+	}
+	_, err = q.backend.ServiceMaintenance(q.Context(), api.ServiceMaintenanceRequest{ID: q.arg, On: on, Reason: q.values.Get("reason")})
+	return done("service", q.arg, err)
+}
+
+func (s *Server) registerCheck(q *query) (answer, error) {
+	object, err := readObject(q)
+	if err != nil {
+		return answer{}, err
+	}
+	c, err := definition.CheckFromObject(object, false)
+	if err != nil {
+		return answer{}, badRequest(err.Error())
+	}
+	if err := q.backend.RegisterCheck(c); backend.Unknown(err) {
+		return answer{}, &statusError{http.StatusNotFound, fmt.Sprintf("ServiceID %q does not exist", c.ServiceID)}
+	} else if err != nil {
+		return done("check", c.ID, err)
+	}
+	return answer{}, nil
+}
+
+func (s *Server) deregisterCheck(q *query) (answer, error) {
+	return done("check", q.arg, q.backend.DeregisterCheck(q.arg))
+}
+
+// report returns an endpoint that sets the status of a ttl check.
+func report(status service.Status) func(*Server, *query) (answer, error) {
+	return func(_ *Server, q *query) (answer, error) {
+		return q.setCheck(status, q.values.Get("note"))
+	}
+}
+
+func (s *Server) updateCheck(q *query) (answer, error) {
+	body, err := readBody(q, maxDefinition)
+	if err != nil {
+		return answer{}, err
+	}
+	var update struct{ Status, Output string }
+	if err := json.Unmarshal(body, &update); err != nil {
+		return answer{}, badRequest("Request decode failed: " + err.Error())
+	}
+	status := service.Status(update.Status)
+	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical}, status) {
+		return answer{}, badRequest(fmt.Sprintf("Invalid check status: '%s'", definition.Printable(update.Status)))
+	}
+	return q.setCheck(status, update.Output)
+}
+
+func (q *query) setCheck(status service.Status, output string) (answer, error) {
+	_, err := q.backend.CheckUpdate(q.Context(), api.CheckUpdateRequest{ID: q.arg, Status: status, Output: output})
+	return done("check", q.arg, err)
+}

@@ -1,0 +1,245 @@
+package consulapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Prefix is where the API is served.
+const Prefix = "/v1/"
+
+// Datacenter is the name that clients see. A gossip cluster has no datacenters, and most clients expect Consul's default.
+const Datacenter = "dc1"
+
+// Backend is a backend.Session.
+type Backend interface {
+	View() (*view.Store, error)
+	Coordinate(node string) (api.CoordinateResponse, error)
+	UserEvent(name string, payload []byte, coalesce bool) error
+	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
+	KVIndex(key string, prefix bool) (backend.EntryIndex, error)
+	LocalServices() ([]backend.LocalService, error)
+	LocalChecks() ([]backend.LocalCheck, error)
+	Register(d definition.Service, replaceChecks bool) error
+	RegisterCheck(definition.Check) error
+	DeregisterCheck(id string) error
+	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
+	ServiceMaintenance(context.Context, api.ServiceMaintenanceRequest) (api.Done, error)
+	CheckUpdate(context.Context, api.CheckUpdateRequest) (api.Done, error)
+}
+
+// Config sets up a Server.
+type Config struct {
+	// Open returns the operations for a client.
+	Open    func(access.Caller) Backend
+	DNSAddr string // "" without DNS
+	Version string // of this program
+}
+
+// Server answers requests. It needs memory only after the first one. Safe for concurrent use.
+type Server struct {
+	cfg     Config
+	catalog *catalog
+}
+
+// New returns a Server.
+func New(cfg Config) *Server { return &Server{cfg: cfg, catalog: newCatalog()} }
+
+// endpoint answers the requests of one path and method.
+type endpoint func(*Server, *query) (answer, error)
+
+// answer is a successful response.
+type answer struct {
+	body  any    // JSON; []byte is sent as it is; healthList is a list of cached texts; nil is an empty body
+	index uint64 // 0: the endpoint has no index
+	code  int    // 0: 200
+	plain bool   // the body is text
+	allow string // methods, if the one of the request is not allowed
+}
+
+// endpoints by method and path. A path that ends with a slash has an argument. Requests take the longest path that fits.
+var endpoints = map[string]map[string]endpoint{}
+
+func init() { //nolint:gochecknoinits // the tables of the other files refer to methods that refer to this one
+	for _, table := range []map[string]endpoint{catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints} {
+		for key, e := range table {
+			method, path, _ := strings.Cut(key, " ")
+			if endpoints[path] == nil {
+				endpoints[path] = map[string]endpoint{}
+			}
+			endpoints[path][method] = e
+		}
+	}
+}
+
+// find returns the endpoint of a path below Prefix, with its argument.
+func find(path string) (methods map[string]endpoint, arg string) {
+	if methods = endpoints[path]; methods != nil && !strings.HasSuffix(path, "/") {
+		return methods, ""
+	}
+	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
+		if methods = endpoints[path[:end+1]]; methods != nil {
+			return methods, path[end+1:]
+		}
+	}
+	return nil, ""
+}
+
+// Level returns the level below which the backend would certainly refuse a request.
+func (s *Server) Level(r *http.Request) access.Level {
+	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	switch methods, _ := find(path); {
+	case method(r) == http.MethodGet || methods[method(r)] == nil:
+		return access.Read
+	case strings.HasPrefix(path, "event/"):
+		return access.Needs(access.Change, access.Events)
+	}
+	return access.Write
+}
+
+// method returns the method that answers a request.
+func method(r *http.Request) string {
+	if r.Method == http.MethodHead {
+		return http.MethodGet
+	}
+	return r.Method
+}
+
+// lists are buffers for long answers. Load balancers ask for them often.
+var lists = sync.Pool{New: func() any { return new([]byte) }}
+
+// Values of headers, which all answers share.
+var (
+	knownLeader = []string{"true"}
+	lastContact = []string{"0"}
+	consistency = []string{"stale"}
+	jsonType    = []string{"application/json"}
+)
+
+// ServeHTTP answers a request below Prefix.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	a, err := s.answer(r)
+	if err != nil {
+		code := http.StatusInternalServerError
+		if e, ok := errors.AsType[*statusError](err); ok {
+			code = e.code
+		} else if access.Denied(err) {
+			code = http.StatusForbidden
+		}
+		if a.allow != "" {
+			w.Header().Set("Allow", a.allow)
+		}
+		if a.index == 0 { // else it is an answer about something that does not exist
+			http.Error(w, err.Error(), code)
+			return
+		}
+		a.code = code
+	}
+	header := w.Header()
+	if a.index != 0 {
+		header.Set("X-Consul-Index", strconv.FormatUint(a.index, 10))
+		header["X-Consul-Knownleader"] = knownLeader // some clients do not use the answer otherwise
+		header["X-Consul-Lastcontact"] = lastContact
+		header["X-Consul-Effective-Consistency"] = consistency
+	}
+	var body []byte
+	switch b := a.body.(type) {
+	case nil:
+	case []byte:
+		body = b
+	case healthList:
+		buffer := lists.Get().(*[]byte)
+		defer lists.Put(buffer)
+		body = b.appendJSON((*buffer)[:0])
+		*buffer = body
+	default:
+		if body, err = json.Marshal(b); err != nil {
+			http.Error(w, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)
+			return
+		}
+	}
+	header["Content-Type"] = jsonType
+	if a.plain {
+		header.Set("Content-Type", "text/plain; charset=utf-8")
+	}
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	if a.code != 0 {
+		w.WriteHeader(a.code)
+	}
+	_, _ = w.Write(body) // the client has disconnected
+}
+
+func (s *Server) answer(r *http.Request) (answer, error) {
+	path := strings.TrimPrefix(r.URL.Path, Prefix)
+	if err := refuse(path); err != nil {
+		return answer{}, err
+	}
+	methods, arg := find(path)
+	if methods == nil {
+		return answer{}, &statusError{http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint"}
+	}
+	e, ok := methods[method(r)]
+	if !ok {
+		return answer{allow: strings.Join(slices.Sorted(maps.Keys(methods)), ", ")},
+			&statusError{http.StatusMethodNotAllowed, "method " + r.Method + " not allowed"}
+	}
+	q, err := newQuery(r, arg)
+	if err != nil {
+		return answer{}, err
+	}
+	q.backend = s.cfg.Open(access.CallerOf(r.Context()))
+	if q.view, err = q.backend.View(); err != nil { // the catalog is cached for all callers
+		return answer{}, err
+	}
+	return e(s, q)
+}
+
+// refused has the answers to requests that need a leader, by the beginning of their path. An invented answer would be worse: a
+// program that believes that it holds a lock destroys data. Clients show the text, and do not try again.
+var refused = []struct {
+	path string
+	code int
+	text string
+}{
+	{"session/", http.StatusNotImplemented, errSessions},
+	{"txn", http.StatusNotImplemented, "transactions need a leader, which this cluster does not have"},
+	{"query", http.StatusNotImplemented, "prepared queries need a leader, which this cluster does not have"},
+	{"catalog/register", http.StatusNotImplemented, "register services at the agent that runs them"},
+	{"catalog/deregister", http.StatusNotImplemented, "deregister services at the agent that runs them"},
+	{"acl/", http.StatusUnauthorized, "ACL support disabled"},
+	{"connect/", http.StatusNotImplemented, errMesh},
+	{"agent/connect/", http.StatusNotImplemented, errMesh},
+	{"config", http.StatusNotImplemented, errMesh},
+	{"peering", http.StatusNotImplemented, errMesh},
+	{"discovery-chain/", http.StatusNotImplemented, errMesh},
+	{"health/connect/", http.StatusNotImplemented, errMesh},
+	{"catalog/connect/", http.StatusNotImplemented, errMesh},
+}
+
+const (
+	errSessions = "sessions and locks need a leader, which this cluster does not have"
+	errMesh     = "service mesh is not available"
+)
+
+func refuse(path string) error {
+	for _, r := range refused {
+		if strings.HasPrefix(path, r.path) {
+			return &statusError{r.code, r.text}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,186 @@
+// Package webapi serves what Consul's API does not have, for the web page and for programs: the members with their history, tests of
+// the network, and a stream of all changes.
+package webapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Prefix is where the API is served.
+const Prefix = "/v1/gossip/"
+
+// Backend is a backend.Session.
+type Backend interface {
+	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
+	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
+	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
+	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
+	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
+	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
+	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
+	Stats() (api.Stats, error)
+	View() (*view.Store, error)
+	Subscribe() (*event.Cursor, error)
+	Recent(since time.Time, limit int) ([]history.Change, error)
+}
+
+// Server answers requests. Safe for concurrent use.
+type Server struct{ open func(access.Caller) Backend }
+
+// session is what one request may use.
+type session struct {
+	backend Backend
+	view    *view.Store
+}
+
+// New returns a Server. open returns the operations for a client.
+func New(open func(access.Caller) Backend) *Server { return &Server{open} }
+
+// endpoint answers the requests of a path with the response as JSON.
+type endpoint struct {
+	method string
+	serve  func(*session, *http.Request) (any, error)
+}
+
+// replicationWait is how long members may take to get a new entry before they are reported as different.
+const replicationWait = 3 * time.Second
+
+// maxRecent limits the changes of the last hour in an answer.
+const maxRecent = 1000
+
+// endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
+var endpoints = map[string]endpoint{
+	"view": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return decide(s.view.Load()).view(), nil }},
+	"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
+	"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
+		return s.backend.Recent(time.Now().Add(-time.Hour), maxRecent)
+	}},
+	"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		_, node := route(r)
+		return s.backend.Why(r.Context(), api.WhyRequest{Node: node, All: r.URL.Query().Has("all")})
+	}},
+	"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
+		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
+	}},
+	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVList(r.Context(), api.KVListRequest{Key: r.FormValue("prefix"), Prefix: true, After: r.FormValue("after"), NoData: true})
+	}},
+	"history": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
+	}},
+	"replication": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVStatus(r.Context(), api.KVStatusRequest{Key: r.FormValue("key"), Wait: replicationWait})
+	}},
+	"targets": {http.MethodGet, (*session).targets},
+	"event":   {http.MethodPost, (*session).sendEvent},
+	// These only tell a client with a token what it may do.
+	"level/read":    {http.MethodGet, done},
+	"level/write":   {http.MethodGet, done},
+	"level/operate": {http.MethodGet, done},
+}
+
+func done(*session, *http.Request) (any, error) { return api.Done{}, nil }
+
+// route returns the path of the endpoint, and the NODE of why/NODE, which can contain slashes.
+func route(r *http.Request) (path, node string) {
+	path = strings.TrimPrefix(r.URL.Path, Prefix)
+	if node, ok := strings.CutPrefix(path, "why/"); ok {
+		return "why", node
+	}
+	return path, ""
+}
+
+// Level returns the level below which the backend would certainly refuse a request.
+func (s *Server) Level(r *http.Request) access.Level {
+	path, _ := route(r)
+	if path == "event" {
+		return access.Needs(access.Change, access.Events)
+	}
+	if name, ok := strings.CutPrefix(path, "level/"); ok {
+		level, _ := access.ParseLevel(name) // ServeHTTP rejects other names
+		return max(access.Read, level)
+	}
+	return access.Read
+}
+
+// ServeHTTP answers a request below Prefix.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	backend := s.open(access.CallerOf(r.Context()))
+	members, err := backend.View()
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	(&session{backend, members}).serve(w, r)
+}
+
+func fail(w http.ResponseWriter, err error) {
+	code := http.StatusBadRequest
+	if access.Denied(err) {
+		code = http.StatusForbidden
+	}
+	http.Error(w, err.Error(), code)
+}
+
+func (s *session) serve(w http.ResponseWriter, r *http.Request) {
+	path, _ := route(r)
+	e, ok := endpoints[path]
+	switch {
+	case path == "events" && r.Method == http.MethodGet:
+		stream(w, r, s.members, s.entries, s.events)
+		return
+	case !ok:
+		http.NotFound(w, r)
+		return
+	case r.Method != e.method:
+		w.Header().Set("Allow", e.method)
+		http.Error(w, "method "+r.Method+" not allowed", http.StatusMethodNotAllowed)
+		return
+	case path == "event" && r.Header.Get("Accept") == "text/event-stream":
+		stream(w, r, s.followEvent(r))
+		return
+	}
+	body, err := e.serve(s, r)
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(body) // the client has disconnected
+}
+
+func eventRequest(r *http.Request) api.EventReceiptsRequest {
+	wait, _ := strconv.Atoi(r.FormValue("wait")) // 0 is the default
+	return api.EventReceiptsRequest{
+		Name: r.FormValue("name"), Payload: []byte(r.FormValue("payload")), Wait: time.Duration(wait) * time.Second,
+	}
+}
+
+// sendEvent sends a user event, and waits for its results on the members.
+func (s *session) sendEvent(r *http.Request) (any, error) {
+	return s.backend.FollowEvent(r.Context(), eventRequest(r), func(api.EventReceipt) {})
+}
+
+// followEvent sends a user event. The client gets each "receipt" as it arrives, then the "result" or an "error".
+func (s *session) followEvent(r *http.Request) source {
+	req := eventRequest(r)
+	return func(ctx context.Context, send func(message) bool) {
+		resp, err := s.backend.FollowEvent(ctx, req, func(r api.EventReceipt) { send(message{kind: "receipt", data: r}) })
+		if err != nil {
+			send(message{kind: "error", data: err.Error(), last: true})
+			return
+		}
+		send(message{kind: "result", data: resp, last: true})
+	}
+}

@@ -1,0 +1,150 @@
+package check
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+const (
+	maxHeaders = 64 << 10 // bytes of an answer
+	bufferSize = 1 << 10  // of a connection in each direction; small, because each run has a new connection
+)
+
+func probeHTTP(ctx context.Context, c definition.Check) outcome {
+	method := c.Method
+	if method == "" {
+		method = http.MethodGet
+	}
+	req, err := http.NewRequestWithContext(ctx, method, c.HTTP, strings.NewReader(c.Body))
+	if err != nil {
+		return outcome{service.Critical, "the URL or method is not valid"}
+	}
+	for name, values := range c.Header {
+		req.Header[http.CanonicalHeaderKey(name)] = values
+	}
+	req.Header.Set(access.CheckHeader, "1")
+	req.Host = req.Header.Get("Host")
+	for name, value := range map[string]string{"User-Agent": "Gossip Health Check", "Accept": "text/plain, text/*, */*"} {
+		if req.Header.Get(name) == "" {
+			req.Header.Set(name, value)
+		}
+	}
+	// Other parts of the URL may be secret.
+	what := fmt.Sprintf("HTTP %s %s", method, &url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path})
+	client := newClient(c, func(p *http.Protocols) { p.SetHTTP1(true) })
+	if c.DisableRedirects {
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return failed(ctx, what, withoutURL(err))
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(c.OutputMaxSize)))
+	if err != nil {
+		return failed(ctx, what+": "+resp.Status, err)
+	}
+	status := service.Critical
+	switch {
+	case resp.StatusCode/100 == 2:
+		status = service.Passing
+	case resp.StatusCode == http.StatusTooManyRequests:
+		status = service.Warning
+	}
+	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, resp.Status, body)}
+}
+
+// newClient returns a client for one request. It uses no proxy: the check is about the service, not
+// about the way to it.
+func newClient(c definition.Check, protocols func(*http.Protocols)) *http.Client {
+	t := &http.Transport{
+		DisableKeepAlives:      true,
+		DisableCompression:     true,
+		MaxResponseHeaderBytes: maxHeaders,
+		ReadBufferSize:         bufferSize,
+		WriteBufferSize:        bufferSize,
+		TLSClientConfig:        tlsFor(c, true),
+		Protocols:              new(http.Protocols),
+	}
+	protocols(t.Protocols)
+	return &http.Client{Transport: t}
+}
+
+// withoutURL removes the URL from an error: it may contain a password.
+func withoutURL(err error) error {
+	if e := (*url.Error)(nil); errors.As(err, &e) {
+		return e.Err
+	}
+	return err
+}
+
+// States of the gRPC health protocol.
+var grpcStates = []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"}
+
+// probeGRPC calls Check of the standard service grpc.health.v1.Health.
+func probeGRPC(ctx context.Context, c definition.Check) outcome {
+	what := "gRPC check " + c.GRPC
+	target, name, _ := strings.Cut(c.GRPC, "/")
+	// HealthCheckRequest has the name of the service as field 1.
+	message := []byte{}
+	if name != "" {
+		message = append(binary.AppendUvarint([]byte{1<<3 | 2}, uint64(len(name))), name...)
+	}
+	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // a short name
+	scheme, protocols := "http", func(p *http.Protocols) { p.SetUnencryptedHTTP2(true) }
+	if c.GRPCUseTLS {
+		scheme, protocols = "https", func(p *http.Protocols) { p.SetHTTP2(true) }
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+"://"+target+"/grpc.health.v1.Health/Check", strings.NewReader(string(frame)))
+	if err != nil {
+		return failed(ctx, what, withoutURL(err))
+	}
+	req.Header.Set("Content-Type", "application/grpc")
+	req.Header.Set(access.CheckHeader, "1")
+	req.Header.Set("Te", "trailers")
+	req.Header.Set("User-Agent", "Gossip Health Check")
+	client := newClient(c, protocols)
+	defer client.CloseIdleConnections()
+	resp, err := client.Do(req)
+	if err != nil {
+		return failed(ctx, what, withoutURL(err))
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, definition.MaxOutput))
+	if err != nil {
+		return failed(ctx, what, err)
+	}
+	header := resp.Trailer
+	if resp.Header.Get("Grpc-Status") != "" { // an error without a message
+		header = resp.Header
+	}
+	if code := header.Get("Grpc-Status"); resp.StatusCode != http.StatusOK || code != "0" {
+		return outcome{service.Critical, fmt.Sprintf("%s: %s, gRPC status %q %s", what, resp.Status, code, header.Get("Grpc-Message"))}
+	}
+	state := grpcState(body)
+	if state != "SERVING" {
+		return outcome{service.Critical, what + ": " + state}
+	}
+	return passing("%s: SERVING", what)
+}
+
+// grpcState reads field 1 of HealthCheckResponse.
+func grpcState(frame []byte) string {
+	if len(frame) == 5 {
+		return grpcStates[0]
+	}
+	if len(frame) < 7 || frame[5] != 1<<3 || int(frame[6]) >= len(grpcStates) {
+		return "not an answer of the health service"
+	}
+	return grpcStates[frame[6]]
+}

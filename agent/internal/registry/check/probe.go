@@ -1,0 +1,148 @@
+package check
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// outcome is the result of one run.
+type outcome struct {
+	status service.Status
+	output string
+}
+
+func passing(format string, args ...any) outcome {
+	return outcome{service.Passing, fmt.Sprintf(format, args...)}
+}
+
+// failed returns a critical outcome. If the time is up, that is the reason, whatever error followed
+// from it.
+func failed(ctx context.Context, what string, err error) outcome {
+	if cause := context.Cause(ctx); cause != nil {
+		err = cause
+	}
+	return outcome{service.Critical, what + ": " + err.Error()}
+}
+
+// run runs a check once, and returns at its timeout at the latest.
+func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no complete answer within %v", c.Timeout))
+	defer cancel()
+	switch c.Type {
+	case definition.TypeHTTP:
+		return probeHTTP(ctx, c)
+	case definition.TypeTCP:
+		return probeTCP(ctx, c)
+	case definition.TypeUDP:
+		return probeUDP(ctx, c.UDP)
+	case definition.TypeGRPC:
+		return probeGRPC(ctx, c)
+	case definition.TypeH2Ping:
+		return probeH2(ctx, c)
+	case definition.TypeScript:
+		return r.runScript(ctx, c)
+	case definition.TypeAlias:
+		return r.alias(c.AliasService)
+	}
+	return outcome{service.Critical, fmt.Sprintf("checks of type %q are not supported", c.Type)}
+}
+
+func (r *Runner) alias(id string) outcome {
+	status := service.Status("")
+	if r.cfg.Alias != nil {
+		status = r.cfg.Alias(id)
+	}
+	switch status {
+	case "":
+		return outcome{service.Critical, fmt.Sprintf("service %q is not registered on this agent", id)}
+	case service.Maintenance:
+		return outcome{service.Critical, fmt.Sprintf("service %q is in maintenance", id)}
+	}
+	return outcome{status, fmt.Sprintf("service %q is %s", id, status)}
+}
+
+func probeTCP(ctx context.Context, c definition.Check) outcome {
+	what := "TCP connect " + c.TCP
+	conn, err := dial(ctx, "tcp", c.TCP, tlsFor(c, c.TCPUseTLS))
+	if err != nil {
+		return failed(ctx, what, err)
+	}
+	_ = conn.Close()
+	return passing("%s: Success", what)
+}
+
+// probeUDP sends a datagram and waits for any answer. A name can have addresses of both families,
+// and only an answer shows which of them the service uses.
+func probeUDP(ctx context.Context, target string) outcome {
+	what := "UDP " + target
+	var first error
+	for _, network := range []string{"udp4", "udp6"} {
+		err := exchange(ctx, network, target)
+		if err == nil {
+			return passing("%s: Success", what)
+		}
+		if missing := (*net.AddrError)(nil); first == nil || errors.As(first, &missing) {
+			first = err
+		}
+	}
+	return failed(ctx, what, first)
+}
+
+func exchange(ctx context.Context, network, target string) error {
+	conn, err := dial(ctx, network, target, nil)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if _, err := conn.Write([]byte("ping\n")); err != nil {
+		return err
+	}
+	_, err = conn.Read(make([]byte, 1))
+	return err
+}
+
+// tlsFor returns the TLS settings of a check, or nil if it does not use TLS.
+func tlsFor(c definition.Check, use bool) *tls.Config {
+	if !use {
+		return nil
+	}
+	return &tls.Config{
+		ServerName:         c.TLSServerName,
+		InsecureSkipVerify: c.TLSSkipVerify, //nolint:gosec // the user asked for it
+		MinVersion:         tls.VersionTLS12,
+	}
+}
+
+// dial returns a connection that can be used until ctx ends.
+func dial(ctx context.Context, network, target string, cfg *tls.Config) (net.Conn, error) {
+	var conn net.Conn
+	var err error
+	if cfg != nil {
+		conn, err = (&tls.Dialer{Config: cfg}).DialContext(ctx, network, target)
+	} else {
+		conn, err = (&net.Dialer{}).DialContext(ctx, network, target)
+	}
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	return &boundConn{conn, stop}, nil
+}
+
+// boundConn is a connection whose calls return when a context ends.
+type boundConn struct {
+	net.Conn
+	stop func() bool
+}
+
+func (c *boundConn) Close() error {
+	c.stop()
+	return c.Conn.Close()
+}

@@ -1,0 +1,315 @@
+package check
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// probe runs a check once.
+func probe(t *testing.T, c definition.Check) outcome {
+	t.Helper()
+	c.Interval = 10 * time.Second
+	c.ID = "test"
+	if c.Timeout == 0 {
+		c.Timeout = 10 * time.Second
+	}
+	c.Complete()
+	r := New(Config{Log: hclog.NewNullLogger(), NodeName: "n1"})
+	out := r.run(t.Context(), c)
+	out.output = clean(out.output)
+	return out
+}
+
+func listen(t *testing.T) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// answer returns the address of a server that calls f for each connection.
+func answer(t *testing.T, f func(net.Conn)) string {
+	t.Helper()
+	l := listen(t)
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer conn.Close()
+				f(conn)
+			}()
+		}
+	}()
+	return l.Addr().String()
+}
+
+func closedPort(t *testing.T) string {
+	t.Helper()
+	l := listen(t)
+	defer l.Close()
+	return l.Addr().String()
+}
+
+func TestHTTP(t *testing.T) {
+	t.Parallel()
+	mux := http.NewServeMux()
+	mux.HandleFunc("/ok", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "all good") })
+	mux.HandleFunc("/busy", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) })
+	mux.HandleFunc("/broken", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "no database", http.StatusInternalServerError)
+	})
+	mux.HandleFunc("/moved", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/ok", http.StatusFound) })
+	mux.HandleFunc("/loop", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/loop", http.StatusFound) })
+	mux.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		_, _ = io.WriteString(w, strings.Join([]string{r.Method, r.Host, r.Header.Get("X-Key"), r.Header.Get("User-Agent"), string(body)}, " "))
+	})
+	mux.HandleFunc("/endless", func(w http.ResponseWriter, _ *http.Request) {
+		for {
+			if _, err := w.Write(make([]byte, 1000)); err != nil {
+				return
+			}
+		}
+	})
+	mux.HandleFunc("/slow", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, "a")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	mux.HandleFunc("/hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	secure := httptest.NewTLSServer(mux)
+	t.Cleanup(secure.Close)
+	headers := answer(t, func(c net.Conn) {
+		_, _ = c.Read(make([]byte, 1)) // the client rejects an answer that precedes its request
+		for _, err := io.WriteString(c, "HTTP/1.1 200 OK\r\n"); err == nil; {
+			_, err = io.WriteString(c, "X-Header: "+strings.Repeat("x", 1000)+"\r\n")
+		}
+	})
+
+	short := 200 * time.Millisecond
+	for _, tt := range []struct {
+		name  string
+		check definition.Check
+		want  service.Status
+		parts string // of the output, separated by "|"
+	}{
+		{"ok", definition.Check{HTTP: server.URL + "/ok?token=secret"}, service.Passing, "HTTP GET " + server.URL + "/ok: 200 OK Output: all good"},
+		{"too many requests", definition.Check{HTTP: server.URL + "/busy"}, service.Warning, "429 Too Many Requests"},
+		{"error", definition.Check{HTTP: server.URL + "/broken"}, service.Critical, "500 Internal Server Error Output: no database"},
+		{"redirect", definition.Check{HTTP: server.URL + "/moved"}, service.Passing, "200 OK"},
+		{"redirects disabled", definition.Check{HTTP: server.URL + "/moved", DisableRedirects: true}, service.Critical, "302 Found"},
+		{"redirect loop", definition.Check{HTTP: server.URL + "/loop"}, service.Critical, "stopped after 10 redirects"},
+		{"request", definition.Check{HTTP: server.URL + "/echo", Method: "PUT", Body: "body", Header: map[string][]string{"host": {"web"}, "x-key": {"k"}}},
+			service.Passing, "PUT web k Gossip Health Check body"},
+		{"refused", definition.Check{HTTP: "http://user:secret@" + closedPort(t) + "/"}, service.Critical, "connection refused"},
+		{"hangs", definition.Check{HTTP: server.URL + "/hangs", Timeout: short}, service.Critical, "no complete answer within 200ms"},
+		{"slow body", definition.Check{HTTP: server.URL + "/slow", Timeout: short}, service.Critical, "200 OK|no complete answer within 200ms"},
+		{"endless body", definition.Check{HTTP: server.URL + "/endless"}, service.Passing, "200 OK"},
+		{"endless headers", definition.Check{HTTP: "http://" + headers}, service.Critical, "exceeded"},
+		{"certificate", definition.Check{HTTP: secure.URL + "/ok"}, service.Critical, "certificate"},
+		{"certificate not verified", definition.Check{HTTP: secure.URL + "/ok", TLSSkipVerify: true}, service.Passing, "all good"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			got := probe(t, tt.check)
+			for part := range strings.SplitSeq(tt.parts, "|") {
+				if got.status != tt.want || !strings.Contains(got.output, part) || strings.Contains(got.output, "secret") {
+					t.Errorf("got %s %.300q, want %s with %q", got.status, got.output, tt.want, part)
+				}
+			}
+		})
+	}
+}
+
+func TestTCP(t *testing.T) {
+	t.Parallel()
+	secure := httptest.NewTLSServer(nil)
+	t.Cleanup(secure.Close)
+	plain := listen(t).Addr().String()
+	for _, tt := range []struct {
+		check definition.Check
+		want  service.Status
+		part  string
+	}{
+		{definition.Check{TCP: plain}, service.Passing, "TCP connect " + plain + ": Success"},
+		{definition.Check{TCP: closedPort(t)}, service.Critical, "connection refused"},
+		{definition.Check{TCP: secure.Listener.Addr().String(), TCPUseTLS: true, TLSSkipVerify: true}, service.Passing, "Success"},
+		{definition.Check{TCP: plain, TCPUseTLS: true, Timeout: 100 * time.Millisecond}, service.Critical, "no complete answer within"},
+	} {
+		if got := probe(t, tt.check); got.status != tt.want || !strings.Contains(got.output, tt.part) {
+			t.Errorf("got %+v, want %s with %q", got, tt.want, tt.part)
+		}
+	}
+}
+
+func TestUDP(t *testing.T) {
+	t.Parallel()
+	// The service uses IPv4 only; "localhost" can also be ::1.
+	echo, err := net.ListenPacket("udp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = echo.Close() })
+	go func() {
+		buf := make([]byte, 100)
+		for {
+			n, from, err := echo.ReadFrom(buf)
+			if err != nil {
+				return
+			}
+			_, _ = echo.WriteTo(buf[:n], from)
+		}
+	}()
+	silent, err := net.ListenPacket("udp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = silent.Close() })
+	_, port, _ := net.SplitHostPort(echo.LocalAddr().String())
+	if got := probe(t, definition.Check{UDP: "localhost:" + port}); got.status != service.Passing {
+		t.Errorf("got %+v, want passing", got)
+	}
+	got := probe(t, definition.Check{UDP: silent.LocalAddr().String(), Timeout: 100 * time.Millisecond})
+	if got.status != service.Critical || !strings.Contains(got.output, "no complete answer within 100ms") {
+		t.Errorf("got %+v, want critical without an answer", got)
+	}
+}
+
+// healthService answers as a gRPC server does: the status is in the trailer, or in the header if
+// there is no message.
+func healthService(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/grpc")
+	body, _ := io.ReadAll(r.Body)
+	answers := map[string]string{
+		"\x00\x00\x00\x00\x00":              "\x00\x00\x00\x00\x02\x08\x01", // SERVING
+		"\x00\x00\x00\x00\x05\x0a\x03web":   "\x00\x00\x00\x00\x02\x08\x01",
+		"\x00\x00\x00\x00\x06\x0a\x04down":  "\x00\x00\x00\x00\x02\x08\x02",
+		"\x00\x00\x00\x00\x07\x0a\x05empty": "\x00\x00\x00\x00\x00",
+		"\x00\x00\x00\x00\x06\x0a\x04html":  "<html></html>",
+	}
+	message, ok := answers[string(body)]
+	if !ok || r.URL.Path != "/grpc.health.v1.Health/Check" || r.ProtoMajor != 2 || r.Header.Get("Te") != "trailers" {
+		w.Header().Set("Grpc-Status", "5")
+		w.Header().Set("Grpc-Message", "unknown service")
+		return
+	}
+	w.Header().Set("Trailer", "Grpc-Status")
+	_, _ = io.WriteString(w, message)
+	w.Header().Set("Grpc-Status", "0")
+}
+
+func startHTTP2(t *testing.T, useTLS bool) string {
+	t.Helper()
+	s := httptest.NewUnstartedServer(http.HandlerFunc(healthService))
+	s.EnableHTTP2 = useTLS
+	if useTLS {
+		s.StartTLS()
+	} else {
+		s.Config.Protocols = new(http.Protocols)
+		s.Config.Protocols.SetUnencryptedHTTP2(true)
+		s.Start()
+	}
+	t.Cleanup(s.Close)
+	return s.Listener.Addr().String()
+}
+
+func TestGRPC(t *testing.T) {
+	t.Parallel()
+	plain, secure := startHTTP2(t, false), startHTTP2(t, true)
+	http1 := httptest.NewServer(http.HandlerFunc(healthService))
+	t.Cleanup(http1.Close)
+	for _, tt := range []struct {
+		check definition.Check
+		want  service.Status
+		part  string
+	}{
+		{definition.Check{GRPC: plain}, service.Passing, "gRPC check " + plain + ": SERVING"},
+		{definition.Check{GRPC: plain + "/web"}, service.Passing, "SERVING"},
+		{definition.Check{GRPC: plain + "/down"}, service.Critical, "NOT_SERVING"},
+		{definition.Check{GRPC: plain + "/empty"}, service.Critical, "UNKNOWN"},
+		{definition.Check{GRPC: plain + "/html"}, service.Critical, "not an answer of the health service"},
+		{definition.Check{GRPC: plain + "/other"}, service.Critical, `gRPC status "5" unknown service`},
+		{definition.Check{GRPC: secure, GRPCUseTLS: true, TLSSkipVerify: true}, service.Passing, "SERVING"},
+		{definition.Check{GRPC: http1.Listener.Addr().String()}, service.Critical, ""},
+		{definition.Check{GRPC: closedPort(t)}, service.Critical, "connection refused"},
+	} {
+		if got := probe(t, tt.check); got.status != tt.want || !strings.Contains(got.output, tt.part) {
+			t.Errorf("%s: got %+v, want %s with %q", tt.check.GRPC, got, tt.want, tt.part)
+		}
+	}
+}
+
+func TestH2Ping(t *testing.T) {
+	t.Parallel()
+	http1 := httptest.NewServer(nil)
+	t.Cleanup(http1.Close)
+	endless := answer(t, func(c net.Conn) {
+		for err := error(nil); err == nil; {
+			_, err = c.Write([]byte(h2Settings))
+		}
+	})
+	for _, tt := range []struct {
+		check definition.Check
+		want  service.Status
+		part  string
+	}{
+		{definition.Check{H2Ping: startHTTP2(t, false)}, service.Passing, "Success"},
+		{definition.Check{H2Ping: startHTTP2(t, true), H2PingUseTLS: true, TLSSkipVerify: true}, service.Passing, "Success"},
+		{definition.Check{H2Ping: http1.Listener.Addr().String()}, service.Critical, "does not speak HTTP/2"},
+		{definition.Check{H2Ping: endless}, service.Critical, "no answer to the ping"},
+	} {
+		if got := probe(t, tt.check); got.status != tt.want || !strings.Contains(got.output, tt.part) {
+			t.Errorf("got %+v, want %s with %q", got, tt.want, tt.part)
+		}
+	}
+}
+
+// TestServerName verifies a certificate for another name than that of the host.
+func TestServerName(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(s.Close)
+	c := definition.Check{TCP: s.Listener.Addr().String(), TLSServerName: "example.com"}
+	cfg := tlsFor(c, true)
+	cfg.RootCAs = s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+	conn, err := dial(t.Context(), "tcp", c.TCP, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close()
+}
+
+// TestCancel ends a probe that hangs at once when its check is removed.
+func TestCancel(t *testing.T) {
+	t.Parallel()
+	silent := listen(t).Addr().String()
+	for _, c := range []definition.Check{
+		{Type: "http", HTTP: "http://" + silent}, {Type: "tcp", TCP: silent, TCPUseTLS: true}, {Type: "h2ping", H2Ping: silent}, {Type: "grpc", GRPC: silent},
+	} {
+		c.Timeout = time.Hour
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if got := New(Config{}).run(ctx, c); got.status != service.Critical {
+			t.Errorf("%s: got %+v, want critical", c.Type, got)
+		}
+		cancel()
+	}
+}

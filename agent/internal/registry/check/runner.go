@@ -1,0 +1,385 @@
+// Package check runs the health checks of services: it schedules them, limits how many run at the
+// same time, and turns their results into a status. Without checks it has no goroutine and needs no
+// memory.
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+const (
+	firstRun      = time.Second     // a new check runs within this time, so that a restart does not start all checks at once
+	aliasInterval = time.Second     // how often an alias check looks at the other service
+	outputDelay   = 5 * time.Minute // between reports of a changed output
+
+	ttlExpired = "TTL expired (last output before timeout follows): " // Consul's text
+
+	// A check whose last run took longer than slowRun, or that has not run yet, waits for a place
+	// among the slow checks. So checks that hang do not delay those that work.
+	slowRun = time.Second
+)
+
+// How many checks run at the same time, separately for fast and slow ones. Scripts need much more
+// CPU time than requests.
+const (
+	maxRequests = 128
+	maxScripts  = 16
+)
+
+// Errors of Update.
+var (
+	ErrUnknown = errors.New("unknown check")
+	ErrNotTTL  = errors.New("not a ttl check: the agent runs this check itself")
+)
+
+// Result is the outcome of a check after thresholds.
+type Result struct {
+	Status service.Status
+	Output string        // printable text of at most definition.MaxOutput bytes; see Shorten
+	Since  time.Time     // when Status last changed; zero before the first result
+	Took   time.Duration // duration of the last run
+
+	// Only Results sets these fields, for Restore.
+	Expires             time.Time // of a ttl check
+	Successes, Failures int       // consecutive
+}
+
+// Config sets up a Runner.
+type Config struct {
+	Log hclog.Logger
+	// Changed is called for the first result of a check, when its status has changed, and at most every few minutes if
+	// only its output has. It is called in one goroutine, without any lock, and may call the
+	// methods of the Runner except Stop. A removed check can still be reported once.
+	Changed func(id string, r Result)
+	// Alias returns the status of another local service for alias checks, and "" if there is no
+	// such service.
+	Alias func(serviceID string) service.Status
+	// NodeName is GOSSIP_SELF_NAME for scripts.
+	NodeName string
+}
+
+// Runner runs checks. It is safe for concurrent use.
+type Runner struct {
+	cfg     Config
+	probe   func(context.Context, definition.Check) outcome
+	life    context.Context
+	stop    context.CancelFunc
+	places  map[lane]chan struct{}
+	running sync.WaitGroup
+	runs    atomic.Uint64
+
+	mu        sync.Mutex
+	stopped   bool
+	checks    map[string]*check // by ID
+	changed   []*check          // to report
+	reporting bool              // a goroutine calls Changed
+}
+
+// lane is a group of checks that share a limit.
+type lane struct{ script, slow bool }
+
+// check is a check with its state. The fields are guarded by Runner.mu.
+type check struct {
+	def     definition.Check
+	timer   *time.Timer
+	cancel  context.CancelFunc // ends the present run; nil if there is none
+	removed bool
+	expires time.Time // of a ttl check
+	runs    int
+	slow    bool
+	tracker tracker
+	result  Result
+
+	queued   bool   // in Runner.changed
+	reported Result // the last one
+	at       time.Time
+}
+
+// New returns a Runner without checks.
+func New(cfg Config) *Runner {
+	r := &Runner{cfg: cfg, checks: map[string]*check{}}
+	r.probe = r.run
+	r.life, r.stop = context.WithCancel(context.Background())
+	r.places = map[lane]chan struct{}{
+		{false, false}: make(chan struct{}, maxRequests), {false, true}: make(chan struct{}, maxRequests),
+		{true, false}: make(chan struct{}, maxScripts), {true, true}: make(chan struct{}, maxScripts),
+	}
+	return r
+}
+
+// Set replaces all checks. The definitions must be complete and valid, with unique IDs. A check
+// whose definition has not changed is not disturbed. A changed check of the same type keeps its
+// status until its next result, which comes within a second.
+func (r *Runner) Set(checks []definition.Check) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopped {
+		return
+	}
+	old := r.checks
+	r.checks = make(map[string]*check, len(checks))
+	for _, def := range checks {
+		was := old[def.ID]
+		if was != nil && reflect.DeepEqual(was.def, def) {
+			r.checks[def.ID] = was
+			delete(old, def.ID)
+			continue
+		}
+		c := &check{def: def, slow: true, result: Result{Status: def.Status}}
+		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
+			c.result = was.result
+		}
+		c.reported, c.tracker.status = c.result, c.result.Status
+		r.checks[def.ID] = c
+		wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
+		if def.Type == definition.TypeTTL {
+			wait, c.expires = def.TTL, time.Now().Add(def.TTL)
+		}
+		c.timer = time.AfterFunc(wait, func() { r.start(c) })
+	}
+	for _, c := range old {
+		c.end()
+	}
+}
+
+// end stops the check for good.
+func (c *check) end() {
+	c.removed = true
+	c.timer.Stop()
+	if c.cancel != nil {
+		c.cancel()
+	}
+}
+
+// Results returns the results of all checks by ID. Before its first result, a check has the status
+// of its definition.
+func (r *Runner) Results() map[string]Result {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	results := make(map[string]Result, len(r.checks))
+	for id, c := range r.checks {
+		result := c.result
+		result.Expires, result.Successes, result.Failures = c.expires, c.tracker.successes, c.tracker.failures
+		results[id] = result
+	}
+	return results
+}
+
+// Update sets the result of a ttl check. The error is ErrUnknown, ErrNotTTL, or that of an invalid
+// status.
+func (r *Runner) Update(id string, status service.Status, output string) error {
+	if status != service.Passing && status != service.Warning && status != service.Critical {
+		return fmt.Errorf("status %q is not one of passing, warning, critical", string(status))
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.checks[id]
+	if c == nil || c.removed {
+		return fmt.Errorf("check %q: %w", id, ErrUnknown)
+	}
+	if c.def.Type != definition.TypeTTL {
+		return fmt.Errorf("check %q: %w", id, ErrNotTTL)
+	}
+	c.expireIn(c.def.TTL)
+	r.set(c, status, output)
+	return nil
+}
+
+// Renew starts the time of a ttl check again, without changing its status.
+func (r *Runner) Renew(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.checks[id]; c != nil && !c.removed && c.def.Type == definition.TypeTTL {
+		c.expireIn(c.def.TTL)
+	}
+}
+
+// Restore lets a check without a result continue with one of an earlier run of the agent. A ttl
+// check whose time has run out is critical at once.
+func (r *Runner) Restore(id string, last Result) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.checks[id]
+	if c == nil || c.removed || !c.result.Since.IsZero() {
+		return
+	}
+	if !last.Since.IsZero() {
+		c.result = Result{Status: last.Status, Output: clean(last.Output), Since: last.Since}
+		c.tracker = tracker{status: last.Status, started: true, successes: last.Successes, failures: last.Failures}
+	}
+	if c.def.Type != definition.TypeTTL {
+		return
+	}
+	if left := time.Until(last.Expires); left > 0 {
+		c.expireIn(min(left, c.def.TTL))
+	} else {
+		r.expire(c)
+	}
+}
+
+func (c *check) expireIn(d time.Duration) {
+	c.expires = time.Now().Add(d)
+	c.timer.Reset(d)
+}
+
+// expire makes a ttl check critical. The caller holds mu.
+func (r *Runner) expire(c *check) {
+	r.set(c, service.Critical, ttlExpired+strings.TrimPrefix(c.result.Output, ttlExpired))
+}
+
+// Stop stops all checks, kills scripts that run, and waits until they have ended or ctx ends.
+func (r *Runner) Stop(ctx context.Context) error {
+	r.mu.Lock()
+	r.stopped = true
+	for _, c := range r.checks {
+		c.end()
+	}
+	r.mu.Unlock()
+	r.stop()
+	ended := make(chan struct{})
+	go func() {
+		r.running.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("health checks are still running: %w", ctx.Err())
+	}
+}
+
+// Runs returns how many runs of checks have ended.
+func (r *Runner) Runs() uint64 { return r.runs.Load() }
+
+// start runs a check once, when its timer has fired.
+func (r *Runner) start(c *check) {
+	r.mu.Lock()
+	if c.removed {
+		r.mu.Unlock()
+		return
+	}
+	if c.def.Type == definition.TypeTTL {
+		if !time.Now().Before(c.expires) { // no update came at the last moment
+			r.expire(c)
+		}
+		r.mu.Unlock()
+		return
+	}
+	ctx, cancel := context.WithCancel(r.life)
+	defer cancel()
+	c.cancel = cancel
+	places := r.places[lane{c.def.Type == definition.TypeScript, c.slow}]
+	r.running.Add(1)
+	defer r.running.Done()
+	r.mu.Unlock()
+
+	select {
+	case places <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	began := time.Now()
+	out := r.probe(ctx, c.def)
+	took := time.Since(began)
+	<-places
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c.removed {
+		return
+	}
+	c.runs++
+	r.runs.Add(1)
+	c.cancel, c.slow, c.result.Took = nil, took > slowRun, took
+	r.set(c, out.status, out.output)
+	c.timer.Reset(c.next(took))
+}
+
+// next returns how long to wait for the next run.
+func (c *check) next(took time.Duration) time.Duration {
+	interval := c.def.Interval
+	if c.def.Type == definition.TypeAlias {
+		interval = aliasInterval
+	}
+	wait := interval - took
+	switch {
+	case c.runs == 1: // spreads the checks of a host over the interval
+		wait = rand.N(interval) //nolint:gosec // spreads load
+	case wait <= 0:
+		wait = interval
+	}
+	return wait
+}
+
+// set applies a result. The caller holds mu.
+func (r *Runner) set(c *check, status service.Status, output string) {
+	now := time.Now()
+	c.tracker.threshold(c.def, status)
+	status = c.tracker.status
+	changed := status != c.result.Status
+	c.result.Output = cut(clean(output), min(c.def.OutputMaxSize, definition.MaxOutput))
+	if changed {
+		r.log(c, status)
+	}
+	if status != c.result.Status || c.result.Since.IsZero() {
+		c.result.Status, c.result.Since = status, now
+	}
+	if changed || status != c.reported.Status || c.reported.Since.IsZero() || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
+		r.report(c)
+	}
+}
+
+func (r *Runner) log(c *check, status service.Status) {
+	log := r.cfg.Log.Info
+	if status.Worse(c.result.Status) {
+		log = r.cfg.Log.Warn
+	}
+	log("health check changed", "check", c.def.ID, "service", c.def.ServiceID, "from", string(c.result.Status), "to", string(status),
+		"output", Shorten(c.result.Output, maxLogged))
+}
+
+// report calls Changed in a goroutine that ends when there is nothing more to report. The caller
+// holds mu.
+func (r *Runner) report(c *check) {
+	if c.queued || r.cfg.Changed == nil {
+		return
+	}
+	c.queued = true
+	r.changed = append(r.changed, c)
+	if r.reporting {
+		return
+	}
+	r.reporting = true
+	r.running.Go(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for len(r.changed) > 0 && !r.stopped {
+			c := r.changed[0]
+			r.changed = r.changed[1:]
+			c.queued = false
+			if c.removed {
+				continue
+			}
+			c.reported, c.at = c.result, time.Now()
+			result := c.result
+			r.mu.Unlock()
+			r.cfg.Changed(c.def.ID, result)
+			r.mu.Lock()
+		}
+		r.changed, r.reporting = nil, false
+	})
+}

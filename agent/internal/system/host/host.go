@@ -1,0 +1,42 @@
+// Package host describes what an agent takes from its machine: the network and the wall clock. A
+// simulation replaces them through the context of Agent.Start, so that it runs the real start
+// sequence in virtual time.
+package host
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+)
+
+// Host is the machine of an agent. The zero value is the real one.
+type Host struct {
+	// Transport connects the agent to other members.
+	Transport gossip.Transport
+	// Sockets connects the agent to its clients.
+	Sockets Sockets
+	// ClockOffset is how far the wall clock is ahead.
+	ClockOffset time.Duration
+}
+
+// Sockets opens the addresses of RPC, HTTP and DNS.
+type Sockets interface {
+	Listen(addr string) net.Listener
+	ListenPacket(addr string) net.PacketConn
+}
+
+// Now returns the wall clock. Use it for times that other members compare with their own.
+func (h Host) Now() time.Time { return time.Now().Add(h.ClockOffset) }
+
+type key struct{}
+
+// With returns a context that makes an agent start on h.
+func With(ctx context.Context, h Host) context.Context { return context.WithValue(ctx, key{}, h) }
+
+// From returns the host of ctx, by default the real one.
+func From(ctx context.Context) Host {
+	h, _ := ctx.Value(key{}).(Host)
+	return h
+}
