@@ -30,7 +30,9 @@ func newTimedRig(t *testing.T, cfg Config, s definition.Service) *timedRig {
 	cfg.Log, cfg.FlapHalfLife = hclog.NewNullLogger(), 2*time.Minute
 	cfg.Publish = func(list []service.Instance) { r.latest.Store(&list[0]) }
 	r.Registry = New(cfg)
-	r.Configure([]definition.Service{s}, nil)
+	if err := r.Configure([]definition.Service{s}, nil); err != nil {
+		t.Fatal(err)
+	}
 	r.Start(r.checks)
 	go r.Run(t.Context())
 	synctest.Wait()
