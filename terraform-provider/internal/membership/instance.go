@@ -11,20 +11,45 @@ import (
 
 // InstanceFilter selects instances of services.
 type InstanceFilter struct {
-	Service  string           // "" means any
-	Statuses []service.Status // empty means those that may get new requests
+	service.Selector
+	Statuses []service.Status // empty means those that get traffic, and backups
 	Draining bool             // include draining instances
-	Tags     []string         // required tags of the instance
 }
 
-// Passes reports whether the filter selects the instance.
-func (f InstanceFilter) Passes(i service.Instance) bool {
-	statuses := f.Statuses
-	if len(statuses) == 0 {
-		statuses = []service.Status{service.Passing, service.Warning}
+// instances returns one Member for each selected instance.
+func (f InstanceFilter) instances(members []Member) []Member {
+	var candidates []service.Candidate
+	var owners []Member
+	for _, m := range members {
+		for _, i := range m.Services {
+			if f.Matches(m.Node, i) {
+				candidates, owners = append(candidates, service.Candidate{Node: m.Node, Instance: i}), append(owners, m)
+			}
+		}
 	}
-	return (f.Service == "" || f.Service == i.Name) && slices.Contains(statuses, i.Status) && (f.Draining || !i.Drain) &&
-		!slices.ContainsFunc(f.Tags, func(tag string) bool { return !slices.Contains(i.Tags, tag) })
+	selected := []Member{}
+	for n, d := range service.SelectEach(candidates) {
+		if f.lists(d) {
+			owners[n].Instance, owners[n].Traffic = &d.Instance, d.Traffic
+			selected = append(selected, owners[n])
+		}
+	}
+	return selected
+}
+
+// lists applies the arguments that ask for other instances than those with traffic.
+func (f InstanceFilter) lists(d service.Decision) bool {
+	switch undrained := (service.Instance{Status: d.Instance.Status}); {
+	case d.State == service.StateDown, d.State == service.StateFlapping && d.Traffic == service.TrafficNone:
+		return false
+	case !f.Draining && (d.State == service.StateDraining || d.Instance.Drain):
+		return false
+	case len(f.Statuses) > 0:
+		return slices.Contains(f.Statuses, d.Instance.Status) ||
+			d.State == service.StateCritical && slices.Contains(f.Statuses, service.Critical)
+	default:
+		return d.Traffic != service.TrafficNone || d.State == service.StateDraining && undrained.Available()
+	}
 }
 
 // InstanceAddress returns the address of the selected instance, by default that of the member.
@@ -42,7 +67,7 @@ func (m Member) InstanceEndpoint() string {
 type instanceMeaning struct {
 	Node        string            `json:"node"`
 	Endpoint    string            `json:"endpoint"`
-	Weight      uint16            `json:"weight"`
+	Weight      uint32            `json:"weight"`
 	Priority    uint16            `json:"priority"`
 	Draining    bool              `json:"draining"`
 	Tags        map[string]string `json:"tags"`
@@ -55,7 +80,7 @@ type instanceMeaning struct {
 func newInstanceMeaning(m Member) instanceMeaning {
 	i := m.Instance
 	meaning := instanceMeaning{
-		Node: m.Name, Endpoint: m.InstanceEndpoint(), Weight: i.Weight, Priority: i.Priority, Draining: i.Drain, Tags: m.Tags,
+		Node: m.Name, Endpoint: m.InstanceEndpoint(), Weight: i.Share(), Priority: i.Priority, Draining: i.Drain, Tags: m.Tags,
 		ServiceTags: i.Tags, Meta: i.Meta,
 	}
 	if i.ID != i.Name {

@@ -26,23 +26,16 @@ func CompileName(expr string) (*regexp.Regexp, error) {
 }
 
 // Select returns the members that match, in their order. With an [InstanceFilter], it returns one
-// Member for each instance, and no flapping members. The result is never nil.
+// Member for each instance. The result is never nil.
 func (f Filter) Select(members []Member) []Member {
 	selected := make([]Member, 0, len(members))
 	for _, m := range members {
-		switch {
-		case !f.passes(m):
-		case f.Instance == nil:
+		if f.passes(m) {
 			selected = append(selected, m)
-		case !m.Damped:
-			for i := range m.Services {
-				if f.Instance.Passes(m.Services[i]) {
-					one := m
-					one.Instance = &m.Services[i]
-					selected = append(selected, one)
-				}
-			}
 		}
+	}
+	if f.Instance != nil {
+		return f.Instance.instances(selected)
 	}
 	return selected
 }

@@ -33,9 +33,10 @@ type Member struct {
 	Status   string
 	Tags     map[string]string  // never nil; read-only
 	Protocol int64              // Serf protocol version
-	Damped   bool               // alive, but flapping: excluded from services
+	Node     service.Node       // for the decision about traffic
 	Services []service.Instance // sorted by name and ID; invalid tags publish none
 	Instance *service.Instance  // one of Services, if a [Filter] selected it
+	Traffic  service.Traffic    // of Instance
 }
 
 // View is the member list of one agent at one time.
@@ -65,7 +66,7 @@ func NewView(observer string, members []api.Member) View {
 			Status:   m.Status,
 			Tags:     tags,
 			Protocol: int64(m.DelegateCur),
-			Damped:   m.Damped,
+			Node:     m.Node(),
 			Services: services,
 		})
 	}

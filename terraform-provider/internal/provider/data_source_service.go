@@ -10,8 +10,11 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
+
+const descBackups = " Backups are listed only if no better priority serves."
 
 type serviceModel struct {
 	Name types.String `tfsdk:"name"`
@@ -40,8 +43,8 @@ func newServiceDataSource() datasource.DataSource {
 
 	attributes["observer"] = computedString(descObserver)
 	attributes["instances"] = computedObjects("Instances, sorted by node name and ID.", instanceAttributes())
-	attributes["endpoints"] = computedStrings("`endpoint` of each instance that has a port, in the order of `instances`.")
-	attributes["addresses"] = computedStrings("Addresses of the instances, in the order of `instances`.")
+	attributes["endpoints"] = computedStrings("`endpoint` of each instance that has a port, in the order of `instances`." + descBackups)
+	attributes["addresses"] = computedStrings("Addresses of the instances, in the order of `instances`." + descBackups)
 	attributes["by_node"] = computedMap(objectType(instanceAttributes()), "Instances by node name, for "+
 		"`for_each`. If a node has several, the first one that is available, as in DNS. The fields are "+
 		"those of `instances`.")
@@ -50,8 +53,8 @@ func newServiceDataSource() datasource.DataSource {
 		"an instance changes. Use it in `triggers`.")
 	return &dataSource[serviceModel]{
 		name: "service",
-		description: "Lists the instances of a service that may get requests: on alive members that " +
-			"are not flapping, and not critical, draining or in maintenance. Agents publish services " +
+		description: "Lists the instances of a service that get traffic by the same rule as in DNS, and " +
+			"backups: on alive members, and not critical, draining or in maintenance. Agents publish services " +
 			"with health checks from their configuration, and services without checks in tags: " +
 			"`svc:NAME=PORT`, or `role=NAME` with an optional `port`, as in Serf. Without instances, " +
 			"the result is an empty list. If the agent cannot be reached or is isolated, the data " +
@@ -63,7 +66,7 @@ func newServiceDataSource() datasource.DataSource {
 
 func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
-	filter.Instance.Service = m.Name.ValueString()
+	filter.Instance.Name = m.Name.ValueString()
 	view, selected, err := selectMembers(ctx, sh.agent, waitCondition(m.Wait), m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, "The service could not be read", err)
@@ -77,13 +80,16 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 	available := map[string]bool{}
 	for _, one := range selected {
 		shown := newInstanceModel(one)
-		if shown.Endpoint != "" {
-			m.Endpoints = append(m.Endpoints, shown.Endpoint)
+		if one.Traffic != service.TrafficBackup {
+			if shown.Endpoint != "" {
+				m.Endpoints = append(m.Endpoints, shown.Endpoint)
+			}
+			m.Addresses = append(m.Addresses, shown.Address)
 		}
-		m.Addresses = append(m.Addresses, shown.Address)
 		m.Instances = append(m.Instances, shown)
-		if _, ok := m.ByNode[one.Name]; !ok || !available[one.Name] && one.Instance.Available() {
-			m.ByNode[one.Name], available[one.Name] = shown, one.Instance.Available()
+		usable := one.Traffic != service.TrafficNone
+		if _, ok := m.ByNode[one.Name]; !ok || !available[one.Name] && usable {
+			m.ByNode[one.Name], available[one.Name] = shown, usable
 		}
 	}
 	m.Total = types.Int64Value(int64(len(selected)))

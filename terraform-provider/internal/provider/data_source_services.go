@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
@@ -28,7 +29,7 @@ func newServicesDataSource() datasource.DataSource {
 	attributes["names"] = computedStrings("Names of all services on alive members, sorted. Includes " +
 		"services without a selected instance.")
 	attributes["endpoints"] = computedMap(types.ListType{ElemType: types.StringType}, "`endpoint` of each "+
-		"selected instance that has a port, by name of the service. Has all `names`.")
+		"selected instance that has a port, by name of the service. Has all `names`."+descBackups)
 	attributes["instances"] = computedObjects("Selected instances, sorted by node name, service and ID.", instanceAttributes())
 	return &dataSource[servicesModel]{
 		name: "services",
@@ -48,18 +49,18 @@ func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagn
 	}
 	m.Observer = types.StringValue(view.Observer)
 	m.Endpoints = map[string][]string{}
-	for _, member := range (membership.Filter{Statuses: filter.Statuses, Tags: filter.Tags}).Select(view.Members) {
+	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}).Select(view.Members) {
 		for _, name := range serviceNames(member) {
 			m.Endpoints[name] = []string{}
 		}
 	}
-	m.Names = sortedUnique(slices.Collect(maps.Keys(m.Endpoints)))
 	m.Instances = make([]instanceModel, 0, len(selected))
 	for _, one := range selected {
 		shown := newInstanceModel(one)
 		m.Instances = append(m.Instances, shown)
-		if shown.Endpoint != "" {
+		if shown.Endpoint != "" && one.Traffic != service.TrafficBackup {
 			m.Endpoints[shown.Service] = append(m.Endpoints[shown.Service], shown.Endpoint)
 		}
 	}
+	m.Names = sortedUnique(slices.Collect(maps.Keys(m.Endpoints)))
 }

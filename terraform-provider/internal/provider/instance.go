@@ -35,22 +35,22 @@ func instanceArgumentAttributes() map[string]schema.Attribute {
 			ElementType: types.StringType,
 			Optional:    true,
 			MarkdownDescription: "Statuses of instances to select: `passing`, `warning`, `critical`, " +
-				"`maintenance`. Defaults to `[\"passing\", \"warning\"]`.",
+				"`maintenance`. By default, selects the instances that get traffic, and backups.",
 			Validators: []validator.Set{validate.NotEmpty(), setvalidator.ValueStringsAre(stringvalidator.OneOf(
 				string(service.Passing), string(service.Warning), string(service.Critical), string(service.Maintenance)))},
 		},
-		"include_draining": optionalBool("Whether to include draining instances. Defaults to `false`."),
+		"include_draining": optionalBool("Whether to include instances that drain or have weight 0. Defaults to `false`."),
 		"guard":            guardAttribute(),
 	}
 }
 
 // filter returns a filter for instances of all services.
 func (a *instanceArguments) filter() membership.Filter {
-	instance := &membership.InstanceFilter{Draining: a.IncludeDraining.ValueBool(), Tags: elements(a.ServiceTags)}
+	instance := &membership.InstanceFilter{Draining: a.IncludeDraining.ValueBool(), Selector: service.Selector{Tags: elements(a.ServiceTags)}}
 	for _, status := range elements(a.Status) {
 		instance.Statuses = append(instance.Statuses, service.Status(status))
 	}
-	filter := membership.Filter{Statuses: []string{membership.Alive}, Instance: instance}
+	filter := membership.Filter{Instance: instance}
 	filter.Tags, _ = mapElements(a.Tags)
 	return filter
 }
@@ -96,7 +96,7 @@ func newInstanceModel(m membership.Member) instanceModel {
 	i := m.Instance
 	shown := instanceModel{
 		Node: m.Name, Service: i.Name, ID: i.ID, Address: m.InstanceAddress(), Port: int64(i.Port), Status: string(i.Status),
-		Draining: i.Drain, Weight: int64(i.Weight), Priority: int64(i.Priority),
+		Draining: i.Drain || i.Weight == 0, Weight: int64(i.Share()), Priority: int64(i.Priority),
 		ServiceTags: append([]string{}, i.Tags...), Meta: i.Meta, Tags: m.Tags,
 	}
 	if shown.Meta == nil {
