@@ -51,8 +51,6 @@ type Service struct {
 	Wait  Wait
 	Guard Guard
 	Drain Drain
-	// Ring means that a pool of twemproxy uses the service: each change of its servers moves keys.
-	Ring bool
 }
 
 // Drain says how long a removed server may finish its sessions.
@@ -71,8 +69,10 @@ type Wait struct {
 
 // Guard limits removals.
 type Guard struct {
-	AllowEmpty bool          `hcl:"allow_empty"`
-	MinServers int           `hcl:"min_servers" range:"1 1000000"`
+	AllowEmpty bool `hcl:"allow_empty"`
+	MinServers int  `hcl:"min_servers" range:"1 1000000"`
+	// ObeyDrains means that min_servers is not set. Its default does not hold instances that drain.
+	ObeyDrains bool
 	MaxRemoval float64       `hcl:"max_removal"` // above 0 to 1
 	Window     time.Duration `hcl:"window" range:"1s 24h"`
 	// FailedGrace is how long a failed server stays; Forever until it leaves or an operator

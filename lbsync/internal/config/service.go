@@ -48,6 +48,7 @@ func (d *decoder) service(blk *hcl.Block) Service {
 		},
 		Guard: Guard{
 			MinServers:  1,
+			ObeyDrains:  true,
 			MaxRemoval:  0.5, // if more servers fail at once, the list of members is probably wrong
 			Window:      time.Minute,
 			FailedGrace: unset,
@@ -60,7 +61,8 @@ func (d *decoder) service(blk *hcl.Block) Service {
 	}
 	b.nested("endpoint", &s.Spec)
 	if g, ok := b.single("guard"); ok {
-		s.Guard.Flap = d.read(g.Body, g.DefRange, []string{"flap"}, &s.Guard).flap()
+		guard := d.read(g.Body, g.DefRange, []string{"flap"}, &s.Guard)
+		s.Guard.Flap, s.Guard.ObeyDrains = guard.flap(), !guard.has("min_servers")
 	}
 	b.nested("drain", &s.Drain)
 	wait := b.nested("wait", &s.Wait)
@@ -112,7 +114,7 @@ func (cfg *Config) setGraces() {
 				if p.Service != s.Name {
 					continue
 				}
-				s.Ring = true
+				s.Spec.Ring = true
 				grace, drain = max(grace, 10*time.Minute), 2*time.Minute // a host can reboot without a restart of twemproxy
 				if p.Redis {
 					grace = Forever

@@ -13,6 +13,7 @@ const (
 	changeAdd   changeKind = iota // a server was added or changed
 	changeLeave                   // a server left or drains
 	changeFail                    // a server failed or withdrew
+	changeUnfit                   // a server is critical or in maintenance; this does not wait
 	changeKinds
 )
 

@@ -15,19 +15,19 @@ func TestDebounce(t *testing.T) {
 	const none = -1
 	type step struct {
 		at      int // ms
-		pending [3]string
+		pending [changeKinds]string
 		due     int // ms, or none
 	}
 	tests := []struct {
 		name  string
 		steps []step
 	}{
-		{"nothing pending", []step{{0, [3]string{}, none}}},
-		{"one addition", []step{{0, [3]string{"a", "", ""}, 300}, {250, [3]string{"a", "", ""}, 300}}},
-		{"a further addition starts the wait again", []step{{0, [3]string{"a", "", ""}, 300}, {200, [3]string{"ab", "", ""}, 500}}},
-		{"but not past the maximum", []step{{0, [3]string{"a", "", ""}, 300}, {1900, [3]string{"b", "", ""}, 2000}}},
-		{"a leave is quicker than a failure", []step{{0, [3]string{"", "", "a"}, 1000}, {500, [3]string{"", "b", "a"}, 600}}},
-		{"what went away no longer waits", []step{{0, [3]string{"", "", "a"}, 1000}, {500, [3]string{}, none}, {900, [3]string{"", "", "a"}, 1900}}},
+		{"nothing pending", []step{{0, [changeKinds]string{}, none}}},
+		{"one addition", []step{{0, [changeKinds]string{"a", "", ""}, 300}, {250, [changeKinds]string{"a", "", ""}, 300}}},
+		{"a further addition starts the wait again", []step{{0, [changeKinds]string{"a", "", ""}, 300}, {200, [changeKinds]string{"ab", "", ""}, 500}}},
+		{"but not past the maximum", []step{{0, [changeKinds]string{"a", "", ""}, 300}, {1900, [changeKinds]string{"b", "", ""}, 2000}}},
+		{"a leave is quicker than a failure", []step{{0, [changeKinds]string{"", "", "a"}, 1000}, {500, [changeKinds]string{"", "b", "a"}, 600}}},
+		{"what went away no longer waits", []step{{0, [changeKinds]string{"", "", "a"}, 1000}, {500, [changeKinds]string{}, none}, {900, [changeKinds]string{"", "", "a"}, 1900}}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestNoStarvation(t *testing.T) {
 	applied := now
 	for i := range 1000 {
 		now = now.Add(10 * time.Millisecond)
-		due, _ := g.due(now, waits, [3]string{string(rune('a' + i%20))})
+		due, _ := g.due(now, waits, [changeKinds]string{string(rune('a' + i%20))})
 		if !now.Before(due) {
 			g.reset()
 			applied = now
@@ -89,7 +89,7 @@ func TestQuiescence(t *testing.T) {
 				timer = now.Add(min(wait, deadline.Sub(now)))
 				next = now.Add(time.Duration(1+r.IntN(2*int(wait/time.Millisecond))) * time.Millisecond)
 			}
-			due, waits := g.due(now, config.Wait{Add: wait, Max: limit}, [3]string{pending})
+			due, waits := g.due(now, config.Wait{Add: wait, Max: limit}, [changeKinds]string{pending})
 			if waits != (pending != "") || waits && !due.Equal(timer) {
 				t.Fatalf("wait %v, max %v: due %v, want %v", wait, limit, due, timer)
 			}

@@ -55,8 +55,6 @@ type Overrides struct {
 	Ack   string          // hash of the held removals that are allowed; see SetHash
 }
 
-func (o Overrides) drains(s pool.Server) bool { return o.Drain[s.Name] || o.Drain[s.Member] }
-
 // Kept is the part of a service that is saved across restarts.
 type Kept struct {
 	Instances []instance.Instance `json:"instances"` // sorted by name
@@ -136,7 +134,7 @@ func (d *Decider) service(name string) *service {
 func (d *Decider) Kept(name string) Kept {
 	s := d.service(name)
 	k := Kept{Instances: s.list(), Window: s.window.Spent()}
-	if s.cfg.Ring {
+	if s.cfg.Spec.Ring {
 		k.HighWeights = s.cfg.Spec.HighWeights
 	}
 	return k

@@ -29,10 +29,11 @@ func (m moves) drainTimeouts(facts Facts) (n int) {
 
 // Suppressed counts the suppressed servers of a service, for a deprecated metric.
 func (d *Decider) Suppressed(service string) (n int) {
-	for _, i := range d.service(service).instances {
+	s := d.service(service)
+	for _, i := range s.instances {
 		if i.State == pool.Suppressed {
 			n++
 		}
 	}
-	return n
+	return n + s.damped
 }

@@ -27,10 +27,10 @@ func (k Kept) migrate(cfg config.Service) Kept {
 		if i.Server.Backup {
 			i.Server.Level = 1
 		}
-		if cfg.Ring && i.Server.Weight == pool.MaxWeight {
+		if cfg.Spec.Ring && i.Server.Weight == pool.MaxWeight {
 			k.HighWeights = desired.WeightsCap
 		}
-		if cfg.Ring && ready && i.State == pool.Draining {
+		if cfg.Spec.Ring && ready && i.State == pool.Draining {
 			i.State = pool.Removing // that release has already taken it off the ring
 		}
 	}

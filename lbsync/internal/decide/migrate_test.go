@@ -36,7 +36,7 @@ func TestUpgradeKeepsRing(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg, list := web(graceful), members(tt.members)
-			cfg[0].Ring, cfg[0].Spec.HighWeights = tt.ring, tt.setting
+			cfg[0].Spec.Ring, cfg[0].Spec.HighWeights = tt.ring, tt.setting
 			kept, running := active("a b c d"), scaled
 			kept.Instances[3].State, kept.Instances[3].Since = pool.Draining, start
 			kept.Instances = kept.Instances[:len(list)]

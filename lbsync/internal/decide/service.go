@@ -29,6 +29,7 @@ type service struct {
 	changes   debounce
 	window    guard.Window
 	heldSince map[string]time.Time
+	damped    int    // flapping servers without traffic, in the last step
 	status    Status // of the last step
 }
 
@@ -58,7 +59,9 @@ func newService(cfg config.Service, in Initial) *service {
 }
 
 func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
+	s.cfg.Spec.Drained = view.Overrides[s.cfg.Name].Drain
 	want := desired.Evaluate(s.cfg.Spec, view.Members)
+	s.damped = want.Damped
 	if view.Distrust == "" {
 		view.Distrust = s.forgotten(want)
 	}
@@ -68,7 +71,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		st.Waiting = "no member offers it, and " + s.unsure
 		return st, time.Time{}
 	}
-	s.updateAsks(at, want, over, view.Distrust == "")
+	s.updateAsks(at, want, view.Distrust == "")
 	decision := s.applyGuard(at, view, over, facts)
 	if decision.Wait {
 		st.Waiting = decision.Reason
@@ -128,15 +131,12 @@ func (s *service) forgotten(want desired.Result) string {
 }
 
 // updateAsks updates what each server asks for.
-func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides, trusted bool) {
+func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 	for _, srv := range want.Servers {
 		i := s.instances[srv.Name]
 		if i == nil {
 			i = &tracked{Instance: instance.Instance{Server: srv.Server, Since: at}}
 			s.instances[srv.Name] = i
-		}
-		if over.drains(srv.Server) {
-			srv.Ask = instance.Drains
 		}
 		i.CountFlap(at, srv.Ask, trusted, s.rules.Flap)
 		i.SetAsk(at, srv.Ask)
@@ -151,6 +151,9 @@ func (s *service) updateAsks(at time.Time, want desired.Result, over Overrides, 
 			if i.Ask == instance.Left { // removed from the member list
 				ask = instance.Left
 			}
+		}
+		if i.Traffic() {
+			ask = cmp.Or(want.Unfit[name], ask)
 		}
 		i.CountFlap(at, ask, trusted, s.rules.Flap)
 		i.SetAsk(at, ask)
@@ -175,8 +178,11 @@ func (v decision) releasable() bool {
 func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Facts) decision {
 	r := guard.Request{Known: s.known, Distrust: view.Distrust, Left: map[string]bool{},
 		Policy: guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty}}
+	var unguarded []string
 	for name, i := range s.instances {
-		if i.Traffic() {
+		if i.Traffic() && s.ignoresMinimum(i) {
+			unguarded = append(unguarded, name)
+		} else if i.Traffic() {
 			r.Current = append(r.Current, name)
 		}
 		if i.Wanted(at, s.rules) {
@@ -186,9 +192,15 @@ func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Fact
 			r.Left[name] = true
 		}
 	}
-	v := decision{size: len(r.Current)}
+	decide := func(released []string) guard.Decision {
+		d := guard.Decide(r)
+		d.Removed = append(d.Removed, unguarded...)
+		slices.Sort(d.Removed)
+		return s.holdUntilServing(at, d, facts, released)
+	}
+	v := decision{size: len(r.Current) + len(unguarded)}
 	r.Budget = s.window.Budget(at, v.size)
-	v.Decision = s.holdUntilServing(at, guard.Decide(r), facts, nil)
+	v.Decision = decide(nil)
 	if over.Hold != "" {
 		return v.hold(over.Hold)
 	}
@@ -213,8 +225,27 @@ func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Fact
 		r.Left[name] = true
 	}
 	r.Min, r.AllowEmpty = 1, s.cfg.Guard.AllowEmpty && !slices.ContainsFunc(release, func(name string) bool { return !s.instances[name].Ask.Announced() })
-	v.Decision = s.holdUntilServing(at, guard.Decide(r), facts, release)
+	v.Decision = decide(release)
 	return v
+}
+
+// ignoresMinimum reports whether a server loses its traffic even if too few others remain. The
+// minimum protects against a wrong view of members, not against what an instance says of itself.
+func (s *service) ignoresMinimum(i *tracked) bool {
+	spec := s.cfg.Spec
+	return i.Ask.Unfit() || i.Ask == instance.Drains && s.cfg.Guard.ObeyDrains && !spec.Ring && !spec.Drains(i.Server)
+}
+
+// keepsWeights reports whether the server that sets the scale of the weights is down, but still on
+// the ring. A new scale for the other servers would move keys.
+func (s *service) keepsWeights(want desired.Result) bool {
+	if !s.cfg.Spec.Ring || s.cfg.Spec.HighWeights == desired.WeightsCap {
+		return false
+	}
+	return slices.ContainsFunc(s.set.Servers, func(srv pool.Server) bool {
+		_, offered := want.Server(srv.Name)
+		return !offered && srv.Weight == pool.MaxWeight
+	})
 }
 
 // trackHeld records since when each removal is held.
@@ -264,14 +295,20 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, facts Fact
 		keep[name] = true
 	}
 	var out moves
+	keepWeights := s.keepsWeights(want)
 	for _, name := range slices.Sorted(maps.Keys(s.instances)) {
 		i := s.instances[name]
 		m := move{tracked: i, server: i.Server, to: i.Next(at, keep[name], facts.of(name, i.gen), s.rules)}
-		if srv, ok := want.Server(name); ok && i.Ask == instance.Wants {
-			m.server = srv.Server
+		if srv, ok := want.Server(name); ok && srv.Selected() {
+			if m.server = srv.Server; keepWeights && i.State.In() {
+				m.server.Weight = i.Server.Weight
+			}
 		}
+		m.server.Critical = m.to == pool.Draining && (i.Ask == instance.Critical || i.Server.Critical)
 		traffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect
 		switch {
+		case !traffic && i.Traffic() && i.Ask.Unfit(), m.server.Critical && !i.Server.Critical:
+			m.notice, m.kind = true, changeUnfit
 		case traffic && !i.Traffic(), traffic && !m.server.Equal(i.Server):
 			m.notice, m.kind = true, changeAdd
 		case !traffic && i.Traffic() && i.Ask.Announced(), i.State == pool.Draining && m.to != pool.Draining:
@@ -316,7 +353,11 @@ func (m moves) kinds() [changeKinds]string {
 			fmt.Fprintf(&out[m.kind], "%s %s %s %d %d;", m.server.Name, m.to, m.server.HostPort(), m.server.Weight, m.server.Level)
 		}
 	}
-	return [changeKinds]string{out[0].String(), out[1].String(), out[2].String()}
+	var texts [changeKinds]string
+	for kind := range out {
+		texts[kind] = out[kind].String()
+	}
+	return texts
 }
 
 // report adds the moves to the status.

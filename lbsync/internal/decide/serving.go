@@ -32,9 +32,9 @@ func down(facts Facts, i *tracked) int {
 
 // holdUntilServing holds removals while too few other servers are up, because a new server gets no
 // requests before its health check passes. A server that leaves stays until its replacement is up,
-// at most for the drain timeout. A server that failed according to gossip or its agent, but passes
-// the checks of the load balancer, stays if min_servers requires it. It does not hold the servers
-// in released.
+// at most for the drain timeout. A server that failed according to gossip, but passes
+// the checks of the load balancer, stays if min_servers requires it. It does not hold unfit
+// servers, or those in released.
 func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, released []string) guard.Decision {
 	if !facts.Checked || d.Wait {
 		return d
@@ -60,11 +60,10 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 	for _, name := range candidates {
 		i, need := s.instances[name], enough
 		serves := down(facts, i) == 0
-		bad := i.Ask.Dead() || i.Ask == instance.Critical
 		switch {
-		case bad && serves:
+		case i.Ask.Dead() && serves:
 			need = least
-		case bad, !at.Before(i.AskSince.Add(s.rules.DrainTimeout)):
+		case i.Ask.Dead(), i.Ask.Unfit(), !at.Before(i.AskSince.Add(s.rules.DrainTimeout)):
 			need = 0
 		}
 		if up >= need || slices.Contains(released, name) {

@@ -31,9 +31,33 @@ type Why struct {
 // service.
 func (d *Decider) Why(name, member string) (Why, bool) {
 	if s := d.service(name); s != nil {
-		return s.why(member, d.view, s.status), true
+		return s.observed(s.why(member, d.view, s.status), d.view.Facts[name]), true
 	}
 	return Why{}, false
+}
+
+// observed corrects the explanation of a server with traffic by what the load balancers do with it.
+func (s *service) observed(w Why, facts Facts) Why {
+	if w.State != pool.Active && w.State != pool.Suspect {
+		return w
+	}
+	srv, _ := s.set.Server(w.Member)
+	better := func(o pool.Server) bool { return o.Level < srv.Level && facts.serves(o.Name, o.State) }
+	switch fact := facts.Servers[w.Member]; {
+	case fact.Disabled:
+		w.In, w.Rule = false, "the load balancer has it in maintenance or drains it, although "+w.Rule
+	case fact.Down && !fact.Up:
+		w.In, w.Rule = false, "it fails the health check of the load balancer, although "+w.Rule
+	case srv.Backup && s.cfg.Spec.Ring:
+		w.Rule += ", but twemproxy has no backups"
+	case slices.ContainsFunc(s.set.Ready(), better):
+		w.In = false
+	case srv.Backup:
+		w.Rule = "it is a backup, and no better server is up in the load balancer"
+	case fact.Down:
+		w.Rule += ", but it fails the health checks of some load balancers"
+	}
+	return w
 }
 
 func (s *service) why(member string, view View, st Status) Why {
@@ -62,7 +86,7 @@ func (s *service) why(member string, view View, st Status) Why {
 			return w
 		}
 	}
-	if i != nil && i.State == instance.Out && view.Overrides[s.cfg.Name].drains(i.Server) {
+	if i != nil && i.State == instance.Out && s.cfg.Spec.Drains(i.Server) {
 		w.Rule = "an operator drains it; to end this, run: gossip-lbsync resume " + s.cfg.Name + " " + member
 		return w
 	}
@@ -104,7 +128,7 @@ func (s *service) rule(i *tracked, view View) (string, time.Time) {
 	case instance.Left, instance.Failed, instance.Vanished:
 	default:
 		cause = desired.Explain(s.cfg.Spec, view.Members, i.Server.Name)
-		if view.Overrides[s.cfg.Name].drains(i.Server) {
+		if s.cfg.Spec.Drains(i.Server) {
 			cause = "an operator drains it"
 		}
 	}

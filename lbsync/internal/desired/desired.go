@@ -1,5 +1,5 @@
 // Package desired computes the servers of a service from the members of the cluster. It is pure.
-// Package guard decides later which servers may be removed.
+// Package agent/service decides which get traffic, and package guard later which servers may be removed.
 //
 // Names, addresses, ports and tags of members are validated (see screen.go), because they are
 // written to configuration files and sockets of load balancers.
@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -20,13 +19,6 @@ import (
 	"github.com/gossip/gossip/dnsserver/zone"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
-)
-
-// Member statuses in the RPC protocol.
-const (
-	statusAlive   = "alive"
-	statusLeaving = "leaving"
-	statusLeft    = "left"
 )
 
 // Match is a condition on a tag: its value must be Exact, or match Pattern completely if that is
@@ -65,6 +57,11 @@ type Spec struct {
 	DrainTags map[string]string `hcl:"drain"`
 	// AllowLoopback accepts loopback addresses, for tests on one host.
 	AllowLoopback bool `hcl:"allow_loopback"`
+
+	// Ring means that a pool of twemproxy uses the service: each change of its servers moves keys.
+	Ring bool
+	// Drained are the servers and members that an operator drains.
+	Drained map[string]bool
 }
 
 // Values of Spec.HighWeights.
@@ -79,20 +76,7 @@ type Filter struct {
 	Meta map[string]string `hcl:"meta"`
 }
 
-// missing returns what an instance lacks, as text; empty if it is selected.
-func (f Filter) missing(i service.Instance) string {
-	for _, tag := range f.Tags {
-		if !slices.Contains(i.Tags, tag) {
-			return fmt.Sprintf("tag %q", tag)
-		}
-	}
-	for key, want := range f.Meta {
-		if got, ok := i.Meta[key]; !ok || got != want {
-			return fmt.Sprintf("meta %s = %q", key, want)
-		}
-	}
-	return ""
-}
+func (f Filter) selector() service.Selector { return service.Selector{Tags: f.Tags, Meta: f.Meta} }
 
 // Reason says why something happens to a member or server.
 type Reason struct {
@@ -100,15 +84,16 @@ type Reason struct {
 	Reason string `json:"reason"`
 }
 
-// Server is a server that a live member offers.
+// Server is a server of a member that is alive, or that the agent holds.
 type Server struct {
 	pool.Server
-	Ask    instance.Ask
-	Status service.Status // according to the health checks of its agent
-	Output string         // of a check that does not pass; not validated: quote it before printing
+	Ask instance.Ask
 
-	priority uint16
+	decision service.Decision
 }
+
+// Selected reports whether the server should be in load balancers, with traffic or as a backup.
+func (s Server) Selected() bool { return s.decision.Traffic != service.TrafficNone }
 
 // Result is the result of Evaluate.
 type Result struct {
@@ -116,6 +101,10 @@ type Result struct {
 	// Members is what the absence of a server means, by the name of its member.
 	Members  map[string]instance.Ask
 	Rejected []Reason // selected instances with invalid data, sorted
+	Damped   int      // servers without traffic because they flap
+	// Unfit has the instances that are critical or in maintenance, by the name of their server. It
+	// includes rejected ones, and those of members that are down.
+	Unfit map[string]instance.Ask
 }
 
 // Server finds a server by name.
@@ -135,34 +124,28 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		members = slices.Clone(members)
 		slices.SortFunc(members, byName)
 	}
-	res := Result{Members: make(map[string]instance.Ask, len(members))}
-	rivals := spellings(members)
-	names, addresses := map[string]bool{}, map[netip.AddrPort]string{}
+	res := Result{Members: make(map[string]instance.Ask, len(members)), Unfit: map[string]instance.Ask{}}
+	rivals, names := spellings(members), map[string]bool{}
 	for _, m := range members {
-		switch m.Status {
-		case statusLeaving, statusLeft:
-			res.Members[m.Name] = instance.Left
-			continue
-		case statusAlive:
-			res.Members[m.Name] = instance.Withdrew
-		default:
-			res.Members[m.Name] = instance.Failed
-			continue
+		res.Members[m.Name] = absence(m)
+		if m.Status != api.StatusAlive && !m.Held && len(m.Registered) == 0 {
+			continue // its tags need not be read: they have no checks
 		}
 		offered, err := offers(spec, m)
-		if err != nil {
+		if err != nil && m.Status == api.StatusAlive {
 			res.Rejected = append(res.Rejected, Reason{m.Name, err.Error()})
 		}
 		for _, i := range offered {
 			name := serverName(m, i)
+			if ask := unfit(i); ask != "" {
+				res.Unfit[name] = ask
+			}
+			if state, _ := service.Classify(m.Node(), i); state == service.StateDown {
+				continue
+			}
 			s, err := endpoint(spec, m, i)
-			at := netip.AddrPortFrom(s.Addr, s.Port)
-			switch other, taken := addresses[at]; {
-			case err != nil:
-			case names[name], name != m.Name && known(members, name):
+			if err == nil && (names[name] || name != m.Name && known(members, name)) {
 				err = fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
-			case taken:
-				err = fmt.Errorf("member %s has the same address and port %s", other, at)
 			}
 			if err != nil {
 				res.Rejected = append(res.Rejected, Reason{name, err.Error()})
@@ -171,62 +154,28 @@ func Evaluate(spec Spec, members []api.Member) Result {
 			if s.Addr == address(m) {
 				s.DNSLabel, _ = zone.NodeLabel(m.Name, rivals[strings.ToLower(m.Name)])
 			}
-			names[name], addresses[at] = true, name
+			names[name] = true
 			res.Servers = append(res.Servers, s)
 		}
 	}
-	slices.SortFunc(res.Servers, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
-	res.ignoreMassFailure()
+	res.selectTraffic(spec)
+	res.rejectDuplicates()
 	res.setLevels()
-	res.limitWeights()
+	res.setWeights(spec)
+	slices.SortFunc(res.Servers, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(res.Rejected, func(a, b Reason) int { return strings.Compare(a.Member, b.Member) })
 	return res
 }
 
-// ignoreMassFailure lets critical servers keep their traffic if they are more than half of all. The
-// cause is then rather the check, or something that all of them use. The load balancer's own checks
-// decide.
-func (r *Result) ignoreMassFailure() {
-	critical := 0
-	for _, s := range r.Servers {
-		if s.Ask == instance.Critical {
-			critical++
-		}
+// absence returns what it means if a member has no server.
+func absence(m api.Member) instance.Ask {
+	switch m.Status {
+	case api.StatusAlive:
+		return instance.Withdrew
+	case api.StatusLeaving, api.StatusLeft:
+		return instance.Left
 	}
-	for i := range r.Servers {
-		if r.Servers[i].Ask == instance.Critical && 2*critical > len(r.Servers) {
-			r.Servers[i].Ask = instance.Wants
-		}
-	}
-}
-
-// setLevels numbers the priorities in use.
-func (r *Result) setLevels() {
-	var levels []uint16
-	for _, s := range r.Servers {
-		if s.Ask == instance.Wants {
-			levels = append(levels, s.priority)
-		}
-	}
-	slices.Sort(levels)
-	levels = slices.Compact(levels)
-	for i := range r.Servers {
-		if s := &r.Servers[i]; s.Ask == instance.Wants {
-			s.Level = slices.Index(levels, s.priority)
-			s.Backup = s.Level > 0
-		}
-	}
-}
-
-// limitWeights reduces all weights by the same factor if one is too high for load balancers.
-func (r *Result) limitWeights() {
-	top := uint32(pool.MaxWeight)
-	for _, s := range r.Servers {
-		top = max(top, uint32(s.Weight))
-	}
-	for i := range r.Servers {
-		s := &r.Servers[i]
-		s.Weight = uint16(max(1, uint32(s.Weight)*pool.MaxWeight/top)) //nolint:gosec // at most MaxWeight
-	}
+	return instance.Failed
 }
 
 // known reports whether there is a member with this name. The members are sorted.
@@ -242,7 +191,7 @@ func spellings(members []api.Member) map[string][]string {
 	for _, capitals := range []bool{true, false} { // fast if no name has capitals, as usual
 		for _, m := range members {
 			lower := strings.ToLower(m.Name)
-			if m.Status == statusLeft || (lower != m.Name) != capitals || !capitals && out[lower] == nil {
+			if m.Status == api.StatusLeft || (lower != m.Name) != capitals || !capitals && out[lower] == nil {
 				continue
 			}
 			if out == nil {
@@ -276,7 +225,7 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 	if len(instances) == 0 && spec.Published == "" { // the tags of the member are enough
 		instances = []service.Instance{{Weight: service.DefaultWeight, Status: service.Passing}}
 	}
-	return slices.DeleteFunc(instances, func(i service.Instance) bool { return spec.Filter.missing(i) != "" }), err
+	return slices.DeleteFunc(instances, func(i service.Instance) bool { return !spec.Filter.selector().Matches(m.Node(), i) }), err
 }
 
 // published returns the instances that the member publishes under the name of the service.
@@ -318,120 +267,4 @@ func serverName(m api.Member, i service.Instance) string {
 func address(m api.Member) netip.Addr {
 	addr, _ := netip.AddrFromSlice(m.Addr)
 	return addr.Unmap()
-}
-
-// endpoint returns the server of an instance.
-func endpoint(spec Spec, m api.Member, i service.Instance) (Server, error) {
-	s := Server{Status: i.Status, Output: i.Output, priority: i.Priority, Server: pool.Server{
-		Name: serverName(m, i), Member: m.Name, Addr: address(m), Port: i.Port, Weight: i.Weight,
-	}}
-	if err := checkName(s.Name); err != nil {
-		return s, err
-	}
-
-	if text, tagged := m.Tags[spec.AddressTag]; tagged && spec.AddressTag != "" {
-		addr, err := netip.ParseAddr(text)
-		if err != nil {
-			return s, fmt.Errorf("tag %s=%q is not an IP address", spec.AddressTag, text)
-		}
-		s.Addr = addr.Unmap()
-	} else if own, err := netip.ParseAddr(i.Address); err == nil {
-		s.Addr = own.Unmap()
-	} else if !s.Addr.IsValid() {
-		return s, fmt.Errorf("its address has %d bytes", len(m.Addr))
-	}
-	if err := checkAddr(s.Addr, spec.AllowLoopback); err != nil {
-		return s, err
-	}
-
-	if text, tagged := m.Tags[spec.PortTag]; tagged && spec.PortTag != "" {
-		port, err := strconv.ParseUint(text, 10, 16)
-		if err != nil || port == 0 {
-			return s, fmt.Errorf("tag %s=%q is not a port from 1 to 65535", spec.PortTag, text)
-		}
-		s.Port = uint16(port)
-	}
-	if s.Port = cmp.Or(s.Port, spec.Port); s.Port == 0 {
-		return s, fmt.Errorf("it publishes no port for %s, and endpoint.port is not set", spec.Name)
-	}
-
-	if text, tagged := m.Tags[spec.WeightTag]; tagged && spec.WeightTag != "" {
-		weight, err := strconv.ParseUint(text, 10, 16)
-		if err != nil || weight > pool.MaxWeight {
-			return s, fmt.Errorf("tag %s=%q is not a weight from 0 to %d", spec.WeightTag, text, pool.MaxWeight)
-		}
-		s.Weight = uint16(weight)
-	}
-	drain := i.Drain || s.Weight == 0
-	for key, value := range spec.DrainTags {
-		if got, ok := m.Tags[key]; ok && got == value {
-			drain = true
-		}
-	}
-	switch {
-	case i.Status == service.Maintenance:
-		s.Ask = instance.Maintained
-	case drain:
-		s.Ask = instance.Drains
-	case i.Status == service.Critical:
-		s.Ask = instance.Critical
-	default:
-		s.Ask = instance.Wants
-	}
-	if s.Weight = max(s.Weight, 1); spec.HighWeights == WeightsCap {
-		s.Weight = min(s.Weight, pool.MaxWeight)
-	}
-	s.Tags, s.Meta = safeTags(m.Tags), safeTags(i.Meta)
-	s.ServiceTags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return !safeText(tag) })
-	return s, nil
-}
-
-// Explain returns why a member or server gets requests or not, as a clause.
-func Explain(spec Spec, members []api.Member, name string) string {
-	res := Evaluate(spec, members)
-	for _, r := range res.Rejected {
-		if r.Member == name {
-			return "its data is invalid: " + r.Reason
-		}
-	}
-	if s, ok := res.Server(name); ok {
-		return s.explain()
-	}
-	i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == name })
-	if i < 0 {
-		return "the agent knows no member of this name"
-	}
-	m := members[i]
-	if m.Status != statusAlive {
-		return "the member is " + m.Status
-	}
-	if why := differing(spec.Tags, m.Tags); why != "" {
-		return why
-	}
-	if instances, _ := published(spec, m); len(instances) > 0 {
-		return "the service block requires " + spec.Filter.missing(instances[0]) + ", which its instance does not have"
-	}
-	return fmt.Sprintf("it has no service %s: define it on its agent, or set the tags role=%[1]s and port=N, or svc:%[1]s=N", cmp.Or(spec.Published, spec.Name))
-}
-
-// explain returns why the server gets requests or not, as a clause.
-func (s Server) explain() string {
-	output := ""
-	if s.Output != "" {
-		output = fmt.Sprintf(": %q", s.Output)
-	}
-	switch {
-	case s.Ask == instance.Maintained:
-		return "it is in maintenance" + output
-	case s.Ask == instance.Drains:
-		return "it drains, by an order or a tag on its host, or its weight is 0"
-	case s.Ask == instance.Critical:
-		return "its health check is critical" + output
-	case s.Status == service.Critical:
-		return "its health check is critical, but so are those of most servers, and the health checks of the load balancer decide" + output
-	case s.Status == service.Warning:
-		return "it is alive, and its health check reports a warning" + output
-	default:
-		return "the member is alive and offers the service"
-	}
 }

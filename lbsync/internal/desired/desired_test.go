@@ -169,7 +169,7 @@ func TestInstances(t *testing.T) {
 		{name: "statuses", a: "1:81=passing 2:82=warning 3:83=critical 4:84=maintenance 5:85", want: "a-1=10.0.0.1:81 a-2=10.0.0.1:82 a-3=10.0.0.1:83+drain a-4=10.0.0.1:84+drain a-5=10.0.0.1:85"},
 		{name: "half are critical", a: "web:81=critical", ab: "web:82", want: "a=10.0.0.1:81+drain a-b=10.0.0.2:82"},
 		{name: "most are critical", a: "1:81=critical 2:82=critical", ab: "1:81 web:82=maintenance", want: "a-1=10.0.0.1:81+drain a-2=10.0.0.1:82+drain a-b=10.0.0.2:82+drain a-b-1=10.0.0.2:81"},
-		{name: "more than half are critical", a: "1:81=critical 2:82=critical", ab: "web:82", want: "a-1=10.0.0.1:81 a-2=10.0.0.1:82 a-b=10.0.0.2:82"},
+		{name: "more than half are critical", a: "1:81=critical 2:82=critical", ab: "web:82", want: "a-1=10.0.0.1:81+drain a-2=10.0.0.1:82+drain a-b=10.0.0.2:82"},
 		{name: "by tag", spec: desired.Spec{Filter: desired.Filter{Tags: []string{"v2"}}}, a: "v1:81 v2:82", ab: "web:81", want: "a-v2=10.0.0.1:82"},
 		{name: "by meta", spec: desired.Spec{Filter: desired.Filter{Meta: map[string]string{"version": "81"}}}, a: "v1:81 v2:82", ab: "web:81", want: "a-b=10.0.0.2:81 a-v1=10.0.0.1:81"},
 		{name: "the name of another member", a: "b:81 web:82", ab: "web:81", want: "a=10.0.0.1:82 a-b=10.0.0.2:81", rejected: "a-b: another member or instance has the name"},
@@ -177,6 +177,8 @@ func TestInstances(t *testing.T) {
 		{name: "an invalid ID", a: "x;y:81 web:82", want: "a=10.0.0.1:82", rejected: "a-x;y: its name has \";\""},
 		{name: "a long ID", a: strings.Repeat("x", 127) + ":81", rejected: "xx: the limit is 128"},
 		{name: "high weights", a: "1:81*1000 2:82*100 3:83*1", want: "a-1=10.0.0.1:81/w256 a-2=10.0.0.1:82/w25 a-3=10.0.0.1:83/w1"},
+		{name: "a critical instance does not set the scale", a: "1:81*60000=critical 2:82*200 3:83", want: "a-1=10.0.0.1:81/w256+drain a-2=10.0.0.1:82/w200 a-3=10.0.0.1:83"},
+		{name: "the same port, one critical", a: "1:81=critical 2:81", want: "a-1=10.0.0.1:81+drain a-2=10.0.0.1:81"},
 		{name: "the same port", a: "1:81 2:81", want: "a-1=10.0.0.1:81", rejected: "a-2: member a-1 has the same address and port"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -237,7 +239,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("without the tag: got %q, want %q", got, want)
 	}
 	a.Registered = []service.Instance{web("web:81=critical")}
-	if got, want := desired.Explain(desired.Spec{Name: "web", Published: "web"}, []api.Member{a}, "a"), "so are those of most servers"; !strings.Contains(got, want) {
+	if got, want := desired.Explain(desired.Spec{Name: "web", Published: "web"}, []api.Member{a}, "a"), "its health check is critical"; !strings.Contains(got, want) {
 		t.Errorf("all are critical: got %q, want %q", got, want)
 	}
 }

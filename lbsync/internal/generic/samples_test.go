@@ -23,6 +23,7 @@ var pools = adapter.Pools{Services: adapter.Services{
 		{Name: "web-1", Addr: netip.MustParseAddr("10.0.0.1"), Port: 80, Weight: 100, State: pool.Active},
 		{Name: "web-2", Addr: netip.MustParseAddr("fd00::2"), Port: 81, Weight: 50, State: pool.Active},
 		{Name: "web-3", Addr: netip.MustParseAddr("10.0.0.3"), Port: 80, Weight: 100, State: pool.Draining},
+		{Name: "web-4", Addr: netip.MustParseAddr("10.0.0.4"), Port: 80, Weight: 100, State: pool.Active, Backup: true, Level: 1},
 	}},
 }}
 

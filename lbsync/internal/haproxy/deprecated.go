@@ -35,19 +35,19 @@ func (a *Adapter) resetManual(have plan.Actual) {
 		KeepWeight: slices.Contains(keep, config.KeepWeight), KeepState: slices.Contains(keep, config.KeepState),
 		Weights: map[cli.Ref]int{}, Parked: map[cli.Ref]bool{},
 	}
-	if len(keep) == 0 || a.learned.instance != "" {
+	if len(keep) == 0 {
 		return
 	}
 	text, _ := os.ReadFile(a.cfg.Files[0].Dest) // package apply reports errors
-	installed := serversIn(conf.Parse(string(text)))
+	installed, first := serversIn(conf.Parse(string(text))), a.learned.instance == ""
 	for backend, servers := range have {
 		for name, got := range servers {
 			ref := cli.Ref{Backend: backend, Server: name}
 			// The file is written first, so a server with its initial weight may still need the change.
-			if s, ok := installed[ref]; ok && got.Weight != got.Initial {
-				a.manual.Weights[ref] = s.Weight
-			} else if !ok {
+			if s, ok := installed[ref]; !ok || s.Disabled {
 				a.manual.Weights[ref], a.manual.Parked[ref] = got.Weight, got.InMaint()
+			} else if first && got.Weight != got.Initial {
+				a.manual.Weights[ref] = s.Weight
 			}
 		}
 	}

@@ -100,6 +100,9 @@ func writeServer(b *bytes.Buffer, be config.Backend, cookies bool, name string, 
 	if s.Backup {
 		b.WriteString(" backup")
 	}
+	if s.Critical { // with only weight 0, cookies and stick tables would still lead to it
+		b.WriteString(" disabled")
+	}
 }
 
 // DefaultCheck returns the command that checks a file together with the main configuration. The

@@ -27,6 +27,7 @@ const (
 	Drains     Ask = "drains"            // no new connections
 	Maintained Ask = "is in maintenance" // the same
 	Critical   Ask = "is critical"       // the same, because of the health checks of its agent
+	Flaps      Ask = "is flapping"       // the same, because steady instances are preferred
 	Withdrew   Ask = "withdrew"          // alive, but no longer offers the service, or with invalid data
 	Left       Ask = "left"              // left the cluster
 	Failed     Ask = "failed"            // failed according to gossip
@@ -39,8 +40,11 @@ func (a Ask) Dead() bool { return a == Failed || a == Vanished }
 // Announced reports whether the removal was announced, so that a wrong view of the members
 // cannot be the cause.
 func (a Ask) Announced() bool {
-	return a == Drains || a == Maintained || a == Critical || a == Left
+	return a == Drains || a == Flaps || a == Left || a.Unfit()
 }
+
+// Unfit reports whether the server must get no requests, even if it is the last one.
+func (a Ask) Unfit() bool { return a == Critical || a == Maintained }
 
 // Out is the state of an instance that no balancer has.
 const Out pool.State = ""
@@ -61,6 +65,8 @@ type Fact struct {
 	// Up and Down mean that some load balancer reports the server as healthy or unhealthy.
 	// HealthKnown means that some load balancer reports one of the two.
 	Up, Down, HealthKnown bool
+	// Disabled means that each load balancer that has the server drains it, or has it in maintenance.
+	Disabled bool
 	// Sessions is the number in all load balancers; -1 if some do not report it.
 	Sessions int
 }

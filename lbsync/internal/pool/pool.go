@@ -59,6 +59,9 @@ type Server struct {
 	// gets traffic at a time.
 	Level int   `json:"level,omitempty"`
 	State State `json:"state"`
+	// Critical means that it is Draining because a check fails. Even clients with a cookie must go
+	// to other servers.
+	Critical bool `json:"critical,omitempty"`
 	// DNSLabel is the DNS label of the member; empty if the server has another address.
 	DNSLabel string `json:"dns_label,omitempty"`
 	// Tags are those of the member; Meta and ServiceTags are those of the instance. They contain
@@ -89,7 +92,7 @@ func (s Server) Draining() bool { return s.State == Draining }
 func (s Server) Equal(o Server) bool {
 	return s.Name == o.Name && s.Member == o.Member && s.ID == o.ID && s.Slot == o.Slot && s.Addr == o.Addr && s.Port == o.Port &&
 		s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level && s.State == o.State && s.DNSLabel == o.DNSLabel &&
-		maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
+		s.Critical == o.Critical && maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
 }
 
 // Node is the member on the host of gossip-lbsync. The zero value means unknown. Its name and
@@ -121,9 +124,18 @@ type Service struct {
 // Hold reports whether removals are held.
 func (s Service) Hold() bool { return s.HoldReason != "" }
 
-// Ready returns the servers that get new connections.
+// Ready returns the servers that may get new connections, including backups.
 func (s Service) Ready() []Server {
 	return slices.DeleteFunc(slices.Clone(s.Servers), Server.Draining)
+}
+
+// Serving returns the ready servers of the best level, for formats without backups.
+func (s Service) Serving() []Server {
+	ready, best := s.Ready(), s.Levels()
+	for _, srv := range ready {
+		best = min(best, srv.Level)
+	}
+	return slices.DeleteFunc(ready, func(srv Server) bool { return srv.Level > best })
 }
 
 // Levels returns the number of levels, at least 1.

@@ -6,11 +6,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/decide"
-	"github.com/gossip/gossip/lbsync/internal/desired"
 )
 
 // preview logs what a pass would do, for the deprecated flag -dry-run.
@@ -57,15 +55,9 @@ func newDeprecatedMetrics(m *Metrics) deprecatedMetrics {
 func (l *Loop) countDeprecated(view client.View, statuses []decide.Status) {
 	m := l.metrics.deprecated
 	m.lastEvent.WithLabelValues().Set(float64(view.Updated.UnixMilli()) / 1000)
-	var flapping []api.Member // according to the agent
-	for i, steady := range view.Steady() {
-		if steady.Status != view.Members[i].Status {
-			flapping = append(flapping, view.Members[i])
-		}
-	}
 	for i, s := range l.cfg.Services {
 		m.drains.WithLabelValues(s.Name).Add(float64(statuses[i].DrainTimeouts))
-		m.suppressed.WithLabelValues(s.Name).Set(float64(l.decider.Suppressed(s.Name) + len(desired.Evaluate(s.Spec, flapping).Servers)))
+		m.suppressed.WithLabelValues(s.Name).Set(float64(l.decider.Suppressed(s.Name)))
 	}
 }
 

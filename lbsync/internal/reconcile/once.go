@@ -122,6 +122,7 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	if err != nil {
 		return Report{}, err
 	}
+	l.resolveHosts(ctx, view)
 	l.readEntries(ctx)
 	l.read(ctx)
 	l.mu.Lock()

@@ -67,7 +67,7 @@ func emptyOf(o desiredState, cfg config.Target, services []config.Service) strin
 	}
 	var clauses []string
 	for _, s := range services {
-		if e, ok := o.sets[s.Name]; ok && !s.Guard.AllowEmpty && len(e.set.Servers) == 0 {
+		if e, ok := o.sets[s.Name]; ok && !s.Guard.AllowEmpty && (len(e.set.Servers) == 0 || cfg.Nginx != nil && len(e.set.Ready()) == 0) {
 			clauses = append(clauses, noServers(s.Name))
 		}
 	}

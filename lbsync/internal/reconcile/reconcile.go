@@ -7,11 +7,13 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -68,6 +70,7 @@ type Loop struct {
 	cfg     *config.Config
 	source  Source
 	entries *source.Entries
+	hosts   *source.Hosts
 	store   *record.Store
 	workers []*worker
 	log     *slog.Logger
@@ -109,7 +112,9 @@ func New(o Options) (*Loop, error) {
 		return nil, err
 	}
 	initial := map[string]decide.Initial{}
+	var published []string
 	for _, s := range l.cfg.Services {
+		published = append(published, cmp.Or(s.Spec.Published, s.Name))
 		var in decide.Initial
 		var err error
 		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
@@ -133,6 +138,7 @@ func New(o Options) (*Loop, error) {
 		l.workers = append(l.workers, l.newWorker(t))
 	}
 	l.entries = source.NewEntries(prefixes)
+	l.hosts = source.NewHosts(published, net.DefaultResolver.LookupNetIP)
 	l.decider = decide.New(l.cfg.Services, initial)
 	return l, nil
 }
@@ -151,12 +157,17 @@ func (l *Loop) Run(ctx context.Context) {
 		workers.Go(func() { w.follow(ctx) })
 	}
 	workers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
+	workers.Go(func() { l.hosts.Run(ctx, l.wake) })
 	defer l.flush()
 	defer workers.Wait()
 
 	var changes changeLog
+	var first sync.Once
 	for {
 		view, changed := l.source.Watch()
+		if !view.Updated.IsZero() {
+			first.Do(func() { l.resolveHosts(ctx, view) })
+		}
 		_, entriesChanged := l.entries.Watch()
 		changes.agent(l.log, view)
 		again := l.step(view, &changes)
@@ -180,6 +191,13 @@ func (l *Loop) Run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// resolveHosts waits for the addresses of host names. Without them, the first decision would remove
+// their servers.
+func (l *Loop) resolveHosts(ctx context.Context, view client.View) {
+	l.hosts.Complete(view.Members)
+	l.hosts.Resolve(ctx, l.wake)
 }
 
 // step makes one decision. It returns when to decide again without an event; zero means at the
@@ -227,7 +245,7 @@ func (l *Loop) updateNode(view client.View) {
 }
 
 // decide makes a decision with the view, the orders of operators and the state of the load balancers.
-// Flapping members count as failed. With immediately, it does not wait for more changes. It returns
+// With immediately, it does not wait for more changes. It returns
 // when a decision can change without an event. The caller holds mu.
 func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) ([]decide.Status, time.Time) {
 	now := time.Now()
@@ -243,7 +261,7 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	l.updateEntries(distrust)
 	overrides, ends := l.overrides.Services(now)
 	statuses, again := l.decider.Step(now, decide.View{
-		Members: view.Steady(), Distrust: distrust, Until: until, Overrides: overrides, Facts: l.shared.facts(l.cfg),
+		Members: l.hosts.Complete(view.Members), Distrust: distrust, Until: until, Overrides: overrides, Facts: l.shared.facts(l.cfg),
 	}, immediately)
 	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
 }

@@ -196,6 +196,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 
 // merge adds the report of one load balancer about a server.
 func merge(f instance.Fact, srv adapter.ActualServer) instance.Fact {
+	f.Disabled = (f.Disabled || !f.Present) && (srv.Out || srv.Draining)
 	f.Present = true
 	f.Up = f.Up || srv.Health == adapter.Up
 	f.Down = f.Down || srv.Health == adapter.Down

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/apply"
@@ -174,6 +175,11 @@ func (l *Loop) Why(service, member string) (decide.Why, error) {
 	w, ok := l.decider.Why(service, member)
 	if !ok {
 		return w, fmt.Errorf("unknown service %q", service)
+	}
+	for _, t := range l.workers {
+		if s := t.snapshot(); s.State != InSync && s.State != Outage && s.State != Waiting && slices.Contains(t.Config().Services, service) {
+			w.Rule += fmt.Sprintf("; this may not apply to target %s (%s)", s.Target, s.State)
+		}
 	}
 	return w, nil
 }

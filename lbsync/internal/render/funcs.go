@@ -46,8 +46,10 @@ var servers = template.FuncMap{
 		}
 		return s, nil
 	},
-	// ready SERVICE: the servers that get new connections.
+	// ready SERVICE: the servers that may get new connections, including backups.
 	"ready": pool.Service.Ready,
+	// serving SERVICE: the same, but backups only if there are no better servers.
+	"serving": pool.Service.Serving,
 	// tag SERVER KEY DEFAULT: the value in the meta of the instance or a tag of the member. Unsafe values
 	// were removed.
 	"tag": tag,

@@ -36,9 +36,9 @@ func clientConfig(cfg config.Source) client.Config {
 // until is when this ends without an event, or zero.
 //
 // The view is not trusted without a connection to the agent; for settle after connecting,
-// because the agent may have just started; if the agent reports that it is isolated or has not
-// joined; and if so many members failed at the same time that the agent is probably isolated,
-// which a Serf agent does not report.
+// because the agent may have just started; and if the agent reports that it has not joined, or is
+// isolated and has not ended its own hold. A Serf agent reports neither. It counts as isolated if most
+// members failed at the same time.
 func Trust(view client.View, failures Failures, settle time.Duration, now time.Time) (why string, until time.Time) {
 	if !view.Connected {
 		if view.Err != nil {
@@ -49,8 +49,11 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	if until := view.Since.Add(settle); now.Before(until) {
 		return fmt.Sprintf("the list of members may be incomplete for %v after connecting", settle), until
 	}
-	if why := view.Confidence.Distrust(); why != "" {
-		return why, time.Time{}
+	if c := view.Confidence; c != nil {
+		if c.Synced && failures.holdEnded(view) {
+			return "", time.Time{}
+		}
+		return c.Distrust(), time.Time{}
 	}
 	if n := failures.together(); n > 0 {
 		return fmt.Sprintf("%d members failed at the same time and %d are alive, so the agent may be isolated", n, alive(view)), time.Time{}
@@ -70,6 +73,8 @@ type Failure struct {
 	Since time.Time `json:"since,omitzero"` // zero if it failed before the first view
 	// Together means that it failed with so many others that the agent may be isolated.
 	Together bool `json:"together,omitempty"`
+	// Held means that the agent has held it during its present isolation.
+	Held bool `json:"held,omitempty"`
 }
 
 // Update returns the failures in a newer view. Members that failed one after another do not
@@ -91,6 +96,7 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		case f != nil:
 			failure.Since = now
 		}
+		failure.Held = (failure.Held || m.Held) && view.Confidence != nil && view.Confidence.Isolated
 		next[m.Name] = failure
 	}
 	counts := func(f Failure) bool { return f.Together || now.Sub(f.Since) < Burst }
@@ -106,6 +112,18 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		next[name] = failure
 	}
 	return next
+}
+
+// holdEnded reports whether the agent has held members, and holds none any more. Earlier versions of
+// the agent do not report their holds.
+func (f Failures) holdEnded(view client.View) (ended bool) {
+	for _, m := range view.Members {
+		if m.Held {
+			return false
+		}
+		ended = ended || f[m.Name].Held
+	}
+	return ended
 }
 
 func (f Failures) together() (n int) {

@@ -182,6 +182,8 @@ func (m *maker) backend(b Backend, have map[string]Server) {
 			if !ok {
 				m.reload("%s is no plain address", ref)
 			}
+		case want.Disabled && want.Weight == 0 && ok && got.Addr == want.Addr: // critical; sessions may finish
+			m.park(ref, got)
 		case !ok:
 			m.add(b, ref, want)
 		case got.ID != want.ID && want.ID != 0:

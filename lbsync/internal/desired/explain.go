@@ -1,0 +1,58 @@
+package desired
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Explain returns why a member or server gets requests or not, as a clause.
+func Explain(spec Spec, members []api.Member, name string) string {
+	res := Evaluate(spec, members)
+	for _, r := range res.Rejected {
+		if r.Member == name {
+			return "its data is invalid: " + r.Reason
+		}
+	}
+	if s, ok := res.Server(name); ok {
+		return s.explain()
+	}
+	i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == name })
+	if i < 0 {
+		return "the agent knows no member of this name"
+	}
+	m := members[i]
+	if m.Status != api.StatusAlive {
+		return "the member is " + m.Status
+	}
+	if why := differing(spec.Tags, m.Tags); why != "" {
+		return why
+	}
+	if instances, _ := published(spec, m); len(instances) > 0 {
+		return "the service block requires " + spec.Filter.selector().Missing(m.Node(), instances[0]) + ", which its instance does not have"
+	}
+	return fmt.Sprintf("it has no service %s: define it on its agent, or set the tags role=%[1]s and port=N, or svc:%[1]s=N", cmp.Or(spec.Published, spec.Name))
+}
+
+// explain returns why the server gets requests or not, as a clause.
+func (s Server) explain() string {
+	output := ""
+	if s.decision.Instance.Output != "" {
+		output = fmt.Sprintf(": %q", s.decision.Instance.Output)
+	}
+	switch d := s.decision; {
+	case d.State == service.StateDraining:
+		return "it drains, by an order or a tag on its host, or its weight is 0"
+	case d.State == service.StateCritical && d.Traffic == service.TrafficNone:
+		return "its health check is critical" + output
+	case d.State == service.StateWarning && d.Traffic == service.TrafficActive:
+		return "it is alive, and its health check reports a warning" + output
+	case d.State == service.StateServing && d.Traffic == service.TrafficActive:
+		return "the member is alive and offers the service"
+	default:
+		return d.Reason + output
+	}
+}

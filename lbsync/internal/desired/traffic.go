@@ -1,0 +1,119 @@
+package desired
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/instance"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+// This file expresses the result of service.Select in the terms of load balancers.
+
+func (r *Result) selectTraffic(spec Spec) {
+	candidates := make([]service.Candidate, len(r.Servers))
+	for i, s := range r.Servers {
+		candidates[i] = s.decision.Candidate
+	}
+	for i, d := range service.Select(candidates) {
+		s := &r.Servers[i]
+		switch s.decision = d; {
+		case s.Selected() && d.Node.Status == api.StatusAlive:
+			s.Ask = instance.Wants
+		case s.Selected(): // held by the agent; the guards hold it, too, until an operator decides
+			s.Ask = instance.Failed
+		case d.State == service.StateFlapping:
+			r.Damped++
+			if s.Ask = instance.Flaps; spec.Ring {
+				s.Ask = instance.Failed // it keeps its keys for failed_grace
+			}
+		default:
+			s.Ask = cmp.Or(unfit(d.Instance), instance.Drains)
+		}
+	}
+}
+
+// unfit returns Critical, Maintained or "". It ignores a drain and the status of the member,
+// because guards may delay these, but never the result of a check.
+func unfit(i service.Instance) instance.Ask {
+	switch state, _ := service.Classify(service.Node{Status: api.StatusAlive}, service.Instance{Status: i.Status, Weight: 1}); state {
+	case service.StateCritical:
+		return instance.Critical
+	case service.StateMaintenance:
+		return instance.Maintained
+	}
+	return ""
+}
+
+// rejectDuplicates leaves one server that wants traffic for each address and port: the first of the
+// best priority.
+func (r *Result) rejectDuplicates() {
+	slices.SortStableFunc(r.Servers, func(a, b Server) int { return cmp.Compare(a.priority(), b.priority()) })
+	owners := map[netip.AddrPort]string{}
+	kept := r.Servers[:0]
+	for _, s := range r.Servers {
+		if at := netip.AddrPortFrom(s.Addr, s.Port); s.Ask == instance.Wants {
+			if other, taken := owners[at]; taken {
+				r.Rejected = append(r.Rejected, Reason{s.Name, fmt.Sprintf("member %s has the same address and port %s", other, at)})
+				continue
+			}
+			owners[at] = s.Name
+		}
+		kept = append(kept, s)
+	}
+	r.Servers = kept
+}
+
+func (s Server) priority() uint16 { return s.decision.Instance.Priority }
+
+// setLevels numbers the priorities in use.
+func (r *Result) setLevels() {
+	var levels []uint16
+	for _, s := range r.Servers {
+		if s.Selected() {
+			levels = append(levels, s.priority())
+		}
+	}
+	slices.Sort(levels)
+	levels = slices.Compact(levels)
+	for i := range r.Servers {
+		if s := &r.Servers[i]; s.Selected() {
+			s.Level = slices.Index(levels, s.priority())
+			s.Backup = s.Level > 0
+		}
+	}
+}
+
+// setWeights fits the shares into the range of load balancers. The servers that share the traffic
+// are reduced by the same factor: those of one priority, or all of a ring.
+func (r *Result) setWeights(spec Spec) {
+	group := Server.priority
+	if spec.Ring {
+		group = func(Server) uint16 { return 0 }
+	}
+	top := map[uint16]uint32{}
+	for _, s := range r.Servers {
+		if s.Selected() || spec.Ring {
+			top[group(s)] = max(top[group(s)], s.share(spec))
+		}
+	}
+	for i, s := range r.Servers {
+		weight := s.share(spec) * pool.MaxWeight / max(top[group(s)], pool.MaxWeight)
+		r.Servers[i].Weight = uint16(min(max(weight, 1), pool.MaxWeight))
+	}
+}
+
+func (s Server) share(spec Spec) uint32 {
+	switch i := s.decision.Instance; {
+	case spec.HighWeights == WeightsCap:
+		return min(i.Share(), pool.MaxWeight)
+	case spec.HighWeights == "" && spec.Ring: // earlier agents publish only this; keys must not move
+		return uint32(i.Weight)
+	default:
+		return i.Share()
+	}
+}

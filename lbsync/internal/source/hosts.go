@@ -1,0 +1,116 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const (
+	resolveInterval = 10 * time.Second
+	resolveTimeout  = 5 * time.Second
+	maxLookups      = 16 // at the same time
+)
+
+// Lookup returns the addresses of a host, as net.Resolver.LookupNetIP does.
+type Lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+
+// Hosts resolves the host names of instances that come without addresses, as from earlier versions
+// of the agent. Complete does not wait for lookups.
+type Hosts struct {
+	services []string
+	lookup   Lookup
+	added    chan struct{} // capacity 1
+
+	mu    sync.Mutex
+	addrs map[string][]string // of the names in use
+}
+
+// NewHosts returns a resolver for the instances of these services.
+func NewHosts(services []string, lookup Lookup) *Hosts {
+	return &Hosts{services: services, lookup: lookup, added: make(chan struct{}, 1)}
+}
+
+// Complete returns the members with the known addresses, and notes which names to resolve.
+func (h *Hosts) Complete(members []api.Member) []api.Member {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	used := map[string][]string{}
+	for n, m := range members {
+		for k, i := range m.Registered {
+			if i.Address == "" || len(i.Resolved) > 0 || !slices.Contains(h.services, i.Name) || net.ParseIP(i.Address) != nil {
+				continue
+			}
+			if len(used) == 0 {
+				members = slices.Clone(members)
+			}
+			addrs, known := h.addrs[i.Address]
+			if used[i.Address] = addrs; !known && len(h.added) == 0 {
+				h.added <- struct{}{} // mu excludes other senders
+			}
+			members[n].Registered = slices.Clone(members[n].Registered)
+			members[n].Registered[k].Resolved = addrs
+		}
+	}
+	h.addrs = used
+	return members
+}
+
+// Run resolves the names until ctx ends. It calls changed if a name has other addresses.
+func (h *Hosts) Run(ctx context.Context, changed func()) {
+	for {
+		select {
+		case <-h.added:
+		case <-time.After(resolveInterval):
+		case <-ctx.Done():
+			return
+		}
+		h.Resolve(ctx, changed)
+	}
+}
+
+// Resolve resolves each name once.
+func (h *Hosts) Resolve(ctx context.Context, changed func()) {
+	h.mu.Lock()
+	names := slices.Collect(maps.Keys(h.addrs))
+	h.mu.Unlock()
+	var running sync.WaitGroup
+	slots := make(chan struct{}, maxLookups)
+	for _, name := range names {
+		slots <- struct{}{}
+		running.Go(func() {
+			if h.resolve(ctx, name) {
+				changed()
+			}
+			<-slots
+		})
+	}
+	running.Wait()
+}
+
+// resolve reports whether the addresses have changed. If the resolver fails, the last ones stay.
+func (h *Hosts) resolve(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	found, err := h.lookup(ctx, "ip", name)
+	if missing := (*net.DNSError)(nil); err != nil && (!errors.As(err, &missing) || !missing.IsNotFound) {
+		return false
+	}
+	slices.SortFunc(found, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) })
+	var addrs []string
+	for _, a := range found {
+		addrs = append(addrs, a.Unmap().String())
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	changed := !slices.Equal(h.addrs[name], addrs)
+	h.addrs[name] = addrs
+	return changed
+}
