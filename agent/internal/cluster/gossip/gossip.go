@@ -234,6 +234,9 @@ func (g *Gossip) Listen() (err error) {
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	g.listening.Store(true)
+	if g.piggyback.fanout > 0 { // not with Serf's timing
+		g.pauses.verifyBy(g.verifyFailure)
+	}
 	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })

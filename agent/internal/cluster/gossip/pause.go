@@ -22,7 +22,8 @@ const pauseExchanges = 2
 // Other members ignore these failures, because they know a newer incarnation.
 //
 // So failures that this agent declares in the first probe interval after a pause are held back, for at
-// most a probe interval and a probe timeout. Safe for concurrent use.
+// most a probe interval and a probe timeout. For failures that others report, see verify.go. Safe for
+// concurrent use.
 type pauseFilter struct {
 	ml     *memberlist.Config // for the timing
 	peers  *peerList
@@ -34,13 +35,14 @@ type pauseFilter struct {
 	last    time.Time       // of the last call of tick
 	resumed time.Time       // end of the last pause
 	own     map[string]bool // failures that this agent has just declared
-	held    map[string]state.Node
+	held    map[string]*state.Node
+	verify  func(n state.Node, done func()) // for failures that others report; nil: accept them
 }
 
 func newPauseFilter(ml *memberlist.Config, peers *peerList, post func(...state.Input), report func(member, text string)) *pauseFilter {
 	return &pauseFilter{
 		ml: ml, peers: peers, post: post, report: report,
-		wake: make(chan struct{}, 1), own: map[string]bool{}, held: map[string]state.Node{},
+		wake: make(chan struct{}, 1), own: map[string]bool{}, held: map[string]*state.Node{},
 	}
 }
 
@@ -83,14 +85,36 @@ func (f *pauseFilter) leave(n state.Node) {
 	defer f.mu.Unlock()
 	own := f.own[n.Name]
 	delete(f.own, n.Name)
+	if !own && f.verify != nil && n.Name != f.ml.Name {
+		f.held[n.Name] = &n
+		f.verify(n, func() { f.confirm(&n) })
+		return
+	}
 	if !own || f.last.Sub(f.resumed) >= f.ml.ProbeInterval {
 		f.post(state.NodeLeave{Node: n})
 		return
 	}
-	f.held[n.Name] = n
+	f.held[n.Name] = &n
 	select {
 	case f.wake <- struct{}{}:
 	default:
+	}
+}
+
+// verifyBy holds back the failures that other members report, until verify calls done.
+func (f *pauseFilter) verifyBy(verify func(n state.Node, done func())) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.verify = verify
+}
+
+// confirm reports a held failure, unless it has been refuted.
+func (f *pauseFilter) confirm(n *state.Node) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.held[n.Name] == n {
+		delete(f.held, n.Name)
+		f.post(state.NodeLeave{Node: *n})
 	}
 }
 
@@ -104,10 +128,10 @@ func (f *pauseFilter) join(n state.Node) {
 	case !held:
 		f.post(state.NodeJoin{Node: n})
 	case n.Addr != old.Addr || n.Port != old.Port:
-		f.post(state.NodeLeave{Node: old}, state.NodeJoin{Node: n})
+		f.post(state.NodeLeave{Node: *old}, state.NodeJoin{Node: n})
 	default:
-		f.report(n.Name, "not marked as failed: the member is alive, and the observer was paused")
-		if !reflect.DeepEqual(n, old) {
+		f.report(n.Name, "not marked as failed: the member is alive, and its observer was paused or could not reach it")
+		if !reflect.DeepEqual(n, *old) {
 			f.post(state.NodeUpdate{Node: n})
 		}
 	}
@@ -146,7 +170,7 @@ func (f *pauseFilter) release() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, n := range f.held {
-		f.post(state.NodeLeave{Node: n})
+		f.post(state.NodeLeave{Node: *n})
 	}
 	clear(f.held)
 	select {
