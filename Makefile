@@ -3,6 +3,7 @@
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT   ?= $(shell git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 FUZZTIME ?= 10s
+SOAKTIME ?= 10m
 BENCH    ?= .
 N        ?= 10,30,100,300,1000
 
@@ -68,6 +69,10 @@ bench-lbsync:
 simulate: ## Measure simulated clusters with the timing of Serf and of gossip (N=10000 or N=10,100,1000)
 	$(GOBUILD) -o bin/.simulate ./agent/internal/simulation/cmd/simulate
 	bin/.simulate -n $(N) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+.PHONY: soak
+soak: ## Test docs/guarantees.md with new random faults for SOAKTIME (10m; SEED=4711 sets the first seed)
+	go -C agent/internal/simulation/promises test -trimpath -timeout 0 -run Soak -soak $(SOAKTIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (10s)

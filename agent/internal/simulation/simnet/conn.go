@@ -5,11 +5,14 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 )
 
 // window is how much data of a connection is in transit, in each direction.
 const window = 64 << 10
+
+var windows = sync.Pool{New: func() any { return new([window]byte) }}
 
 // conn is one end of a connection. The other end of its pipe belongs to the network, which carries the
 // data to the peer.
@@ -21,7 +24,9 @@ type conn struct {
 
 // carry passes on what one end writes, until it closes. Data in transit still arrives.
 func (n *Network) carry(from, to netip.AddrPort, in, out net.Conn) {
-	buf := make([]byte, window)
+	array := windows.Get().(*[window]byte)
+	defer windows.Put(array)
+	buf := array[:]
 	for {
 		k, err := in.Read(buf)
 		if err != nil {

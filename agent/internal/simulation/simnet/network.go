@@ -43,6 +43,8 @@ type Network struct {
 	endpoints map[netip.AddrPort]*Endpoint
 	group     func(netip.AddrPort) int
 	rejects   func(network string, from, to netip.AddrPort) bool
+	drops     func(from, to netip.AddrPort) bool
+	delayAt   map[netip.AddrPort]time.Duration
 	loss      float64
 	lossAt    map[netip.AddrPort]float64
 	duplicate float64
@@ -64,6 +66,8 @@ func New(opts Options) *Network {
 		endpoints: map[netip.AddrPort]*Endpoint{},
 		group:     func(netip.AddrPort) int { return 0 },
 		rejects:   func(string, netip.AddrPort, netip.AddrPort) bool { return false },
+		drops:     func(_, _ netip.AddrPort) bool { return false },
+		delayAt:   map[netip.AddrPort]time.Duration{},
 		lossAt:    map[netip.AddrPort]float64{},
 		frozen:    map[netip.AddrPort]*freeze{},
 	}
@@ -88,6 +92,20 @@ func (n *Network) Reject(rejects func(network string, from, to netip.AddrPort) b
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.rejects = rejects
+}
+
+// Drop sets a firewall that discards packets and data of connections, also in one direction only.
+func (n *Network) Drop(drops func(from, to netip.AddrPort) bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.drops = drops
+}
+
+// DelayAt adds latency to one address, in both directions. A connection carries 64 KiB in this time.
+func (n *Network) DelayAt(addr netip.AddrPort, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.delayAt[addr] = d
 }
 
 // Loss sets the share of packets that are lost everywhere. Data of connections arrives later
@@ -148,8 +166,10 @@ func (n *Network) unlessFrozen(addr netip.AddrPort, f func()) {
 	n.mu.Unlock()
 }
 
-// connected reports whether two addresses can exchange packets. The caller holds the lock.
-func (n *Network) connected(a, b netip.AddrPort) bool { return n.group(a) == n.group(b) }
+// connected reports whether packets from a reach b. The caller holds the lock.
+func (n *Network) connected(a, b netip.AddrPort) bool {
+	return n.group(a) == n.group(b) && !n.drops(a, b)
+}
 
 // lucky reports whether a packet arrives. The caller holds the lock.
 func (n *Network) lucky(a, b netip.AddrPort) bool {
@@ -158,11 +178,12 @@ func (n *Network) lucky(a, b netip.AddrPort) bool {
 }
 
 // delay returns the latency of a packet. The caller holds the lock.
-func (n *Network) delay() time.Duration {
+func (n *Network) delay(a, b netip.AddrPort) time.Duration {
+	d := n.opts.Delay + max(n.delayAt[a], n.delayAt[b])
 	if n.opts.Jitter <= 0 {
-		return n.opts.Delay
+		return d
 	}
-	return n.opts.Delay + time.Duration(n.rand.Int64N(int64(n.opts.Jitter)))
+	return d + time.Duration(n.rand.Int64N(int64(n.opts.Jitter)))
 }
 
 // segment returns the latency of a part of a connection's data, including retransmissions and
@@ -173,7 +194,7 @@ func (n *Network) segment(a, b netip.AddrPort) (time.Duration, bool) {
 	if !n.connected(a, b) {
 		return 0, false
 	}
-	d := n.delay()
+	d := n.delay(a, b)
 	for again := rto; !n.lucky(a, b) && again < time.Minute; again *= 2 {
 		d += again
 	}
@@ -204,9 +225,9 @@ func (n *Network) send(from, to netip.AddrPort, packet []byte) {
 		arrive := func() { n.unlessFrozen(to, func() { n.deliver(from, to, packet) }) }
 		if n.duplicate > 0 && n.rand.Float64() < n.duplicate {
 			n.counters.Duplicated++
-			time.AfterFunc(n.delay(), arrive)
+			time.AfterFunc(n.delay(from, to), arrive)
 		}
-		time.AfterFunc(n.delay(), arrive)
+		time.AfterFunc(n.delay(from, to), arrive)
 	})
 }
 

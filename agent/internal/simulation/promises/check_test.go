@@ -1,0 +1,135 @@
+package promises
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// violation is a broken promise. Violations of one kind count as the same while a scenario shrinks.
+type violation struct{ kind, detail string }
+
+// verdict collects the violations in one reading of the observer o.
+type verdict struct {
+	*model
+	o     *member
+	ready bool
+	found []violation
+}
+
+func (v *verdict) add(kind, format string, args ...any) {
+	v.found = append(v.found, violation{kind, hostName(v.o.index) + " " + fmt.Sprintf(format, args...)})
+}
+
+// check compares a reading with the model.
+func (m *model) check(o *member, r reading) []violation {
+	v := verdict{model: m, o: o, ready: r.ready}
+	if r.ready && m.isolated(o) {
+		v.add("ready while isolated", "reports that it is ready")
+	}
+	if !r.ready && m.healthy() {
+		v.add("not ready without a fault", "reports that it is not ready")
+	}
+	for _, a := range r.answers {
+		if a.failed {
+			if r.ready {
+				v.add("ready, but no answer", "is ready, but has %v", a)
+			}
+			continue
+		}
+		v.checkAgreement(a, r.answers)
+		if a.reader != readerA { // it has no ports; the agreement covers it
+			v.checkListed(a)
+			v.checkMissing(a)
+		}
+	}
+	return v.found
+}
+
+// checkAgreement compares an answer with that of HTTP, which has both ports and addresses.
+func (v *verdict) checkAgreement(a answer, all []answer) {
+	for _, b := range all {
+		if b.reader != readerHTTP || b.service != a.service || b.failed || a.reader == readerCatalog {
+			continue
+		}
+		if a.reader == readerA && !slices.Equal(a.addrs, b.addrs) || a.reader != readerA && !slices.Equal(a.ports, b.ports) {
+			v.add("readers: "+a.reader+" differs from HTTP", "has %v, but %v", a, b)
+		}
+	}
+}
+
+func (f *facts) shownBy(a answer) history {
+	if a.reader == readerCatalog {
+		return f.exists
+	}
+	return f.qualifies
+}
+
+// checkListed finds each wrong "yes".
+func (v *verdict) checkListed(a answer) {
+	for _, p := range a.ports {
+		h := v.members[p.host()]
+		f := h.facts[p]
+		switch {
+		case f == nil || slots[p.slot()].service != a.service || f.shownBy(a).since(time.Time{}) == no:
+			v.add("wrong yes: never qualified", "lists %v: %v", p, a)
+		case !v.ready && !passed(v.o.changed.Add(slowBound)) && v.o.starts > 1 && h != v.o: // from its saved store
+		case f.shownBy(a).since(v.o.links[h.index].horizon) == no:
+			v.add(v.promise("wrong yes:", h)+" outdated", "lists %v: %v", p, a)
+		case a.reader == readerCatalog:
+		case v.ready && v.alive(v.o, h) == no:
+			v.add("wrong yes: unreachable member", "lists %v: %v", p, a)
+		case !isPrimary(p) && slices.ContainsFunc(a.ports, isPrimary):
+			v.add("wrong yes: needless backup", "lists %v: %v", p, a)
+		}
+	}
+}
+
+func isPrimary(p port) bool { return p.version() != backupVersion }
+
+// checkMissing finds each wrong "no".
+func (v *verdict) checkMissing(a answer) {
+	passing := 0
+	for _, h := range v.members {
+		if len(h.facts) == 0 || v.alive(v.o, h) != yes && !v.isolated(v.o) {
+			continue
+		}
+		for p, f := range h.facts {
+			if slots[p.slot()].service != a.service || f.shownBy(a).since(v.o.links[h.index].horizon) != yes {
+				continue
+			}
+			if isPrimary(p) {
+				passing++
+			}
+			excused := h.returns+v.o.links[h.index].breaks >= flapReturns || !isPrimary(p) && slices.ContainsFunc(a.ports, isPrimary)
+			if !slices.Contains(a.ports, p) && (!excused || a.reader == readerCatalog) {
+				v.add(v.promise("wrong no:", h)+" missing", "lacks %v: %v", p, a)
+				return
+			}
+		}
+	}
+	if 2*len(a.ports) < passing {
+		v.add("wrong no: damped below half", "has %v, but %d instances pass", a, passing)
+	}
+}
+
+// promise names the promise that a wrong answer about h breaks.
+func (v *verdict) promise(general string, h *member) string {
+	switch {
+	case h == v.o && h.starts > 1:
+		return "lost change after a restart:"
+	case h == v.o:
+		return general + " own instance:"
+	case !passed(v.o.settled):
+		return general + " during a join:"
+	case v.affected(v.o):
+		return general + " with " + v.fault.verb + ":"
+	case h.starts == 1 && v.o.starts == 1 && !v.healthy():
+		return "bystander:"
+	}
+	return general
+}
+
+func (p port) String() string {
+	return fmt.Sprintf("%s/%s/v%d", hostName(p.host()), slots[p.slot()].id, p.version())
+}

@@ -1,0 +1,210 @@
+package promises
+
+import (
+	"cmp"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent"
+)
+
+// machine is a simulated host.
+type machine struct {
+	*member
+	settings agent.Config
+	addr     netip.AddrPort
+	clock    time.Duration
+	seed     bool     // it is in retry_join of the others
+	silent   bool     // it has no power
+	process  *process // nil: no agent runs
+	serf     *memberlist.Memberlist
+}
+
+func address(n int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}), 7946)
+}
+
+// create prepares all hosts, and starts the first ones.
+func (w *world) create(s step) {
+	cfg := agent.DefaultConfig()
+	cfg.LogLevel, cfg.RPCAddr, cfg.HTTPAddr, cfg.DNSAddr = "ERR", rpcAddr, httpAddr, dnsAddr
+	cfg.RetryInterval, cfg.ReconnectInterval, cfg.HealInterval = 2*time.Second, 2*time.Second, 5*time.Second
+	cfg.ReconnectTimeout = cmp.Or(s.duration("reconnect_timeout"), cfg.ReconnectTimeout)
+	cfg.TombstoneTimeout, w.model.retention = cfg.ReconnectTimeout, cfg.ReconnectTimeout
+	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
+	cfg.EnableCompression = false // it would take a large part of the time
+	for h := range w.machines {
+		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))
+		w.machines[h] = &machine{member: w.model.members[h], settings: cfg, addr: address(h + 1), seed: h < s.number("size")}
+	}
+	for _, m := range w.machines[:s.number("size")] {
+		w.start(m, step{})
+	}
+}
+
+func (w *world) start(m *machine, s step) {
+	if m.process != nil {
+		return
+	}
+	m.stopSerf()
+	before := m.addr
+	if n := s.number("addr"); n > 0 {
+		m.addr = address(n)
+	}
+	for w.inUse(m.addr) {
+		m.addr = netip.AddrPortFrom(m.addr.Addr().Next(), m.addr.Port())
+	}
+	if s.has("wiped") {
+		w.ok(os.RemoveAll(m.settings.DataDir))
+	}
+	m.seed, m.silent, m.clock = true, false, cmp.Or(s.duration("clock"), m.clock)
+	m.settings.KVLimit = cmp.Or(s.number("kv_limit"), m.settings.KVLimit)
+	m.settings.Bind, m.settings.RetryJoin = m.addr.String(), nil
+	for _, other := range w.machines {
+		if other.addr == m.addr {
+			other.silent = false
+		} else if other.seed {
+			m.settings.RetryJoin = append(m.settings.RetryJoin, other.addr.String())
+		}
+	}
+	w.model.started(m.member, s.has("wiped"), m.addr != before)
+	w.wire()
+	m.process = w.launch(&m.settings, m.clock)
+}
+
+func (w *world) inUse(addr netip.AddrPort) bool {
+	return slices.ContainsFunc(w.machines[:], func(m *machine) bool { return m.addr == addr && (m.process != nil || m.serf != nil) })
+}
+
+// startSerf runs a member with the versions and timing of Serf, and without tags. For the model, the
+// agent stays stopped: its instances must get no traffic.
+func (w *world) startSerf(m *machine, _ step) {
+	if m.starts == 0 || w.inUse(m.addr) {
+		return
+	}
+	m.silent = false
+	w.model.stopped(m.member)
+	w.wire()
+	cfg := memberlist.DefaultLANConfig()
+	cfg.Name, cfg.Transport, cfg.LogOutput, cfg.EnableCompression = m.settings.NodeName, must(w.net.Listen(m.addr)), io.Discard, false
+	cfg.DelegateProtocolMin, cfg.DelegateProtocolMax, cfg.DelegateProtocolVersion = 2, 5, 5
+	list, seeds := must(memberlist.Create(cfg)), m.settings.RetryJoin
+	m.serf = list
+	go func() { _, _ = list.Join(seeds) }()
+}
+
+func (m *machine) stopSerf() {
+	if m.serf != nil {
+		m.serf.Shutdown()
+		m.serf = nil
+	}
+}
+
+func (w *world) stop(m *machine, s step) {
+	p, dir := m.process, m.settings.DataDir
+	if p == nil {
+		return
+	}
+	w.observe()
+	m.process, m.silent = nil, s.verb == "poweroff"
+	w.model.stopped(m.member)
+	w.wire()
+	crash := (s.verb == "kill" || s.verb == "poweroff") && !m.diskFull
+	if crash { // what the agent writes from now on is lost
+		w.ok(os.CopyFS(dir+".crash", os.DirFS(dir)))
+	}
+	w.background("stop", func() error {
+		defer p.stop()
+		if s.verb == "leave" {
+			return p.agent.Leave(w.t.Context())
+		}
+		return nil
+	}, w.ok)
+	w.finish()
+	if crash {
+		w.replace(dir, dir+".crash")
+	}
+	w.freeDisk(m, s)
+}
+
+func (w *world) replace(dir, by string) {
+	w.ok(os.RemoveAll(dir))
+	w.ok(os.Rename(by, dir))
+}
+
+// fillDisk puts a file in the place of the data directory. As on a full disk, the agent can write
+// to its open files, but cannot create or replace any. The fault ends when the agent has stopped.
+func (w *world) fillDisk(m *machine, _ step) {
+	if dir := m.settings.DataDir; m.process != nil && !m.diskFull {
+		m.diskFull = true
+		w.ok(os.Rename(dir, dir+".full"))
+		w.ok(os.WriteFile(dir, nil, 0o600))
+	}
+}
+
+func (w *world) freeDisk(m *machine, _ step) {
+	if m.diskFull {
+		m.diskFull = false
+		w.replace(m.settings.DataDir, m.settings.DataDir+".full")
+	}
+}
+
+// clone runs a copy of a host until it loses the vote about its name, or its time is over.
+func (w *world) clone(m *machine, s step) {
+	if m.process == nil || m.diskFull || !w.model.healthy() {
+		return
+	}
+	settings := m.settings
+	settings.Bind, settings.DataDir = address(200).String(), must(os.MkdirTemp(w.dir, "clone"))
+	w.ok(os.CopyFS(settings.DataDir, os.DirFS(m.settings.DataDir)))
+	w.model.suspend(m.member, s.duration("for"))
+	p := w.launch(&settings, m.clock)
+	for end := after(s.duration("for")); !passed(end) && !p.exited(); {
+		w.wait(time.Second)
+	}
+	w.background("stop", func() error { p.stop(); return nil }, w.ok)
+	w.finish()
+}
+
+func (w *world) pause(m *machine, s step) {
+	w.model.suspend(m.member, s.duration("for"))
+	w.net.Freeze(m.addr, s.duration("for"))
+}
+
+func (w *world) disturb(s step) {
+	w.model.disturbed(s)
+	w.wire()
+}
+
+// wire applies the present faults to the network.
+func (w *world) wire() {
+	fault := w.model.fault.verb
+	affected, silent := map[netip.AddrPort]bool{}, map[netip.AddrPort]bool{}
+	for _, m := range w.machines {
+		if m.silent {
+			silent[m.addr] = true
+		}
+		if _, taken := affected[m.addr]; m.running || !taken {
+			affected[m.addr] = w.model.affected(m.member)
+		}
+	}
+	for addr, is := range affected {
+		w.net.DelayAt(addr, 0)
+		if is && fault == "slow" {
+			w.net.DelayAt(addr, 25*time.Millisecond)
+		}
+	}
+	w.net.Drop(func(from, to netip.AddrPort) bool {
+		return silent[from] || silent[to] ||
+			(fault == "cut" || fault == "oneway" && affected[to]) && affected[from] != affected[to]
+	})
+	w.net.Reject(func(network string, from, to netip.AddrPort) bool {
+		return fault == "reject" && affected[from] != affected[to] || fault == "noudp" && network == "udp" && affected[to]
+	})
+}

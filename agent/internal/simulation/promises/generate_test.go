@@ -1,0 +1,184 @@
+package promises
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// generator writes a random scenario. Each seed uses only a few kinds of operations and faults, so
+// that these meet each other often.
+type generator struct {
+	*rand.Rand
+	text       strings.Builder
+	size       int
+	instances  []string // HOST ID
+	focus      int      // the host of the latest fault
+	pinned     bool     // all operations use that host
+	operations []func(*generator)
+}
+
+var operations = []func(*generator){
+	func(g *generator) { g.add("deregister", g.instance(), g.protocol()) },
+	func(g *generator) { g.add("report", g.instance(), "status=critical", g.protocol()) },
+	func(g *generator) {
+		g.add("report", g.instance(), "status="+g.pick("passing", "warning", "critical"), g.protocol())
+	},
+	func(g *generator) { g.add("maintenance", g.instance(), g.pick("on", "on", "off"), g.protocol()) },
+	func(g *generator) { g.add("drain", g.instance(), g.pick("on", "on", "off")) },
+	func(g *generator) { g.add(g.pick("drain", "maintenance"), g.host(), "all", g.pick("on", "off")) },
+	func(g *generator) { g.add("tag", g.host(), g.pick("", "w=0", "p=1", "p=1", "drain")) },
+	func(g *generator) { g.add("reload", g.host(), g.pick("", "v=1", "off")) },
+}
+
+// faults begin a fault, and return the step that ends it.
+var faults = []func(*generator) string{
+	func(g *generator) string { return g.down(g.victim()) },
+	func(g *generator) string { return g.down(g.victim()) + g.pick(" wiped", " wiped", " kv_limit=1") },
+	func(g *generator) string {
+		return g.down(g.victim()) + g.pick(" clock=3m", " clock=-3m", " clock=300h", " clock=-300h") + g.pick("", " wiped")
+	},
+	func(g *generator) string {
+		return g.down(g.victim()) + fmt.Sprint(" addr=", 1+g.IntN(2*g.size), g.pick("", " wiped"))
+	},
+	func(g *generator) string { return g.down(g.group(g.size)) },
+	func(g *generator) string {
+		g.size = min(g.size+1, maxHosts)
+		g.focus = g.size - 1
+		g.add("start", hostName(g.focus))
+		return ""
+	},
+	func(g *generator) string { return g.disturb("cut", g.group(g.size/2)) },
+	func(g *generator) string { return g.disturb("reject", g.group(g.size/2)) },
+	func(g *generator) string { g.add(g.pick("oneway", "slow"), g.victim()); return "heal" },
+	func(g *generator) string { return g.disturb("noudp", g.victim()) },
+	func(g *generator) string {
+		g.add(g.pick("pause", "pause", "clone"), g.victim(), g.pick("for=1s", "for=4s", "for=15s"))
+		return ""
+	},
+	func(g *generator) string {
+		h := g.victim()
+		g.add("diskfull", h)
+		g.operateAtFault()
+		return g.pick("", "diskfree "+h+"\n") + g.pick("stop ", "kill ") + h + "\nstart " + h
+	},
+	func(g *generator) string {
+		end := g.down(g.victim())
+		g.add("serf", hostName(g.focus))
+		g.add(g.pick("", "wait for=35s"))
+		return end
+	},
+	func(g *generator) string { // flapping
+		hosts := g.group(g.size - 1)
+		for range flapReturns {
+			end := g.down(hosts)
+			g.add("wait for=4s\n", end, "\nwait for=1s")
+		}
+		return ""
+	},
+	func(g *generator) string { g.add("fill", g.victim(), g.pick("kb=100", "kb=1100")); return "" },
+}
+
+func generate(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	g.size = []int{3, 3, 4, 5, 5}[g.IntN(5)]
+	if g.IntN(25) == 0 {
+		g.size = 6 + g.IntN(maxHosts-5)
+	}
+	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("", "", "reconnect_timeout=20s"), g.pick("", "", "kv_limit=1"))
+	g.operations = append(g.operations, (*generator).register, (*generator).tag)
+	for range 4 {
+		g.operations = append(g.operations, operations[g.IntN(len(operations))])
+	}
+	for range 2 + g.IntN(2*g.size) {
+		g.register()
+	}
+	g.operate()
+	g.add("wait for=11s")
+	kinds := [2]int{g.IntN(len(faults)), g.IntN(len(faults))}
+	var overlapping string
+	for range 1 + g.IntN(3) {
+		end := faults[kinds[g.IntN(2)]](g)
+		g.operate()
+		g.add("wait", "for="+g.pick("0s", "300ms", "2s", "2s", "5s", "5s", "12s", "12s", "35s", "65s"))
+		g.operate()
+		g.add(overlapping)
+		if overlapping = end; g.IntN(4) > 0 {
+			g.add(end)
+			overlapping = ""
+		}
+		g.operate()
+		g.add("wait", "for="+g.pick("0s", "50ms", "1s", "11s"))
+	}
+	return must(parse(g.text.String()))
+}
+
+func (g *generator) add(words ...string)         { fmt.Fprintln(&g.text, strings.Join(words, " ")) }
+func (g *generator) pick(words ...string) string { return words[g.IntN(len(words))] }
+func (g *generator) protocol() string            { return g.pick("", "http") }
+
+func (g *generator) host() string {
+	if g.pinned {
+		return hostName(g.focus)
+	}
+	return g.pick(hostName(g.focus), hostName(g.IntN(g.size)), hostName(g.IntN(g.size)))
+}
+
+func (g *generator) victim() string {
+	g.focus = g.IntN(g.size)
+	return hostName(g.focus)
+}
+
+// group returns up to n hosts, and prefers many.
+func (g *generator) group(n int) string {
+	var names []string
+	for _, g.focus = range g.Perm(g.size)[:1+max(g.IntN(n), g.IntN(n))] {
+		names = append(names, hostName(g.focus))
+	}
+	return strings.Join(names, " ")
+}
+
+// instance prefers instances on the host of the latest fault.
+func (g *generator) instance() string {
+	if i := g.pick(g.instances...); strings.HasPrefix(i, hostName(g.focus)+" ") {
+		return i
+	}
+	return g.pick(g.instances...)
+}
+
+func (g *generator) register() {
+	instance := g.host() + " " + g.pick("web", "web", "web-2", "db")
+	g.instances = append(g.instances, instance)
+	check := g.pick("", "ttl=1h", "ttl=1h status=passing", "ttl=1h status=passing", "ttl=1h status=passing",
+		"ttl=20s status=passing", "ttl=1h status=critical")
+	g.add("register", instance, g.pick("", "", "v=1"), check, g.protocol())
+}
+
+func (g *generator) operate() {
+	for range g.IntN(4) {
+		g.operations[g.IntN(len(g.operations))](g)
+	}
+}
+
+func (g *generator) operateAtFault() {
+	g.pinned = true
+	g.operate()
+	g.operate()
+	g.pinned = false
+}
+
+func (g *generator) tag() { g.add("tag", g.host(), g.pick("", "v=1", "v=2", "off")) }
+
+func (g *generator) down(hosts string) (end string) {
+	g.add(g.pick("stop", "kill", "kill", "poweroff", "leave"), hosts)
+	return "start " + hosts
+}
+
+// disturb often lasts for longer than the bounds, because less is promised before.
+func (g *generator) disturb(verb, hosts string) (end string) {
+	g.add(verb, hosts)
+	g.operate()
+	g.add(g.pick("", "wait for=70s"))
+	g.operateAtFault()
+	return "heal"
+}

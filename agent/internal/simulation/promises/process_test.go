@@ -1,0 +1,116 @@
+package promises
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/simulation/simnet"
+	"github.com/gossip/gossip/agent/internal/system/host"
+)
+
+// The addresses on the simulated loopback interface of each host.
+const (
+	rpcAddr  = "127.0.0.1:7373"
+	httpAddr = "127.0.0.1:8500"
+	dnsAddr  = "127.0.0.1:8600"
+)
+
+// process is a running agent with its clients.
+type process struct {
+	agent    *agent.Agent
+	settings *agent.Config
+	sockets  simnet.Loopback
+	cancel   context.CancelFunc
+
+	rpc       *client.Client
+	watcher   *client.Watcher
+	dns, http net.Conn
+	responses *bufio.Reader
+	packet    [4096]byte
+	parsed    map[string][]healthEntry // by the body of the HTTP response
+
+	last   reading
+	reread time.Time // when to read again without a new revision
+
+	mu    sync.Mutex
+	views []client.View // not checked yet
+}
+
+// launch starts an agent, and connects its clients.
+func (w *world) launch(settings *agent.Config, clock time.Duration) *process {
+	var opts agent.Options
+	if *showLogs {
+		opts.LogOutput, settings.LogLevel = logWriter(settings.NodeName), "DEBUG"
+	}
+	ctx, cancel := context.WithCancel(w.t.Context())
+	p := &process{agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, parsed: map[string][]healthEntry{}}
+	endpoint := must(w.net.Listen(netip.MustParseAddrPort(settings.Bind)))
+	w.ok(p.agent.Start(host.With(ctx, host.Host{Transport: endpoint, Sockets: &p.sockets, ClockOffset: clock})))
+
+	rpc := client.Config{Addr: rpcAddr, Dialer: p.sockets.Dial}
+	p.rpc = must(client.Dial(ctx, rpc))
+	p.dns, p.http = must(p.sockets.Dial(ctx, "udp", dnsAddr)), must(p.sockets.Dial(ctx, "tcp", httpAddr))
+	p.responses = bufio.NewReader(p.http)
+	p.watcher = client.NewWatcher(client.WatcherConfig{Client: rpc})
+	go func() { _ = p.watcher.Run(ctx) }()
+	go p.follow(ctx, w.revised)
+	return p
+}
+
+// follow collects the views of the watcher, and signals each one.
+func (p *process) follow(ctx context.Context, revised chan<- struct{}) {
+	for ctx.Err() == nil {
+		view, newer := p.watcher.Watch()
+		p.mu.Lock()
+		p.views = append(p.views, view)
+		p.mu.Unlock()
+		select {
+		case revised <- struct{}{}:
+		default:
+		}
+		select {
+		case <-newer:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (p *process) takeViews() []client.View {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	views := p.views
+	p.views = nil
+	return views
+}
+
+// exited reports whether the agent has asked for its end, as after a lost vote about its name.
+func (p *process) exited() bool {
+	select {
+	case <-p.agent.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *process) stop() {
+	p.cancel()
+	p.rpc.Close()
+	p.http.Close()
+	_ = p.agent.Stop(context.Background()) // fails with a full disk
+}
+
+// logWriter prints log lines behind a name.
+type logWriter string
+
+func (name logWriter) Write(line []byte) (int, error) {
+	_, err := fmt.Printf("%s %s %s", time.Now().Format("04:05.000"), name, line)
+	return len(line), err
+}

@@ -1,0 +1,189 @@
+package promises
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/gossip/gossip/agent/client"
+)
+
+const (
+	readerA       = "A"
+	readerSRV     = "SRV"
+	readerHTTP    = "HTTP"
+	readerWatcher = "Watcher"
+	readerCatalog = "catalog" // all instances, also those without traffic
+)
+
+// reading has all answers of one agent at one revision.
+type reading struct {
+	ready   bool
+	answers []answer
+}
+
+// answer has the instances of a service that a reader returns.
+type answer struct {
+	reader, service string
+	failed          bool // the agent reported an error
+	ports           []port
+	addrs           []string
+}
+
+func (a answer) String() string {
+	var content any = a.ports
+	if a.failed {
+		content = "error"
+	} else if a.reader == readerA {
+		content = a.addrs
+	}
+	return fmt.Sprintf("%s of %s = %v", a.reader, a.service, content)
+}
+
+func (a answer) sorted() answer {
+	slices.Sort(a.ports)
+	slices.Sort(a.addrs)
+	a.addrs = slices.Compact(a.addrs)
+	return a
+}
+
+// read takes no virtual time, so all its answers belong to the same revision.
+func (p *process) read(services []string, warnings bool) reading {
+	view, _ := p.watcher.Watch()
+	status, _ := p.get("/readyz")
+	r := reading{ready: status == http.StatusOK, answers: readView(view, services)}
+	for _, name := range services {
+		r.answers = append(r.answers, p.readHTTP(name, warnings),
+			p.readDNS(readerSRV, name, dnsmessage.TypeSRV), p.readDNS(readerA, name, dnsmessage.TypeA))
+	}
+	return r
+}
+
+// readView applies the rule for traffic to the members that RPC returns. It does not use the
+// agent's function for that, so the other readers are compared with an independent result.
+func readView(view client.View, services []string) (answers []answer) {
+	failed := !view.Connected || !view.Confidence.Synced
+	for _, name := range services {
+		all := answer{reader: readerCatalog, service: name, failed: failed}
+		serving := answer{reader: readerWatcher, service: name, failed: failed}
+		damped := false
+		for _, m := range view.Members {
+			for _, i := range must(m.Instances()) {
+				if i.Name != name {
+					continue
+				}
+				all.ports, damped = append(all.ports, port(i.Port)), damped || m.Damped
+				if (m.Status == "alive" || m.Held) && passes(string(i.Status)) == yes && !i.Drain && i.Weight > 0 {
+					serving.ports = append(serving.ports, port(i.Port))
+				}
+			}
+		}
+		if slices.ContainsFunc(serving.ports, isPrimary) {
+			serving.ports = slices.DeleteFunc(serving.ports, func(p port) bool { return !isPrimary(p) })
+		}
+		answers = append(answers, all.sorted())
+		if !damped { // else the rule allows several answers
+			answers = append(answers, serving.sorted())
+		}
+	}
+	return answers
+}
+
+// readHTTP asks for passing instances. As in Consul, that leaves out those with a warning. So if there
+// are any, it takes all instances without a critical check.
+func (p *process) readHTTP(service string, warnings bool) answer {
+	has := func(status string) func(healthEntry) bool {
+		return func(e healthEntry) bool { return slices.Contains(e.Checks, healthCheck{status}) }
+	}
+	entries, failed := p.health(service + "?passing")
+	if warnings {
+		if all, _ := p.health(service); slices.ContainsFunc(all, has("warning")) {
+			entries = slices.DeleteFunc(slices.Clone(all), has("critical"))
+		}
+	}
+	a := answer{reader: readerHTTP, service: service, failed: failed}
+	for _, e := range entries {
+		a.ports, a.addrs = append(a.ports, e.Service.Port), append(a.addrs, e.Node.Address)
+	}
+	return a.sorted()
+}
+
+type healthEntry struct {
+	Node    struct{ Address string }
+	Service struct{ Port port }
+	Checks  []healthCheck
+}
+
+type healthCheck struct{ Status string }
+
+func (p *process) health(query string) (entries []healthEntry, failed bool) {
+	status, body := p.get("/v1/health/service/" + query)
+	if status >= http.StatusInternalServerError {
+		return nil, true
+	}
+	entries, ok := p.parsed[string(body)]
+	if !ok {
+		must(0, json.Unmarshal(body, &entries))
+		p.parsed[string(body)] = entries
+	}
+	return entries, false
+}
+
+func (p *process) readDNS(reader, service string, kind dnsmessage.Type) answer {
+	var edns dnsmessage.ResourceHeader
+	must(0, edns.SetEDNS0(len(p.packet), dnsmessage.RCodeSuccess, false))
+	name := dnsmessage.MustNewName(service + ".service.gossip.")
+	msg := dnsmessage.Message{
+		Questions:   []dnsmessage.Question{{Name: name, Type: kind, Class: dnsmessage.ClassINET}},
+		Additionals: []dnsmessage.Resource{{Header: edns, Body: new(dnsmessage.OPTResource)}},
+	}
+	must(p.dns.Write(must(msg.Pack())))
+	var parser dnsmessage.Parser
+	header := must(parser.Start(p.packet[:must(p.dns.Read(p.packet[:]))]))
+	must(0, parser.SkipAllQuestions())
+	a := answer{reader: reader, service: service, failed: header.RCode == dnsmessage.RCodeServerFailure}
+	best := uint16(math.MaxUint16)
+	for _, record := range must(parser.AllAnswers()) {
+		switch r := record.Body.(type) {
+		case *dnsmessage.AResource:
+			a.addrs = append(a.addrs, netip.AddrFrom4(r.A).String())
+		case *dnsmessage.SRVResource: // a client uses only the best priority
+			if r.Priority < best {
+				best, a.ports = r.Priority, nil
+			}
+			if r.Priority == best {
+				a.ports = append(a.ports, port(r.Port))
+			}
+		}
+	}
+	return a.sorted()
+}
+
+// get uses one connection without an http.Client, because it runs at each revision.
+func (p *process) get(path string) (status int, body []byte) {
+	must(fmt.Fprintf(p.http, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, httpAddr))
+	resp := must(http.ReadResponse(p.responses, nil))
+	return resp.StatusCode, must(io.ReadAll(resp.Body))
+}
+
+// put sends a change to Consul's API, and returns an error unless it is confirmed.
+func (p *process) put(ctx context.Context, path string, body []byte) error {
+	conn := must(p.sockets.Dial(ctx, "tcp", httpAddr))
+	defer conn.Close()
+	req := must(http.NewRequestWithContext(ctx, http.MethodPut, "http://"+httpAddr+"/v1/agent/"+path, bytes.NewReader(body)))
+	must(0, req.Write(conn))
+	resp := must(http.ReadResponse(bufio.NewReader(conn), req))
+	if text := must(io.ReadAll(resp.Body)); resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", resp.Status, text)
+	}
+	return nil
+}

@@ -1,0 +1,150 @@
+package promises
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A scenario has one step in each line: a verb, then hosts (n1), words and options (ttl=20s). A step
+// that is impossible, such as a request to a stopped agent, is skipped. So a scenario remains valid
+// when steps are removed.
+type scenario []step
+
+type step struct {
+	verb  string
+	hosts []int
+	words []string
+}
+
+// requests are the steps of clients. Consecutive ones run concurrently, unless they change the
+// same thing. With the word http, they use Consul's API instead of RPC.
+var requests = map[string]func(*member, step) request{
+	"register":    register,    // HOST ID [v=N] [ttl=D] [status=S]; v changes the port
+	"deregister":  deregister,  // HOST ID
+	"report":      report,      // HOST ID status=S
+	"maintenance": maintenance, // HOST ID|all on|off
+	"drain":       maintenance, // HOST ID|all on|off
+	"tag":         tag,         // HOST [v=N] [w=0|p=1|drain|off]: the service cache
+	"reload":      reload,      // HOST [v=N] [off]: an instance of web in the settings
+	"fill":        fill,        // HOST kb=N: write entries
+}
+
+// actions are all other steps. They wait for the requests before them.
+var actions = map[string]func(*world, step){
+	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N]
+	"wait":     func(w *world, s step) { w.wait(s.duration("for")) },
+	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N]
+	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
+	"kill":     eachHost((*world).stop),      // HOSTS: SIGKILL
+	"poweroff": eachHost((*world).stop),      // HOSTS: they do not even refuse connections
+	"leave":    eachHost((*world).stop),      // HOSTS
+	"clone":    eachHost((*world).clone),     // HOST for=D: a copy with its name and data runs, too
+	"pause":    eachHost((*world).pause),     // HOST for=D
+	"serf":     eachHost((*world).startSerf), // HOSTS: until the next start, they have no gossip agent
+	"diskfull": eachHost((*world).fillDisk),
+	"diskfree": eachHost((*world).freeDisk),
+
+	// Each of these replaces the previous one.
+	"cut":    (*world).disturb, // HOSTS are partitioned from the others
+	"reject": (*world).disturb, // the same, but connections are refused
+	"oneway": (*world).disturb, // HOSTS can send, but receive nothing
+	"noudp":  (*world).disturb, // HOSTS receive only TCP
+	"slow":   (*world).disturb, // HOSTS have 20 Mbit/s
+	"heal":   (*world).disturb,
+}
+
+func eachHost(f func(*world, *machine, step)) func(*world, step) {
+	return func(w *world, s step) {
+		for _, h := range s.hosts {
+			f(w, w.machines[h], s)
+		}
+	}
+}
+
+// maxHosts is the number of hosts. They are named n0, n1 and so on.
+const maxHosts = 12
+
+func hostName(h int) string { return "n" + strconv.Itoa(h) }
+
+func parse(text string) (scenario, error) {
+	var sc scenario
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) == 0 || fields[0] == "#" {
+			continue
+		}
+		s := step{verb: fields[0]}
+		for _, word := range fields[1:] {
+			if h, err := strconv.Atoi(word[1:]); err == nil && word[0] == 'n' && h < maxHosts {
+				s.hosts = append(s.hosts, h)
+			} else {
+				s.words = append(s.words, word)
+			}
+		}
+		if actions[s.verb] == nil && (requests[s.verb] == nil || len(s.hosts) != 1) {
+			return nil, fmt.Errorf("invalid step %q", line)
+		}
+		sc = append(sc, s)
+	}
+	return sc, nil
+}
+
+func (sc scenario) String() string {
+	var text strings.Builder
+	for _, s := range sc {
+		fmt.Fprintln(&text, s)
+	}
+	return text.String()
+}
+
+func (s step) String() string {
+	fields := []string{s.verb}
+	for _, h := range s.hosts {
+		fields = append(fields, hostName(h))
+	}
+	return strings.Join(append(fields, s.words...), " ")
+}
+
+func (s step) has(word string) bool { return slices.Contains(s.words, word) }
+
+// option returns the value of an option, or "".
+func (s step) option(name string) string {
+	for _, word := range s.words {
+		if value, ok := strings.CutPrefix(word, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+func (s step) number(name string) int { return must(strconv.Atoi("0" + s.option(name))) }
+
+func (s step) duration(name string) time.Duration {
+	if s.option(name) == "" {
+		return 0
+	}
+	return must(time.ParseDuration(s.option(name)))
+}
+
+// must is for errors that only a mistake in the test can cause.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// shrink removes steps for as long as the scenario fails. The first step stays.
+func shrink(sc scenario, fails func(scenario) bool) scenario {
+	for size := len(sc) / 2; size > 0; size /= 2 {
+		for end := len(sc); end > 1; end -= size {
+			if shorter := slices.Concat(sc[:max(1, end-size)], sc[end:]); fails(shorter) {
+				sc = shorter
+			}
+		}
+	}
+	return sc
+}

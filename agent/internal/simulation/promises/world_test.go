@@ -1,0 +1,200 @@
+package promises
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/simulation/simnet"
+)
+
+// rereadInterval is how often an agent is read that reports no revision.
+const rereadInterval = 15 * time.Second
+
+// hangLimit is the real time that a scenario may take on a busy machine with the race detector.
+const hangLimit = 3 * time.Minute
+
+// world runs a scenario. One goroutine takes the steps, reads the agents and owns the model.
+type world struct {
+	t        *testing.T
+	dir      string
+	began    time.Time
+	net      *simnet.Network
+	machines [maxHosts]*machine
+	model    *model
+	services []string // that the scenario has used
+	warnings bool     // it has reported a warning
+
+	revised  chan struct{}
+	pending  map[string]bool // calls in the background, by subject
+	finished chan func()     // their results
+	found    []violation     // the first of each kind
+}
+
+// run returns the violations in a scenario. After the last step, it repairs the network and waits
+// until all bounds have passed.
+func run(t *testing.T, sc scenario) (found []violation) {
+	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "promises") // on a disk, fsync takes most of the time
+	if err != nil {
+		dir = t.TempDir()
+	}
+	defer os.RemoveAll(dir)
+	defer time.AfterFunc(hangLimit, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("%s hangs: a goroutine spins, or waits for a mutex\n%v", t.Name(), sc))
+	}).Stop()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			t: t, dir: dir, began: time.Now(), model: newModel(),
+			net:     simnet.New(simnet.Options{Delay: time.Millisecond, Jitter: time.Millisecond}),
+			revised: make(chan struct{}, 1), pending: map[string]bool{}, finished: make(chan func()),
+		}
+		defer w.close()
+		for _, s := range sc {
+			w.take(s)
+		}
+		w.take(step{verb: "heal"})
+		w.wait(max(spreadBound, time.Until(w.model.settled())) + time.Second)
+		found = w.found
+	})
+	return found
+}
+
+func (w *world) close() {
+	for _, m := range w.machines {
+		m.stopSerf()
+		if m.process != nil {
+			m.process.stop()
+		}
+	}
+	time.Sleep(2 * time.Minute) // running probes end by themselves
+}
+
+func (w *world) ok(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) log(what any) {
+	if *showLogs {
+		fmt.Fprintln(logWriter("=="), what)
+	}
+}
+
+func (w *world) take(s step) {
+	if act := actions[s.verb]; act != nil {
+		w.finish()
+		w.log(s)
+		act(w, s)
+		w.observe()
+	} else if m := w.machines[s.hosts[0]]; m.process != nil {
+		w.request(m, s)
+	}
+}
+
+// request sends a request of a client, and does not wait for the response.
+func (w *world) request(m *machine, s step) {
+	subject := hostName(m.index) + " " + requests[s.verb](m.member, s).subject
+	if w.pending[subject] {
+		w.finish()
+	}
+	w.log(s)
+	r := requests[s.verb](m.member, s)
+	if r.service != "" && !slices.Contains(w.services, r.service) {
+		w.services = append(w.services, r.service)
+	}
+	w.warnings = w.warnings || s.option("status") == "warning"
+	if r.valid != no {
+		r.apply(false)
+		w.model.advance()
+	}
+	w.background(subject, func() error { return r.send(w.t.Context(), m.process) }, func(err error) {
+		switch {
+		case err == nil && r.valid != no:
+			r.apply(true)
+		case err == nil && s.verb != "deregister":
+			w.report(violation{"confirmed without effect", s.String()})
+		case err != nil && r.valid == yes && !m.diskFull:
+			w.report(violation{"refused without a reason", fmt.Sprint(s, ": ", err)})
+		}
+	})
+}
+
+// background runs a call that may take virtual time, so that the agents are observed meanwhile.
+func (w *world) background(subject string, call func() error, then func(error)) {
+	w.pending[subject] = true
+	go func() {
+		err := call()
+		w.finished <- func() {
+			delete(w.pending, subject)
+			then(err)
+		}
+	}()
+}
+
+// finish waits for all calls in the background.
+func (w *world) finish() {
+	for len(w.pending) > 0 {
+		w.next(time.Second)
+	}
+}
+
+func (w *world) wait(d time.Duration) {
+	for end := after(d); !passed(end); {
+		w.next(min(time.Second, time.Until(end)))
+	}
+}
+
+// next waits for a revision or a result, at most for d. Then it checks all agents.
+func (w *world) next(d time.Duration) {
+	select {
+	case then := <-w.finished:
+		then()
+	case <-w.revised:
+	case <-time.After(d):
+	}
+	w.observe()
+}
+
+func (w *world) observe() {
+	synctest.Wait()
+	w.model.advance()
+	for _, m := range w.machines {
+		p := m.process
+		if p == nil {
+			continue
+		}
+		views := p.takeViews()
+		if len(views) == 0 && !passed(p.reread) && len(w.model.check(m.member, p.last)) == 0 {
+			continue
+		}
+		for _, view := range views[:max(0, len(views)-1)] { // replaced within the same instant
+			if view.Connected && view.Confidence.Distrust() == "" {
+				w.report(w.model.check(m.member, reading{true, readView(view, w.services)})...)
+			}
+		}
+		p.last, p.reread = p.read(w.services, w.warnings), after(rereadInterval)
+		w.report(w.model.check(m.member, p.last)...)
+	}
+}
+
+func (w *world) report(violations ...violation) {
+	for _, v := range violations {
+		if find(w.found, v.kind) < 0 {
+			v.detail = fmt.Sprintf("after %v, %s", time.Since(w.began).Round(time.Millisecond), v.detail)
+			w.log(v)
+			w.found = append(w.found, v)
+		}
+	}
+}
+
+func find(violations []violation, kind string) int {
+	return slices.IndexFunc(violations, func(v violation) bool { return v.kind == kind })
+}
