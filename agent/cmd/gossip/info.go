@@ -51,7 +51,9 @@ func statsJSON(stats api.Stats) map[string]map[string]any {
 		out[section] = map[string]any{}
 		for key, value := range values {
 			out[section][key] = value
-			if text := section == "tags" || section == "event_handlers" || key == "name" || key == "cluster"; !text && number.MatchString(value) {
+			text := section == "tags" || section == "event_handlers" || key == "name" || key == "cluster" ||
+				section == "gossip" && key == "version"
+			if !text && number.MatchString(value) {
 				out[section][key] = json.Number(value)
 			}
 		}
