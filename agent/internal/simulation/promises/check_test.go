@@ -38,6 +38,9 @@ func (m *model) check(o *member, r reading) []violation {
 			continue
 		}
 		v.checkAgreement(a, r.answers)
+		if a.reader == readerSRV && r.active != nil && r.active[a.service] != len(a.ports) {
+			v.add("readers: metrics differ from SRV", "counts %d active instances, but has %v", r.active[a.service], a)
+		}
 		if a.reader != readerA { // it has no ports; the agreement covers it
 			v.checkListed(a)
 			v.checkMissing(a)

@@ -41,11 +41,13 @@ var faults = []func(*generator) string{
 	func(g *generator) string {
 		return g.down(g.victim()) + fmt.Sprint(" addr=", 1+g.IntN(2*g.size), g.pick("", " wiped"))
 	},
-	func(g *generator) string { return g.down(g.group(g.size)) },
+	func(g *generator) string { return g.down(g.group(g.size)) + g.pick("", " wiped") },
 	func(g *generator) string {
-		g.size = min(g.size+1, maxHosts)
-		g.focus = g.size - 1
-		g.add("start", hostName(g.focus))
+		for range 1 + g.IntN(3) { // new hosts, which may meet each other first
+			g.size = min(g.size+1, maxHosts)
+			g.focus = g.size - 1
+			g.add("start", hostName(g.focus))
+		}
 		return ""
 	},
 	func(g *generator) string { return g.disturb("cut", g.group(g.size/2)) },

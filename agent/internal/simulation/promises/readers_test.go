@@ -10,7 +10,9 @@ import (
 	"math"
 	"net/http"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
 
 	"golang.org/x/net/dns/dnsmessage"
 
@@ -29,6 +31,7 @@ const (
 type reading struct {
 	ready   bool
 	answers []answer
+	active  map[string]int // instances with traffic by service, from the metrics; nil if not read
 }
 
 // answer has the instances of a service that a reader returns.
@@ -166,6 +169,17 @@ func (p *process) readDNS(reader, service string, kind dnsmessage.Type) answer {
 		}
 	}
 	return a.sorted()
+}
+
+var activeMetric = regexp.MustCompile(`gossip_service_traffic\{service="(\w+)",state="\w+",traffic="active"\} (\d+)`)
+
+func (p *process) readMetrics() map[string]int {
+	_, body := p.get("/metrics")
+	active := map[string]int{}
+	for _, match := range activeMetric.FindAllStringSubmatch(string(body), -1) {
+		active[match[1]] += must(strconv.Atoi(match[2]))
+	}
+	return active
 }
 
 // get uses one connection without an http.Client, because it runs at each revision.

@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
-// rereadInterval is how often an agent is read that reports no revision.
+// rereadInterval is how often an agent is read without a new revision, including its metrics.
 const rereadInterval = 15 * time.Second
 
 // hangLimit is the real time that a scenario may take on a busy machine with the race detector.
@@ -177,10 +177,13 @@ func (w *world) observe() {
 		}
 		for _, view := range views[:max(0, len(views)-1)] { // replaced within the same instant
 			if view.Connected && view.Confidence.Distrust() == "" {
-				w.report(w.model.check(m.member, reading{true, readView(view, w.services)})...)
+				w.report(w.model.check(m.member, reading{ready: true, answers: readView(view, w.services)})...)
 			}
 		}
-		p.last, p.reread = p.read(w.services, w.warnings), after(rereadInterval)
+		p.last = p.read(w.services, w.warnings)
+		if passed(p.reread) {
+			p.last.active, p.reread = p.readMetrics(), after(rereadInterval)
+		}
 		w.report(w.model.check(m.member, p.last)...)
 	}
 }
