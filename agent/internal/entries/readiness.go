@@ -31,10 +31,11 @@ type readiness struct {
 	complete bool
 	// founder means that the agent was the only gossip agent of its cluster. It stays ready when
 	// others join it, but not when it joins others.
-	founder bool
-	fetched map[string]bool      // until complete; false if the comparison has failed
-	seen    map[string]time.Time // until complete: when a member was last alive
-	full    bool                 // entries of other members did not fit
+	founder   bool
+	fetched   map[string]bool      // until complete; false if the comparison has failed
+	storeless map[string]bool      // until complete: the member's release has no entries
+	seen      map[string]time.Time // until complete: when a member was last alive
+	full      bool                 // entries of other members did not fit
 
 	failed  map[string]bool // the members that were tried since the last success
 	since   time.Time       // of the first of these failures
@@ -42,20 +43,24 @@ type readiness struct {
 }
 
 func newReadiness(self string) readiness {
-	return readiness{self: self, fetched: map[string]bool{}, seen: map[string]time.Time{}, failed: map[string]bool{}}
+	return readiness{
+		self: self, fetched: map[string]bool{}, storeless: map[string]bool{},
+		seen: map[string]time.Time{}, failed: map[string]bool{},
+	}
 }
 
 func (r *readiness) isPeer(m *view.Member) bool {
 	return m.Name != r.self && m.Status == view.StatusAlive && m.RunsGossip()
 }
 
-func (r *readiness) finish() { r.complete, r.fetched, r.seen = true, nil, nil }
+func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true, nil, nil, nil }
 
 // compared records the result of a comparison. crowded means that the store is above its limit.
 func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
 	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock)
 	if !r.complete {
 		r.fetched[member] = r.fetched[member] || err == nil || storeless
+		r.storeless[member] = storeless
 	}
 	switch {
 	case storeless:
@@ -133,17 +138,25 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining bool, 
 }
 
 // count returns the number of live gossip agents, and of members whose entries are missing.
+//
+// If all live agents run a release without entries, this is the first upgraded one. A failed member
+// then probably has no entries either, and waiting for it would only interrupt DNS.
 func (r *readiness) count(now time.Time, members []*view.Member) (peers, missing int) {
+	stores := false
 	for _, m := range members {
 		if r.isPeer(m) {
 			r.seen[m.Name] = now
 			peers++
+			stores = stores || !r.storeless[m.Name]
 		} else if m.Status != view.StatusFailed || now.Sub(r.seen[m.Name]) >= lostWait {
 			continue
 		}
 		if !r.fetched[m.Name] {
 			missing++
 		}
+	}
+	if peers > 0 && !stores {
+		return peers, 0
 	}
 	return peers, missing
 }

@@ -36,6 +36,11 @@ func TestReadiness(t *testing.T) {
 		"alive:a complete:a silent:a wait silent:a failed:a":   "ready",
 		"alive:a complete:a silent:a wait silent:a complete:a": "ready",
 		"alive:a alive:b complete:a silent:a wait silent:a":    "ready",
+		"alive:a alive:b storeless:a failed:b":                 "ready",
+		"alive:a alive:b failed:b storeless:a":                 "ready",
+		"alive:a alive:b partial:a failed:b":                   "loading",
+		"alive:a alive:b storeless:a failed:a failed:b":        "loading",
+		"alive:a alive:b alive:c storeless:a failed:b":         "loading",
 	} {
 		r, now, members := newReadiness("self"), time.Now(), map[string]*view.Member{}
 		var c view.Confidence
