@@ -253,7 +253,11 @@ func (r rejection) Error() string { return string(r) }
 func (c *dialedConn) Read(p []byte) (int, error) {
 	if !c.read {
 		c.read = true
-		if first, err := c.r.Peek(1); err == nil && first[0] == errorType {
+		first, err := c.r.Peek(1)
+		if err != nil { // a socket reports a reset only once, and then EOF
+			return 0, err
+		}
+		if first[0] == errorType {
 			c.err = readRejection(c.r)
 		}
 	}
