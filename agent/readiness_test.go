@@ -143,3 +143,21 @@ func TestFailedComparisonsAreReported(t *testing.T) {
 		}
 	})
 }
+
+// The agent's own probes still succeed by TCP, but no answer to a comparison arrives.
+func TestClosedPortEndsReadiness(t *testing.T) {
+	withServices(t, 4, nil, func(t *testing.T, b *bubble) {
+		for range 3 {
+			b.net.Reject(func(_ string, _, to netip.AddrPort) bool { return to == nthAddr(2) })
+			time.Sleep(45 * time.Second)
+			if c := b.nth(2).Confidence(); !c.Isolated {
+				t.Errorf("with a closed port: %+v", c)
+			}
+			b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+			time.Sleep(30 * time.Second)
+			if c := b.nth(2).Confidence(); c.Isolated {
+				t.Errorf("with an open port: %+v", c)
+			}
+		}
+	})
+}

@@ -56,7 +56,7 @@ type Replica interface {
 	// Sum is equal on members with equal data. Differs reports a member with another one.
 	Sum() uint64
 	Differs(member string)
-	// Wake reports that members have joined.
+	// Wake reports that changes may be missing: members have joined, or no packets arrive.
 	Wake()
 	// Review can lower the confidence in a list of members.
 	Review(members []*view.Member, joining bool, c *view.Confidence)

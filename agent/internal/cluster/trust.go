@@ -180,6 +180,9 @@ func (c *Cluster) watchTrust() {
 		snap := c.view.Load()
 		confidence := snap.Confidence
 		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
+		if silent { // no pushes arrive; comparisons fetch the changes, or show that they cannot
+			c.replica.Wake()
+		}
 		if silent || !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
 			tick.Reset(quiet / ticksPerQuiet)
 		} else {

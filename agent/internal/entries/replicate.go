@@ -17,7 +17,7 @@ func (s *Store) spread(entries ...*kv.Entry) {
 	}
 }
 
-// Wake shortens the time between comparisons. Call it when members have joined.
+// Wake shortens the time between comparisons. Call it when changes may be missing.
 func (s *Store) Wake() { s.repairer.Wake() }
 
 // Receive processes a message that another agent sent with spread. It does not retain raw.
