@@ -76,11 +76,38 @@ func TestFailedMemberOutlivesRestarts(t *testing.T) {
 		for _, want := range []string{"failed", "unknown"} {
 			time.Sleep(90 * time.Second)
 			for name := range b.agents {
+				if m, ok := b.agents[name].View().Load().Member(nthName(2)); ok && len(m.Tags) > 0 {
+					t.Errorf("%s: the member has the tags %v", name, m.Tags)
+				}
 				got, stored := b.status(name, nthName(2)), strings.Contains(b.entries(name), nthName(2))
 				if got != want || stored != (want == "failed") {
 					t.Errorf("%s: the member is %s, want %s; its instance is stored: %t", name, got, want, stored)
 				}
 			}
+		}
+	})
+}
+
+func TestReturningMemberReplacesItsOldResults(t *testing.T) {
+	withServices(t, 8, nil, func(t *testing.T, b *bubble) {
+		b.stop(nthName(7))
+		time.Sleep(time.Minute)
+		a := b.start(nthName(7), nthAddr(7), nil)
+		if err := b.register(7, `{"name": "web", "check": {"ttl": "1h"}}`); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := a.Join(t.Context(), []string{nthAddr(0).String()}, false); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(50 * time.Millisecond)
+		stale := 0
+		for i := range 7 {
+			if webStatus(b.nth(i).View().Load(), 7) != "critical" {
+				stale++
+			}
+		}
+		if stale > 2 { // pushes go to random members, and can miss some
+			t.Errorf("%d of 7 members still have the result of the last run", stale)
 		}
 	})
 }

@@ -38,6 +38,7 @@ func (a *Agent) openKV() error {
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
 	})
 	a.life.Every(catalog.SweepInterval, a.catalog.Sweep)
+	a.life.Go(func() { a.catalog.Announce(a.life) })
 	rollbacks := rollback.New(rollback.Config{
 		View: a.View(), ProbeKind: peer.KindEntry, HintKind: peer.KindRollback, Log: a.logs.Logger("services"),
 		Ask: func(ctx context.Context, member string, kind uint8, body []byte) error {

@@ -2,12 +2,15 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -84,6 +87,43 @@ func (c *Catalog) Publish(instances []service.Instance) {
 	c.writeOwn()
 	c.mu.Unlock()
 	c.catchUp()
+}
+
+// Announce pushes the entries of this agent whenever it stops being alone, until ctx ends. What it
+// wrote before has reached no one, so the others would use its old results until their next comparison.
+func (c *Catalog) Announce(ctx context.Context) {
+	isPeer := func(m *view.Member) bool {
+		return m.Name != c.cfg.Self && m.Status == view.StatusAlive && m.RunsGossip()
+	}
+	for alone := true; ; {
+		snap, changed := c.cfg.View.Watch()
+		joined := slices.ContainsFunc(snap.Members, isPeer)
+		if alone && joined {
+			c.resendOwn()
+		}
+		alone = !joined
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// maxResent limits the burst of packets. Comparisons bring the other entries.
+const maxResent = 64
+
+// resendOwn pushes the newest entries of this agent. It does not need mu.
+func (c *Catalog) resendOwn() {
+	var own []*kv.Entry
+	c.cfg.Store.Each(serviceKey(c.cfg.Self, ""), "", func(e *kv.Entry) bool {
+		own = append(own, e)
+		return true
+	})
+	slices.SortFunc(own, func(a, b *kv.Entry) int { return cmp.Compare(b.Version, a.Version) })
+	for _, e := range own[:min(len(own), maxResent)] {
+		c.cfg.Store.Resend(e)
+	}
 }
 
 // writeOwn makes the entries of this agent equal to its instances.

@@ -247,5 +247,5 @@ func (s *Store) WriteReserved(writes ...kv.Write) error {
 // same tombstones, so they are not pushed.
 func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }
 
-// Resend pushes an entry that came by a comparison, so that its writer soon learns of it.
+// Resend pushes an entry that others would otherwise get only by a comparison.
 func (s *Store) Resend(e *kv.Entry) { s.spread(e) }

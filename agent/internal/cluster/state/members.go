@@ -176,7 +176,9 @@ func (s *State) restoreFailed(in RestoreFailed) {
 		return
 	}
 	n := Node{Name: in.Name, Addr: in.Addr.Addr(), Port: in.Addr.Port()}
-	s.members.insert(&member{pub: s.describe(n, view.StatusFailed, nil), leaveTime: in.Since})
+	pub := s.describe(n, view.StatusFailed, nil)
+	clear(pub.Tags) // they are unknown, but an empty meta means an empty role
+	s.members.insert(&member{pub: pub, leaveTime: in.Since})
 }
 
 func (s *State) refresh(m *member, n Node, status view.Status) {
