@@ -277,7 +277,7 @@ including services that are published by tags. With a name, list only the instan
 					var list []memberService
 					var err error
 					if *all {
-						list, err = allServices(ctx, cl)
+						list, err = c.allServices(ctx, cl)
 					} else {
 						list, err = ownServices(ctx, cl)
 					}

@@ -35,8 +35,11 @@ func decideServices(members []api.Member, name string) []memberService {
 	return list
 }
 
-func allServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
-	members, err := cl.Members(ctx)
+func (c *cli) allServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
+	members, confidence, err := cl.View(ctx)
+	if reason := confidence.Distrust(); reason != "" {
+		fmt.Fprintf(c.stderr, "warning: this list may be wrong: %s\n", clean(reason))
+	}
 	return decideServices(members, ""), err
 }
 

@@ -102,11 +102,23 @@ func (s *Server) instances(q *query) ([]*instance, uint64, error) {
 	index, err := s.view(q, func() uint64 { return s.catalog.service(q.arg).index })
 	list := s.catalog.service(q.arg).list
 	tags := q.values["tag"]
-	if len(tags) == 0 && !q.has("node-meta") {
-		return list, index, err
+	if len(tags) > 0 || q.has("node-meta") {
+		selector := service.Selector{Tags: tags, FoldCase: true}
+		list = subset(list, func(i *instance) bool { return selector.Matches(i.node.member, i.Instance) && q.allows(i.node) })
 	}
-	selector := service.Selector{Tags: tags, FoldCase: true}
-	return subset(list, func(i *instance) bool { return selector.Matches(i.node.member, i.Instance) && q.allows(i.node) }), index, err
+	if err == nil && len(list) == 0 {
+		err = q.mayDeny()
+	}
+	return list, index, err
+}
+
+// mayDeny returns an error if the agent appears isolated. It then cannot know that a service has no
+// live member, and DNS answers SERVFAIL.
+func (q *query) mayDeny() error {
+	if c := q.view.Load().Confidence; c.Isolated {
+		return &statusError{http.StatusInternalServerError, c.Distrust()}
+	}
+	return nil
 }
 
 func (s *Server) catalogService(q *query) (answer, error) {
@@ -125,6 +137,9 @@ func (s *Server) healthService(q *query) (answer, error) {
 		return answer{}, err
 	}
 	instances, index, err := s.instances(q)
+	if passing && err == nil && !slices.ContainsFunc(instances, func(i *instance) bool { return i.state != service.StateDown }) {
+		err = q.mayDeny()
+	}
 	if passing { // as in Consul, a warning is not passing
 		instances = subset(instances, func(i *instance) bool { return i.state.Usable() && i.Status == service.Passing })
 	}
