@@ -48,7 +48,7 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 func (c *comparisons) Round() {
 	member, _, _ := c.store.wanted()
 	if member == "" {
-		picked := c.store.cfg.View.Load().RandomPeers(1, (*view.Member).RunsGossip)
+		picked := c.store.pickPeer()
 		if len(picked) == 0 {
 			c.equal = equalRounds
 			return
@@ -135,6 +135,18 @@ func (s *Store) wanted() (member string, untried, urgent bool) {
 	defer s.mu.Unlock()
 	member, untried = s.readiness.next(s.cfg.View.Load())
 	return member, untried, member != "" || len(s.readiness.failed) > 0
+}
+
+// pickPeer returns at most one random gossip agent. It prefers those with which no comparison has
+// failed, so that a stall is detected in a bounded time.
+func (s *Store) pickPeer() []*view.Member {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	snap := s.cfg.View.Load()
+	if picked := snap.RandomPeers(1, func(m *view.Member) bool { return m.RunsGossip() && !s.readiness.failed[m.Name] }); len(picked) > 0 {
+		return picked
+	}
+	return snap.RandomPeers(1, (*view.Member).RunsGossip)
 }
 
 func (s *Store) partial() bool {
