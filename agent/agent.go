@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/backend/receipt"
 	"github.com/gossip/gossip/agent/internal/catalog"
+	"github.com/gossip/gossip/agent/internal/catalog/rollback"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
@@ -68,6 +69,7 @@ type Agent struct {
 	receipts  *receipt.Store // results of recent user events
 	kv        *entries.Store
 	catalog   *catalog.Catalog
+	rollbacks *rollback.Detector
 	services  *registry.Registry // of this agent
 	backend   *backend.Backend
 	frontend  *frontend.Frontend

@@ -39,14 +39,14 @@ func (a *Agent) openKV() error {
 	})
 	a.life.Every(catalog.SweepInterval, a.catalog.Sweep)
 	a.life.Go(func() { a.catalog.Announce(a.life) })
-	rollbacks := rollback.New(rollback.Config{
+	a.rollbacks = rollback.New(rollback.Config{
 		View: a.View(), ProbeKind: peer.KindEntry, HintKind: peer.KindRollback, Log: a.logs.Logger("services"),
 		Ask: func(ctx context.Context, member string, kind uint8, body []byte) error {
 			_, err := a.cluster.Call(ctx, member, kind, body, peer.Options{})
 			return err
 		},
 	})
-	a.cluster.Handle(peer.KindRollback, rollbacks.Answer)
-	a.life.Go(func() { rollbacks.Run(a.life) })
+	a.cluster.Handle(peer.KindRollback, a.rollbacks.Answer)
+	a.life.Go(func() { a.rollbacks.Run(a.life) })
 	return nil
 }

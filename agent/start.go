@@ -139,7 +139,11 @@ func (a *Agent) openCluster() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	return a.cluster.Open(
 		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport},
-		cluster.Hooks{Emit: a.emit, Forget: func(member string) { a.catalog.Forget(member) }, Quit: a.quit},
+		cluster.Hooks{
+			Emit: a.emit, Quit: a.quit,
+			Forget:   func(member string) { a.catalog.Forget(member) },
+			Compared: func(member string, knowsDigests bool) { a.rollbacks.Compared(member, knowsDigests) },
+		},
 	)
 }
 

@@ -52,7 +52,8 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	must(nil, err)
 	m := &member{c, event.NewLog(eventTimes)}
 	hooks := Hooks{
-		Emit: func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
+		Compared: func(string, bool) {},
+		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },
 	}
 	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Transport: endpoint}, hooks))

@@ -45,6 +45,8 @@ type Hooks struct {
 	Emit func(event.Event)
 	// Forget is called when a member is removed from the list.
 	Forget func(member string)
+	// Compared is called when a member has answered a comparison of digests.
+	Compared func(member string, knowsDigests bool)
 	// Quit is called when the membership cannot continue. The reason is nil if that is no fault.
 	Quit func(reason error)
 }

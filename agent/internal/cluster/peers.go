@@ -16,6 +16,7 @@ func (c *Cluster) startPeers() {
 		Entries:       c.replica.Sum,
 		EntriesDiffer: c.replica.Differs,
 		EventsDiffer:  c.eventsDiffer,
+		Answered:      c.hooks.Compared,
 	}
 	detector := &crash.Detector{
 		View: c.view, Network: c.gossip, Refusals: c.refusals, Peers: c.peers, Kind: peer.KindConnect,

@@ -2,18 +2,16 @@
 // Their entries stay in the stores of other members, but no agent runs their checks any more.
 //
 // Such a release announces the same protocol versions as this one, and a quick restart causes no
-// member event. So each agent asks one member at a time whether it knows entries. An agent that
-// finds a change sends a hint to all others, which then ask the member themselves.
+// member event. But it rejects the digests that agents compare anyway, so an idle agent sends nothing
+// for this. An agent that finds a change sends a hint to all others, which then ask the member
+// themselves whether it knows entries.
 package rollback
 
 import (
 	"context"
 	"errors"
-	"maps"
-	"math/rand/v2"
-	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -22,9 +20,8 @@ import (
 )
 
 const (
-	interval = 5 * time.Second // between the periodic requests of one agent
-	parallel = 8               // simultaneous requests
-	maxHints = 256             // waiting; the periodic requests make up for dropped ones
+	parallel = 8   // simultaneous requests
+	maxHints = 256 // waiting; later comparisons make up for dropped ones
 )
 
 // Config sets up a Detector.
@@ -40,19 +37,20 @@ type Config struct {
 
 // Detector takes the registered services of rolled-back members out of the view.
 type Detector struct {
-	cfg   Config
-	hints chan string
+	cfg      Config
+	hints    chan string // from other agents
+	findings chan string // of this agent
+	found    atomic.Bool // rolledBack is not empty
 
 	// Only Run uses these fields.
 	owners     map[string]bool // live gossip agents with registered services
 	rolledBack map[string]bool
-	round      []string // the owners that are still to be asked in this round
 }
 
 // New returns a Detector. Call Run.
 func New(cfg Config) *Detector {
 	return &Detector{
-		cfg: cfg, hints: make(chan string, maxHints),
+		cfg: cfg, hints: make(chan string, maxHints), findings: make(chan string, 1),
 		owners: map[string]bool{}, rolledBack: map[string]bool{},
 	}
 }
@@ -66,10 +64,19 @@ func (d *Detector) Answer(_ string, member []byte, _ int) ([]byte, error) {
 	return nil, nil
 }
 
+// Compared reports that a member has answered a comparison of digests. It never blocks.
+func (d *Detector) Compared(member string, knowsDigests bool) {
+	if knowsDigests && !d.found.Load() {
+		return
+	}
+	select {
+	case d.findings <- member:
+	default:
+	}
+}
+
 // Run works until ctx ends.
 func (d *Detector) Run(ctx context.Context) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	var last []*view.Member
 	for {
 		snap, changed := d.cfg.View.Watch()
@@ -83,11 +90,11 @@ func (d *Detector) Run(ctx context.Context) {
 			if d.owners[member] {
 				d.probe(ctx, []string{member})
 			}
-		case <-tick.C:
-			for _, member := range d.probe(ctx, d.next()) {
+		case member := <-d.findings:
+			if d.owners[member] && d.probe(ctx, []string{member}) {
 				peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
 				each(len(peers), func(i int) {
-					// A member that misses the hint finds the change in its own round.
+					// A member that misses the hint finds the change by its own comparisons.
 					_ = d.cfg.Ask(ctx, peers[i].Name, d.cfg.HintKind, []byte(member))
 				})
 			}
@@ -113,26 +120,14 @@ func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []str
 	return added
 }
 
-// next returns the next owner of the round, if there is any.
-func (d *Detector) next() []string {
-	d.round = slices.DeleteFunc(d.round, func(member string) bool { return !d.owners[member] })
-	if len(d.round) == 0 {
-		d.round = slices.Collect(maps.Keys(d.owners))
-		rand.Shuffle(len(d.round), func(i, j int) { d.round[i], d.round[j] = d.round[j], d.round[i] })
-	}
-	next := d.round[:min(1, len(d.round))]
-	d.round = d.round[len(next):]
-	return next
-}
-
-// probe asks members, and returns those whose answer has changed. Silence changes nothing.
-func (d *Detector) probe(ctx context.Context, members []string) (changed []string) {
+// probe asks members, and reports whether an answer has changed. Silence changes nothing.
+func (d *Detector) probe(ctx context.Context, members []string) (changed bool) {
 	errs := make([]error, len(members))
 	each(len(members), func(i int) { errs[i] = d.cfg.Ask(ctx, members[i], d.cfg.ProbeKind, nil) })
 	for i, err := range errs {
 		old := errors.Is(err, peer.ErrUnknownKind)
 		if (old || err == nil) && d.set(members[i], old) {
-			changed = append(changed, members[i])
+			changed = true
 		}
 	}
 	return changed
@@ -148,6 +143,7 @@ func (d *Detector) set(member string, rolledBack bool) (changed bool) {
 		d.cfg.Log.Warn("ignoring the registered services of a member: its release does not run checks",
 			"member", member)
 	}
+	d.found.Store(len(d.rolledBack) > 0)
 	d.cfg.View.SetUnmaintained(member, rolledBack)
 	return true
 }

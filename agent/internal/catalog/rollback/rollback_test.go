@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -97,26 +96,25 @@ func TestRestartWithoutMemberEvent(t *testing.T) {
 		c := newCluster(t)
 		for _, step := range []struct {
 			name         string
+			knowsDigests bool
 			answer       error
-			listed, idle bool
+			listed       bool
+			requests     int
 		}{
-			{"same release", nil, true, true},
-			{"silence", peer.ErrNoAnswer, true, true},
-			{"rollback", peer.ErrUnknownKind, false, false},
-			{"silence after the rollback", peer.ErrNoAnswer, false, true},
-			{"upgrade", nil, true, false},
+			{"same release", true, nil, true, 0},
+			{"silence", false, peer.ErrNoAnswer, true, 1},
+			{"rollback", false, peer.ErrUnknownKind, false, 2 * (size - 1)},
+			{"silence after the rollback", true, peer.ErrNoAnswer, false, 1},
+			{"upgrade", true, nil, true, 2 * (size - 1)},
+			{"after the upgrade", true, nil, true, 0},
 		} {
 			c.answers(step.answer)
-			listed := false
-			for range size - 1 { // one round
-				time.Sleep(interval)
-				listed = c.listed(t)
-			}
-			if listed != step.listed {
+			c.detectors["m07"].Compared(subject, step.knowsDigests)
+			if listed := c.listed(t); listed != step.listed {
 				t.Errorf("%s: listed is %v", step.name, listed)
 			}
-			if n := c.answers(step.answer); step.idle && n != (size-1)*(size-1) {
-				t.Errorf("%s: %d requests, want one for each agent and interval", step.name, n)
+			if n := c.answers(step.answer); n != step.requests {
+				t.Errorf("%s: %d requests, want %d", step.name, n, step.requests)
 			}
 		}
 	})

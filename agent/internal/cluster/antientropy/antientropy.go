@@ -56,6 +56,8 @@ type Comparer struct {
 	EntriesDiffer func(member string)
 	// EventsDiffer is called if a member has other user events from one time up to another.
 	EventsDiffer func(member string, from, to lamport.Time)
+	// Answered is called for each answer, with whether the release of the member knows digests.
+	Answered func(member string, knowsDigests bool)
 }
 
 // Answer is the peer.Handler that returns this agent's digest.
@@ -125,6 +127,9 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 		Tries: 1, Wait: c.Network.ProbeTimeout(),
 		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
 	})
+	if err == nil || errors.Is(err, peer.ErrUnknownKind) {
+		c.Answered(member, err == nil)
+	}
 	if errors.Is(err, peer.ErrNoAnswer) {
 		return MembersDiffer
 	}
