@@ -3,6 +3,7 @@ package trust
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -18,6 +19,15 @@ type Hold struct {
 	members []*view.Member
 	lost    map[string]loss
 	since   time.Time // start of the isolation; zero if there is none
+	last    *applied  // nil outside an isolation
+}
+
+// applied is the last result of Apply. Thousands of members may be held, and marking them all again
+// made each change six times as expensive.
+type applied struct {
+	before, after view.Marks
+	lapsed        map[string]bool // lost members that are no longer held
+	next          time.Time       // no hold ends earlier
 }
 
 // loss is the failure of a member that was alive.
@@ -26,38 +36,49 @@ type loss struct {
 	listed bool // the member is still in the list
 }
 
-// Apply adds the held members to an assessment of the members. It also returns when the next hold
-// ends; zero means that there is none.
+// Apply adds the held members to an assessment of the members. It also returns when to call it again,
+// because a hold may end; zero means never.
 func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (_ view.Assessment, next time.Time) {
-	h.observe(now, members, a.Confidence.Isolated)
+	changed := h.observe(now, members, a.Confidence.Isolated)
 	if !a.Confidence.Isolated {
+		h.last = nil
 		return a, time.Time{}
 	}
-	held := make(map[string]view.Mark, len(h.lost))
-	for name, l := range h.lost {
-		until := latest(l.at, h.since).Add(h.Limit)
-		if !l.listed || !now.Before(until) {
-			a.Confidence.Lapsed = true
-			continue
-		}
-		mark := a.Marks.Of(name)
-		mark.Held, mark.Until, mark.Reason = true, until, "held, because this agent appears isolated"
-		held[name] = mark
-		if next.IsZero() || until.Before(next) {
-			next = until
-		}
+	if h.last == nil || !h.last.next.IsZero() && !now.Before(h.last.next) {
+		h.last = &applied{before: a.Marks, after: a.Marks, lapsed: map[string]bool{}}
+		changed = slices.Collect(maps.Keys(h.lost))
 	}
-	a.Marks = a.Marks.With(held)
-	return a, next
+	last, marks := h.last, map[string]view.Mark{}
+	for _, name := range append(changed, a.Marks.Changed(last.before)...) {
+		mark := a.Marks.Of(name)
+		l, lost := h.lost[name]
+		delete(last.lapsed, name)
+		switch until := latest(l.at, h.since).Add(h.Limit); {
+		case !lost:
+		case !l.listed || !now.Before(until):
+			last.lapsed[name] = true
+		default:
+			mark.Held, mark.Until, mark.Reason = true, until, "held, because this agent appears isolated"
+			if last.next.IsZero() || until.Before(last.next) {
+				last.next = until
+			}
+		}
+		marks[name] = mark
+	}
+	last.before, last.after = a.Marks, last.after.With(marks)
+	a.Marks, a.Confidence.Lapsed = last.after, a.Confidence.Lapsed || len(last.lapsed) > 0
+	return a, last.next
 }
 
-// observe records new losses, and forgets those that are too old to be held.
-func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) {
+// observe records new losses, and forgets those that are too old to be held. It returns the names of
+// the members that have changed.
+func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (changed []string) {
 	if h.lost == nil {
 		h.lost = map[string]loss{}
 	}
 	for was, is := range view.Changes(h.members, members) {
 		name := cmp.Or(is, was).Name
+		changed = append(changed, name)
 		switch l, known := h.lost[name]; {
 		case is != nil && is.Status != view.StatusFailed:
 			delete(h.lost, name)
@@ -69,12 +90,13 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) {
 	}
 	h.members = members
 	if isolated && !h.since.IsZero() {
-		return
+		return changed
 	}
 	maps.DeleteFunc(h.lost, func(_ string, l loss) bool { return now.Sub(l.at) > Burst })
 	if h.since = (time.Time{}); isolated {
 		h.since = now
 	}
+	return changed
 }
 
 func latest(a, b time.Time) time.Time {
