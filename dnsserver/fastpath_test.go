@@ -231,8 +231,8 @@ func TestPathsAgree(t *testing.T) {
 						if err != nil {
 							t.Fatal(err)
 						}
-						for _, p := range paths {
-							b.compare(t, fmt.Sprintf("%s %d, order %d, %+v, %v", qname, qtype, order, p, m), packet, p)
+						for i, p := range paths {
+							b.compare(t, fmt.Sprintf("%s %d, order %d, path %d, query %x", qname, qtype, order, i, packet), packet, p)
 						}
 					}
 				}

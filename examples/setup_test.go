@@ -17,6 +17,7 @@ import (
 var programs string
 
 func TestMain(m *testing.M) {
+	_ = os.Unsetenv("GOGC") // agents must collect garbage as in production
 	os.Exit(run(m))
 }
 

@@ -22,6 +22,7 @@ import (
 const patience = 90 * time.Second
 
 func TestMain(m *testing.M) {
+	_ = os.Unsetenv("GOGC") // agents must collect garbage as in production
 	// Programs with the race detector wait for a second before they exit. These tests run hundreds
 	// of them.
 	if err := os.Setenv("GORACE", strings.TrimSpace("atexit_sleep_ms=0 "+os.Getenv("GORACE"))); err != nil {
