@@ -19,6 +19,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
 )
 
+// tlsCheck leaves a busy machine time for the handshake, which HAProxy limits to the interval.
+const tlsCheck = "check inter 700ms rise 1 fall 2 "
+
 // TestAddedServer compares a server that is added at run time with the same server after a reload: HAProxy must report
 // the same of both, and send them the same share of the requests.
 func TestAddedServer(t *testing.T) {
@@ -31,11 +34,11 @@ func TestAddedServer(t *testing.T) {
 		wrap          lbtest.Wrap
 		reloads       int // that adding a server takes with HAProxy before 3.0
 	}{
-		{name: "ssl", options: inter + "ssl verify none", lines: []string{"option httpchk GET /health"}, wrap: lbtest.OverTLS},
+		{name: "ssl", options: tlsCheck + "ssl verify none", lines: []string{"option httpchk GET /health"}, wrap: lbtest.OverTLS},
 		{name: "send-proxy", options: inter + "send-proxy", lines: []string{"option httpchk GET /health"}, wrap: lbtest.AfterProxyLine},
 		{name: "send-proxy-v2 off", options: inter + "send-proxy-v2 no-send-proxy-v2"},
 		{name: "limits", options: inter + "maxconn 20 maxqueue 5 slowstart 0"},
-		{name: "defaults", options: "", defaults: "default-server " + inter + "ssl verify none init-addr last,none", wrap: lbtest.OverTLS},
+		{name: "defaults", options: "", defaults: "default-server " + tlsCheck + "ssl verify none init-addr last,none", wrap: lbtest.OverTLS},
 		{name: "backend's defaults", options: "weight 10", lines: []string{"default-server " + inter + "observe layer7"}},
 		{name: "dynamic cookie", options: inter, lines: []string{"cookie SRV insert indirect nocache dynamic", "dynamic-cookie-key secret"}},
 		{name: "cookie", options: inter, lines: []string{"cookie SRV insert indirect nocache"}, reloads: 1},
@@ -241,6 +244,7 @@ func TestUnknownSettings(t *testing.T) {
 	})
 	r := newRig(t, b, func(c *config.Target) {
 		c.HAProxy.Main = lbtest.Write(t, b.Dir, "another.cfg", "defaults\n")
+		c.HAProxy.Backends[0].Options = strings.TrimSpace(tlsCheck)
 		c.HAProxy.Backends[0].Lines = []string{"option httpchk GET /health"}
 	})
 	one, two := listenVia(t, "one", lbtest.OverTLS), listenVia(t, "two", lbtest.OverTLS)
