@@ -209,7 +209,7 @@ func TestSecondaries(t *testing.T) {
 	before := serial()
 	a.Kill()
 	again := startAgent(ctx, t, stage, harness.AgentConfig{
-		Name: "a2", Gossip: a.Gossip, RPC: a.RPC, Args: append(settings, "-node=a", "-rejoin", "-join="+b.Gossip),
+		Name: "a2", Gossip: a.Gossip, RPC: a.RPC, Args: append(settings, "-node=a", "-data-dir=empty", "-rejoin", "-join="+b.Gossip),
 	})
 	again.DNS = dns
 	a = again

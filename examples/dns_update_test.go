@@ -100,10 +100,10 @@ func TestUpdate(t *testing.T) {
 				"new.service.svc.example.com. SRV 0 25600 83 a.node.svc.example.com.",
 			}, []string{"web.service.svc.example.com. SRV 0 25600 8080"})
 			a.Kill()
-			// The agent restarts without a service. Only the DNS server knows that this service
-			// existed.
+			// The agent restarts without a service and without its saved tags. Only the DNS server
+			// knows that this service existed.
 			again := startAgent(ctx, t, stage, harness.AgentConfig{
-				Name: "a2", Args: append(slices.Clone(settings[:3]), "-node=a", "-tag=svc:api=81"),
+				Name: "a2", Args: append(slices.Clone(settings[:3]), "-node=a", "-tag=svc:api=81", "-data-dir=empty"),
 			})
 			all([]string{"web.service.svc.example.com. SRV 0 25600 8080 a.node.svc.example.com."},
 				[]string{"gone.service", "_gossip.gone", "new.service", "web.service.svc.example.com. SRV 0 25600 8081"})
