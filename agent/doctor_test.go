@@ -9,6 +9,9 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
+// These tests do not run in parallel: they measure packets in real time, and the simulated clusters
+// of this package can delay an answer beyond its timeout.
+
 // levels formats the findings about a member as one line.
 func levels(list []api.Finding) string {
 	var out []string
@@ -19,7 +22,6 @@ func levels(list []api.Finding) string {
 }
 
 func TestDoctorOfTheHealthy(t *testing.T) {
-	t.Parallel()
 	for name, change := range map[string]func(*agent.Config){
 		"in the clear": func(cfg *agent.Config) { cfg.DNSAddr = "127.0.0.1:0" },
 		"encrypted":    func(cfg *agent.Config) { cfg.EncryptKey, cfg.Profile = "MDEyMzQ1Njc4OWFiY2RlZg==", "lan" },
@@ -56,7 +58,6 @@ func TestDoctorOfTheHealthy(t *testing.T) {
 }
 
 func TestDoctorOfTheDead(t *testing.T) {
-	t.Parallel()
 	agents := agenttest.Cluster(t, "x", 2, nil)
 	agenttest.Stop(t, agents[1])
 	resp, err := agents[0].Doctor(t.Context(), api.DoctorRequest{Node: "x-2"})
@@ -74,7 +75,6 @@ func TestDoctorOfTheDead(t *testing.T) {
 // TestDoctorOfTheReplaced: another agent uses the address of a dead member. Its answers do not
 // count for that member.
 func TestDoctorOfTheReplaced(t *testing.T) {
-	t.Parallel()
 	agents := agenttest.Cluster(t, "r", 2, nil)
 	address := agents[1].GossipAddr()
 	agenttest.Stop(t, agents[1])
@@ -90,7 +90,6 @@ func TestDoctorOfTheReplaced(t *testing.T) {
 }
 
 func TestDoctorWithSerf(t *testing.T) {
-	t.Parallel()
 	resp, err := withSerf(t, nil).Doctor(t.Context(), api.DoctorRequest{})
 	if err != nil || len(resp.Members) != 1 || !resp.Members[0].Serf {
 		t.Fatalf("got %+v, %v", resp, err)
