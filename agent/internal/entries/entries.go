@@ -94,7 +94,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		fetching: map[string]kv.Version{}, writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
 	s.kv = kv.New(kv.Config{Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial})
-	s.Reader = s.kv
+	s.Reader = s.kv.Local()
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
 	handlers := kvhandler.Config{Store: s.kv, Run: cfg.Run, Log: cfg.Log}
 	if cfg.Dir != "" {

@@ -156,7 +156,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	resp := api.KVListResponse{Entries: []api.Entry{}}
 	if !req.Prefix {
-		if e := s.kv.Get(req.Key); e != nil {
+		if e := s.Get(req.Key); e != nil {
 			resp.Index = uint64(e.Version)
 			if !e.Deleted {
 				resp.Entries = append(resp.Entries, ToAPI(e, !req.NoData))
@@ -165,10 +165,10 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 		return resp
 	}
 	if req.After == "" { // before reading, so that a client that waits for a newer index misses nothing
-		resp.Index = uint64(s.kv.Index(req.Key))
+		resp.Index = uint64(s.Index(req.Key))
 	}
 	size := 0
-	s.kv.Each(req.Key, req.After, func(e *kv.Entry) bool {
+	s.Each(req.Key, req.After, func(e *kv.Entry) bool {
 		if e.Deleted || kv.Hidden(req.Key, e.Key) {
 			return true
 		}
@@ -197,7 +197,7 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 	ctx, cancel := context.WithTimeout(ctx, req.Wait)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	w := s.kv.Watch(req.Prefix)
+	w := s.Watch(req.Prefix)
 	w.MaxBytes = maxKVResponse
 	w.Continue(req.Position)
 	for len(resp.Changes) == 0 {

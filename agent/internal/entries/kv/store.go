@@ -35,6 +35,7 @@ type Store struct {
 	users, agents usage                 // of ordinary and of reserved keys
 	expired       Version               // the newest forgotten tombstone
 	presence      Presence
+	overrides     map[string]*Entry
 	old           superseded
 	changes       changeLog
 	lost          uint64 // values overwritten by agents that did not know them
@@ -54,7 +55,7 @@ type Reader interface {
 
 // New returns an empty store.
 func New(cfg Config) *Store {
-	return &Store{cfg: cfg, tree: btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key })}
+	return &Store{cfg: cfg, overrides: map[string]*Entry{}, tree: btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key })}
 }
 
 var (
@@ -302,16 +303,18 @@ func (s *Store) each(prefix, after string, f func(*Entry) bool) {
 
 // Index returns the newest version among the entries whose keys begin with prefix, tombstones included. It is the same on all
 // agents with equal stores, changes with each of these entries, and never falls. It is at least 1.
-func (s *Store) Index(prefix string) Version {
+func (s *Store) Index(prefix string) Version { return s.index(prefix, s.each) }
+
+func (s *Store) index(prefix string, each func(prefix, after string, f func(*Entry) bool)) Version {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
 	index := Version(1)
-	s.Each(prefix, "", func(e *Entry) bool {
+	each(prefix, "", func(e *Entry) bool {
 		if !Hidden(prefix, e.Key) {
 			index = max(index, e.Version)
 		}
 		return true
 	})
-	s.mu.RLock()
-	defer s.mu.RUnlock()
 	return max(index, s.expired)
 }
 

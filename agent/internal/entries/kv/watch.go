@@ -40,6 +40,8 @@ type Watcher struct {
 	MaxBytes int
 
 	store  *Store
+	get    func(key string) *Entry
+	each   func(prefix, after string, f func(*Entry) bool)
 	prefix string
 	next   uint64
 	behind bool
@@ -47,7 +49,7 @@ type Watcher struct {
 
 // Watch returns a watcher. Its first Next returns all entries. It need not be closed.
 func (s *Store) Watch(prefix string) *Watcher {
-	return &Watcher{store: s, prefix: prefix, behind: true}
+	return &Watcher{store: s, get: s.get, each: s.each, prefix: prefix, behind: true}
 }
 
 // Changes returns the number of changes since the start.
@@ -111,7 +113,7 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	log := &s.changes
 	if w.behind || log.next-w.next > uint64(len(log.ring)) {
 		w.behind, w.next = false, log.next
-		s.each(w.prefix, "", func(e *Entry) bool {
+		w.each(w.prefix, "", func(e *Entry) bool {
 			changes = append(changes, e)
 			return true
 		})
@@ -122,7 +124,11 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 		if !strings.HasPrefix(c.key, w.prefix) {
 			continue
 		}
-		if e := s.get(c.key); e != nil && e.Version == c.version { // else a newer change follows
+		e := w.get(c.key)
+		if e == nil {
+			e = absent(c.key)
+		}
+		if e.Version == c.version { // else a newer change follows
 			if size += e.size(); w.MaxBytes > 0 && size > w.MaxBytes && len(changes) > 0 {
 				break
 			}

@@ -1,0 +1,76 @@
+package kv
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Override lets the readers of Local see e in place of the stored entry of a key; nil ends that.
+// Overrides are neither saved nor replicated.
+func (s *Store) Override(key string, e *Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.visible(key)
+	if delete(s.overrides, key); e != nil {
+		s.overrides[key] = e
+	}
+	switch e = s.visible(key); {
+	case e == nil && before != nil:
+		s.changes.add(absent(key))
+	case e != nil && (before == nil || before.Version != e.Version):
+		s.changes.add(e)
+	}
+}
+
+// absent is what watchers get for a key that is gone without a tombstone.
+func absent(key string) *Entry { return &Entry{Key: key, Version: 1, Deleted: true} }
+
+// Local returns the entries with the overrides.
+func (s *Store) Local() Reader { return local{s} }
+
+type local struct{ *Store }
+
+func (l local) Get(key string) *Entry {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.visible(key)
+}
+
+func (l local) Each(prefix, after string, f func(*Entry) bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	l.eachVisible(prefix, after, f)
+}
+
+func (l local) Index(prefix string) Version { return l.index(prefix, l.eachVisible) }
+
+func (l local) Watch(prefix string) *Watcher {
+	w := l.Store.Watch(prefix)
+	w.get, w.each = l.visible, l.eachVisible
+	return w
+}
+
+func (s *Store) visible(key string) *Entry {
+	if e := s.overrides[key]; e != nil {
+		return e
+	}
+	return s.get(key)
+}
+
+func (s *Store) eachVisible(prefix, after string, f func(*Entry) bool) {
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.overrides)), func(key string) bool {
+		return !strings.HasPrefix(key, prefix) || key <= after
+	})
+	more := true
+	s.each(prefix, after, func(e *Entry) bool {
+		for ; more && len(keys) > 0 && keys[0] <= e.Key; keys = keys[1:] {
+			more = f(s.overrides[keys[0]])
+		}
+		more = more && (s.overrides[e.Key] != nil || f(e))
+		return more
+	})
+	for ; more && len(keys) > 0; keys = keys[1:] {
+		more = f(s.overrides[keys[0]])
+	}
+}
