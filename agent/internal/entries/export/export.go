@@ -1,0 +1,40 @@
+// Package export reads and writes entries in the JSON format of 'consul kv export'. It does no I/O of
+// its own.
+package export
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Write writes entries one at a time. It leaves out deleted entries and the agents' own keys, which
+// cannot be imported.
+func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
+	out := bufio.NewWriterSize(w, 64<<10)
+	before, end := "[", "[]\n"
+	for e := range entries {
+		if e.Deleted || kv.Reserved(e.Key) {
+			continue
+		}
+		key, err := json.Marshal(e.Key)
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(out, "%s\n  {\n    \"key\": %s,\n    \"flags\": %d,\n    \"value\": \"%s\"\n  }",
+			before, key, e.Flags, base64.StdEncoding.EncodeToString(e.Value)); err != nil {
+			return err
+		}
+		before, end = ",", "\n]\n"
+	}
+	if _, err := out.WriteString(end); err != nil {
+		return err
+	}
+	return out.Flush()
+}

@@ -1,0 +1,230 @@
+package export
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Error is a mistake in an export.
+type Error struct {
+	Line int
+	Key  string // of the entry, if it is known
+	Err  error
+}
+
+func (e *Error) Error() string {
+	if e.Key == "" {
+		return fmt.Sprintf("line %d: %v", e.Line, e.Err)
+	}
+	return fmt.Sprintf("line %d, key %.100q: %v", e.Line, e.Key, e.Err)
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// Parse returns the entries of an export with their Key, Value and Flags. It accepts only what can be
+// imported without loss. The text is UTF-8 or UTF-16. The error is an *Error.
+func Parse(data []byte) ([]api.Entry, error) {
+	text, err := toUTF8(data)
+	if err != nil {
+		return nil, &Error{Line: lineAt(text, len(text)), Err: err}
+	}
+	p := parser{text: text, dec: json.NewDecoder(bytes.NewReader(text)), seen: map[string]int{}}
+	entries, err := p.list()
+	if err == nil {
+		return entries, nil
+	}
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+		// A decoder that reads tokens reports no reliable offset.
+		if whole, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+			p.at, err = int(whole.Offset)-1, whole
+		}
+		err = fmt.Errorf("invalid JSON: %w", err)
+	} else if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		p.at, err = len(bytes.TrimRight(text, space)), errors.New("the export is incomplete: it ends before its closing ]")
+	}
+	return nil, &Error{Line: lineAt(text, p.at), Key: p.key, Err: err}
+}
+
+const space = " \t\r\n"
+
+func lineAt(text []byte, offset int) int {
+	text = text[:min(max(offset, 0), len(text))]
+	return 1 + max(bytes.Count(text, []byte("\n")), bytes.Count(text, []byte("\r")))
+}
+
+type parser struct {
+	text []byte
+	dec  *json.Decoder
+	seen map[string]int // offsets of the keys
+	at   int            // offset for an error
+	key  string         // for an error
+}
+
+// token reads the next token, and points errors at it.
+func (p *parser) token() (json.Token, error) {
+	p.at = len(p.text) - len(bytes.TrimLeft(p.text[p.dec.InputOffset():], space+","))
+	return p.dec.Token()
+}
+
+func (p *parser) list() ([]api.Entry, error) {
+	if len(bytes.TrimLeft(p.text, space)) == 0 {
+		return nil, errors.New("the input is empty; an export without entries is []")
+	}
+	if t, err := p.token(); err != nil || t != json.Delim('[') {
+		return nil, errors.New("the input is not the output of 'kv export', which begins with [")
+	}
+	var entries []api.Entry
+	for p.dec.More() {
+		e, err := p.entry()
+		if err != nil {
+			return nil, err
+		}
+		entries, p.key = append(entries, e), ""
+	}
+	if _, err := p.token(); err != nil {
+		return nil, err
+	}
+	if rest := bytes.TrimLeft(p.text[p.dec.InputOffset():], space); len(rest) > 0 {
+		p.at = len(p.text) - len(rest)
+		return nil, errors.New("there is more text after the end of the export; import each export by itself")
+	}
+	return entries, nil
+}
+
+// A field is a member of an object.
+type field struct {
+	name  string
+	value json.RawMessage
+	at    int
+}
+
+// maxFields bounds the memory for a wrong object.
+const maxFields = 32
+
+// object reads the fields of an entry. The key can be the last one, and all errors should name it.
+func (p *parser) object() (fields []field, err error) {
+	t, err := p.token()
+	if err != nil {
+		return nil, err
+	}
+	if t != json.Delim('{') {
+		return nil, errors.New(`want an object with "key" and "value"`)
+	}
+	start := p.at
+	for p.dec.More() {
+		if t, err = p.token(); err != nil {
+			return nil, err
+		}
+		f := field{at: p.at}
+		f.name, _ = t.(string)
+		if err := p.dec.Decode(&f.value); err != nil {
+			return nil, err
+		}
+		if strings.EqualFold(f.name, "key") {
+			p.key, _ = unquote(f.value)
+		}
+		if len(fields) < maxFields {
+			fields = append(fields, f)
+		}
+	}
+	_, err = p.token()
+	p.at = start
+	return fields, err
+}
+
+func (p *parser) entry() (e api.Entry, err error) {
+	fields, err := p.object()
+	if err != nil {
+		return e, err
+	}
+	start, has := p.at, map[string]bool{}
+	for _, f := range fields {
+		name := strings.ToLower(f.name)
+		if p.at = f.at; has[name] {
+			return e, fmt.Errorf("the field %q appears twice", f.name)
+		}
+		has[name] = true
+		if err := p.set(&e, name, f); err != nil {
+			return e, err
+		}
+	}
+	p.at = start
+	for _, name := range []string{"key", "value"} {
+		if !has[name] {
+			return e, fmt.Errorf("the field %q is missing", name)
+		}
+	}
+	return e, nil
+}
+
+func (p *parser) set(e *api.Entry, name string, f field) (err error) {
+	switch name {
+	case "key":
+		e.Key, err = p.checkKey(f.value)
+	case "value":
+		e.Value, err = decodeValue(f.value)
+	case "flags":
+		if e.Flags, err = strconv.ParseUint(string(f.value), 10, 64); err != nil && string(f.value) != "null" {
+			return fmt.Errorf("the flags must be a whole number from 0 to 2^64-1, not %.40q", f.value)
+		}
+		return nil
+	case "namespace", "partition": // Consul Enterprise
+		if text, ok := unquote(f.value); !ok || text != "" && text != "default" {
+			return fmt.Errorf("the store has only the default %s; remove the field to import the entry there", name)
+		}
+	case "size", "version", "created_version", "time", "written_by": // 'kv ls -format json'
+	default:
+		return fmt.Errorf(`unknown field %.40q; the fields are "key", "flags" and "value"`, f.name)
+	}
+	return err
+}
+
+func (p *parser) checkKey(raw json.RawMessage) (string, error) {
+	key, ok := unquote(raw)
+	switch first, twice := p.seen[key]; {
+	case !ok:
+		return "", errors.New("the key must be a string")
+	case !utf8.Valid(raw) || hasLoneSurrogate(raw): // the decoder replaces these silently
+		return "", errors.New("the key is not valid Unicode; save the file as UTF-8")
+	case kv.Reserved(key):
+		return "", errors.New("keys that begin with _ are reserved for the agent")
+	case twice:
+		return "", fmt.Errorf("the key is already in line %d", lineAt(p.text, first))
+	}
+	p.seen[key] = p.at
+	return key, kv.CheckKey(key)
+}
+
+func unquote(raw json.RawMessage) (text string, ok bool) {
+	if raw[0] != '"' {
+		return "", false
+	}
+	err := json.Unmarshal(raw, &text)
+	return text, err == nil
+}
+
+// decodeValue accepts null, which earlier releases wrote for an empty value.
+func decodeValue(raw json.RawMessage) ([]byte, error) {
+	text, ok := unquote(raw)
+	if !ok && string(raw) != "null" {
+		return nil, errors.New("the value must be a string in base64")
+	}
+	value, err := base64.StdEncoding.DecodeString(text)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the value must be in base64: %w", err)
+	case len(value) > kv.MaxValue:
+		return nil, kv.ErrValueSize
+	}
+	return value, nil
+}
