@@ -96,7 +96,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s.kv = kv.New(kv.Config{Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial})
 	s.Reader = s.kv.Local()
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
-	handlers := kvhandler.Config{Store: s.kv, Run: cfg.Run, Log: cfg.Log}
+	handlers := kvhandler.Config{Store: s.kv, Ready: s.whole, Run: cfg.Run, Log: cfg.Log}
 	if cfg.Dir != "" {
 		if err := s.openFile(); err != nil {
 			return nil, errors.Join(err, s.Stop(ctx))

@@ -249,3 +249,14 @@ func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }
 
 // Resend pushes an entry that others would otherwise get only by a comparison.
 func (s *Store) Resend(e *kv.Entry) { s.spread(e) }
+
+// whole returns an error unless a key that this agent lacks does not exist in the cluster.
+func (s *Store) whole() error {
+	if err := s.Ready(); err != nil {
+		return err
+	}
+	if s.lacksSpace() {
+		return errNoSpace
+	}
+	return nil
+}

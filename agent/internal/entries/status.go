@@ -42,11 +42,11 @@ func (s *Store) Status(key string) Status {
 	if key == "" {
 		return status
 	}
-	if e := s.kv.Get(key); e != nil {
-		status.Version, status.Deleted = e.Version, e.Deleted
-	}
+	e := s.kv.Get(key)
+	stamp := e.Stamp()
+	status.Version, status.Deleted = stamp.Version, e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
-		if r.Version != status.Version {
+		if !r.Stamp.Matches(stamp) {
 			r.State = kvhandler.Waiting
 		}
 		status.Handlers = append(status.Handlers, HandlerStatus{shorten(r.Command, maxHandlerCommand), r.State, shorten(r.Output, maxHandlerOutput), r.Took})

@@ -133,60 +133,15 @@ func deleteOthers(db *bbolt.DB, keep []*kv.Entry) error {
 func (f *File) Forget(gone []*kv.Entry) error {
 	return f.update(func(db *bbolt.DB) error {
 		return db.Update(func(tx *bbolt.Tx) error {
-			entries, handled := tx.Bucket(entriesBucket), tx.Bucket(handledBucket)
+			entries := tx.Bucket(entriesBucket)
 			for _, e := range gone {
 				if entries != nil && f.cfg.Store.Get(e.Key) == nil {
 					if err := entries.Delete([]byte(e.Key)); err != nil {
 						return err
 					}
 				}
-				if handled == nil {
-					continue
-				}
-				if err := handled.ForEachBucket(func(handler []byte) error {
-					return handled.Bucket(handler).Delete([]byte(e.Key))
-				}); err != nil {
-					return err
-				}
 			}
 			return saveMeta(tx, f.cfg.Store.Presence())
 		})
 	}, false)
-}
-
-// Handled returns the versions of the entries that a handler has handled.
-func (f *File) Handled(handler string) (map[string]kv.Version, error) {
-	versions := map[string]kv.Version{}
-	err := f.update(func(db *bbolt.DB) error {
-		return db.View(func(tx *bbolt.Tx) error {
-			handled := tx.Bucket(handledBucket)
-			if handled == nil || handled.Bucket([]byte(handler)) == nil {
-				return nil
-			}
-			return handled.Bucket([]byte(handler)).ForEach(func(key, version []byte) error {
-				if len(version) == 8 {
-					versions[string(key)] = kv.Version(binary.BigEndian.Uint64(version))
-				}
-				return nil
-			})
-		})
-	}, false)
-	return versions, err
-}
-
-// SetHandled saves that a handler has handled a version of an entry.
-func (f *File) SetHandled(handler, key string, version kv.Version) error {
-	return f.update(func(db *bbolt.DB) error {
-		return db.Update(func(tx *bbolt.Tx) error {
-			handled, err := tx.CreateBucketIfNotExists(handledBucket)
-			if err != nil {
-				return err
-			}
-			one, err := handled.CreateBucketIfNotExists([]byte(handler))
-			if err != nil {
-				return err
-			}
-			return one.Put([]byte(key), binary.BigEndian.AppendUint64(nil, uint64(version)))
-		})
-	}, true)
 }

@@ -75,14 +75,14 @@ func TestReopen(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.flush(t)
-	if err := a.SetHandled("app/=./apply", "key/0001", 17); err != nil {
+	if err := a.SetHandled("app/=./apply", "key/0001", kv.Stamp{Version: 17, Sum: 3}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(Config{Path: path, Store: kv.New(kv.Config{}), Log: hclog.NewNullLogger()}); err == nil || !strings.Contains(err.Error(), "another agent") {
 		t.Errorf("opened twice: got error %v", err)
 	}
 	a.stop()
-	if err := a.SetHandled("app/=./apply", "key/0002", 18); !errors.Is(err, errClosed) {
+	if err := a.SetHandled("app/=./apply", "key/0002", kv.Stamp{Version: 18}); !errors.Is(err, errClosed) {
 		t.Errorf("a handler that ends after the agent: got %v, want %v", err, errClosed)
 	}
 
@@ -90,7 +90,7 @@ func TestReopen(t *testing.T) {
 	if got, want := b.store.Stats(), a.store.Stats(); got != want {
 		t.Errorf("after reopening: got %+v, want %+v", got, want)
 	}
-	if got, err := b.Handled("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != 17 {
+	if got, err := b.Handled("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != (kv.Stamp{Version: 17, Sum: 3}) {
 		t.Errorf("handled: got %v, %v", got, err)
 	}
 	gone := b.store.Expire(time.Now().Add(2 * time.Hour))

@@ -1,8 +1,10 @@
 package kvhandler
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -47,24 +49,52 @@ type host struct {
 	took  time.Duration
 
 	mu      sync.Mutex
-	handled map[string]kv.Version
+	handled map[string]kv.Stamp
+	saved   uint64 // changes of the store
+	unready error
 	ran     []string
 }
 
 func newHost() *host {
 	return &host{
 		store: kv.New(kv.Config{Writer: "a", Limit: 1 << 20, TombstoneTTL: time.Hour}),
-		fail:  map[string]bool{}, handled: map[string]kv.Version{},
+		fail:  map[string]bool{}, handled: map[string]kv.Stamp{},
 	}
 }
 
-func (h *host) Handled(string) (map[string]kv.Version, error) { return h.handled, nil }
-
-func (h *host) SetHandled(_, key string, version kv.Version) error {
+func (h *host) Handled(string) (map[string]kv.Stamp, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.handled[key] = version
+	return maps.Clone(h.handled), nil
+}
+
+func (h *host) SetHandled(_, key string, mark kv.Stamp) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.handled[key] = mark
 	return nil
+}
+
+func (h *host) Unmark(_ string, keys ...string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, key := range keys {
+		delete(h.handled, key)
+	}
+	return nil
+}
+
+func (h *host) Flush(context.Context) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.saved = h.store.Changes()
+	return nil
+}
+
+func (h *host) ready() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.unready
 }
 
 func (h *host) run(_ string, env []string, input []byte) (string, error) {
@@ -88,7 +118,7 @@ func (h *host) start(t *testing.T, spec string) *Runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Start(Config{Store: h.store, Marks: h, Run: h.run, Log: hclog.NewNullLogger()}, specs)
+	return Start(Config{Store: h.store, Marks: h, Ready: h.ready, Run: h.run, Log: hclog.NewNullLogger()}, specs)
 }
 
 func (h *host) write(t *testing.T, key, value string) {
@@ -155,11 +185,6 @@ func TestRunner(t *testing.T) {
 		}
 		expect(t, "a slow script gets the newest version next", h.scripts(time.Hour), "app/x=0 app/x=4")
 		_ = r.Stop(t.Context())
-
-		h.handled["app/x"]++
-		r = h.start(t, "entry:app/=./apply")
-		expect(t, "after a crash that lost the newest version", h.scripts(time.Hour), "")
-		_ = r.Stop(t.Context())
 	})
 }
 
@@ -176,6 +201,120 @@ func TestSplay(t *testing.T) {
 		late := len(strings.Fields(h.scripts(51 * time.Second)))
 		if early < 20 || late < 20 || early+late != 100 {
 			t.Errorf("%d scripts in the first half of the time and %d in the second, want about 50 each", early, late)
+		}
+		_ = r.Stop(t.Context())
+	})
+}
+
+// TestKill: whatever the store has after a kill during a script, the handler ends with it.
+func TestKill(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		h.write(t, "a", "1")
+		first := h.store.Get("a")
+		r := h.start(t, "entry:=./apply")
+		expect(t, "before", h.scripts(time.Second), "a=1")
+		h.took = time.Minute
+		for _, tt := range []struct{ key, want string }{{"a", "a=1"}, {"b", "b=deleted a=1"}} {
+			h.write(t, tt.key, "2")
+			time.Sleep(time.Second)
+			after := newHost()
+			after.handled, _ = h.Handled("")
+			if h.saved != h.store.Changes() {
+				t.Errorf("%s: the script runs before its entry is saved", tt.key)
+			}
+			after.store.Load(first)
+			restarted := after.start(t, "entry:=./apply")
+			expect(t, "killed during "+tt.key, after.scripts(time.Hour), tt.want)
+			_ = restarted.Stop(t.Context())
+		}
+		_ = r.Stop(t.Context())
+	})
+}
+
+func TestReplacedStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		other := newHost()
+		other.write(t, "older", "theirs")
+		time.Sleep(time.Second)
+		h := newHost()
+		for _, key := range []string{"older", "equal", "absent", "late"} {
+			h.write(t, key, "ours")
+		}
+		equal := *h.store.Get("equal")
+		equal.Value = []byte("theirs")
+		other.store.Load(&equal)
+		r := h.start(t, "entry:=./apply")
+		h.scripts(time.Second)
+		_ = r.Stop(t.Context())
+
+		h.store, h.unready = other.store, errors.New("still fetching")
+		r = h.start(t, "entry:=./apply")
+		expect(t, "until the store is ready", h.scripts(time.Minute), "older=theirs equal=theirs")
+		h.write(t, "late", "theirs")
+		expect(t, "a key that arrives", h.scripts(time.Minute), "late=theirs")
+		h.mu.Lock()
+		h.unready = nil
+		h.mu.Unlock()
+		expect(t, "when it is ready", h.scripts(time.Minute), "absent=deleted")
+		if marks, _ := h.Handled(""); len(marks) != 3 {
+			t.Errorf("marks after the deletion: %v", marks)
+		}
+		if got := r.Status("absent"); got[0].State != Done {
+			t.Errorf("status of the deletion: %+v", got)
+		}
+		_ = r.Stop(t.Context())
+	})
+}
+
+// TestForgottenDeletion: the tombstone is gone before the script starts.
+func TestForgottenDeletion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		store := &forgetful{Store: h.store}
+		h.write(t, "a", "1")
+		spec := Spec{Text: "x", Prefixes: []string{""}, Splay: time.Minute}
+		r := Start(Config{Store: store, Run: h.run, Log: hclog.NewNullLogger()}, []Spec{spec})
+		expect(t, "before", h.scripts(time.Hour), "a=1")
+		h.write(t, "a", "")
+		expect(t, "after", h.scripts(time.Hour), "a=deleted")
+		_ = r.Stop(t.Context())
+	})
+}
+
+type forgetful struct{ Store }
+
+func (f *forgetful) Get(key string) *kv.Entry {
+	if e := f.Store.Get(key); e != nil && !e.Deleted {
+		return e
+	}
+	return nil
+}
+
+func TestNewWorkBeforeRetries(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		h.fail["bad"], h.took = true, 5*time.Second
+		for i := range 8 {
+			h.write(t, fmt.Sprint(i), "bad")
+		}
+		r := h.start(t, "entry:=./apply")
+		h.scripts(41 * time.Second)
+		h.write(t, "new", "good")
+		expect(t, "after the running script", h.scripts(10*time.Second), "0=bad new=good")
+		if n, _ := r.Failing(); n != 8 {
+			t.Errorf("%d failing entries, want 8", n)
+		}
+		for i := range 400 {
+			h.write(t, "busy", fmt.Sprint(i))
+			time.Sleep(time.Second)
+		}
+		if got := h.scripts(0); !strings.Contains(got, "7=bad") {
+			t.Errorf("a key that changes all the time blocks retries: %s", got)
 		}
 		_ = r.Stop(t.Context())
 	})

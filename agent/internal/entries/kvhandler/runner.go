@@ -15,17 +15,38 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Marks remember which versions a handler has handled. Package kvfile keeps them in a file.
+// Marks remember which entries a handler has handled. Package kvfile keeps them in a file.
 type Marks interface {
-	Handled(handler string) (map[string]kv.Version, error)
-	SetHandled(handler, key string, version kv.Version) error
+	Handled(handler string) (map[string]kv.Stamp, error)
+	// SetHandled saves a mark. The zero mark means that a script was started and has not succeeded.
+	SetHandled(handler, key string, mark kv.Stamp) error
+	Unmark(handler string, keys ...string) error
+	// Flush waits until the present entries of the store are saved.
+	Flush(ctx context.Context) error
+}
+
+type noMarks struct{}
+
+func (noMarks) Handled(string) (map[string]kv.Stamp, error) { return map[string]kv.Stamp{}, nil }
+func (noMarks) SetHandled(string, string, kv.Stamp) error   { return nil }
+func (noMarks) Unmark(string, ...string) error              { return nil }
+func (noMarks) Flush(context.Context) error                 { return nil }
+
+// Store has the entries. Get returns nil for a key that it does not have. If keys disappear without
+// a tombstone, its watchers must return all entries again.
+type Store interface {
+	Get(key string) *kv.Entry
+	Watch(prefix string) *kv.Watcher
 }
 
 // Config sets up a Runner.
 type Config struct {
-	Store *kv.Store
+	Store Store
 	// Marks may be nil. All entries are then handled again after a restart.
 	Marks Marks
+	// Ready returns an error while the store may lack entries of its cluster. Until then, an absent key
+	// does not count as deleted. It may be nil.
+	Ready func() error
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
 	Run func(command string, env []string, input []byte) (output string, err error)
 	Log hclog.Logger
@@ -44,6 +65,12 @@ type Runner struct {
 
 // Start starts the handlers.
 func Start(cfg Config, specs []Spec) *Runner {
+	if cfg.Marks == nil {
+		cfg.Marks = noMarks{}
+	}
+	if cfg.Ready == nil {
+		cfg.Ready = func() error { return nil }
+	}
 	r := &Runner{cfg: cfg, running: map[string]*worker{}}
 	r.Replace(specs)
 	return r
@@ -109,4 +136,18 @@ func (r *Runner) Status(key string) []Result {
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].Command < out[j].Command })
 	return out
+}
+
+// Failing returns the number of entries whose handlers have failed and have not succeeded since, and
+// the key of one. An entry counts once for each handler.
+func (r *Runner) Failing() (count int, key string) {
+	r.mu.Lock()
+	workers := slices.Collect(maps.Values(r.running))
+	r.mu.Unlock()
+	for _, w := range workers {
+		if n, k := w.failing(); n > 0 {
+			count, key = count+n, max(key, k)
+		}
+	}
+	return count, key
 }

@@ -10,10 +10,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Time between two attempts to handle an entry. It doubles with each failure.
 const (
+	// Time between two attempts to handle an entry. It doubles with each failure.
 	firstRetry = time.Second
 	lastRetry  = 5 * time.Minute
+	// flushWait is how long a script waits for the disk.
+	flushWait = 10 * time.Second
+	// readyPoll is the time between two looks at a store that is not ready.
+	readyPoll = time.Second
+	idleWait  = time.Hour
 )
 
 // State is how far a handler is with an entry.
@@ -27,16 +32,26 @@ const (
 	Failed  State = "failed" // it is repeated later
 )
 
-// Result is what a handler did with the newest version of an entry.
+// Result is what a handler did with the present version of an entry.
 type Result struct {
 	Command string
-	Version kv.Version
+	Stamp   kv.Stamp // zero if the store does not have the key
 	State   State
 	Took    time.Duration // of the last run since the start of the agent
 	Output  string        // the last line of that run, if it failed
-	Next    time.Time     // of the next run, if Waiting or Failed
+}
 
+// A task is a key that a handler has seen or will see. It ends when its deletion is handled.
+type task struct {
+	Result
+	key      string
+	seen     bool // a script was started for the key
+	deleted  bool // Stamp is that of a tombstone, or zero
 	failures int
+
+	queue *queue // nil unless Waiting or Failed
+	index int
+	due   time.Time // zero means at once
 }
 
 // worker runs the scripts of one handler.
@@ -46,13 +61,18 @@ type worker struct {
 	life context.Context
 	stop context.CancelFunc
 
-	mu      sync.Mutex
-	results map[string]*Result // by key
-	open    map[string]*Result // those that are Waiting or Failed
+	mu       sync.Mutex
+	restored bool
+	tasks    map[string]*task
+	fresh    queue // Waiting
+	retries  queue // Failed
+	absent   queue // Waiting until the store is ready
+	running  *task
+	retried  bool // the last run was a retry
 }
 
 func newWorker(cfg Config, spec Spec) *worker {
-	w := &worker{cfg: cfg, spec: spec, results: map[string]*Result{}, open: map[string]*Result{}}
+	w := &worker{cfg: cfg, spec: spec, tasks: map[string]*task{}}
 	w.life, w.stop = context.WithCancel(context.Background())
 	return w
 }
@@ -65,131 +85,219 @@ func (w *worker) loop() {
 	}
 	watcher := w.cfg.Store.Watch(prefix)
 	for w.life.Err() == nil {
-		key, wait := w.next(time.Now())
-		if key != "" {
-			w.handle(key)
+		w.unmark(w.add(watcher.Poll())...)
+		t, wait := w.next(time.Now())
+		if t != nil {
+			w.handle(t)
+			continue
 		}
 		ctx, cancel := context.WithTimeout(w.life, wait)
-		changes, _, _ := watcher.Next(ctx)
+		_ = watcher.Wait(ctx)
 		cancel()
-		w.add(changes)
 	}
 }
 
 // restore reads what was handled before the agent was started.
 func (w *worker) restore() {
-	if w.cfg.Marks == nil {
-		return
-	}
-	handled, err := w.cfg.Marks.Handled(w.spec.Text)
+	marks, err := w.cfg.Marks.Handled(w.spec.Text)
 	if err != nil {
 		w.cfg.Log.Warn("cannot read which entries were handled before; all are handled again", "script", w.spec.Command, "err", err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for key, version := range handled {
-		w.results[key] = &Result{Command: w.spec.Command, Version: version, State: Done}
+	for key, mark := range marks {
+		w.tasks[key] = &task{key: key, seen: true, Result: Result{Stamp: mark, State: Done}}
 	}
+	w.restored = true
 }
 
-// add queues entries that have not been handled.
-func (w *worker) add(changes []*kv.Entry) {
+// add queues the entries that differ from those that were handled. They can also be older: the store
+// may have been replaced. It returns the keys whose marks are no longer needed.
+func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range changes {
-		r := w.results[e.Key]
-		// The entry can be older than the handled version if the agent was killed before it saved the newer one. A key that
-		// was deleted before this node had it needs no handling either.
-		if !w.spec.matches(e.Key) || r == nil && e.Deleted || r != nil && r.Version >= e.Version {
+		t := w.tasks[e.Key]
+		// A key that was deleted before this node had it needs no handling.
+		if t == nil && (e.Deleted || !w.spec.matches(e.Key)) {
 			continue
 		}
-		if r == nil {
-			r = &Result{Command: w.spec.Command}
-			w.results[e.Key] = r
+		if t == nil {
+			t = &task{key: e.Key}
+			w.tasks[e.Key] = t
 		}
-		if r.State != Waiting {
-			r.State, r.failures, r.Next = Waiting, 0, time.Now()
-			if w.spec.Splay > 0 {
-				r.Next = r.Next.Add(rand.N(w.spec.Splay)) //nolint:gosec // spreads load
+		switch stamp := e.Stamp(); {
+		case !t.Stamp.Matches(stamp):
+			w.enqueue(t, stamp, e.Deleted)
+		case e.Deleted && t.State == Done: // a mark of an earlier release
+			delete(w.tasks, e.Key)
+			finished = append(finished, e.Key)
+		}
+	}
+	if all {
+		for key, t := range w.tasks {
+			if !t.deleted && w.cfg.Store.Get(key) == nil {
+				w.enqueue(t, kv.Stamp{}, true)
 			}
 		}
-		r.Version = e.Version
-		w.open[e.Key] = r
 	}
+	return finished
 }
 
-// next returns the key whose turn it is, the oldest version first, or how long to wait for the next one.
-func (w *worker) next(now time.Time) (key string, wait time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	wait = time.Hour
-	for k, r := range w.open {
-		if left := r.Next.Sub(now); left > 0 {
-			wait = min(wait, left)
-		} else if key == "" || r.Version < w.open[key].Version {
-			key = k
+// enqueue makes a task new work. The caller holds mu.
+func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
+	due := t.due
+	if t.State != Waiting {
+		due = time.Time{}
+		if w.spec.Splay > 0 {
+			due = time.Now().Add(rand.N(w.spec.Splay)) //nolint:gosec // spreads load
 		}
 	}
-	if key != "" {
-		return key, 0
-	}
-	return "", wait
+	t.Stamp, t.deleted, t.State, t.failures = stamp, deleted, Waiting, 0
+	w.fresh.put(t, due)
 }
 
-// handle runs the script for the newest version of an entry.
-func (w *worker) handle(key string) {
-	e := w.cfg.Store.Get(key)
+// next returns the task whose turn it is, or how long to wait. New work goes before retries. A retry
+// that is long overdue gets every other turn, so that a key that changes all the time cannot block it.
+func (w *worker) next(now time.Time) (*task, time.Duration) {
+	ready := w.cfg.Ready() == nil
 	w.mu.Lock()
-	r := w.open[key]
-	delete(w.open, key)
-	if e == nil { // the deletion was so long ago that it is forgotten
-		delete(w.results, key)
-		w.mu.Unlock()
+	defer w.mu.Unlock()
+	for ready && len(w.absent) > 0 {
+		w.fresh.put(w.absent[0], w.absent[0].due)
+	}
+	fresh, retry := w.fresh.wait(now), w.retries.wait(now)
+	w.retried = retry <= 0 && fresh > 0 || retry < -lastRetry && !w.retried
+	switch {
+	case w.retried:
+		return w.retries[0], 0
+	case fresh <= 0:
+		return w.fresh[0], 0
+	case len(w.absent) > 0:
+		return nil, min(fresh, retry, readyPoll)
+	}
+	return nil, min(fresh, retry)
+}
+
+// handle runs the script for the present state of a key.
+func (w *worker) handle(t *task) {
+	ready := w.cfg.Ready() == nil // before reading, because entries arrive in the meantime
+	e := w.cfg.Store.Get(t.key)
+	if !w.begin(t, e, ready) {
 		return
 	}
-	r.Version, r.State = e.Version, Running
-	w.mu.Unlock()
-
+	mark := e.Stamp()
+	if e == nil {
+		e = &kv.Entry{Key: t.key, Deleted: true}
+	}
+	w.saveStart(t.key)
+	if w.life.Err() != nil {
+		return
+	}
 	start := time.Now()
 	output, err := w.cfg.Run(w.spec.Command, environ(e), e.Value)
 	took := time.Since(start)
-	if err == nil && w.cfg.Marks != nil {
-		if err := w.cfg.Marks.SetHandled(w.spec.Text, key, e.Version); err != nil {
-			w.cfg.Log.Warn("the entry will be handled again when the agent restarts", "key", key, "err", err)
+	switch {
+	case err != nil:
+	case e.Deleted:
+		w.unmark(t.key)
+	default:
+		if err := w.cfg.Marks.SetHandled(w.spec.Text, t.key, mark); err != nil {
+			w.cfg.Log.Warn("the entry will be handled again when the agent restarts", "key", t.key, "err", err)
 		}
 	}
+	w.finish(t, took, output, err)
+}
 
+// begin reports whether a script must run for an entry, which may be nil.
+func (w *worker) begin(t *task, e *kv.Entry, ready bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.Took, r.Output = took, output; err == nil {
-		r.State, r.Output = Done, ""
+	t.dequeue()
+	t.Stamp, t.deleted = e.Stamp(), e == nil || e.Deleted
+	switch {
+	case t.deleted && !t.seen:
+		delete(w.tasks, t.key)
+		return false
+	case e == nil && !ready:
+		t.State = Waiting
+		w.absent.put(t, t.due)
+		return false
+	}
+	t.State, t.seen, w.running = Running, true, t
+	return true
+}
+
+// saveStart prepares for a kill during a script. The entry is saved first, or the agent would return
+// with an older value than the script has applied. The zero mark matches no entry, so the script runs
+// again, whatever the store then has.
+func (w *worker) saveStart(key string) {
+	ctx, cancel := context.WithTimeout(w.life, flushWait)
+	defer cancel()
+	if err := w.cfg.Marks.Flush(ctx); err != nil && w.life.Err() == nil {
+		w.cfg.Log.Warn("the handler runs for an entry that is not saved", "key", key, "err", err)
+	}
+	if err := w.cfg.Marks.SetHandled(w.spec.Text, key, kv.Stamp{}); err != nil {
+		w.cfg.Log.Warn("cannot save that the handler has started", "key", key, "err", err)
+	}
+}
+
+func (w *worker) unmark(keys ...string) {
+	if len(keys) == 0 {
 		return
 	}
-	pause := min(firstRetry<<min(r.failures, 16), lastRetry)
-	r.failures++
-	r.State, r.Next = Failed, time.Now().Add(pause)
-	w.open[key] = r
-	w.cfg.Log.Error("the handler of an entry failed", "key", key, "script", w.spec.Command, "err", err, "next attempt in", pause)
+	if err := w.cfg.Marks.Unmark(w.spec.Text, keys...); err != nil {
+		w.cfg.Log.Warn("the deletion may be handled again when the agent restarts", "key", keys[0], "err", err)
+	}
+}
+
+func (w *worker) finish(t *task, took time.Duration, output string, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if t.Took, w.running = took, nil; err == nil {
+		if t.State, t.Output = Done, ""; t.deleted {
+			delete(w.tasks, t.key)
+		}
+		return
+	}
+	pause := min(firstRetry<<min(t.failures, 16), lastRetry)
+	t.failures++
+	t.State, t.Output = Failed, output
+	w.retries.put(t, time.Now().Add(pause))
+	w.cfg.Log.Error("the handler of an entry failed", "key", t.key, "script", w.spec.Command, "err", err, "next attempt in", pause)
 }
 
 // status returns the result for a key.
 func (w *worker) status(key string) Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r := w.results[key]; r != nil {
-		return *r
+	r := Result{State: Waiting}
+	if t := w.tasks[key]; t != nil {
+		r = t.Result
+	} else if e := w.cfg.Store.Get(key); w.restored && (e == nil || e.Deleted) {
+		r = Result{Stamp: e.Stamp(), State: Done}
 	}
-	return Result{Command: w.spec.Command, State: Waiting}
+	r.Command = w.spec.Command
+	return r
+}
+
+// failing returns the number of keys whose last run has failed, and one of them.
+func (w *worker) failing() (count int, key string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.retries) > 0 {
+		count, key = len(w.retries), w.retries[0].key
+	}
+	if t := w.running; t != nil && t.failures > 0 {
+		count, key = count+1, t.key
+	}
+	return count, key
 }
 
 func environ(e *kv.Entry) []string {
-	deleted := "false"
-	if e.Deleted {
-		deleted = "true"
-	}
 	return []string{
 		"GOSSIP_ENTRY_KEY=" + e.Key,
 		"GOSSIP_ENTRY_VERSION=" + strconv.FormatUint(uint64(e.Version), 10),
-		"GOSSIP_ENTRY_DELETED=" + deleted,
+		"GOSSIP_ENTRY_DELETED=" + strconv.FormatBool(e.Deleted),
 	}
 }
