@@ -26,6 +26,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/host"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/update"
 )
 
 // Config is an agent's settings.
@@ -71,6 +72,7 @@ type Agent struct {
 	catalog   *catalog.Catalog
 	rollbacks *rollback.Detector
 	services  *registry.Registry // of this agent
+	updates   *update.Updater
 	backend   *backend.Backend
 	frontend  *frontend.Frontend
 	checkRuns func() uint64

@@ -6,9 +6,11 @@ import (
 
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -45,4 +47,13 @@ func (a *Agent) startServices() {
 		return nil
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
+	a.startUpdates()
+}
+
+// startUpdates lets clients and rollouts update the services of this agent.
+func (a *Agent) startUpdates() {
+	a.updates = update.New(update.Config{
+		Self: a.cfg.NodeName, Registry: a.services, View: a.View(), Call: a.cluster.Call, Log: a.logs.Logger("services"),
+	})
+	a.cluster.Handle(peer.KindServing, a.updates.Answer)
 }

@@ -14,7 +14,7 @@ import (
 type flaps struct {
 	passed  bool // the checks have passed before
 	failing bool
-	planned bool // a drain or maintenance was on during this failure
+	planned bool // a drain, maintenance or lease was on during this failure
 	penalty trust.Penalty
 }
 
@@ -30,7 +30,7 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	}
 	switch {
 	case failing:
-		f.failing, f.planned = true, f.planned || trust.Planned(s.Instance)
+		f.failing, f.planned = true, f.planned || s.Leased || trust.Planned(s.Instance)
 	case !pending:
 		if f.failing && f.passed && !f.planned {
 			f.penalty.Add(now, d)

@@ -18,6 +18,7 @@ const maxOutput = 256
 type Service struct {
 	definition.Service
 	Configured bool // in a file, and not at run time
+	Leased     bool // see Lease
 	Instance   service.Instance
 	Checks     []Check // of the service and of the node
 }
@@ -41,7 +42,7 @@ func (r *Registry) services() []Service {
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		s := all[id]
 		_, configured := r.configured[id]
-		one := Service{Service: s, Configured: configured}
+		one := Service{Service: s, Configured: configured, Leased: r.leases[id] != nil}
 		for _, c := range checks {
 			if c.ServiceID == id || c.ServiceID == "" {
 				one.Checks = append(one.Checks, c)
@@ -108,7 +109,8 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	known = known && last.Name == s.Name
 	i := service.Instance{
 		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
-		Drain: r.states[s.ID].Drain || r.states[""].Drain, Flapping: last.Flapping, Resolved: r.hosts[s.Address],
+		Drain:    r.states[s.ID].Drain || r.states[""].Drain || r.leases[s.ID].drains(),
+		Flapping: last.Flapping, Resolved: r.hosts[s.Address],
 	}
 	for _, c := range checks {
 		status, output := c.Result.Status, c.Name+": "+check.Shorten(c.Output, maxOutput)

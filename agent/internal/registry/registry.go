@@ -29,6 +29,10 @@ type Checks interface {
 	Update(id string, status service.Status, output string) error
 	Renew(id string)
 	Restore(id string, last check.Result)
+	RunNow(id string)
+	Recheck(id string)
+	Invalidate(id, why string)
+	Next() <-chan struct{}
 }
 
 // Config sets up a Registry.
@@ -66,6 +70,7 @@ type Registry struct {
 	last    map[string]service.Instance // as published, at first in the last run; by ID
 	flaps   map[string]flaps            // by ID of the service
 	hosts   map[string][]string         // IP addresses by host name
+	leases  map[string]*Lease           // by ID of the service
 
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
 	published       []service.Instance
@@ -105,7 +110,7 @@ func New(cfg Config) *Registry {
 			registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
 			states: map[string]state{},
 		},
-		last:  map[string]service.Instance{},
+		last: map[string]service.Instance{}, leases: map[string]*Lease{},
 		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
@@ -320,7 +325,7 @@ func (r *Registry) Expire(now time.Time) {
 		before := len(r.registered)
 		for _, c := range r.results() {
 			_, registered := r.registered[c.ServiceID]
-			if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 &&
+			if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 && r.leases[c.ServiceID] == nil &&
 				c.Result.Status == service.Critical && !c.Since.IsZero() && now.Sub(c.Since) > limit {
 				delete(r.registered, c.ServiceID)
 				delete(r.states, c.ServiceID)

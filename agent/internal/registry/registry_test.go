@@ -38,7 +38,11 @@ func (f *fakeChecks) Update(id string, status service.Status, output string) err
 	return nil
 }
 
-func (f *fakeChecks) Renew(string) {}
+func (f *fakeChecks) Renew(string)              {}
+func (f *fakeChecks) RunNow(string)             {}
+func (f *fakeChecks) Recheck(string)            {}
+func (f *fakeChecks) Invalidate(string, string) {}
+func (f *fakeChecks) Next() <-chan struct{}     { return nil }
 
 func (f *fakeChecks) Restore(id string, last check.Result) { f.results[id] = last }
 

@@ -43,6 +43,9 @@ type savedResult struct {
 func (r *Registry) saveResults(checks []Check) {
 	content := savedResults{formatVersion, time.Now(), make(map[string]savedResult, len(checks))}
 	for _, c := range checks {
+		if r.drainedByLease(c.ServiceID) { // after a crash, the service may have changed since this result
+			continue
+		}
 		if c.Type != definition.TypeTTL { // the next run replaces it
 			c.Output = check.Shorten(c.Output, maxOutput)
 		}

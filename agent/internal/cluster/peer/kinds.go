@@ -13,4 +13,7 @@ const (
 	KindUndamp  uint8 = 9 // forget the failures of a member: name, nothing
 
 	KindRollback uint8 = 16 // a member has changed its release: package rollback
+
+	KindServing  uint8 = 20 // how many instances of a service stay in traffic: package update
+	KindBalancer uint8 = 21 // whether load balancers use an instance: package balancer
 )

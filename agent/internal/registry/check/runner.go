@@ -51,6 +51,9 @@ type Result struct {
 	Output string        // printable text of at most definition.MaxOutput bytes; see Shorten
 	Since  time.Time     // when Status last changed; zero before the first result
 	Took   time.Duration // duration of the last run
+	// Raw is the status of the last run or report, without thresholds. It is "" before the first
+	// one, and after Recheck.
+	Raw service.Status
 
 	// Only Results sets these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -86,6 +89,7 @@ type Runner struct {
 	checks    map[string]*check // by ID
 	changed   []*check          // to report
 	reporting bool              // a goroutine calls Changed
+	next      chan struct{}     // see Next; nil without readers
 }
 
 // lane is a group of checks that share a limit.
@@ -97,6 +101,7 @@ type check struct {
 	timer   *time.Timer
 	cancel  context.CancelFunc // ends the present run; nil if there is none
 	removed bool
+	stale   bool      // the present run started before Recheck
 	expires time.Time // of a ttl check
 	runs    int
 	slow    bool
@@ -153,6 +158,7 @@ func (r *Runner) Set(checks []definition.Check) {
 	for _, c := range old {
 		c.end()
 	}
+	r.wake()
 }
 
 // end stops the check for good.
@@ -204,6 +210,9 @@ func (r *Runner) Renew(id string) {
 	defer r.mu.Unlock()
 	if c := r.checks[id]; c != nil && !c.removed && c.def.Type == definition.TypeTTL {
 		c.expireIn(c.def.TTL)
+		if !c.result.Since.IsZero() {
+			c.result.Raw = c.result.Status
+		}
 	}
 }
 
@@ -268,7 +277,7 @@ func (r *Runner) Runs() uint64 { return r.runs.Load() }
 // start runs a check once, when its timer has fired.
 func (r *Runner) start(c *check) {
 	r.mu.Lock()
-	if c.removed {
+	if c.removed || c.cancel != nil {
 		r.mu.Unlock()
 		return
 	}
@@ -287,19 +296,25 @@ func (r *Runner) start(c *check) {
 	defer r.running.Done()
 	r.mu.Unlock()
 
+	var out outcome
+	var took time.Duration
 	select {
 	case places <- struct{}{}:
+		began := time.Now()
+		out = r.probe(ctx, c.def)
+		took = time.Since(began)
+		<-places
 	case <-ctx.Done():
-		return
 	}
-	began := time.Now()
-	out := r.probe(ctx, c.def)
-	took := time.Since(began)
-	<-places
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.removed {
+		return
+	}
+	if c.stale {
+		c.cancel, c.stale = nil, false
+		c.timer.Reset(0)
 		return
 	}
 	c.runs++
@@ -328,6 +343,8 @@ func (c *check) next(took time.Duration) time.Duration {
 // set applies a result. The caller holds mu.
 func (r *Runner) set(c *check, status service.Status, output string) {
 	now := time.Now()
+	c.result.Raw = status
+	r.wake()
 	c.tracker.threshold(c.def, status)
 	status = c.tracker.status
 	changed := status != c.result.Status

@@ -30,7 +30,7 @@ func (t *tracker) threshold(def definition.Check, result service.Status) {
 	switch {
 	case t.failures >= def.FailuresBeforeCritical:
 		t.status = service.Critical
-	case t.failures >= def.FailuresBeforeWarning:
+	case t.failures >= def.FailuresBeforeWarning && t.status != service.Critical:
 		t.status = service.Warning
 	}
 }

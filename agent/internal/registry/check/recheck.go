@@ -1,0 +1,69 @@
+package check
+
+import (
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// RunNow runs a check without waiting for its interval, unless it is running or is a ttl check.
+func (r *Runner) RunNow(id string) {
+	r.with(id, func(c *check) {
+		if c.def.Type != definition.TypeTTL && c.cancel == nil {
+			c.timer.Reset(0)
+		}
+	})
+}
+
+// Recheck clears Result.Raw and runs the check at once. The next raw result is that of a run that
+// started after the call, or of a later report.
+func (r *Runner) Recheck(id string) { r.with(id, (*check).restart) }
+
+// Invalidate is Recheck, and makes the check critical until new results have passed its thresholds.
+func (r *Runner) Invalidate(id, why string) {
+	r.with(id, func(c *check) {
+		if c.result.Raw == service.Critical {
+			why = c.result.Output
+		}
+		c.tracker = tracker{} // the first result counts at once
+		r.set(c, service.Critical, why)
+		c.restart()
+	})
+}
+
+func (r *Runner) with(id string, do func(*check)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.checks[id]; c != nil && !c.removed {
+		do(c)
+	}
+}
+
+func (c *check) restart() {
+	c.result.Raw = ""
+	switch {
+	case c.def.Type == definition.TypeTTL:
+	case c.cancel != nil:
+		c.stale = true
+		c.cancel()
+	default:
+		c.timer.Reset(0)
+	}
+}
+
+// Next returns a channel that is closed at the next result of any check, or the next call of Set.
+func (r *Runner) Next() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
+		r.next = make(chan struct{})
+	}
+	return r.next
+}
+
+// wake closes the channel of Next. The caller holds mu.
+func (r *Runner) wake() {
+	if r.next != nil {
+		close(r.next)
+		r.next = nil
+	}
+}
