@@ -28,6 +28,7 @@ type bubble struct {
 type member struct {
 	*Cluster
 	events *event.Log
+	all    *event.Cursor // subscribed before the start
 }
 
 type noData struct{}
@@ -50,13 +51,14 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	must(nil, err)
 	endpoint, err := network.Listen(addr)
 	must(nil, err)
-	m := &member{c, event.NewLog(eventTimes)}
+	m := &member{Cluster: c, events: event.NewLog(eventTimes)}
+	m.all = m.events.Subscribe()
 	hooks := Hooks{
 		Compared: func(string, bool) {},
 		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },
 	}
-	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Transport: endpoint}, hooks))
+	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint}, hooks))
 	must(nil, c.Listen(noData{}))
 	must(c.JoinSeeds(tb.Context()))
 	return m

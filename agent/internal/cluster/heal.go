@@ -159,8 +159,12 @@ func (c *Cluster) contact(t heal.Target, known *knownMembers) (heal.Outcome, err
 // exchange exchanges state with a peer. The first exchange of a run is a join: it is announced, and
 // old user events are left out unless requested.
 func (c *Cluster) exchange(name, addr string, met bool) error {
-	if !met && !c.progress().met() && len(c.last) == 0 {
+	if name == "" && !met && !c.progress().met() && len(c.last) == 0 {
 		_, err := c.Join(c.life, []string{addr}, c.cfg.ReplayOnJoin)
+		return err
+	}
+	if name == "" { // a seed is joined whichever cluster it belongs to
+		_, err := c.gossip.Join(c.life, []string{addr}, false)
 		return err
 	}
 	return c.gossip.Rejoin(c.life, name, addr)

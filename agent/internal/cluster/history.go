@@ -16,6 +16,10 @@ func (c *Cluster) recordIntent(m wire.Message) {
 	switch m := m.(type) {
 	case *wire.Join:
 		c.history.Intent(time.Now(), m.Node, history.JoinIntent, m.LTime, "")
+		if m.Node == c.cfg.NodeName && c.snapshot != nil {
+			// After a crash, an intent that the snapshot lacks would count as one of another run.
+			c.snapshot.RecordClock(m.LTime)
+		}
 	case *wire.Leave:
 		text := ""
 		if m.Prune {

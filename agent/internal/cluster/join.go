@@ -21,7 +21,16 @@ var ErrRetryJoin = errors.New("maximum retry join attempts made, exiting")
 // which are new. An empty list is no error. Join waits up to two seconds for the entries and
 // services of the cluster; Confidence reports whether they have arrived.
 func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	n, err := c.join(ctx, addrs, replay)
+	return c.joinAndWait(ctx, addrs, replay, false)
+}
+
+// joinConfigured is Join for the addresses of the settings.
+func (c *Cluster) joinConfigured(ctx context.Context, addrs []string) (int, error) {
+	return c.joinAndWait(ctx, addrs, c.cfg.ReplayOnJoin, true)
+}
+
+func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
+	n, err := c.join(ctx, addrs, replay, configured)
 	if n > 0 && c.seesOthers() {
 		c.awaitSynced(ctx)
 	}
@@ -44,10 +53,14 @@ func (c *Cluster) awaitSynced(ctx context.Context) {
 	}
 }
 
-func (c *Cluster) join(ctx context.Context, addrs []string, replay bool) (int, error) {
+func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
 	c.advance(joinBegan)
 	defer c.advance(joinEnded)
-	replay = replay || len(c.last) > 0 && !c.progress().met()
+	if replay {
+		c.core.Post(state.Replay{})
+	}
+	// After a restart, the first exchange decides which events are new. Seeds do not change that.
+	replay = replay || len(c.last) > 0 && (configured || !c.progress().met())
 	c.log.Info("joining", "addrs", addrs, "replay", replay)
 	if err := c.checkAlive(); err != nil {
 		return 0, err
@@ -87,7 +100,7 @@ func (c *Cluster) checkAlive() error {
 // JoinSeeds runs the joins of the configuration: start_join once, retry_join in the background.
 func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 	if len(c.cfg.StartJoin) > 0 {
-		joined, err = c.Join(ctx, c.cfg.StartJoin, c.replayAtStart())
+		joined, err = c.joinConfigured(ctx, c.cfg.StartJoin)
 		switch {
 		case err == nil:
 		case errors.Is(err, gossip.ErrRefused), len(c.last) == 0, c.cfg.HealInterval == 0:
@@ -107,13 +120,9 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 	return joined, nil
 }
 
-// replayAtStart reports whether the joins of the configuration deliver the events that other members remember. After
-// a restart they do: the snapshot knows which of them are new.
-func (c *Cluster) replayAtStart() bool { return c.cfg.ReplayOnJoin || len(c.last) > 0 }
-
 func (c *Cluster) retryJoin() {
 	for attempt := 1; ; attempt++ {
-		n, err := c.Join(c.life, c.cfg.RetryJoin, c.replayAtStart())
+		n, err := c.joinConfigured(c.life, c.cfg.RetryJoin)
 		if err == nil {
 			c.log.Info("join completed", "initial_agents", n)
 			c.healer.addSeeds(c.cfg.RetryJoin)
@@ -135,6 +144,12 @@ func (c *Cluster) retryJoin() {
 			return
 		}
 	}
+}
+
+// recognize reports whether a peer belongs to this cluster.
+func (c *Cluster) recognize(peer state.Contact) (ok bool) {
+	c.core.Inspect(func(s *state.State) { ok = s.Recognize(peer) })
+	return ok
 }
 
 // reconnect tries to reach a failed member for the core.

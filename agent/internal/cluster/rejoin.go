@@ -117,7 +117,10 @@ func (c *Cluster) probed() {
 	c.life.Go(func() {
 		defer c.advance(joinEnded)
 		for addr := range c.gossip.PacketSources(time.Now().Add(-time.Second)) {
-			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin); n > 0 {
+			if c.gossip.Verify("", addr) != nil {
+				continue
+			}
+			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true); n > 0 {
 				return
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/trust"
+	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // savedMember is another member that the last run of this agent knew.
@@ -90,6 +91,24 @@ func (l savedMembers) known(now time.Time, timeout time.Duration) []trust.Known 
 	return known
 }
 
+// addrs returns the addresses of the members that did not leave.
+func (l savedMembers) addrs() map[string]netip.AddrPort {
+	addrs := make(map[string]netip.AddrPort, len(l))
+	for _, m := range l {
+		if m.status != view.StatusLeft {
+			addrs[m.name] = m.addr
+		}
+	}
+	return addrs
+}
+
+// recordSkipped saves that user events up to a time are from before the join.
+func (c *Cluster) recordSkipped(upTo lamport.Time) {
+	if c.snapshot != nil {
+		c.snapshot.RecordSkipped(upTo)
+	}
+}
+
 // restore reads what the last run of this agent wrote, and keeps that file up to date from now on. A
 // snapshot_path must be usable. Without one the file is in data_dir, and the agent runs without it if need be.
 func (c *Cluster) restore() error {
@@ -131,9 +150,13 @@ func (c *Cluster) openSnapshot(path string) error {
 		}
 		return nil
 	})
-	c.core.Post(state.Restore{Member: last.Clock, Event: last.EventClock, Query: last.QueryClock})
 	now := time.Now()
 	c.last = newSavedMembers(last, c.cfg.NodeName, now)
+	c.core.Post(state.Restore{
+		Member: last.Clock, Event: last.EventClock, Query: last.QueryClock, Members: c.last.addrs(),
+		Joined: last.Joined, Left: last.Left || last.IgnoredLeave, EventBeforeLeave: last.EventClockBeforeLeave,
+		Private: c.cfg.SnapshotPath == "",
+	})
 	if wait := c.last.wait(now); wait > 0 {
 		c.mu.Lock()
 		c.joining = c.joining.expecting(now.Add(wait))

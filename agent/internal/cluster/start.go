@@ -41,21 +41,25 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		return err
 	}
 	c.core = core.New(core.Config{
-		State:     state.New(cfg, state.Node{Name: c.cfg.NodeName}),
-		View:      c.view,
-		Emit:      c.emit,
-		Internal:  c.answerKeyQuery,
-		Reconnect: c.reconnect,
-		Intent:    c.recordIntent,
-		Exchanged: c.exchanged,
-		Reaped:    c.forget,
-		Quit:      c.loseName,
-		Probe:     c.probe,
-		Metric:    c.recordMetric,
-		Log:       c.logs.Logger("serf"),
+		State:         state.New(cfg, state.Node{Name: c.cfg.NodeName}),
+		View:          c.view,
+		Emit:          c.emit,
+		Internal:      c.answerKeyQuery,
+		Reconnect:     c.reconnect,
+		Intent:        c.recordIntent,
+		Exchanged:     c.exchanged,
+		EventsSkipped: c.recordSkipped,
+		Reaped:        c.forget,
+		Quit:          c.loseName,
+		Probe:         c.probe,
+		Metric:        c.recordMetric,
+		Log:           c.logs.Logger("serf"),
 	})
 	if err := c.restore(); err != nil {
 		return err
+	}
+	if c.cfg.ReplayOnJoin {
+		c.core.Post(state.Replay{})
 	}
 	return c.newGossip()
 }
@@ -96,6 +100,7 @@ func (c *Cluster) newGossip() error {
 		Dialed:        dialed,
 		PeerMessage:   c.peers.Receive,
 		Entry:         func(raw []byte) { c.replica.Receive(raw) },
+		Recognize:     c.recognize,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),
@@ -171,6 +176,8 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.ResolveConflicts = !c.cfg.DisableNameResolution
 	cfg.ProbeConflicts = true
 	cfg.Probation = probation
+	cfg.SkipOldEvents = true
+	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
 	return cfg, cfg.Validate()
 }
 
@@ -192,6 +199,9 @@ func (c *Cluster) emit(e event.Event) {
 	case *event.Member:
 		c.history.Event(time.Now(), e)
 		if e.Kind == event.TypeMemberJoin {
+			for _, m := range e.Members {
+				c.gossip.Admit(m.AddrPort())
+			}
 			c.replica.Wake()
 		}
 	}

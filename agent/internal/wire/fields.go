@@ -46,6 +46,12 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "LeftMembers", &m.LeftMembers, texts)
 	msgpack.Field(c, "QueryLTime", &m.QueryLTime, msgpack.Number)
 	msgpack.Field(c, "StatusLTimes", &m.StatusLTimes, times)
+	if !c.Writing() || len(m.Absent) > 0 {
+		msgpack.Field(c, "Absent", &m.Absent, texts)
+	}
+	if !c.Writing() || m.Joining {
+		msgpack.Field(c, "Joining", &m.Joining, msgpack.Flag)
+	}
 }
 
 func (s *EventSlot) fields(c *msgpack.Codec) {

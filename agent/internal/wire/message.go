@@ -82,6 +82,10 @@ type PushPull struct {
 	EventLTime   lamport.Time // event clock of the sender
 	Events       []*EventSlot // recent user events in any order; nil elements are empty slots
 	QueryLTime   lamport.Time // query clock of the sender
+
+	// Only gossip agents send these, and only if they are set.
+	Absent  []string // members that the sender remembers, but does not list
+	Joining bool     // the sender has left a cluster, and has not reached its seeds since
 }
 
 // EventSlot has all user events with the same LTime.

@@ -35,6 +35,7 @@ type Core interface {
 // Network is the gossip layer; see package gossip.
 type Network interface {
 	Exchange(name, addr string)
+	ExchangeAnswered(name, addr string)
 	IncarnationSum() uint32
 	Joined() <-chan struct{}
 	Intervals() (gossip, pushPull time.Duration)
@@ -110,14 +111,18 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 		return
 	}
 	m, incarnations := picked[0], c.Network.IncarnationSum()
-	result := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
+	result, answered := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
 	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
 		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
-		c.Network.Exchange(m.Name, m.AddrPort().String())
+		exchange := c.Network.Exchange
+		if answered {
+			exchange = c.Network.ExchangeAnswered
+		}
+		exchange(m.Name, m.AddrPort().String())
 	}
 }
 
-func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) Result {
+func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) (_ Result, answered bool) {
 	ask := c.Peers.Call
 	if joining { // a silent member has probably not heard of this agent yet
 		ask = c.Peers.Ask
@@ -131,19 +136,19 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 		c.Answered(member, err == nil)
 	}
 	if errors.Is(err, peer.ErrNoAnswer) {
-		return MembersDiffer
+		return MembersDiffer, false
 	}
 	if err != nil {
-		return Unsupported
+		return Unsupported, errors.Is(err, peer.ErrUnknownKind)
 	}
 	d, err := wire.DecodeDigest[wire.Digest](reply.Body)
 	if err != nil {
-		return Unsupported
+		return Unsupported, true
 	}
 	c.Core.Post(state.RemoteClocks{Member: d.LTime, Event: d.EventLTime, Query: d.QueryLTime})
 	var diff state.Difference
 	if !c.Core.Inspect(func(s *state.State) { diff = s.Compare(d) }) {
-		return Equal
+		return Equal, true
 	}
 	if d.Entries != c.Entries() || reply.NoUDP {
 		c.EntriesDiffer(member)
@@ -152,7 +157,7 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 		c.EventsDiffer(member, d.EventsFrom, d.EventLTime)
 	}
 	diff.Members = diff.Members || d.Incarnations != incarnations
-	return ResultOf(diff)
+	return ResultOf(diff), true
 }
 
 // ResultOf returns the result of a comparison that was answered.

@@ -47,6 +47,8 @@ type Config struct {
 	Intent func(wire.Message)
 	// Exchanged is called after state was exchanged with another member. It may be nil.
 	Exchanged func()
+	// EventsSkipped receives the time up to which user events are ignored. It may be nil.
+	EventsSkipped func(upTo lamport.Time)
 	// Reaped is called when a member is removed.
 	Reaped func(name string)
 	// Quit is called when another agent has won the conflict about this agent's name. The agent

@@ -100,6 +100,10 @@ func (c *Core) apply(e state.Effect, r *reply, later []func()) []func() {
 		if c.cfg.Exchanged != nil {
 			return append(later, c.cfg.Exchanged)
 		}
+	case state.EventsSkipped:
+		if c.cfg.EventsSkipped != nil {
+			c.cfg.EventsSkipped(e.UpTo)
+		}
 	case state.Reaped:
 		c.cfg.Reaped(e.Name)
 	case state.Quit:

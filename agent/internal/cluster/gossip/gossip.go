@@ -91,6 +91,8 @@ type Config struct {
 	// Entry receives changed entries (package entries). nil drops them. It must neither block nor
 	// keep msg.
 	Entry func(msg []byte)
+	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
+	Recognize func(state.Contact) bool
 	// Inbox receives everything else.
 	Inbox Inbox
 	Log   hclog.Logger
@@ -112,6 +114,7 @@ type Gossip struct {
 	listening atomic.Bool // list is set; memberlist delivers packets before it returns itself
 	ml        *memberlist.Config
 	filter    *labelFilter
+	gate      *gate
 	pushPull  time.Duration // PushPullInterval of the profile
 	queues    queues
 	lazy      lazyQueue
@@ -135,10 +138,11 @@ type Gossip struct {
 	versions  chan struct{} // capacity 1; see versionWatch
 	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
 
-	mu      sync.Mutex // guards the step from running to stopping
-	stop    chan struct{}
-	stopped sync.WaitGroup
-	err     error
+	mu       sync.Mutex // guards the step from running to stopping
+	stop     chan struct{}
+	stopping sync.Once
+	stopped  sync.WaitGroup
+	err      error
 }
 
 // ErrStopped means that the agent is shutting down.
@@ -175,6 +179,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
+	g.gate = g.newGate()
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
 	g.pauses = newPauseFilter(ml, &g.peerList, cfg.Inbox.Post, g.reportPause)
@@ -207,9 +212,15 @@ func New(cfg Config) (*Gossip, error) {
 func (g *Gossip) Listen() (err error) {
 	cfg, ml, d := g.cfg, g.ml, (*delegate)(g)
 	if ml.Transport = cfg.Transport; ml.Transport == nil {
-		var direct func([]byte)
+		var direct func(netip.AddrPort, []byte) bool
 		if !g.throughMemberlist() {
-			direct = d.NotifyMsg
+			direct = func(from netip.AddrPort, msg []byte) bool {
+				passes := g.gate.passesFrom(from)
+				if passes {
+					d.NotifyMsg(msg)
+				}
+				return passes
+			}
 		}
 		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, direct)
 		if err != nil {
@@ -227,7 +238,8 @@ func (g *Gossip) Listen() (err error) {
 	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
 		g.lastPacket = t.LastPacket
 	}
-	g.filter = newLabelFilter(ml.Transport, cfg)
+	g.filter = newLabelFilter(ml.Transport, cfg, g.gate)
+	g.filter.start()
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
@@ -365,16 +377,14 @@ func (g *Gossip) Leave(timeout time.Duration) error {
 // Stop ends gossip immediately. Without a Leave before, peers mark this member as failed. It waits
 // for the goroutines of this package; those of memberlist end shortly after.
 func (g *Gossip) Stop() error {
-	g.mu.Lock()
-	select {
-	case <-g.stop:
-	default:
+	g.stopping.Do(func() {
+		g.mu.Lock()
 		close(g.stop)
+		g.mu.Unlock() // Shutdown waits for goroutines that call spawn
 		if g.listening.Load() {
 			g.err = g.list.Shutdown()
 		}
-	}
-	g.mu.Unlock()
+	})
 	g.stopped.Wait()
 	return g.err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/hashicorp/go-multierror"
@@ -31,6 +32,11 @@ func (e *JoinError) Unwrap() []error { return e.Failures }
 // join are not delivered. When ctx ends Join returns at once; an exchange under way may still
 // succeed behind it.
 func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int, error) {
+	return g.join(ctx, addrs, ignoreOld, func() error { return nil })
+}
+
+// join is Join, if verify returns no error.
+func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verify func() error) (int, error) {
 	type result struct {
 		n   int
 		err error
@@ -43,6 +49,10 @@ func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int,
 		}
 		if ctx.Err() != nil {
 			done <- result{0, ctx.Err()}
+			return
+		}
+		if err := verify(); err != nil {
+			done <- result{0, err}
 			return
 		}
 		if ignoreOld {
@@ -71,21 +81,44 @@ func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int,
 	}
 }
 
-// Rejoin exchanges state with a member whose name and address, ip:port, are known. It announces
-// nothing.
+// Rejoin exchanges state with a member whose name and address, ip:port, are known, after
+// Verify. It announces nothing.
 func (g *Gossip) Rejoin(ctx context.Context, name, addr string) error {
-	_, err := g.Join(ctx, []string{joinAddr(name, addr)}, false)
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil {
+		_, err = g.join(ctx, []string{joinAddr(name, addr)}, false, func() error { return g.Verify(name, to) })
+	}
 	return err
 }
 
 // Joined returns a channel that receives after a successful Join or Rejoin. It is for one reader.
 func (g *Gossip) Joined() <-chan struct{} { return g.joined }
 
-// Exchange exchanges state with a live member, and logs an error if that fails. Stop ends it.
-// Package antientropy decides when to call it: memberlist's periodic push/pull is off.
+// Exchange exchanges state with a live member, after Verify, and logs an error if that fails. Stop
+// ends it. Package antientropy decides when to call it: memberlist's periodic push/pull is off.
 func (g *Gossip) Exchange(name, addr string) {
-	_, err := g.list.Join([]string{joinAddr(name, addr)})
-	if err = g.joinError(err); err != nil && g.filter.alive.Err() == nil {
+	// Serf agents get regular exchanges, and a ping costs less than reading their state twice.
+	p, _ := g.peerList.find(name)
+	g.exchange(name, addr, func(to netip.AddrPort) bool { return !p.extended && g.Ping(name, to) })
+}
+
+// ExchangeAnswered is Exchange with a member that has just answered a request. Agents answer only
+// members that they know.
+func (g *Gossip) ExchangeAnswered(name, addr string) {
+	g.exchange(name, addr, func(netip.AddrPort) bool { return true })
+}
+
+// exchange skips Verify if the address is not stale and the member answers there.
+func (g *Gossip) exchange(name, addr string, answers func(netip.AddrPort) bool) {
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil && g.gate != nil && (!g.gate.isRecent(to) || !answers(to)) {
+		err = g.Verify(name, to)
+	}
+	if err == nil {
+		_, err = g.list.Join([]string{joinAddr(name, addr)})
+		err = g.joinError(err)
+	}
+	if err != nil && g.filter.alive.Err() == nil {
 		g.cfg.Log.Warn("cannot exchange state with a member", "member", name, "err", err)
 		g.observe(Evidence{Member: name, Kind: history.ExchangeFailed, Text: err.Error()})
 	}

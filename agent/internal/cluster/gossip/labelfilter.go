@@ -29,6 +29,7 @@ type labelFilter struct {
 	packets         chan *memberlist.Packet
 	streams         chan net.Conn
 	watchers        watchers
+	gate            *gate
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -58,15 +59,34 @@ const mismatch = "cluster mismatch: "
 
 // newLabelFilter returns a filter. Without encryption, it also compresses exchanges of state if the
 // settings ask for compression.
-func newLabelFilter(t memberlist.Transport, cfg Config) *labelFilter {
+func newLabelFilter(t memberlist.Transport, cfg Config, gate *gate) *labelFilter {
 	b := &labelFilter{
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression && cfg.Keyring == nil, dialed: cfg.Dialed, log: cfg.Log,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), gate: gate,
 	}
 	b.alive, b.end = context.WithCancel(context.Background())
+	return b
+}
+
+func (b *labelFilter) start() {
 	b.running.Go(b.checkPackets)
 	b.running.Go(b.checkStreams)
-	return b
+}
+
+// WriteTo sends a packet, unless the gate holds it.
+func (b *labelFilter) WriteTo(packet []byte, addr string) (time.Time, error) {
+	if !b.gate.send(packet, addr) {
+		return time.Now(), nil
+	}
+	return b.Transport.WriteTo(packet, addr)
+}
+
+// deliver passes a packet to memberlist.
+func (b *labelFilter) deliver(p *memberlist.Packet) {
+	select {
+	case b.packets <- p:
+	case <-b.alive.Done():
+	}
 }
 
 // PacketCh returns the packets of this cluster, without the label.
@@ -84,11 +104,8 @@ func (b *labelFilter) checkPackets() {
 				b.reject(p.From, cluster)
 				continue
 			}
-			p.Buf = buf
-			select {
-			case b.packets <- p:
-			case <-b.alive.Done():
-				return
+			if p.Buf = buf; b.gate.receive(p) {
+				b.deliver(p)
 			}
 		case <-b.alive.Done():
 			return

@@ -49,7 +49,8 @@ type transport struct {
 	// direct, if not nil, receives user messages that arrive unencrypted in a packet of their own,
 	// as gossip agents send them. The slice is valid during the call only. memberlist would pass
 	// them through two goroutines and a stack that reverses their order.
-	direct func(msg []byte)
+	// If it returns false, the packet goes to memberlist.
+	direct func(from netip.AddrPort, msg []byte) bool
 	// sources are the addresses of received packets.
 	sources sources
 }
@@ -57,7 +58,7 @@ type transport struct {
 var _ memberlist.Transport = (*transport)(nil)
 
 // newTransport binds TCP and UDP to one port. The kernel chooses it if it is 0.
-func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func([]byte)) (*transport, error) {
+func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func(netip.AddrPort, []byte) bool) (*transport, error) {
 	t := &transport{
 		log:     logger,
 		direct:  direct,
@@ -184,8 +185,7 @@ func (t *transport) receive() {
 		t.heard.Store(int64(now.Sub(t.born)))
 		count.add(n, now)
 		t.sources.saw(from, now)
-		if t.direct != nil && n > 1 && buf[0] == userMessage {
-			t.direct(buf[1:n])
+		if t.direct != nil && n > 1 && buf[0] == userMessage && t.direct(from, buf[1:n]) {
 			continue
 		}
 		select {

@@ -33,7 +33,7 @@ type journal struct {
 	observe func(operation string, took time.Duration)
 
 	state state
-	left  bool // nothing is recorded after a leave
+	left  bool // only user events are recorded after a leave
 
 	file   File
 	buf    *bufio.Writer
@@ -45,10 +45,17 @@ type journal struct {
 
 // record updates the snapshot with an event.
 func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
+	if u, ok := e.(*event.User); ok && j.left {
+		j.recordAfterLeave(now, u.LTime)
+	}
 	if j.left {
 		return
 	}
 	switch e := e.(type) {
+	case memberTime:
+		j.recordClock(now, e.time+1)
+	case skipped:
+		j.recordSkipped(now, e.LTime)
 	case *event.Member:
 		j.recordMembers(now, e)
 		j.recordClock(now, clock)
@@ -62,6 +69,34 @@ func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
 			j.state.queryClock = e.LTime
 			j.append(now, clockLine("query-clock", e.LTime))
 		}
+	}
+}
+
+// recordSkipped records that the agent has joined, and ignores user events up to a time.
+func (j *journal) recordSkipped(now time.Time, upTo lamport.Time) {
+	if upTo > j.state.eventClock {
+		j.state.eventClock = upTo
+		j.append(now, clockLine("event-clock", upTo))
+	}
+	if !j.state.joined {
+		j.state.joined = true
+		j.append(now, joinedLine)
+	}
+}
+
+// recordAfterLeave records a user event that arrives during the leave: its handler still runs. It
+// never compacts the file, which would drop the leave.
+func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
+	key, clock := afterLeaveKey, &j.state.eventClockBeforeLeave
+	if j.rejoin {
+		key, clock = "event-clock", &j.state.eventClock
+	}
+	if t <= *clock || j.broken {
+		return
+	}
+	*clock = t
+	if err := j.put(clockLine(key, t)); err != nil {
+		j.fail(now, err)
 	}
 }
 
@@ -279,5 +314,6 @@ func (j *journal) restore(prev Previous) {
 	for _, g := range prev.Gone {
 		j.state.gone[g.Name] = g
 	}
+	j.state.joined, j.state.eventClockBeforeLeave = prev.Joined, prev.EventClockBeforeLeave
 	j.state.clock, j.state.eventClock, j.state.queryClock = prev.Clock, prev.EventClock, prev.QueryClock
 }

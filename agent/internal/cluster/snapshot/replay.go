@@ -45,9 +45,13 @@ type Previous struct {
 	// The largest times seen, or 0. Clocks must start above them: events and queries up to
 	// EventClock and QueryClock are old.
 	Clock, EventClock, QueryClock lamport.Time
-	Left                          bool // the agent left the cluster and has not rejoined
-	Unrecognized                  int  // number of unrecognized lines
-	IgnoredLeave                  bool // there was a leave, but rejoin was set
+	// Joined means that EventClock includes the events from before the join, even if it is 0.
+	Joined bool
+	// EventClockBeforeLeave is the EventClock that the last leave has cleared.
+	EventClockBeforeLeave lamport.Time
+	Left                  bool // the agent left the cluster and has not rejoined
+	Unrecognized          int  // number of unrecognized lines
+	IgnoredLeave          bool // there was a leave, but rejoin was set
 }
 
 // maxLine is the maximum length of a line. Names are usually at most 128 bytes long, and always fit
@@ -166,7 +170,8 @@ type state struct {
 	alive                         map[string]string // name to address
 	gone                          map[string]Gone
 	clock, eventClock, queryClock lamport.Time
-	left, ignoredLeave            bool
+	eventClockBeforeLeave         lamport.Time
+	joined, left, ignoredLeave    bool
 	unrecognized                  int
 }
 
@@ -202,6 +207,11 @@ func (s *state) replay(line string, rejoin bool) bool {
 	switch {
 	case s.replayGone(line):
 		return true
+	case line+"\n" == joinedLine:
+		s.joined = true
+		return true
+	case key == afterLeaveKey:
+		return replayClock(&s.eventClockBeforeLeave, value)
 	case line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "coordinate:"):
 		return true
 	case line == "leave":
@@ -278,11 +288,15 @@ func replayClock(clock *lamport.Time, value string) bool {
 func (s *state) forget() {
 	clear(s.alive)
 	clear(s.gone)
-	s.clock, s.eventClock, s.queryClock = 0, 0, 0
+	if s.eventClock > 0 {
+		s.eventClockBeforeLeave = s.eventClock
+	}
+	s.clock, s.eventClock, s.queryClock, s.joined = 0, 0, 0, false
 }
 
 func (s *state) previous() Previous {
 	p := Previous{Clock: s.clock, EventClock: s.eventClock, QueryClock: s.queryClock,
+		Joined: s.joined, EventClockBeforeLeave: s.eventClockBeforeLeave,
 		Left: s.left, Unrecognized: s.unrecognized, IgnoredLeave: s.ignoredLeave}
 	for _, name := range slices.Sorted(maps.Keys(s.alive)) {
 		p.Alive = append(p.Alive, Node{Name: name, Addr: s.alive[name]})
@@ -302,7 +316,14 @@ func (p Previous) lines() []string {
 	for _, g := range p.Gone {
 		lines = append(lines, goneLine(g))
 	}
-	return append(lines, clockLine("clock", p.Clock), clockLine("event-clock", p.EventClock), clockLine("query-clock", p.QueryClock))
+	lines = append(lines, clockLine("clock", p.Clock), clockLine("event-clock", p.EventClock), clockLine("query-clock", p.QueryClock))
+	if p.EventClockBeforeLeave > 0 {
+		lines = append(lines, clockLine(afterLeaveKey, p.EventClockBeforeLeave))
+	}
+	if p.Joined {
+		lines = append(lines, joinedLine)
+	}
+	return lines
 }
 
 func aliveLine(name, addr string) string { return "alive: " + name + " " + addr + "\n" }
@@ -323,4 +344,9 @@ func clockLine(which string, t lamport.Time) string {
 	return which + ": " + strconv.FormatUint(uint64(t), 10) + "\n"
 }
 
-const leaveLine = "leave\n"
+const (
+	leaveLine  = "leave\n"
+	joinedLine = "# gossip:joined\n"
+	// afterLeaveKey is for the user events that arrive while the agent leaves.
+	afterLeaveKey = "# gossip:event-clock-after-leave"
+)

@@ -65,7 +65,7 @@ func TestRead(t *testing.T) {
 		},
 		"a leave forgets": {
 			text: "alive: a 127.0.0.1:1\nclock: 5\nevent-clock: 6\nquery-clock: 7\nleave\n",
-			want: Previous{Left: true},
+			want: Previous{Left: true, EventClockBeforeLeave: 6},
 		},
 		"a clock after a leave": {
 			text: "alive: a 127.0.0.1:1\nclock: 5\nleave\nclock: 6\n",

@@ -101,11 +101,26 @@ func (w *Writer) Record(e event.Event) {
 	}
 }
 
+// skipped stands for all user events up to its time.
+type skipped struct{ *event.User }
+
+// RecordSkipped records that the agent has joined, and ignores user events up to a time.
+func (w *Writer) RecordSkipped(upTo lamport.Time) { w.Record(skipped{&event.User{LTime: upTo}}) }
+
+// memberTime stands for an intent.
+type memberTime struct {
+	*event.Member
+	time lamport.Time
+}
+
+// RecordClock records a time of the member clock now, instead of within seconds.
+func (w *Writer) RecordClock(t lamport.Time) { w.Record(memberTime{time: t}) }
+
 // Dropped returns the number of dropped events.
 func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
 
 // Leave records that the agent leaves its cluster, after all earlier events, and waits until this
-// is on the disk. Later events are ignored.
+// is on the disk. Of later events, only the times of user events are recorded.
 func (w *Writer) Leave(ctx context.Context) error {
 	answer := make(chan error, 1)
 	select {

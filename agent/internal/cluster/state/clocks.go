@@ -1,6 +1,8 @@
 package state
 
 import (
+	"maps"
+
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
@@ -39,6 +41,8 @@ func (s *State) Clocks() Clocks {
 
 // restore advances the clocks past those of the previous run (reference 2.1, 2.14).
 func (s *State) restore(in Restore) {
+	s.first.last = in
+	maps.Copy(s.absent, in.Members)
 	s.clocks.member.Witness(in.Member)
 	s.clocks.event.Witness(in.Event)
 	s.clocks.query.Witness(in.Query)

@@ -65,6 +65,12 @@ type Config struct {
 	// at its previous address. Serf does not check.
 	ProbeConflicts bool
 
+	// SkipOldEvents makes the first exchange of state decide which user events are old, whichever
+	// side began it. Serf skips old events only in joins of its own.
+	SkipOldEvents bool
+	// HasSeeds means that the settings name the cluster to join.
+	HasSeeds bool
+
 	// Rand chooses relays, query ids and members to reconnect to. Nil means a randomly seeded
 	// source.
 	Rand *rand.Rand

@@ -74,6 +74,8 @@ type (
 	Quit struct{ Reason string }
 	// Exchanged means that a push/pull with another member was merged.
 	Exchanged struct{}
+	// EventsSkipped means that user events up to a time are ignored. Later runs must ignore them too.
+	EventsSkipped struct{ UpTo lamport.Time }
 	// Probe requests a check whether a node with this agent's name answers at an address. The
 	// result is a Probed input.
 	Probe struct{ Addr netip.AddrPort }
@@ -143,6 +145,7 @@ func (Emit) isEffect()          {}
 func (Reaped) isEffect()        {}
 func (Quit) isEffect()          {}
 func (Exchanged) isEffect()     {}
+func (EventsSkipped) isEffect() {}
 func (Probe) isEffect()         {}
 func (InternalQuery) isEffect() {}
 func (QueryStarted) isEffect()  {}

@@ -111,7 +111,16 @@ type (
 	LocalTags struct{ Tags map[string]string }
 	// Restore advances the clocks past those of the previous run. Events and queries up to these
 	// times are then ignored. It must be the first input.
-	Restore struct{ Member, Event, Query lamport.Time }
+	Restore struct {
+		Member, Event, Query lamport.Time
+		Joined               bool                      // Event is valid even if it is 0
+		Left                 bool                      // the previous run ended with a leave
+		Private              bool                      // Serf and release 28bc16d do not write this snapshot
+		EventBeforeLeave     lamport.Time              // Event, if the leave has cleared it
+		Members              map[string]netip.AddrPort // the others that were alive or failed
+	}
+	// Replay requests the user events from before the first join.
+	Replay struct{}
 	// RestoreFailed lists a member of the previous run as failed, unless more is known about it. It
 	// has no tags and no versions, and causes no event.
 	RestoreFailed struct {
@@ -142,5 +151,6 @@ func (QueryCancel) isInput()   {}
 func (Respond) isInput()       {}
 func (LocalTags) isInput()     {}
 func (Restore) isInput()       {}
+func (Replay) isInput()        {}
 func (RestoreFailed) isInput() {}
 func (Tick) isInput()          {}

@@ -204,6 +204,7 @@ func (s *State) prunePending() {
 // forget deletes a member.
 func (s *State) forget(m *member) {
 	s.addTombstone(m)
+	s.rememberAbsent(m.pub)
 	s.members.remove(m)
 	delete(s.prunes, m.pub.Name)
 	s.emitMember(event.TypeMemberReap, m)

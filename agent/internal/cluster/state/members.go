@@ -178,6 +178,7 @@ func (s *State) restoreFailed(in RestoreFailed) {
 	n := Node{Name: in.Name, Addr: in.Addr.Addr(), Port: in.Addr.Port()}
 	pub := s.describe(n, view.StatusFailed, nil)
 	clear(pub.Tags) // they are unknown, but an empty meta means an empty role
+	delete(s.absent, in.Name)
 	s.members.insert(&member{pub: pub, leaveTime: in.Since})
 }
 
@@ -200,6 +201,7 @@ func (s *State) nodeJoin(n Node) {
 // memberAlive adds a node as an alive member (reference 2.3).
 func (s *State) memberAlive(n Node) {
 	delete(s.tombstones, n.Name)
+	delete(s.absent, n.Name)
 	m, known := s.members.byName[n.Name]
 	if known {
 		if m.pub.Status == view.StatusFailed && s.now.Sub(m.leaveTime) < s.cfg.FlapTimeout {

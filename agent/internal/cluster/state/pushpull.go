@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -19,6 +20,8 @@ func (s *State) LocalState() *wire.PushPull {
 		EventLTime:   s.clocks.event.Time(),
 		Events:       s.events.List(s.clocks.event.Time()),
 		QueryLTime:   s.clocks.query.Time(),
+		Absent:       slices.Sorted(maps.Keys(s.absent)),
+		Joining:      s.cfg.HasSeeds && s.first.last.Left && len(s.absent) == 0,
 	}
 	for _, m := range s.members.sorted {
 		t := s.members.byName[m.Name].statusTime
@@ -62,6 +65,7 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	for _, name := range pp.LeftMembers {
 		if !left[name] {
 			left[name] = true
+			delete(s.absent, name)
 			s.leaveIntent(name, successor(pp.StatusLTimes[name]), false)
 		}
 	}
@@ -81,9 +85,7 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 		s.joinIntent(name, pp.StatusLTimes[name])
 	}
 
-	if ignoreOld {
-		s.events.min = max(s.events.min, min(pp.EventLTime, s.clocks.event.Time()))
-	}
+	s.skipOldEvents(pp, ignoreOld)
 	slots := slices.DeleteFunc(slices.Clone(pp.Events), func(slot *wire.EventSlot) bool { return slot == nil })
 	slices.SortStableFunc(slots, func(a, b *wire.EventSlot) int { return cmp.Compare(a.LTime, b.LTime) })
 	for _, slot := range slots {
@@ -95,4 +97,5 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 		s.events.since = now - sharedTimes
 	}
 	s.clocks.synced = true
+	s.releaseEarly()
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -49,9 +50,11 @@ type State struct {
 	clocks     clocks
 	members    table
 	intents    map[string]intent
-	prunes     map[string]time.Time    // members to forget once they are gone, but not before this time
-	tombstones map[string]tombstone    // of members that left and are forgotten
-	probation  map[string]*probationer // members that left and may be back
+	prunes     map[string]time.Time      // members to forget once they are gone, but not before this time
+	tombstones map[string]tombstone      // of members that left and are forgotten
+	probation  map[string]*probationer   // members that left and may be back
+	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
+	first      firstJoin
 	events     EventRing
 	queries    queryRing
 	open       map[queryKey]*openQuery    // received, and not answered yet
@@ -81,6 +84,7 @@ func New(cfg Config, local Node) *State {
 		prunes:     make(map[string]time.Time),
 		tombstones: make(map[string]tombstone),
 		probation:  make(map[string]*probationer),
+		absent:     make(map[string]netip.AddrPort),
 		events:     NewEventRing(cfg.EventBuffer),
 		queries:    newQueryRing(cfg.QueryBuffer),
 		open:       make(map[queryKey]*openQuery),
@@ -160,6 +164,8 @@ func (s *State) step(in Input) error {
 		s.tags = in.Tags
 	case Restore:
 		s.restore(in)
+	case Replay:
+		s.first.replay = true
 	case RestoreFailed:
 		s.restoreFailed(in)
 	case Tick:
@@ -180,7 +186,7 @@ func (s *State) receive(m wire.Message, raw []byte) {
 			s.emit(Broadcast{Queue: QueueIntent, Msg: raw, Intent: m})
 		}
 	case *wire.UserEvent:
-		if s.userEvent(m) {
+		if !s.holdEarly(m, raw) && s.userEvent(m) {
 			s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
 		}
 	case *wire.Query:

@@ -1,0 +1,113 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// ErrStranger means that the agent at an address belongs to another cluster. It is also an
+// ErrRefused.
+var ErrStranger error = refused{errors.New("the agent at this address belongs to another cluster; if the clusters should be one, run 'gossip join'")}
+
+// Verify returns ErrStranger unless the agent at an address belongs to this cluster. name is the
+// member that had the address, and may be empty. The peer learns nothing of this cluster.
+func (g *Gossip) Verify(name string, addr netip.AddrPort) error {
+	return g.verify(name, addr, g.ml.TCPTimeout)
+}
+
+func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
+	if g.cfg.Recognize == nil {
+		return nil
+	}
+	c, err := g.readState(addr, dialTimeout)
+	if err != nil {
+		return err
+	}
+	c.Expected, c.Recent = name, g.gate.isRecent(addr)
+	if g.cfg.Recognize(c) {
+		g.gate.accept(addr, c.Nodes)
+		return nil
+	}
+	member, first := g.gate.reject(addr)
+	if first {
+		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
+	}
+	// If it has the member's name, it answers probes by TCP, and the member would stay alive.
+	if incarnation, ok := g.Incarnation(member); ok {
+		g.MarkFailed(member, incarnation, "an agent of another cluster has its address")
+	}
+	return ErrStranger
+}
+
+// readState sends an empty state to a peer, which answers with its own. Serf and all releases do
+// that. A second memberlist without members provides the framing and the encryption.
+func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {
+	r := &stateReader{dial: func(to string) (net.Conn, error) { return g.filter.DialTimeout(to, dialTimeout) }}
+	list, err := memberlist.Create(&memberlist.Config{
+		Name: g.cfg.Name, BindPort: g.ml.BindPort, Transport: r, Delegate: r, Merge: r, Alive: r,
+		Label: g.ml.Label, Keyring: g.ml.Keyring,
+		GossipVerifyIncoming: g.ml.GossipVerifyIncoming, GossipVerifyOutgoing: g.ml.GossipVerifyOutgoing,
+		ProtocolVersion: g.ml.ProtocolVersion, TCPTimeout: g.ml.TCPTimeout,
+		QueueCheckInterval: g.ml.QueueCheckInterval, Logger: log.New(io.Discard, "", 0),
+	})
+	if err != nil {
+		return state.Contact{}, err
+	}
+	defer func() { _ = list.Shutdown() }()
+	if _, err := list.Join([]string{addr.String()}); err != nil {
+		return state.Contact{}, g.joinError(err)
+	}
+	pp, err := wire.DecodePushPull(r.state)
+	if err != nil {
+		return state.Contact{}, fmt.Errorf("state of %s: %w", addr, err)
+	}
+	return state.Contact{Addr: addr, Nodes: r.nodes, State: pp}, nil
+}
+
+// stateReader is the transport and the delegates of the memberlist in readState.
+type stateReader struct {
+	dial  func(addr string) (net.Conn, error)
+	nodes []state.Node
+	state []byte
+}
+
+func (r *stateReader) DialTimeout(addr string, _ time.Duration) (net.Conn, error) {
+	return r.dial(addr)
+}
+
+func (r *stateReader) NotifyMerge(nodes []*memberlist.Node) error {
+	for _, n := range nodes {
+		if n.State == memberlist.StateAlive || n.State == memberlist.StateSuspect {
+			r.nodes = append(r.nodes, node(n))
+		}
+	}
+	return nil
+}
+
+func (r *stateReader) MergeRemoteState(buf []byte, _ bool) { r.state = buf }
+
+// NotifyAlive keeps the list empty, even of this agent.
+func (*stateReader) NotifyAlive(*memberlist.Node) error { return errName }
+
+func (*stateReader) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return net.IPv4(127, 0, 0, 1), 0, nil
+}
+
+func (*stateReader) WriteTo([]byte, string) (time.Time, error) { return time.Time{}, net.ErrClosed }
+func (*stateReader) PacketCh() <-chan *memberlist.Packet       { return nil }
+func (*stateReader) StreamCh() <-chan net.Conn                 { return nil }
+func (*stateReader) Shutdown() error                           { return nil }
+func (*stateReader) NodeMeta(int) []byte                       { return nil }
+func (*stateReader) NotifyMsg([]byte)                          {}
+func (*stateReader) GetBroadcasts(int, int) [][]byte           { return nil }
+func (*stateReader) LocalState(bool) []byte                    { return nil }

@@ -1,0 +1,319 @@
+package gossip
+
+import (
+	"bytes"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+)
+
+// Every packet, even a probe, can carry members, and memberlist adds any member that it hears of. So
+// one packet between two clusters merges them. The gate holds packets until the other side is
+// verified (contact.go):
+//
+//   - packets from an address that no member has;
+//   - packets to a member that failed or left, because its address may have been reused;
+//   - packets to all members after a pause or isolation, because this agent may have missed a leave.
+
+const (
+	// staleProbes is the number of probe intervals after which an address may have a new owner.
+	staleProbes = 3
+	// introduceWait is the time in which gossip usually names a new member that has sent a packet.
+	introduceWait = 50 * time.Millisecond
+	// strangerPeriod is how long the packets of another cluster are dropped without a new check.
+	strangerPeriod = 5 * time.Second
+	maxChecks      = 16        // at the same time
+	maxHeldBytes   = 256 << 10 // for each check
+	maxFormer      = 4096      // addresses without a live member
+)
+
+// address is what the gate knows of an address.
+type address struct {
+	member   string    // the live member that has it, if any
+	former   string    // the last member that had it
+	stale    time.Time // from then on it must be verified before sending; zero means never
+	rejected time.Time // when an agent of another cluster last answered; zero if it is not one
+	tried    time.Time // when the last check for sending began
+}
+
+// held are the packets that wait for the check of an address.
+type held struct {
+	in    []*memberlist.Packet
+	out   [][]byte
+	bytes int
+}
+
+// gate decides which packets pass. A nil gate passes all. Safe for concurrent use.
+type gate struct {
+	ml      *memberlist.Config // for the timing
+	spawn   func(func()) bool
+	verify  func(name string, addr netip.AddrPort, dialTimeout time.Duration) error
+	deliver func(*memberlist.Packet)
+	write   func(packet []byte, to netip.AddrPort)
+
+	mu      sync.Mutex
+	addrs   map[netip.AddrPort]*address
+	held    map[netip.AddrPort]*held
+	members int       // addresses of live members
+	heard   time.Time // when the last packet of the cluster arrived
+	silent  bool      // the members were marked as stale since then
+}
+
+func (g *Gossip) newGate() *gate {
+	if g.cfg.Recognize == nil {
+		return nil
+	}
+	return &gate{
+		ml: g.ml, spawn: g.spawn, verify: g.verify,
+		deliver: func(p *memberlist.Packet) { g.filter.deliver(p) },
+		write:   func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
+		addrs:   map[netip.AddrPort]*address{}, held: map[netip.AddrPort]*held{},
+	}
+}
+
+func unmapped(a netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
+}
+
+func nodeAddr(n state.Node) netip.AddrPort { return unmapped(netip.AddrPortFrom(n.Addr, n.Port)) }
+
+func (t *gate) staleAfter() time.Duration { return staleProbes * t.ml.ProbeInterval }
+
+// entry returns the record of an address, and creates it if needed. The caller holds mu.
+func (t *gate) entry(addr netip.AddrPort) *address {
+	a := t.addrs[addr]
+	if a == nil {
+		if len(t.addrs)-t.members >= maxFormer {
+			maps.DeleteFunc(t.addrs, func(_ netip.AddrPort, a *address) bool { return a.member == "" })
+		}
+		a = &address{}
+		t.addrs[addr] = a
+	}
+	return a
+}
+
+// checkSilence marks all members as stale if no packet has arrived for a while. The caller holds mu.
+func (t *gate) checkSilence(now time.Time) {
+	if t.silent || now.Sub(t.heard) < t.staleAfter() {
+		return
+	}
+	t.silent = true
+	for _, a := range t.addrs {
+		if a.stale.IsZero() || a.stale.After(now) {
+			a.stale = now
+		}
+	}
+}
+
+// join notes a live member. A stale address stays so, because the report may be outdated.
+func (t *gate) join(n state.Node) {
+	if t == nil || n.Name == t.ml.Name {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now := time.Now(); t.members == 0 {
+		t.checkSilence(now)
+		t.heard, t.silent = now, false
+	}
+	a := t.entry(nodeAddr(n))
+	if a.member == "" {
+		t.members++
+	}
+	a.member, a.former, a.rejected, a.tried = n.Name, n.Name, time.Time{}, time.Time{}
+}
+
+// leave notes a member that failed or left. For a moment it can still be reached, to refute that.
+func (t *gate) leave(n state.Node) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if a := t.addrs[nodeAddr(n)]; a != nil && a.member == n.Name {
+		t.members--
+		if a.member = ""; a.stale.IsZero() {
+			a.stale = time.Now().Add(t.staleAfter())
+		}
+	}
+}
+
+// Admit lets packets pass to a member whose join the agent has accepted.
+func (g *Gossip) Admit(addr netip.AddrPort) { g.gate.accept(addr, nil) }
+
+// accept opens the gate for an address, and for the members that its agent lists as alive.
+func (t *gate) accept(addr netip.AddrPort, alive []state.Node) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a := t.entry(unmapped(addr))
+	a.stale, a.rejected = time.Time{}, time.Time{}
+	t.release(unmapped(addr))
+	for _, n := range alive {
+		if a := t.addrs[nodeAddr(n)]; a != nil && a.member == n.Name && a.rejected.IsZero() {
+			a.stale = time.Time{}
+			t.release(nodeAddr(n))
+		}
+	}
+}
+
+// release passes on the packets that wait for an address. The caller holds mu.
+func (t *gate) release(addr netip.AddrPort) {
+	h := t.held[addr]
+	if h == nil || h.bytes == 0 {
+		return
+	}
+	in, out := h.in, h.out
+	*h = held{}
+	t.spawn(func() {
+		for _, p := range out {
+			t.write(p, addr)
+		}
+		for _, p := range in {
+			t.deliver(p)
+		}
+	})
+}
+
+// reject closes the gate for an address. It returns the live member that had it, if any, and whether
+// the address was not rejected before.
+func (t *gate) reject(addr netip.AddrPort) (member string, first bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a := t.entry(unmapped(addr))
+	first = a.rejected.IsZero()
+	a.rejected = time.Now()
+	a.stale = a.rejected
+	return a.member, first
+}
+
+// isRecent reports whether an address belongs to a live member, and is not stale.
+func (t *gate) isRecent(addr netip.AddrPort) bool {
+	if t == nil {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.checkSilence(time.Now())
+	a := t.addrs[unmapped(addr)]
+	return a != nil && a.member != "" && a.stale.IsZero()
+}
+
+// passesFrom reports whether packets from an address pass without a check.
+func (t *gate) passesFrom(from netip.AddrPort) bool {
+	if t == nil {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open(unmapped(from), time.Now())
+}
+
+// open is passesFrom. The caller holds mu.
+func (t *gate) open(from netip.AddrPort, now time.Time) bool {
+	a := t.addrs[from]
+	if a == nil || !a.rejected.IsZero() {
+		return false
+	}
+	t.checkSilence(now)
+	t.heard, t.silent = now, false
+	// Only this cluster sends unasked. The first packets after a pause may be old.
+	if !a.stale.IsZero() && now.Sub(a.stale) > t.ml.ProbeTimeout {
+		a.stale = time.Time{}
+		t.release(from)
+	}
+	return true
+}
+
+// receive reports whether a packet passes now. Otherwise it is held or dropped.
+func (t *gate) receive(p *memberlist.Packet) bool {
+	udp, ok := p.From.(*net.UDPAddr)
+	if t == nil || !ok {
+		return true
+	}
+	from, now := unmapped(udp.AddrPort()), time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.open(from, now) {
+		return true
+	}
+	a := t.addrs[from]
+	if a != nil && now.Sub(a.rejected) < strangerPeriod {
+		return false
+	}
+	h := t.hold(from, func() { t.checkSender(from) })
+	if h == nil {
+		return a == nil // many members join at once
+	}
+	if h.bytes < maxHeldBytes {
+		h.in, h.bytes = append(h.in, p), h.bytes+len(p.Buf)+1
+	}
+	return false
+}
+
+// checkSender verifies an unknown sender. If that is not possible, as behind NAT, its packets pass.
+func (t *gate) checkSender(from netip.AddrPort) {
+	time.Sleep(introduceWait)
+	if t.isRecent(from) {
+		t.accept(from, nil)
+		return
+	}
+	if t.verify("", from, t.ml.ProbeTimeout) == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.entry(from).rejected.IsZero() {
+		t.release(from)
+	}
+}
+
+// send reports whether a packet may be sent now. Otherwise it is held or dropped.
+func (t *gate) send(packet []byte, addr string) bool {
+	to, err := netip.ParseAddrPort(addr)
+	if t == nil || err != nil {
+		return true
+	}
+	to, now := unmapped(to), time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.checkSilence(now)
+	a := t.addrs[to]
+	if a == nil || a.stale.IsZero() || now.Before(a.stale) {
+		return true
+	}
+	h, name := t.held[to], a.former
+	if h == nil && now.Sub(a.tried) >= t.ml.ProbeInterval && now.Sub(a.rejected) >= strangerPeriod {
+		if h = t.hold(to, func() { _ = t.verify(name, to, t.ml.ProbeInterval) }); h != nil {
+			a.tried = now
+		}
+	}
+	if h != nil && h.bytes < maxHeldBytes {
+		h.out, h.bytes = append(h.out, bytes.Clone(packet)), h.bytes+len(packet)
+	}
+	return false
+}
+
+// hold returns the queue of an address, and starts check if there is none. Packets that are still
+// there after the check are dropped. It returns nil if too many checks run. The caller holds mu.
+func (t *gate) hold(addr netip.AddrPort, check func()) *held {
+	if h := t.held[addr]; h != nil || len(t.held) >= maxChecks {
+		return h
+	}
+	t.held[addr] = &held{}
+	t.spawn(func() {
+		check()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.held, addr)
+	})
+	return t.held[addr]
+}

@@ -1,0 +1,95 @@
+package state
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// Addresses and names are reused, and Serf's protocol has no identity of a cluster. So an agent
+// recognises its cluster by the members that a peer knows.
+
+// maxAbsent limits the failed members that are remembered after their removal from the list.
+const maxAbsent = 1024
+
+// Contact is the state of a peer that was read without merging it.
+type Contact struct {
+	Addr     netip.AddrPort
+	Expected string         // name of the member that had the address; may be empty
+	Recent   bool           // that member was alive a moment ago
+	Nodes    []Node         // the members that the peer lists as alive, itself included
+	State    *wire.PushPull // not nil
+}
+
+func (n Node) addrPort() netip.AddrPort { return netip.AddrPortFrom(n.Addr.Unmap(), n.Port) }
+
+// Recognize reports whether a peer belongs to the cluster of this agent.
+func (s *State) Recognize(c Contact) bool {
+	var knowsPeer, moved bool
+	var others, common int
+	for _, n := range c.Nodes {
+		addr, known := s.addrOf(n.Name)
+		switch {
+		case n.Name == s.name:
+			moved = n.addrPort() != addr
+		case n.addrPort() == c.Addr:
+			knowsPeer = knowsPeer || known || n.Name == c.Expected
+		case known && addr == n.addrPort():
+			others++
+			common++
+		default:
+			others++
+		}
+	}
+	// A member of this name at another address, among unknown members, is another host.
+	listed := s.listedIn(c.State) && (!moved || others == 0)
+	switch {
+	case listed && knowsPeer:
+		return true
+	case listed && !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds:
+		return true // this agent has lost its memory in a restart
+	case others > 0:
+		// A few common members may have moved from one cluster to the other.
+		return 2*common > others || c.Recent && knowsPeer && common > 0
+	}
+	return knowsPeer && !c.State.Joining && !s.remembersOnlyStrangers(c.State)
+}
+
+// addrOf returns the last address of a member that has not left.
+func (s *State) addrOf(name string) (netip.AddrPort, bool) {
+	if m, ok := s.members.byName[name]; ok {
+		return m.pub.AddrPort(), m.pub.Status != view.StatusLeft || name == s.name
+	}
+	addr, ok := s.absent[name]
+	return addr, ok
+}
+
+// listedIn reports whether the sender of a state remembers this agent, in any status.
+func (s *State) listedIn(pp *wire.PushPull) bool {
+	_, ok := pp.StatusLTimes[s.name]
+	return ok || slices.Contains(pp.Absent, s.name)
+}
+
+// remembersOnlyStrangers reports whether a peer without live members has lost members, and this
+// agent knows none of them. It may know the peer itself.
+func (s *State) remembersOnlyStrangers(pp *wire.PushPull) bool {
+	names := slices.AppendSeq(slices.Clone(pp.Absent), maps.Keys(pp.StatusLTimes))
+	known := 0
+	for _, name := range names {
+		_, member := s.members.byName[name]
+		if _, absent := s.absent[name]; member || absent {
+			known++
+		}
+	}
+	return len(names) > 1 && known <= 1
+}
+
+// rememberAbsent keeps the address of a failed member that is removed from the list.
+func (s *State) rememberAbsent(m *view.Member) {
+	if m.Status == view.StatusFailed && len(s.absent) < maxAbsent {
+		s.absent[m.Name] = m.AddrPort()
+	}
+}
