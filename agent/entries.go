@@ -26,13 +26,16 @@ func (a *Agent) openKV() error {
 			}
 			return script.Run(a.life)
 		},
-		View: a.View(), Network: a.cluster, Now: a.host.Now, Log: a.logs.Logger("kv"),
+		View: a.View(), Network: a.cluster, Identity: a.cluster, MemberPrefix: catalog.Prefix,
+		Now: a.host.Now, Log: a.logs.Logger("kv"),
 	})
 	if err != nil {
 		return err
 	}
 	a.life.OnStop("entries", a.kv.Stop)
 	a.cluster.Handle(peer.KindCompare, a.kv.Answer)
+	a.cluster.Handle(peer.KindCompareIn, a.kv.AnswerIn)
+	a.cluster.Handle(peer.KindOrigin, a.kv.AnswerOrigin)
 	a.cluster.Handle(peer.KindEntry, a.kv.AnswerStatus)
 	a.catalog = catalog.New(catalog.Config{
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),

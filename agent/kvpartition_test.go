@@ -27,7 +27,7 @@ func (b *bubble) write(at, key, value string) {
 func (b *bubble) entries(at string) string {
 	var texts []string
 	b.agents[at].kv.Each("", "", func(e *kv.Entry) bool {
-		if !e.Deleted {
+		if !e.Deleted && !strings.HasPrefix(e.Key, kv.ClusterKey("")) {
 			texts = append(texts, fmt.Sprintf("%s=%s", e.Key, e.Value))
 		}
 		return true
@@ -186,7 +186,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 	})
 }
 
-// TestLongAbsence: an agent that was away for longer than deletions are remembered brings back no deleted entry, and keeps what the
+// TestLongAbsence: an agent that was away for longer than kv_tombstone_ttl brings back no deleted entry, and keeps what the
 // others still have.
 func TestLongAbsence(t *testing.T) {
 	t.Parallel()
@@ -215,8 +215,8 @@ func TestLongAbsence(t *testing.T) {
 		b.write("n0", "deleted", "")
 		b.write("n1", "new", "1")
 		time.Sleep(3 * time.Hour)
-		if got := b.agents["n0"].kv.Stats().Tombstones; got != 0 {
-			t.Errorf("%d deletions are still remembered", got)
+		if got := b.agents["n0"].kv.Stats().Tombstones; got != 1 {
+			t.Errorf("%d deletions are remembered, want 1, because there is room", got)
 		}
 		start(2)
 		b.same("kept=1 new=1", time.Minute)

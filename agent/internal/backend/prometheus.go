@@ -11,12 +11,12 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Ready returns why the view is not reliable, or nil. Every client may know that.
+// Ready returns why the view or the store is not reliable, or nil. Every client may know that.
 func (b *Backend) Ready() error {
 	if distrust := b.cfg.View.Load().Confidence.Distrust(); distrust != "" {
 		return errors.New(distrust)
 	}
-	return nil
+	return b.cfg.Entries.Space()
 }
 
 // collect adds the metrics that docs/monitoring.md lists.

@@ -60,7 +60,7 @@ func New(cfg Config) *Catalog {
 		cfg: cfg, members: map[string]map[string]service.Instance{},
 		disputed: map[string]time.Time{}, orphans: map[string]time.Time{},
 	}
-	c.catchUp = cfg.Store.Follow(servicePrefix, c.apply)
+	c.catchUp = cfg.Store.Follow(Prefix, c.apply)
 	return c
 }
 

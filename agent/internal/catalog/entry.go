@@ -14,14 +14,15 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-const servicePrefix = "_service/"
+// Prefix begins the keys of all instances.
+const Prefix = "_service/"
 
 // serviceKey returns the key of a service, or with an empty ID the prefix of all services of a member.
-func serviceKey(node, id string) string { return servicePrefix + url.PathEscape(node) + "/" + id }
+func serviceKey(node, id string) string { return Prefix + url.PathEscape(node) + "/" + id }
 
 // serviceOwner returns the member and the ID of a key.
 func serviceOwner(key string) (node, id string, ok bool) {
-	name, id, ok := strings.Cut(strings.TrimPrefix(key, servicePrefix), "/")
+	name, id, ok := strings.Cut(strings.TrimPrefix(key, Prefix), "/")
 	node, err := url.PathUnescape(name)
 	return node, id, ok && err == nil
 }

@@ -8,6 +8,7 @@ type joinProgress struct {
 	seeded    bool      // the joins of the configuration are done, even if they reached this agent only
 	contacted bool      // the members of the last run have been tried
 	metAt     time.Time // when state was first exchanged with another member, whichever began
+	joinedAt  time.Time // when the latest join began
 	joins     int       // in progress
 	synced    bool      // the list of members is complete enough to answer from; never reverts
 }
@@ -48,7 +49,7 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 			p.metAt = now
 		}
 	case joinBegan:
-		p.joins++
+		p.joins, p.joinedAt = p.joins+1, now
 	case joinEnded:
 		p.joins--
 	}

@@ -2,6 +2,7 @@ package entries
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -76,13 +77,13 @@ func (c *comparisons) Repair(member string) {
 
 // compare copies the entries of a member that are missing or older in this store.
 func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
-	c, err := s.kv.Compare(s.cfg.Now(), s.ask(member, &noUDP))
-	s.merged(member, c.Merged)
-	if len(c.Dropped) > 0 {
-		s.log.Info("deleted entries that other members had deleted while this agent was away", "entries", len(c.Dropped))
+	err := s.admit(member)
+	if err == nil {
+		c, err = s.kv.Compare(s.cfg.Now(), s.askEntries(member, &noUDP))
 	}
-	if len(c.Expired) > 0 {
-		s.forget(c.Expired)
+	s.merged(member, c.Merged)
+	if err == nil {
+		s.hasPeer()
 	}
 	if s.life.Err() == nil {
 		s.record(member, c, err)
@@ -91,9 +92,9 @@ func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 }
 
 // ask returns the connection to a member. It sets noUDP if the member answers by TCP only.
-func (s *Store) ask(member string, noUDP *bool) kv.Ask {
+func (s *Store) ask(member string, kind uint8, noUDP *bool) kv.Ask {
 	return func(question []byte) ([]byte, error) {
-		reply, err := s.cfg.Network.Call(s.life, member, peer.KindCompare, question, peer.Options{Wait: 100 * time.Millisecond})
+		reply, err := s.cfg.Network.Call(s.life, member, kind, question, peer.Options{Wait: 100 * time.Millisecond})
 		*noUDP = *noUDP || reply.NoUDP
 		return reply.Body, err
 	}
@@ -149,6 +150,26 @@ func (s *Store) pickPeer() []*view.Member {
 	return snap.RandomPeers(1, (*view.Member).RunsGossip)
 }
 
+// awaitsOthers reports whether the store is incomplete, and members besides one were not asked yet.
+func (s *Store) awaitsOthers(besides string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := &s.readiness
+	return !r.complete && slices.ContainsFunc(s.cfg.View.Load().Members, func(m *view.Member) bool {
+		_, tried := r.fetched[m.Name]
+		return r.isPeer(m) && m.Name != besides && !tried
+	})
+}
+
+// restart makes the store incomplete, before its entries are replaced.
+func (s *Store) restart() {
+	s.restored.Store(false)
+	s.mu.Lock()
+	s.readiness = newReadiness(s.cfg.Self)
+	s.mu.Unlock()
+	s.cfg.View.Reassess()
+}
+
 func (s *Store) partial() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,6 +193,14 @@ func (s *Store) Ready() error {
 }
 
 var errNoSpace = errors.New("entries of other members do not fit into the store of this agent; raise its kv_limit")
+
+// Space returns an error while entries of other members do not fit into the store.
+func (s *Store) Space() error {
+	if s.lacksSpace() {
+		return errNoSpace
+	}
+	return nil
+}
 
 func (s *Store) lacksSpace() bool {
 	s.mu.Lock()

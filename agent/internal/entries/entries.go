@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,26 +51,30 @@ type Config struct {
 	Run          func(command string, env []string, input []byte) (output string, err error)
 	HandlerGrace time.Duration
 	// View has the members. Its assessor must call Store.Review.
-	View    *view.Store
-	Network Network
-	Now     func() time.Time // the wall clock
-	Log     hclog.Logger
+	View     *view.Store
+	Network  Network
+	Identity Identity
+	// MemberPrefix begins the keys that describe their writer, and so are valid in any cluster.
+	MemberPrefix string
+	Now          func() time.Time // the wall clock
+	Log          hclog.Logger
 }
 
 // Store is the replicated store. Safe for concurrent use.
 type Store struct {
 	kv.Reader
-	cfg      Config
-	log      hclog.Logger
-	life     *life.Group
-	kv       *kv.Store
-	file     *kvfile.File // nil without a directory
-	handlers *kvhandler.Runner
-	repairer *antientropy.Repairer[string]
-	prefixes prefixes
-	restored bool      // the file had entries
-	run      uint64    // identifies this run of the agent for clients that watch
-	volatile sync.Once // for the warning that entries are only in memory
+	cfg       Config
+	log       hclog.Logger
+	life      *life.Group
+	kv        *kv.Store
+	file      *kvfile.File // nil without a directory
+	handlers  *kvhandler.Runner
+	repairer  *antientropy.Repairer[string]
+	prefixes  prefixes
+	probation probation
+	restored  atomic.Bool // the file had entries of this cluster
+	run       uint64      // identifies this run of the agent for clients that watch
+	volatile  sync.Once   // for the warning that entries are only in memory
 
 	mu        sync.Mutex
 	readiness readiness
@@ -93,10 +98,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		repairer: antientropy.NewRepairer[string](), readiness: newReadiness(cfg.Self),
 		fetching: map[string]kv.Version{}, writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
-	s.kv = kv.New(kv.Config{Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial})
+	s.kv = kv.New(kv.Config{
+		Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial,
+		Preserve: func(dropped []*kv.Entry) error { return s.setAside(longAbsence, dropped) },
+	})
 	s.Reader = s.kv.Local()
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
-	handlers := kvhandler.Config{Store: s.kv, Ready: s.whole, Run: cfg.Run, Log: cfg.Log}
+	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Log: cfg.Log}
 	if cfg.Dir != "" {
 		if err := s.openFile(); err != nil {
 			return nil, errors.Join(err, s.Stop(ctx))
@@ -113,16 +121,18 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil
 	})
 	s.life.Go(func() { s.repairer.Run(s.life, &comparisons{store: s}) })
-	s.startExpiry()
+	s.life.Every(tickInterval, s.tick)
 	return s, nil
 }
 
 func (s *Store) openFile() (err error) {
-	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Log: s.log})
+	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Origin: s.originRecord, Log: s.log})
 	if err != nil {
 		return err
 	}
-	s.restored = s.Stats().Entries > 0
+	s.restored.Store(s.Stats().Entries > 0)
+	s.startProbation(s.file.Origin())
+	s.save()
 	saving := life.New(context.Background()) // outlives the handlers, which save their progress
 	saving.Go(func() { s.file.Run(saving) })
 	s.life.OnStop("file", saving.Stop)
@@ -166,33 +176,24 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 	return catchUp
 }
 
-const (
-	// expireInterval is the time between two removals of old tombstones, and updates of metrics.
-	expireInterval = 10 * time.Second
-	// presenceInterval is the maximum time between two saves of kv.Presence.
-	presenceInterval = time.Hour
-)
+// tickInterval is the time between two removals of old tombstones, and updates of metrics.
+const tickInterval = 10 * time.Second
 
-func (s *Store) startExpiry() {
-	var saved time.Time
-	s.life.Every(expireInterval, func(now time.Time) {
-		if gone := s.kv.Expire(s.cfg.Now()); len(gone) > 0 || now.Sub(saved) > presenceInterval {
-			s.forget(gone)
-			saved = now
-		}
-		stats := s.Stats()
-		metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
-		metrics.SetGauge([]string{"gossip", "kv", "size"}, float32(stats.Size))
-	})
+func (s *Store) tick(now time.Time) {
+	s.kv.Expire(s.cfg.Now())
+	s.tickProbation(now)
+	if s.Ready() == nil { // else it may still get the ID of its cluster
+		s.identify()
+	}
+	s.save()
+	stats := s.Stats()
+	metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
+	metrics.SetGauge([]string{"gossip", "kv", "size"}, float32(stats.Size))
 }
 
-// forget removes entries from the file that the store has dropped.
-func (s *Store) forget(gone []*kv.Entry) {
-	if s.file == nil {
-		return
-	}
-	if err := s.file.Forget(gone); err != nil && s.life.Err() == nil {
-		s.log.Warn("cannot remove deleted entries from the disk; they are removed at the next start", "err", err)
+func (s *Store) save() {
+	if s.file != nil {
+		s.file.Save()
 	}
 }
 

@@ -47,6 +47,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err != nil {
 		return resp, err
 	}
+	s.identify()
 	s.spread(entries...)
 	resp.Entries = make([]api.Entry, len(entries))
 	for i, e := range entries {
@@ -144,7 +145,7 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
 	unready := s.Ready() // before reading, because entries arrive in the meantime
 	resp := s.list(req)
-	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored) {
+	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored.Load()) {
 		return api.KVListResponse{}, unready
 	}
 	if (req.Prefix || len(resp.Entries) == 0) && !kv.Reserved(req.Key) && s.lacksSpace() {
@@ -218,7 +219,14 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 // History returns the latest versions of an entry.
 func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
 	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
-	for _, e := range s.kv.History(req.Key) {
+	var saved []*kv.Entry
+	if s.file != nil {
+		var err error
+		if saved, err = s.file.History(req.Key); err != nil {
+			return resp, err
+		}
+	}
+	for _, e := range s.kv.History(req.Key, saved...) {
 		resp.Entries = append(resp.Entries, ToAPI(e, true))
 	}
 	return resp, nil
@@ -255,8 +263,5 @@ func (s *Store) whole() error {
 	if err := s.Ready(); err != nil {
 		return err
 	}
-	if s.lacksSpace() {
-		return errNoSpace
-	}
-	return nil
+	return s.Space()
 }

@@ -57,7 +57,7 @@ func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true
 
 // compared records the result of a comparison. crowded means that the store is above its limit.
 func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
-	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock)
+	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) || errors.Is(err, errStranger)
 	if !r.complete {
 		r.fetched[member] = r.fetched[member] || err == nil || storeless
 		r.storeless[member] = storeless

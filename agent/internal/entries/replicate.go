@@ -7,10 +7,18 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// spread sends new entries to a few random members.
+// maxPushes limits the burst of packets for one request. Comparisons bring the other entries.
+const maxPushes = 256
+
+// spread sends new entries to a few random members. On probation it only announces them, so that
+// only members of the same cluster can fetch them.
 func (s *Store) spread(entries ...*kv.Entry) {
-	for _, e := range entries {
-		s.cfg.Network.PushEntry(e.AppendMessage(nil, s.cfg.Self, s.cfg.Network.EntryRoom()))
+	for _, e := range entries[:min(len(entries), maxPushes)] {
+		room := s.cfg.Network.EntryRoom()
+		if s.onProbation(e.Key) {
+			room = 0
+		}
+		s.cfg.Network.PushEntry(e.AppendMessage(nil, s.cfg.Self, room))
 	}
 	if len(entries) > 0 {
 		s.Wake()
@@ -27,11 +35,14 @@ func (s *Store) Receive(raw []byte) {
 		count("damaged", 1)
 		return
 	}
-	if from != "" {
+	switch {
+	case from != "":
 		s.fetch(e, from)
-		return
+	case s.onProbation(e.Key): // the sender is unknown
+		s.Wake()
+	default:
+		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
 	}
-	s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
 }
 
 // merged logs and counts the result of a merge, and returns the new entries.
@@ -79,8 +90,13 @@ func (s *Store) fetch(e *kv.Entry, from string) {
 	}
 	s.fetching[e.Key] = e.Version
 	s.life.Go(func() {
-		err := s.kv.Fetch([]*kv.Entry{e}, s.ask(from, new(bool)), func(full []*kv.Entry) bool {
-			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
+		yields := s.probation.yields.Load()
+		err := s.kv.Fetch([]*kv.Entry{e}, s.askEntries(from, new(bool)), func(full []*kv.Entry) bool {
+			s.probation.yielding.Lock()
+			defer s.probation.yielding.Unlock()
+			if s.probation.yields.Load() == yields {
+				s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
+			}
 			return true
 		})
 		s.mu.Lock()
@@ -97,6 +113,15 @@ func (s *Store) fetch(e *kv.Entry, from string) {
 
 // Answer is the peer.Handler for comparisons.
 func (s *Store) Answer(from string, question []byte, room int) ([]byte, error) {
+	if !s.atHome() {
+		s.Differs(from)
+		return nil, errProbation
+	}
+	return s.answer(from, question, room)
+}
+
+func (s *Store) answer(from string, question []byte, room int) ([]byte, error) {
+	s.hasPeer()
 	answer, behind, err := s.kv.Answer(s.cfg.Now(), question, max(room, peer.MaxPacket)) // above that, the member asks again by TCP
 	if behind && from != s.cfg.Self {
 		s.Differs(from)

@@ -1,6 +1,12 @@
 package kv
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/btree"
+)
 
 // ReservedLimit is the budget in bytes of the entries with reserved keys, apart from Config.Limit.
 // It is the same on all agents. Writers check it; the store accepts new keys up to twice as much.
@@ -10,15 +16,70 @@ const ReservedLimit = 64 << 20
 var ErrReservedFull = errors.New("the space for services is used up; deregister services, or shorten their tags and meta")
 
 // usage counts entries that share a budget.
-type usage struct{ size, live, tombstones int }
+type usage struct {
+	size, live int
+	tombs      *btree.BTreeG[*Entry] // by version
+	tombsSize  int
+}
 
+func newUsage() usage {
+	return usage{tombs: btree.NewG(32, func(a, b *Entry) bool {
+		return a.Version < b.Version || a.Version == b.Version && a.Key < b.Key
+	})}
+}
+
+// add counts an entry n times: 1 or -1.
 func (u *usage) add(e *Entry, n int) {
 	u.size += n * e.size()
-	if e.Deleted {
-		u.tombstones += n
-	} else {
+	if !e.Deleted {
 		u.live += n
+		return
 	}
+	if u.tombsSize += n * e.size(); n > 0 {
+		u.tombs.ReplaceOrInsert(e)
+	} else {
+		u.tombs.Delete(e)
+	}
+}
+
+// FullError means that a write does not fit into the store.
+type FullError struct {
+	Need, Free int
+	// Deleted is the size of the tombstones that are too young to be forgotten. Until is when the
+	// write will fit without them, or zero if that is not enough.
+	Deleted int
+	Until   time.Time
+}
+
+func (e *FullError) Error() string {
+	text := fmt.Sprintf("the store is full: the entry needs %d bytes, and %d are free; ", e.Need, e.Free)
+	if e.Until.IsZero() {
+		return text + "delete entries, or raise kv_limit on all agents"
+	}
+	return text + fmt.Sprintf("%d bytes record deleted keys for kv_tombstone_ttl; wait until %s, or raise kv_limit on all agents",
+		e.Deleted, e.Until.Format(time.RFC3339))
+}
+
+// free returns the bytes that are left for writes of users.
+func (s *Store) free() int { return max(0, s.cfg.Limit-s.users.size) }
+
+// room is free with the tombstones that may be forgotten. It stops counting at need.
+func (s *Store) room(now time.Time, need int) int {
+	_, freed := s.forgettable(now, need+s.users.size-s.cfg.Limit)
+	return max(0, s.cfg.Limit-s.users.size+freed)
+}
+
+func (s *Store) fullError(now time.Time, need int) *FullError {
+	_, old := s.forgettable(now, s.users.size)
+	err := &FullError{Need: need, Free: s.room(now, need), Deleted: s.users.tombsSize - old}
+	lacking := need + s.users.size - s.cfg.Limit
+	s.users.tombs.Ascend(func(e *Entry) bool {
+		if lacking -= e.size(); lacking <= 0 {
+			err.Until = e.Version.Time().Add(s.cfg.TombstoneTTL + time.Second)
+		}
+		return lacking > 0
+	})
+	return err
 }
 
 // growth is the space that e needs in addition to old, which may be nil.

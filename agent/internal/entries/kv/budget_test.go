@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -22,11 +23,10 @@ func TestReservedEntriesPassAFullStore(t *testing.T) {
 	for _, earlierRelease := range []bool{false, true} {
 		small := New(Config{Writer: "small", Limit: 10_000, TombstoneTTL: time.Hour})
 		c, err := small.Compare(now, func(question []byte) ([]byte, error) {
-			if earlierRelease && question[0] == askReserved {
-				return nil, ErrDamaged
+			if earlierRelease {
+				return askEarlier(now, large)(question)
 			}
-			answer, _, err := large.Answer(now, question, MaxAnswer)
-			return answer, err
+			return ask(now, large)(question)
 		})
 		got, want := small.Stats(), large.Stats().ReservedSize
 		if err != nil || c.Rejected == 0 || got.ReservedSize != want || got.Size > 20_000 {
@@ -53,5 +53,58 @@ func TestReservedBudget(t *testing.T) {
 	}
 	if _, err := s.Write(now, Write{Key: "user"}); err != nil {
 		t.Error(err)
+	}
+}
+
+// A store that is too small still follows all changes that need no room.
+func TestFullStoreShrinks(t *testing.T) {
+	t.Parallel()
+	large, small := New(Config{Writer: "large", Limit: 32 << 20, TombstoneTTL: ttl}), New(Config{Writer: "small", Limit: 400_000, TombstoneTTL: ttl})
+	for i := range 40 {
+		small.Merge(start, put(t, large, start, fmt.Sprint("old", i), strings.Repeat("x", 19_800)))
+	}
+	for i := range 1000 {
+		put(t, large, start, fmt.Sprint("new", i), strings.Repeat("x", 5000))
+	}
+	for i := range 20 {
+		remove(t, large, start, fmt.Sprint("old", i))
+		put(t, large, start, fmt.Sprint("old", 20+i), strings.Repeat("y", 19_000))
+	}
+	if c := compare(t, start, small, large); c.Rejected == 0 {
+		t.Error("all entries fit")
+	}
+	for i := range 40 {
+		if key := fmt.Sprint("old", i); small.Get(key).sum != large.Get(key).sum {
+			t.Errorf("%s has its old value", key)
+		}
+	}
+}
+
+func TestStoreFullOfTombstones(t *testing.T) {
+	t.Parallel()
+	s, other := New(Config{Writer: "a", Limit: 17_000, TombstoneTTL: ttl}), newStore("b")
+	for i := range 100 {
+		put(t, s, start.Add(time.Duration(i)*time.Second), fmt.Sprint("key", i), "")
+		remove(t, s, start.Add(time.Duration(i)*time.Second), fmt.Sprint("key", i))
+	}
+	write := Write{Key: "key0", Value: make([]byte, 2000)}
+	_, err := s.Write(start.Add(time.Hour), write)
+	full, ok := errors.AsType[*FullError](err)
+	if !ok || !strings.Contains(err.Error(), "kv_tombstone_ttl") || strings.Contains(err.Error(), "delete entries") {
+		t.Fatalf("got %v, want the tombstones as the cause", err)
+	}
+	later := start.Add(100 * ttl)
+	if s.Expire(later); s.Stats().Tombstones != 100 {
+		t.Errorf("%d tombstones are left, although no room was needed", s.Stats().Tombstones)
+	}
+	compare(t, start, other, s)
+	if _, err := s.Write(later, write); err != nil || full.Until.Before(start.Add(ttl)) || full.Until.After(start.Add(ttl+time.Minute)) {
+		t.Errorf("got %v after %v", err, full.Until)
+	}
+	if got := s.Stats(); got.Tombstones < 85 || got.Size > got.Limit {
+		t.Errorf("got %+v, want only the oldest tombstones gone", got)
+	}
+	if compare(t, later, other, s); other.Digest() != s.Digest() {
+		t.Error("the other store does not forget the same tombstones")
 	}
 }

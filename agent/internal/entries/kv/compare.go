@@ -41,58 +41,13 @@ func (s *Store) Digest() Digest {
 	return s.digest()
 }
 
-// Presence tells which deletions an agent knows. Tombstones are forgotten after a while, so an agent that was away for
-// longer must not bring back entries that have been deleted in the meantime.
-type Presence struct {
-	// Since: this agent knows the deletions since then.
-	Since time.Time
-	// Synced is when this store last had all entries of another agent.
-	Synced time.Time
-}
-
-// outdated returns a time, unless it is zero: this agent missed deletions that the other one has forgotten by now. Of the
-// entries up to that time, only those count that the other agent has, too.
-func (s *Store) outdated(now, otherSince time.Time) time.Time {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if p := s.presence; now.Sub(p.Synced) > s.cfg.TombstoneTTL && !otherSince.After(p.Synced) {
-		return p.Synced
-	}
-	return time.Time{}
-}
-
-// pushWindow is the longest time from a comparison to a pushed entry, without another comparison.
-const pushWindow = 2 * time.Minute
-
-// shared reports whether other agents had an entry, too, when this one last had contact with them.
-func (s *Store) shared(e *Entry, synced time.Time) bool {
-	if e.Writer != s.cfg.Writer {
-		synced = synced.Add(pushWindow)
-	}
-	return !e.Version.Time().After(synced)
-}
-
-// Presence returns what SetPresence and the comparisons since have set.
-func (s *Store) Presence() Presence {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.presence
-}
-
-// SetPresence restores the presence of an earlier run.
-func (s *Store) SetPresence(p Presence) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.presence = p
-}
-
 // The first byte of a question.
 const (
-	askDigest   = 1 // digest
-	askBuckets  = 2 // digests of all buckets
-	askEntries  = 3 // since, then buckets with the hashes of their entries
-	askValues   = 4 // hashes and keys of entries
-	askReserved = 5 // askEntries for reserved keys only; earlier releases refuse it
+	askDigest  = 1 // digest, and which deletions the agent knows
+	askBuckets = 2 // digests of all buckets
+	askEntries = 3 // since, then buckets with the hashes of their entries
+	askValues  = 4 // hashes and keys of entries
+	askChanges = 5 // askEntries without new keys of users, for a full store; earlier releases refuse it
 )
 
 const (
@@ -119,31 +74,38 @@ func (s *Store) Answer(now time.Time, question []byte, limit int) (answer []byte
 	}
 	switch op[0] {
 	case askDigest:
-		digest, expired := Digest(d.uint64()), Version(d.uint64())
-		if d.bad {
-			return nil, false, ErrDamaged
-		}
-		partial := s.cfg.Partial != nil && s.cfg.Partial()
-		s.mu.RLock()
-		defer s.mu.RUnlock()
-		answer = binary.BigEndian.AppendUint64(appendTime([]byte{0}, s.presence.Since), uint64(s.expired))
-		if digest == s.digest() {
-			answer[0] = 1
-		}
-		if partial {
-			answer = append(answer, 1) // earlier releases neither send nor read this byte
-		}
-		return answer, expired > s.expired, nil
+		return s.answerDigest(now, &d)
 	case askBuckets:
 		answer, err = s.differing(&d)
 		return answer, false, err
-	case askEntries, askReserved:
+	case askEntries, askChanges:
 		return s.lacking(now, op[0], &d, limit)
 	case askValues:
 		answer, err = s.values(&d, limit)
 		return answer, false, err
 	}
 	return nil, false, ErrDamaged
+}
+
+func (s *Store) answerDigest(now time.Time, d *decoder) (answer []byte, behind bool, err error) {
+	digest := Digest(d.uint64())
+	w := d.witness(now, Version(d.uint64()))
+	if d.bad {
+		return nil, false, ErrDamaged
+	}
+	var equal, partial byte
+	if s.cfg.Partial != nil && s.cfg.Partial() {
+		partial = 1
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hear(now, w)
+	if digest == s.digest() {
+		equal = 1
+	}
+	answer = binary.BigEndian.AppendUint64(appendTime([]byte{equal}, s.presence.Since), uint64(s.expired))
+	answer = s.appendPresence(append(answer, partial), now) // earlier releases neither send nor read these
+	return answer, w.expired > s.expired || equal == 0 && w.Forgot > s.presence.Forgot, nil
 }
 
 // values returns entries by hash and key, up to about limit bytes. One that has changed is empty.
@@ -206,8 +168,7 @@ func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer [
 		theirs[bucket] = set
 		order = append(order, bucket)
 	}
-	outdated := s.outdated(now, since)
-	mine := s.byBucket(op, order)
+	withheld := s.withheld(now, since)
 	var entries []byte
 	done := 0
 	var unknown []byte
@@ -215,12 +176,12 @@ func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer [
 		if len(entries) > limit {
 			break
 		}
-		for _, e := range mine[bucket] {
+		for _, e := range s.inBucket(bucket) {
 			if theirs[bucket][e.sum] {
 				delete(theirs[bucket], e.sum)
 				continue
 			}
-			if s.shared(e, outdated) {
+			if withheld != nil && withheld(e) || op == askChanges && !Reserved(e.Key) && e.Previous == 0 {
 				continue
 			}
 			var one []byte
@@ -241,20 +202,16 @@ func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer [
 	return append(answer, entries...), len(unknown) > 0, nil
 }
 
-// byBucket returns the entries of some buckets that a question is about.
-func (s *Store) byBucket(op byte, buckets []uint8) map[uint8][]*Entry {
-	out := make(map[uint8][]*Entry, len(buckets))
-	for _, b := range buckets {
-		out[b] = nil
-	}
-	s.Each("", "", func(e *Entry) bool {
-		b := e.bucket()
-		if list, ok := out[b]; ok && (op != askReserved || Reserved(e.Key)) {
-			out[b] = append(list, e)
+func (s *Store) inBucket(bucket uint8) (entries []*Entry) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	s.parts.AscendGreaterOrEqual(&Entry{bucket: bucket}, func(e *Entry) bool {
+		if e.bucket == bucket {
+			entries = append(entries, e)
 		}
-		return true
+		return e.bucket == bucket
 	})
-	return out
+	return entries
 }
 
 // Ask sends a question to the other agent and returns its answer.
@@ -269,89 +226,72 @@ type Compared struct {
 	Partial bool
 	// Dropped are entries that were deleted while this agent was away.
 	Dropped []*Entry
-	// Expired are tombstones that the other agent has forgotten.
-	Expired []*Entry
+	// Expired is the number of tombstones that were forgotten like the other agent.
+	Expired int
 }
 
 // Gained reports whether the comparison changed the store.
-func (c Compared) Gained() bool { return len(c.New)+len(c.Dropped)+len(c.Expired) > 0 }
+func (c Compared) Gained() bool { return len(c.New)+len(c.Dropped)+c.Expired > 0 }
 
 // Compare takes over all that another agent has and this store lacks. After an error, a part of it may have been taken over.
 func (s *Store) Compare(now time.Time, ask Ask) (c Compared, err error) {
 	s.mu.RLock()
 	question := binary.BigEndian.AppendUint64([]byte{askDigest}, uint64(s.digest()))
-	question = binary.BigEndian.AppendUint64(question, uint64(s.expired))
+	question = s.appendPresence(binary.BigEndian.AppendUint64(question, uint64(s.expired)), now)
 	s.mu.RUnlock()
 	answer, err := ask(question)
 	if err != nil {
 		return c, err
 	}
 	d := decoder{rest: answer}
-	equal := d.take(1)
-	since, expired := d.time(), Version(d.uint64())
-	if d.bad || expired > maxVersion {
+	equal, since, expired := d.take(1), d.time(), Version(d.uint64())
+	c.Partial = len(d.rest) > 0 && d.take(1)[0]&1 != 0
+	w := d.witness(now, expired)
+	if w.Since = since; d.bad {
 		return c, ErrDamaged
 	}
-	c.Partial = len(d.rest) > 0 && d.rest[0]&1 != 0
 	if c.Equal = equal[0] == 1; !c.Equal {
-		c.Expired = s.expireLike(now, expired)
-		if err := s.fetch(now, since, ask, &c); err != nil {
+		if err := s.fetch(now, w, ask, &c); err != nil {
 			return c, err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.expired = max(s.expired, expired)
-	if c.Rejected > 0 {
-		return c, nil // the store does not have all entries
-	}
-	s.presence.Synced = now
-	if since.Before(s.presence.Since) {
-		s.presence.Since = since
+	c.Expired = s.forgetLike(now, w)
+	if c.Rejected == 0 && (!c.Partial || s.missed(now, w) == nil) {
+		s.synced(now, w)
 	}
 	return c, nil
 }
 
-// expireLike forgets the tombstones that another agent has forgotten.
-func (s *Store) expireLike(now time.Time, expired Version) []*Entry {
+// fetch takes over the entries that differ, and drops those that were deleted without a trace.
+func (s *Store) fetch(now time.Time, w witness, ask Ask, c *Compared) error {
 	s.mu.Lock()
-	more := expired > s.expired
-	s.expired = max(s.expired, expired)
+	s.hear(now, w)
+	missed := s.missed(now, w)
 	s.mu.Unlock()
-	if !more {
-		return nil
-	}
-	return s.Expire(now)
-}
-
-// fetch takes over the entries that differ.
-func (s *Store) fetch(now, since time.Time, ask Ask, c *Compared) error {
 	buckets, err := s.askBuckets(ask)
 	if err != nil {
 		return err
 	}
-	outdated := s.outdated(now, since)
-	refused := false
+	var lacking []*Entry
 	for len(buckets) > 0 {
 		op := byte(askEntries)
-		if c.Rejected > 0 && !refused { // reserved keys have a budget of their own
-			op = askReserved
+		if c.Rejected > 0 && !w.earlier {
+			op = askChanges
 		}
 		question := appendTime([]byte{op}, s.Presence().Since)
-		mine := s.byBucket(op, buckets)
+		var mine []*Entry
 		asked := 0
 		for ; asked < len(buckets) && len(question) < questionSize; asked++ {
-			b := buckets[asked]
-			question = binary.AppendUvarint(append(question, b), uint64(len(mine[b])))
-			for _, e := range mine[b] {
+			entries := s.inBucket(buckets[asked])
+			question = binary.AppendUvarint(append(question, buckets[asked]), uint64(len(entries)))
+			for _, e := range entries {
 				question = binary.BigEndian.AppendUint64(question, e.sum)
 			}
+			mine = append(mine, entries...)
 		}
 		answer, err := ask(question)
-		if err != nil && op == askReserved {
-			refused = true
-			continue
-		}
 		if err != nil {
 			return err
 		}
@@ -362,14 +302,13 @@ func (s *Store) fetch(now, since time.Time, ask Ask, c *Compared) error {
 		if done == 0 || done > asked {
 			return ErrDamaged
 		}
-		if !outdated.IsZero() {
-			c.Dropped = append(c.Dropped, s.bury(now, "", func(e *Entry) bool {
-				return unknown[e.sum] && s.shared(e, outdated)
-			})...)
+		if missed != nil && !c.Partial && c.Rejected == 0 {
+			lacking = append(lacking, slices.DeleteFunc(mine, func(e *Entry) bool { return !unknown[e.sum] || !missed(e) })...)
 		}
 		buckets = buckets[done:]
 	}
-	return nil
+	c.Dropped, err = s.drop(now, lacking)
+	return err
 }
 
 // askBuckets returns the buckets that differ.
@@ -405,7 +344,7 @@ func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done i
 	for ; len(sums) >= 8; sums = sums[8:] {
 		unknown[binary.BigEndian.Uint64(sums)] = true
 	}
-	var entries, announced, ofAgents []*Entry
+	var entries, changed, added []*Entry
 	for len(d.rest) > 0 {
 		one := decoder{rest: d.bytes(uint64(len(answer)))}
 		e, withoutValue := one.entry()
@@ -415,24 +354,30 @@ func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done i
 		switch {
 		case !withoutValue || e.Version > latest(now):
 			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
-		case Reserved(e.Key):
-			ofAgents = append(ofAgents, e)
+		case Reserved(e.Key) || s.holdsLarge(e.Key):
+			changed = append(changed, e)
 		default:
-			announced = append(announced, e)
+			added = append(added, e)
 		}
 	}
 	c.add(s.Merge(now, entries...))
-	err = s.Fetch(ofAgents, ask, func(entries []*Entry) bool {
+	err = s.Fetch(changed, ask, func(entries []*Entry) bool {
 		c.add(s.Merge(now, entries...))
 		return true
 	})
 	if err != nil || c.Rejected > 0 {
 		return done, unknown, err
 	}
-	return done, unknown, s.Fetch(announced, ask, func(entries []*Entry) bool {
+	return done, unknown, s.Fetch(added, ask, func(entries []*Entry) bool {
 		c.add(s.Merge(now, entries...))
 		return c.Rejected == 0
 	})
+}
+
+// holdsLarge reports whether an announced value may fit in place of the present one, even in a full store.
+func (s *Store) holdsLarge(key string) bool {
+	e := s.Get(key)
+	return e != nil && len(e.Value) > inlineSize
 }
 
 func (c *Compared) add(m Merged) {

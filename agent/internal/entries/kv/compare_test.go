@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,67 +110,19 @@ func TestGossip(t *testing.T) {
 	}
 }
 
-// TestLongAbsence: deleted entries do not return with an agent that was away for longer than tombstones are kept, and nothing
-// else is lost.
-func TestLongAbsence(t *testing.T) {
-	t.Parallel()
-	day := 24 * time.Hour
-	now := start
-	a, b := newStore("a"), newStore("b")
-	a.SetPresence(Presence{Since: now})
-	b.SetPresence(Presence{Since: now})
-	put(t, a, now, "kept", "1")
-	put(t, a, now, "deleted", "1")
-	put(t, a, now, "deleted by b", "1")
-	compare(t, now, b, a)
-	compare(t, now, a, b)
-	now = now.Add(day) // from now on they do not see each other
-	remove(t, a, now, "deleted")
-	put(t, a, now, "new at a", "1")
-	remove(t, b, now, "deleted by b")
-	put(t, b, now, "new at b", "1")
-	now = now.Add(11 * day)
-	a.Expire(now)
-	b.Expire(now)
-	watcher := b.Watch("")
-	watcher.Continue(b.Changes())
-	c := compare(t, now, b, a)
-	changes, _, err := watcher.Next(t.Context())
-	if err != nil || !slices.ContainsFunc(changes, func(e *Entry) bool { return e.Key == "deleted" && e.Deleted }) {
-		t.Errorf("a watcher got %v, %v, want the deletion", changes, err)
-	}
-	if len(c.Dropped) != 1 || c.Dropped[0].Key != "deleted" {
-		t.Errorf("dropped %v, want the deleted entry", c.Dropped)
-	}
-	compare(t, now, a, b)
-	if want := "kept=1 new at a=1 new at b=1 "; content(a) != want || content(b) != want {
-		t.Errorf("got\n%q and\n%q, want\n%q", content(a), content(b), want)
-	}
-
-	// If all agents were away, they keep their entries.
-	now = now.Add(30 * day)
-	c2 := newStore("c")
-	for _, s := range []*Store{a, b, c2} {
-		s.SetPresence(Presence{Since: now, Synced: s.Presence().Synced})
-	}
-	compare(t, now, a, c2)
-	compare(t, now, a, b)
-	compare(t, now, c2, a)
-	if want := "kept=1 new at a=1 new at b=1 "; content(a) != want || content(c2) != want {
-		t.Errorf("after a long rest: got %q and %q, want %q", content(a), content(c2), want)
-	}
-}
-
 // TestForgetTogether: stores do not differ because one agent forgets a tombstone a little earlier than the other.
 func TestForgetTogether(t *testing.T) {
 	t.Parallel()
 	a, b := newStore("a"), newStore("b")
-	put(t, a, start, "key", "1")
-	remove(t, a, start, "key")
+	for _, deleted := range []bool{false, true} {
+		if _, err := a.WriteReserved(start, Write{Key: "_key", Delete: deleted}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	compare(t, start, b, a)
 	now := start.Add(a.cfg.TombstoneTTL + time.Second)
 	a.Expire(now)
-	if c := compare(t, now.Add(-time.Minute), b, a); len(c.Expired) != 1 || a.Digest() != b.Digest() {
+	if c := compare(t, now.Add(-time.Minute), b, a); c.Expired != 1 || a.Digest() != b.Digest() {
 		t.Errorf("expired %v, want the tombstone that the other agent has forgotten", c.Expired)
 	}
 }

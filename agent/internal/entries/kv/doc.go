@@ -3,5 +3,5 @@
 //
 // The newest write of a key wins (see Version). Merging is commutative, associative and idempotent, so all agents that
 // have received the same entries, in any order, have the same store. A deletion is an entry, too: a tombstone. It is
-// forgotten after a time that is longer than any agent is expected to be away.
+// forgotten only when the store needs its room.
 package kv

@@ -40,16 +40,18 @@ type Entry struct {
 	Flags   uint64 // any number that the client chose, as in Consul
 	Deleted bool
 
-	sum uint64 // hash of all that identifies the entry
+	bucket uint8  // the part of the store that the key belongs to
+	sum    uint64 // hash of all that identifies the entry
 }
 
 // Buried reports whether an entry with a reserved key is a tombstone of Store.Bury, and so the
-// opinion of another agent. A deletion by the writer itself skips at least one version.
+// opinion of another agent. Each write skips at least one version.
 func (e *Entry) Buried() bool { return e.Deleted && e.Version == e.Previous+1 && Reserved(e.Key) }
 
 // seal completes an entry. It must not change afterwards.
 func (e *Entry) seal() *Entry {
 	h := hash64(offset64, e.Key)
+	e.bucket = uint8(mix(h) >> 56)
 	h = mix(h ^ uint64(e.Version))
 	h = hash64(h, e.Writer)
 	h = mix(h ^ uint64(crc32.Checksum(e.Value, castagnoli)) ^ e.Flags<<32)
@@ -75,15 +77,18 @@ func (e *Entry) newer(other *Entry) bool {
 	}
 }
 
+// reissue returns the winner of two entries with equal versions under a higher version, the same on
+// all agents. Otherwise handlers, watches and conditional writes would take it for the loser.
+func (e *Entry) reissue() *Entry {
+	again := *e
+	again.Version, again.Previous = e.Version+1, e.Version
+	return again.seal()
+}
+
 // overhead is the approximate memory for an entry besides its key and value.
 const overhead = 160
 
 func (e *Entry) size() int { return overhead + len(e.Key) + len(e.Value) }
-
-// bucket is the part of the store that the key belongs to.
-func (e *Entry) bucket() uint8 { return bucketOf(e.Key) }
-
-func bucketOf(key string) uint8 { return uint8(mix(hash64(offset64, key)) >> 56) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -174,9 +179,13 @@ func (v Version) Time() time.Time {
 	return epoch.Add(time.Duration(v>>counterBits) * time.Millisecond) //nolint:gosec // 41 bits
 }
 
-// next returns the version of a write now, which is newer than last. The counter starts at a number that depends on the
-// writer: clients that wait for a newer version would miss a value that replaces another one with the same version.
-func next(last Version, now time.Time, writer string) Version {
+// next returns the version of a write now. It is newer than last, and leaves one version for a burial
+// or reissue. Unless last is the writer's own, the counter depends on the writer, so that two
+// writers rarely choose the same version, even if last is ahead of their clocks.
+func next(last Version, own bool, now time.Time, writer string) Version {
 	first := Version(mix(hash64(offset64, writer)) >> (64 - counterBits))
-	return max(last+1, versionAt(now)+first)
+	if !own && last > 0 {
+		last += first
+	}
+	return max(last+2, versionAt(now)+first)
 }

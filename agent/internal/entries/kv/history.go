@@ -24,16 +24,22 @@ func (h *superseded) add(e *Entry) {
 	}
 }
 
+// supersede keeps an earlier value. The caller holds mu.
+func (s *Store) supersede(e *Entry) {
+	s.old.add(e)
+	s.unsaved.keep(e, s.HistoryLimit())
+}
+
 func (h *superseded) has(e *Entry) bool {
 	return slices.ContainsFunc(h.entries, func(o *Entry) bool { return o.sum == e.sum })
 }
 
-// History returns the present and the last few versions of a key that this agent has seen since its start, newest first.
-// The number depends on how much was written since.
-func (s *Store) History(key string) []*Entry {
+// History returns the present version of a key, the earlier ones that are still in memory, and the
+// saved ones, newest first.
+func (s *Store) History(key string, saved ...*Entry) []*Entry {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	var out []*Entry
+	out := slices.Clone(saved)
 	if e := s.get(key); e != nil {
 		out = append(out, e)
 	}
@@ -48,7 +54,8 @@ func (s *Store) History(key string) []*Entry {
 		}
 		return 1
 	})
-	return out
+	out = slices.CompactFunc(out, func(a, b *Entry) bool { return a.sum == b.sum })
+	return out[:min(len(out), 1+KeptVersions)]
 }
 
 // inHistory reports whether a value is kept after it was overwritten.

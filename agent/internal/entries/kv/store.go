@@ -18,10 +18,12 @@ type Config struct {
 	// rejected. Entries of other agents are accepted up to twice the limit, so that agents that write at the same time
 	// stay equal.
 	Limit int
-	// TombstoneTTL is how long deletions are remembered.
+	// TombstoneTTL is how long deletions are remembered at least.
 	TombstoneTTL time.Duration
 	// Partial reports whether the store may lack entries of its cluster. It may be nil.
 	Partial func() bool
+	// Preserve saves entries before they are dropped without a tombstone. It may be nil.
+	Preserve func([]*Entry) error
 }
 
 // Store contains the entries. Safe for concurrent use.
@@ -30,11 +32,15 @@ type Store struct {
 
 	mu            sync.RWMutex
 	tree          *btree.BTreeG[*Entry] // by key
+	parts         *btree.BTreeG[*Entry] // by bucket
 	last          Version               // the newest version seen
-	buckets       [Buckets]uint64       // sum of the hashes of the entries in each bucket
-	users, agents usage                 // of ordinary and of reserved keys
-	expired       Version               // the newest forgotten tombstone
+	lastWriter    string
+	buckets       [Buckets]uint64 // sum of the hashes of the entries in each bucket
+	users, agents usage           // of ordinary and of reserved keys
+	expired       Version         // the newest forgotten tombstone
 	presence      Presence
+	witness       witness // the latest that had forgotten tombstones which this agent missed
+	unsaved       Unsaved
 	overrides     map[string]*Entry
 	old           superseded
 	changes       changeLog
@@ -55,7 +61,11 @@ type Reader interface {
 
 // New returns an empty store.
 func New(cfg Config) *Store {
-	return &Store{cfg: cfg, overrides: map[string]*Entry{}, tree: btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key })}
+	return &Store{
+		cfg: cfg, users: newUsage(), agents: newUsage(), overrides: map[string]*Entry{},
+		tree:  btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key }),
+		parts: btree.NewG(32, func(a, b *Entry) bool { return a.bucket < b.bucket || a.bucket == b.bucket && a.Key < b.Key }),
+	}
 }
 
 var (
@@ -65,14 +75,6 @@ var (
 	ErrValueSize = fmt.Errorf("the value is too large: the limit is %d KiB", MaxValue>>10)
 	errClock     = errors.New("a member with a wrong clock has used up all versions; stop all agents, delete kv.db below their data_dir, and import an export")
 )
-
-// FullError means that a write does not fit into the store.
-type FullError struct{ Need, Free int }
-
-func (e *FullError) Error() string {
-	return fmt.Sprintf("the store is full: the entry needs %d bytes, and %d are free; delete entries, or raise kv_limit on all agents",
-		e.Need, e.Free)
-}
 
 // VersionError means that a conditional write found another version.
 type VersionError struct {
@@ -126,26 +128,39 @@ func (s *Store) WriteReserved(now time.Time, writes ...Write) ([]*Entry, error) 
 func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last >= maxVersion-Version(2*len(writes)) {
-		return nil, errClock
+	entries, need, err := s.prepare(now, writes)
+	for err == nil && need > s.free() {
+		if need > s.room(now, need) {
+			return nil, s.fullError(now, need)
+		}
+		s.makeRoom(now, need+s.users.size-s.cfg.Limit)
+		entries, need, err = s.prepare(now, writes) // a forgotten tombstone may be of one of the keys
 	}
-	entries := make([]*Entry, 0, len(writes))
-	last, need := s.last, 0
+	for _, e := range entries {
+		s.put(e)
+	}
+	return entries, err
+}
+
+// prepare returns the entries of writes, and how many bytes the users' entries grow by them.
+func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need int, err error) {
+	if s.last >= maxVersion-Version(2*len(writes))-1<<counterBits {
+		return nil, 0, errClock
+	}
+	entries = make([]*Entry, 0, len(writes))
+	last, own := s.last, s.lastWriter == s.cfg.Writer
 	for _, w := range writes {
 		if len(w.Value) > MaxValue {
-			return nil, fmt.Errorf("%q: %w", w.Key, ErrValueSize)
+			return nil, 0, fmt.Errorf("%q: %w", w.Key, ErrValueSize)
 		}
 		old := s.get(w.Key)
 		if err := w.check(old); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		if w.Delete && (old == nil || old.Deleted && !old.Buried()) {
 			continue
 		}
-		if w.Delete && Reserved(w.Key) {
-			last = max(last, old.Version+1) // see Entry.Buried
-		}
-		last = next(last, now, s.cfg.Writer)
+		last, own = next(last, own, now, s.cfg.Writer), true
 		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
 			e.Value, e.Flags = w.Value, w.Flags
@@ -153,7 +168,7 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 		if !Reserved(e.Key) {
 			need += growth(old, e)
 		} else if !s.fits(old, e) {
-			return nil, ErrReservedFull
+			return nil, 0, ErrReservedFull
 		}
 		if old != nil {
 			e.Previous = old.Version
@@ -163,13 +178,7 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 		}
 		entries = append(entries, e.seal())
 	}
-	if free := s.cfg.Limit - s.users.size; need > 0 && need > free {
-		return nil, &FullError{Need: need, Free: max(0, free)}
-	}
-	for _, e := range entries {
-		s.put(e)
-	}
-	return entries, nil
+	return entries, need, nil
 }
 
 func (w Write) check(old *Entry) error {
@@ -215,16 +224,19 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 		if !e.newer(old) {
 			if old.Previous < e.Version && e.inHistory() && !s.old.has(e) {
 				m.Lost = append(m.Lost, e)
-				s.old.add(e)
+				s.supersede(e)
 			}
 			continue
 		}
-		if !s.fits(old, e) {
+		if !s.fits(old, e) && (Reserved(e.Key) || !s.makeRoom(now, e.size()) || !s.fits(s.get(e.Key), e)) {
 			m.Rejected++
 			continue
 		}
 		if old != nil && e.Previous < old.Version && old.inHistory() {
 			m.Lost = append(m.Lost, old)
+		}
+		if old != nil && old.Version == e.Version && !Reserved(e.Key) {
+			e = e.reissue()
 		}
 		s.put(e)
 		m.New = append(m.New, e)
@@ -246,7 +258,7 @@ func (s *Store) Load(entries ...*Entry) {
 // put adds an entry that is newer than the present one. The caller holds mu, as for all methods with small letters.
 func (s *Store) put(e *Entry) {
 	if old := s.replace(e); old != nil && old.inHistory() {
-		s.old.add(old)
+		s.supersede(old)
 	}
 	s.changes.add(e)
 }
@@ -256,18 +268,23 @@ func (s *Store) replace(e *Entry) *Entry {
 	if known {
 		s.count(old, -1)
 	}
+	s.parts.ReplaceOrInsert(e)
 	s.count(e, 1)
-	s.last = max(s.last, e.Version)
+	if e.Version > s.last {
+		s.last, s.lastWriter = e.Version, e.Writer
+	}
 	return old
 }
 
 func (s *Store) remove(e *Entry) {
 	s.tree.Delete(e)
+	s.parts.Delete(e)
 	s.count(e, -1)
 }
 
 func (s *Store) count(e *Entry, n int) {
-	s.buckets[e.bucket()] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
+	s.unsaved.touch(e.Key)
+	s.buckets[e.bucket] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
 	u := &s.users
 	if Reserved(e.Key) {
 		u = &s.agents
@@ -315,37 +332,7 @@ func (s *Store) index(prefix string, each func(prefix, after string, f func(*Ent
 		}
 		return true
 	})
-	return max(index, s.expired)
-}
-
-// expiryTolerance is how much earlier an agent forgets a tombstone if another agent has forgotten it. Without it, stores
-// would differ until the clocks and timers of all agents have reached the same point.
-const expiryTolerance = 10 * time.Minute
-
-// forgotten reports whether an entry is a tombstone that need not be remembered any longer. The caller holds mu.
-func (s *Store) forgotten(now time.Time, e *Entry) bool {
-	age := now.Sub(e.Version.Time())
-	return e.Deleted && (age > s.cfg.TombstoneTTL || e.Version <= s.expired && age > s.cfg.TombstoneTTL-expiryTolerance)
-}
-
-// Expire forgets old tombstones, and returns them.
-func (s *Store) Expire(now time.Time) []*Entry {
-	var gone []*Entry
-	s.Each("", "", func(e *Entry) bool {
-		if s.forgotten(now, e) {
-			gone = append(gone, e)
-		}
-		return true
-	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, e := range gone {
-		if s.get(e.Key) == e {
-			s.remove(e)
-			s.expired = max(s.expired, e.Version)
-		}
-	}
-	return gone
+	return max(index, s.expired, s.presence.Forgot)
 }
 
 // Stats are sizes of a store.
@@ -363,28 +350,8 @@ func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return Stats{
-		Entries: s.users.live, Tombstones: s.users.tombstones, Size: s.users.size, Limit: s.cfg.Limit,
+		Entries: s.users.live, Tombstones: s.users.tombs.Len(), Size: s.users.size, Limit: s.cfg.Limit,
 		ReservedSize: s.agents.size,
 		Digest:       s.digest(), Newest: s.last, Conflicts: s.lost,
 	}
-}
-
-// Bury deletes the entries whose keys begin with prefix on behalf of the agent that wrote them and is gone.
-func (s *Store) Bury(now time.Time, prefix string) {
-	s.bury(now, prefix, func(*Entry) bool { return true })
-}
-
-// bury deletes entries that another agent should have deleted, and returns them. All agents that bury the same entry create the same
-// tombstone, so that their stores stay equal.
-func (s *Store) bury(now time.Time, prefix string, which func(*Entry) bool) (gone []*Entry) {
-	var tombs []*Entry
-	s.Each(prefix, "", func(e *Entry) bool {
-		if !e.Deleted && which(e) {
-			tomb := &Entry{Key: e.Key, Version: e.Version + 1, Previous: e.Version, Created: e.Created, Writer: e.Writer, Deleted: true}
-			tombs, gone = append(tombs, tomb.seal()), append(gone, e)
-		}
-		return true
-	})
-	s.Merge(now, tombs...)
-	return gone
 }

@@ -7,9 +7,10 @@ import (
 
 // A changeLog is a ring of the latest changes for watchers. A slow watcher delays neither the store nor others.
 type changeLog struct {
-	ring []change      // grows up to logSize
-	next uint64        // number of the next change
-	wake chan struct{} // closed on the next change; nil if no watcher waits
+	ring  []change      // grows up to logSize
+	next  uint64        // number of the next change
+	first uint64        // watchers before this number get all entries again
+	wake  chan struct{} // closed on the next change; nil if no watcher waits
 }
 
 // A change does not refer to the entry, which would keep overwritten values in memory.
@@ -32,6 +33,12 @@ func (l *changeLog) add(e *Entry) {
 		close(l.wake)
 		l.wake = nil
 	}
+}
+
+// skip reports that any entry may have changed.
+func (l *changeLog) skip() {
+	l.add(absent(""))
+	l.first = l.next
 }
 
 // A Watcher follows the entries whose keys begin with a prefix. It is not safe for concurrent use.
@@ -64,9 +71,6 @@ func (w *Watcher) Position() uint64 { return w.next }
 
 // Continue lets Next return the changes after a position.
 func (w *Watcher) Continue(position uint64) { w.next, w.behind = position, false }
-
-// Restart lets the next call of Next return all entries.
-func (w *Watcher) Restart() { w.behind = true }
 
 // Next waits for changes and returns them, tombstones included, the newest version of each key once. If all is true, the
 // changes are all entries, and keys that are not among them do not exist: at the start, and when the watcher was too
@@ -111,7 +115,7 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	log := &s.changes
-	if w.behind || log.next-w.next > uint64(len(log.ring)) {
+	if w.behind || w.next < log.first || log.next-w.next > uint64(len(log.ring)) {
 		w.behind, w.next = false, log.next
 		w.each(w.prefix, "", func(e *Entry) bool {
 			changes = append(changes, e)

@@ -3,41 +3,54 @@ package kvfile
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"strconv"
-	"time"
+	"hash/crc32"
+	"maps"
+	"slices"
 
 	"go.etcd.io/bbolt"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// The buckets of the file.
+// The buckets of the file. Release 384c772 knows entries, handled and meta, and leaves the others
+// unchanged.
 var (
 	entriesBucket = []byte("entries") // key: encoded entry
+	sumsBucket    = []byte("sums")    // key: version and checksum of the encoded entry
 	handledBucket = []byte("handled") // for each handler a bucket with key: version
 	metaBucket    = []byte("meta")
-	presenceKey   = []byte("presence") // in meta: since and synced in milliseconds since 1970
+	historyBucket = []byte("history")       // see history
+	orderBucket   = []byte("history_order") // see history
 )
 
-// load reads the file. Entries that cannot be read are skipped and reported as damage.
-func load(db *bbolt.DB, store *kv.Store) error {
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checksum returns the record of an encoded entry for sumsBucket.
+func checksum(version kv.Version, encoded []byte) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(version)), crc32.Checksum(encoded, castagnoli))
+}
+
+// load reads the file. Entries that cannot be read are skipped and reported as damage. current is
+// false if an earlier release wrote the file last.
+func load(db *bbolt.DB, store *kv.Store) (origin []byte, current bool, err error) {
 	bad := 0
-	err := db.View(func(tx *bbolt.Tx) error {
+	err = db.View(func(tx *bbolt.Tx) error {
 		if err := checkFormat(tx); err != nil {
 			return err
 		}
-		if meta := tx.Bucket(metaBucket); meta != nil {
-			if p := meta.Get(presenceKey); len(p) == 16 {
-				store.SetPresence(kv.Presence{Since: decodeTime(p), Synced: decodeTime(p[8:])})
-			}
-		}
-		entries := tx.Bucket(entriesBucket)
+		origin, current = loadMeta(tx, store)
+		entries, sums := tx.Bucket(entriesBucket), tx.Bucket(sumsBucket)
 		if entries == nil {
 			return nil
 		}
-		return entries.ForEach(func(_, value []byte) error {
-			if e, err := kv.Decode(value); err == nil {
+		return entries.ForEach(func(key, value []byte) error {
+			var sum []byte
+			if sums != nil {
+				sum = sums.Get(key)
+			}
+			if e, err := kv.Decode(value); err == nil && e.Key == string(key) && intact(e, value, sum, current) {
 				store.Load(e)
 			} else {
 				bad++
@@ -46,102 +59,79 @@ func load(db *bbolt.DB, store *kv.Store) error {
 		})
 	})
 	if err == nil && bad > 0 {
-		return &damageError{fmt.Sprintf("%d entries cannot be read", bad)}
+		err = &damageError{fmt.Sprintf("%d entries cannot be read", bad)}
 	}
-	return err
+	return origin, current, err
 }
 
-func decodeTime(b []byte) time.Time { return time.UnixMilli(int64(binary.BigEndian.Uint64(b))) } //nolint:gosec // encoded below
-
-func encodeTime(b []byte, t time.Time) []byte {
-	return binary.BigEndian.AppendUint64(b, uint64(t.UnixMilli())) //nolint:gosec // decoded above
+// intact checks an entry against its saved checksum. An earlier release changes entries without
+// their checksums, so one of another version then proves nothing.
+func intact(e *kv.Entry, encoded, saved []byte, current bool) bool {
+	sum := checksum(e.Version, encoded)
+	return bytes.Equal(sum, saved) || !current && !bytes.HasPrefix(saved, sum[:8])
 }
 
-// save writes changes, about batchSize bytes at a time. With all, the file contains exactly these entries afterwards.
-func save(db *bbolt.DB, changes []*kv.Entry, all bool, p kv.Presence) error {
-	if all {
-		if err := deleteOthers(db, changes); err != nil {
-			return err
-		}
-	}
-	for first := true; first || len(changes) > 0; first = false {
-		err := db.Update(func(tx *bbolt.Tx) error {
-			entries, err := tx.CreateBucketIfNotExists(entriesBucket)
-			if err != nil {
-				return err
-			}
-			for size := 0; len(changes) > 0 && size < batchSize; changes = changes[1:] {
-				e := changes[0]
-				value := e.Append(nil)
-				if all && bytes.Equal(entries.Get([]byte(e.Key)), value) {
-					continue
-				}
-				if err := entries.Put([]byte(e.Key), value); err != nil {
+// The size of one transaction. bbolt splits pages only at its end, so a large one is slow.
+const (
+	batchSize = 1 << 20
+	batchKeys = 4096
+)
+
+// save writes changes and removes them from u. The checksums are complete after the last transaction.
+func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
+	keys := slices.Sorted(maps.Keys(u.Keys))
+	for first := true; first || len(keys) > 0; first = false {
+		n := 0
+		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
+			if u.Reset {
+				if err := clearHistory(tx); err != nil {
 					return err
 				}
-				size += len(value)
 			}
-			return saveMeta(tx, p)
+			if n, err = saveBatch(tx, f.cfg.Store, keys, u.Keys); err != nil {
+				return err
+			}
+			if n < len(keys) {
+				return nil
+			}
+			return m.save(tx)
 		})
 		if err != nil {
 			return err
 		}
+		for _, key := range keys[:n] {
+			delete(u.Keys, key)
+		}
+		keys, u.Reset = keys[n:], false
 	}
+	f.complete.Store(true)
 	return nil
 }
 
-func saveMeta(tx *bbolt.Tx, p kv.Presence) error {
-	meta, err := tx.CreateBucketIfNotExists(metaBucket)
-	if err != nil {
-		return err
+// saveBatch saves the first keys with their earlier values, and returns their number.
+func saveBatch(tx *bbolt.Tx, store *kv.Store, keys []string, earlier map[string][]*kv.Entry) (n int, err error) {
+	entries, err1 := tx.CreateBucketIfNotExists(entriesBucket)
+	sums, err2 := tx.CreateBucketIfNotExists(sumsBucket)
+	past, err3 := openHistory(tx)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return 0, err
 	}
-	if err := meta.Put(formatKey, []byte(strconv.Itoa(formatVersion))); err != nil {
-		return err
+	for size := 0; n < min(len(keys), batchKeys) && size < batchSize; n++ {
+		key := []byte(keys[n])
+		if e := store.Get(keys[n]); e == nil {
+			err = errors.Join(entries.Delete(key), sums.Delete(key))
+		} else {
+			value := e.Append(nil)
+			size += len(value)
+			err = errors.Join(entries.Put(key, value), sums.Put(key, checksum(e.Version, value)))
+		}
+		for _, e := range earlier[keys[n]] {
+			size += len(e.Value)
+			err = errors.Join(err, past.add(e))
+		}
+		if err != nil {
+			return 0, err
+		}
 	}
-	return meta.Put(presenceKey, encodeTime(encodeTime(nil, p.Since), p.Synced))
-}
-
-func deleteOthers(db *bbolt.DB, keep []*kv.Entry) error {
-	kept := make(map[string]bool, len(keep))
-	for _, e := range keep {
-		kept[e.Key] = true
-	}
-	return db.Update(func(tx *bbolt.Tx) error {
-		entries := tx.Bucket(entriesBucket)
-		if entries == nil {
-			return nil
-		}
-		var gone [][]byte
-		if err := entries.ForEach(func(key, _ []byte) error {
-			if !kept[string(key)] {
-				gone = append(gone, bytes.Clone(key))
-			}
-			return nil
-		}); err != nil {
-			return err
-		}
-		for _, key := range gone {
-			if err := entries.Delete(key); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// Forget deletes entries that the store has forgotten, and saves its presence.
-func (f *File) Forget(gone []*kv.Entry) error {
-	return f.update(func(db *bbolt.DB) error {
-		return db.Update(func(tx *bbolt.Tx) error {
-			entries := tx.Bucket(entriesBucket)
-			for _, e := range gone {
-				if entries != nil && f.cfg.Store.Get(e.Key) == nil {
-					if err := entries.Delete([]byte(e.Key)); err != nil {
-						return err
-					}
-				}
-			}
-			return saveMeta(tx, f.cfg.Store.Presence())
-		})
-	}, false)
+	return n, past.trim(store.HistoryLimit())
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,10 +25,8 @@ var minSize = 2 * int64(os.Getpagesize())
 
 const (
 	lockWait = time.Second // for another agent to release the file
-	// batchDelay is how long changes are collected that no client waits for, and batchSize about how many bytes are written at a
-	// time.
+	// batchDelay is how long changes are collected that no client waits for.
 	batchDelay = 200 * time.Millisecond
-	batchSize  = 1 << 20
 	// Time between attempts to write after a failure. It doubles with each.
 	firstRetry = time.Second
 	lastRetry  = 10 * time.Second
@@ -37,13 +36,19 @@ const (
 type Config struct {
 	Path  string
 	Store *kv.Store
-	Log   hclog.Logger
+	// Origin returns what to save about the cluster of the store. It may be nil.
+	Origin func() []byte
+	Log    hclog.Logger
 }
 
 // File is the file of a store. It is created with the first entry. Safe for concurrent use.
 type File struct {
-	cfg     Config
-	watcher *kv.Watcher // of Run
+	cfg      Config
+	watcher  *kv.Watcher // of Run
+	complete atomic.Bool // all entries in the file have checksums
+
+	writing sync.Mutex
+	meta    meta // as saved
 
 	mu      sync.Mutex
 	db      *bbolt.DB     // nil until there is an entry, and after damage
@@ -51,6 +56,7 @@ type File struct {
 	err     error         // why the latest changes are not in the file
 	written chan struct{} // closed and replaced after each attempt to write
 	closed  bool
+	lost    bool // the file was set aside, so all entries are unsaved
 
 	hurry chan struct{} // capacity 1: a client waits for the next write
 }
@@ -59,16 +65,24 @@ type File struct {
 // Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
 	f := &File{cfg: cfg, watcher: cfg.Store.Watch(""), written: make(chan struct{}), hurry: make(chan struct{}, 1)}
-	f.watcher.MaxBytes = batchSize
+	f.complete.Store(true)
 	if _, err := os.Stat(cfg.Path); errors.Is(err, fs.ErrNotExist) {
+		cfg.Store.TakeUnsaved()
 		return f, nil
 	}
 	db, err := f.open()
+	current := false
 	if err == nil {
-		err = guard(func() error { return load(db, cfg.Store) })
+		err = guard(func() (err error) {
+			f.meta.origin, current, err = load(db, cfg.Store)
+			return err
+		})
 	}
+	cfg.Store.TakeUnsaved()
+	cfg.Store.ReturnUnsaved(cfg.Store.TakeUnsaved(), err != nil || !current)
 	if err == nil {
-		f.watcher.Continue(cfg.Store.Changes())
+		f.complete.Store(current)
+		f.meta.Presence = cfg.Store.Presence()
 		return f, nil
 	}
 	if db != nil {
@@ -144,12 +158,22 @@ func (f *File) open() (*bbolt.DB, error) {
 // errSetAside means that the file was damaged and has been renamed.
 var errSetAside = errors.New("the file was damaged")
 
+// DamagedPath returns the name that a damaged file gets.
+func (f *File) DamagedPath() string { return f.cfg.Path + ".damaged" }
+
+// Origin returns what Config.Origin has returned for the latest save.
+func (f *File) Origin() []byte {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	return f.meta.origin
+}
+
 // setAside renames the damaged file. The next write creates a new one with all entries.
 func (f *File) setAside(damage error) error {
 	f.mu.Lock()
-	f.db = nil
+	f.db, f.lost = nil, true
 	f.mu.Unlock()
-	aside := f.cfg.Path + ".damaged"
+	aside := f.DamagedPath()
 	if err := os.Rename(f.cfg.Path, aside); err != nil {
 		return fmt.Errorf("the file is damaged (%w) and cannot be renamed; delete it: %w", damage, err)
 	}
@@ -167,7 +191,8 @@ func (f *File) Run(ctx context.Context) {
 		case <-f.hurry:
 		case <-ctx.Done():
 		}
-		if f.write() == nil {
+		if position, err := f.write(false); err == nil {
+			f.watcher.Continue(position)
 			retry = firstRetry
 			continue
 		}
@@ -177,7 +202,7 @@ func (f *File) Run(ctx context.Context) {
 		}
 		retry = min(2*retry, lastRetry)
 	}
-	_ = f.write() // reports its error
+	_, _ = f.write(true) // reports its error
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
@@ -189,20 +214,42 @@ func (f *File) Run(ctx context.Context) {
 	}
 }
 
+// Save writes what has changed without a change of an entry: forgotten tombstones, the presence and
+// the origin. Err reports a failure.
+func (f *File) Save() { _, _ = f.write(false) }
+
+// attempt saves all changes, and returns their number since the start. With final, it also saves
+// small changes of the presence.
+func (f *File) attempt(final bool) (position uint64, err error) {
+	store, m := f.cfg.Store, meta{Presence: f.cfg.Store.Presence()}
+	if f.cfg.Origin != nil {
+		m.origin = f.cfg.Origin() // before the entries, so that these are never older
+	}
+	f.mu.Lock()
+	lost, failed := f.lost, f.err != nil
+	f.lost = false
+	f.mu.Unlock()
+	if lost {
+		store.ReturnUnsaved(store.TakeUnsaved(), true)
+	}
+	u := store.TakeUnsaved()
+	if len(u.Keys) == 0 && !u.Reset && !failed && !final && !f.meta.outdated(m) {
+		return u.Position, nil
+	}
+	if err := f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0); err != nil {
+		store.ReturnUnsaved(u, false)
+		return 0, err
+	}
+	f.meta = m
+	return u.Position, nil
+}
+
 // write saves all changes, and reports the result to Flush and, if it is a new one, in the log.
-func (f *File) write() (err error) {
-	for more := true; more && err == nil; {
-		changes, all := f.watcher.Poll()
-		if more = len(changes) > 0 || all; !more {
-			break
-		}
-		save := func(db *bbolt.DB) error { return save(db, changes, all, f.cfg.Store.Presence()) }
-		if err = f.update(save, len(changes) > 0); err != nil {
-			f.watcher.Restart()
-		}
-		if errors.Is(err, errSetAside) {
-			err = nil // a new file is written next
-		}
+func (f *File) write(final bool) (position uint64, err error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	for err = errSetAside; errors.Is(err, errSetAside); { // a new file is written next
+		position, err = f.attempt(final)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -213,11 +260,11 @@ func (f *File) write() (err error) {
 		f.cfg.Log.Info("all entries are saved again")
 	}
 	if f.err = err; err == nil {
-		f.saved = f.watcher.Position()
+		f.saved = position
 	}
 	close(f.written)
 	f.written = make(chan struct{})
-	return err
+	return position, err
 }
 
 // update calls a function with the open file, if there is one or create is true.

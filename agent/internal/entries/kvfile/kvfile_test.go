@@ -93,12 +93,12 @@ func TestReopen(t *testing.T) {
 	if got, err := b.Handled("app/=./apply"); err != nil || len(got) != 1 || got["key/0001"] != (kv.Stamp{Version: 17, Sum: 3}) {
 		t.Errorf("handled: got %v, %v", got, err)
 	}
-	gone := b.store.Expire(time.Now().Add(2 * time.Hour))
-	if err := b.Forget(gone); err != nil || len(gone) != 1 {
-		t.Fatalf("forget %v: %v", gone, err)
+	b.store.SetPresence(kv.Presence{Forgot: b.store.Stats().Newest})
+	if gone := b.store.Expire(time.Now()); gone != 1 {
+		t.Fatalf("%d tombstones were forgotten", gone)
 	}
 	b.stop()
-	if c := open(t, path); c.store.Stats().Tombstones != 0 {
+	if c := open(t, path); c.store.Stats().Tombstones != 0 || c.store.Presence().Forgot == 0 {
 		t.Error("the tombstone is still in the file")
 	}
 }

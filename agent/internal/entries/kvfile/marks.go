@@ -62,7 +62,7 @@ func (f *File) Unmark(handler string, keys ...string) error {
 
 func (f *File) changeMarks(handler string, change func(*bbolt.Bucket) error) error {
 	return f.update(func(db *bbolt.DB) error {
-		return db.Update(func(tx *bbolt.Tx) error {
+		return f.commit(db, func(tx *bbolt.Tx) error {
 			handled, err := tx.CreateBucketIfNotExists(handledBucket)
 			if err != nil {
 				return err

@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"net/netip"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Credentials returns the cluster name and the present gossip keys.
+func (c *Cluster) Credentials() (name string, keys [][]byte) {
+	if c.keyring != nil {
+		keys = c.keyring.Keys()
+	}
+	return c.cfg.Cluster, keys
+}
+
+// Remembered counts the members that had the same name and address in the last run. saved reports
+// whether that run has saved any members; it has not if it ended with a leave.
+func (c *Cluster) Remembered(members []*view.Member) (n int, saved bool) {
+	last := make(map[string]netip.AddrPort, len(c.last))
+	for _, m := range c.last {
+		if m.status != view.StatusLeft {
+			last[m.name] = m.addr
+		}
+	}
+	for _, m := range members {
+		if last[m.Name] == m.AddrPort() {
+			n++
+		}
+	}
+	return n, len(last) > 0
+}
+
+// Joined reports whether this agent has seeds, or was asked to join others.
+func (c *Cluster) Joined() bool {
+	return len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0 || !c.progress().joinedAt.IsZero()
+}

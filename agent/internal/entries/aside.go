@@ -1,0 +1,78 @@
+package entries
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/export"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+)
+
+// asideReason is why entries leave the store although no client has deleted them here.
+type asideReason struct{ prefix, text string }
+
+var (
+	otherCluster = asideReason{"entries-other-cluster-", "belong to another cluster"}
+	longAbsence  = asideReason{"entries-dropped-", "were probably deleted while this agent was away"}
+)
+
+func (r asideReason) advice(path string) string {
+	return fmt.Sprintf("entries that %s were exported to %s; restore them with 'gossip kv import', or delete the file", r.text, path)
+}
+
+// setAside saves entries in the format of an export, before they are dropped.
+func (s *Store) setAside(reason asideReason, entries []*kv.Entry) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	if s.cfg.Dir == "" {
+		s.log.Warn("dropping entries that "+reason.text+"; set data_dir to keep a copy", "entries", len(entries))
+		return nil
+	}
+	var data bytes.Buffer
+	err := export.Write(&data, func(yield func(api.Entry) bool) {
+		for _, e := range entries {
+			if !yield(ToAPI(e, true)) {
+				return
+			}
+		}
+	})
+	path := filepath.Join(s.cfg.Dir, reason.prefix+s.cfg.Now().UTC().Format("20060102-150405.000")+".json")
+	if err == nil {
+		err = atomicfile.Write(path, data.Bytes(), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot save entries that %s: %w", reason.text, err)
+	}
+	s.log.Warn(reason.advice(path), "entries", len(entries))
+	return nil
+}
+
+// Problems describes entries that were set aside, were damaged or do not fit.
+func (s *Store) Problems() (problems []string) {
+	if s.lacksSpace() {
+		problems = append(problems, errNoSpace.Error())
+	}
+	if s.file == nil {
+		return problems
+	}
+	files, _ := os.ReadDir(s.cfg.Dir) // Saved reports a folder that cannot be used
+	for _, file := range files {
+		path := filepath.Join(s.cfg.Dir, file.Name())
+		for _, reason := range []asideReason{otherCluster, longAbsence} {
+			if strings.HasPrefix(file.Name(), reason.prefix) && strings.HasSuffix(path, ".json") {
+				problems = append(problems, reason.advice(path))
+			}
+		}
+		if path == s.file.DamagedPath() {
+			problems = append(problems, "the file of entries was damaged, and only other members can replace what is missing; "+
+				"check the disk, run 'gossip kv verify', and delete "+path)
+		}
+	}
+	return problems
+}

@@ -1,0 +1,95 @@
+package kv
+
+import "time"
+
+// Tombstones of users' keys stay until the store needs their room, and for at least
+// Config.TombstoneTTL. Those of reserved keys stay for that time only: their writers repair them.
+
+// expiryTolerance is how much earlier an agent forgets a tombstone if another agent has forgotten it. Without it, stores
+// would differ until the clocks and timers of all agents have reached the same point.
+const expiryTolerance = 10 * time.Minute
+
+// oldest returns the version up to which tombstones have their minimum age, less a tolerance.
+func (s *Store) oldest(now time.Time, tolerance time.Duration) Version {
+	return versionAt(now.Add(min(tolerance, s.cfg.TombstoneTTL/2) - s.cfg.TombstoneTTL))
+}
+
+// forgotten reports whether an entry is a tombstone that need not be remembered any longer.
+func (s *Store) forgotten(now time.Time, e *Entry) bool {
+	if Reserved(e.Key) {
+		return e.Deleted && e.Version <= max(s.oldest(now, 0), min(s.expired, s.oldest(now, expiryTolerance)))
+	}
+	return e.Deleted && e.Version <= s.presence.Forgot
+}
+
+// Expire removes the tombstones that need not be remembered any longer, and returns their number.
+func (s *Store) Expire(now time.Time) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.expire(now)
+}
+
+func (s *Store) expire(now time.Time) (n int) {
+	for _, u := range []*usage{&s.users, &s.agents} {
+		for e, ok := u.tombs.Min(); ok && s.forgotten(now, e); e, ok = u.tombs.Min() {
+			s.remove(e)
+			s.expired = max(s.expired, e.Version)
+			n++
+		}
+	}
+	return n
+}
+
+// forgettable returns the version up to which the oldest tombstones of users must go to free some
+// bytes, and how many bytes that frees. These are fewer if the others are too young.
+func (s *Store) forgettable(now time.Time, bytes int) (upTo Version, freed int) {
+	oldest := s.oldest(now, 0)
+	s.users.tombs.Ascend(func(e *Entry) bool {
+		if e.Version > oldest || freed >= bytes {
+			return false
+		}
+		upTo, freed = e.Version, freed+e.size()
+		return true
+	})
+	return upTo, freed
+}
+
+// makeRoom forgets old tombstones of users to free some bytes. It reports whether there were any.
+func (s *Store) makeRoom(now time.Time, bytes int) bool {
+	upTo, freed := s.forgettable(now, bytes)
+	if freed > 0 {
+		s.presence.Forgot = max(s.presence.Forgot, upTo)
+		s.expire(now)
+	}
+	return freed > 0
+}
+
+// forgetLike forgets the tombstones that another agent has forgotten, so that the stores can be
+// equal. It returns their number.
+func (s *Store) forgetLike(now time.Time, w witness) int {
+	s.expired = max(s.expired, w.expired)
+	if w.earlier {
+		old, _ := s.forgettable(now, s.users.size)
+		s.presence.Forgot = max(s.presence.Forgot, old)
+	}
+	s.presence.Forgot = max(s.presence.Forgot, min(w.Forgot, s.oldest(now, expiryTolerance)))
+	return s.expire(now)
+}
+
+// Bury deletes the entries whose keys begin with prefix on behalf of the agent that wrote them and is gone.
+func (s *Store) Bury(now time.Time, prefix string) {
+	var tombs []*Entry
+	s.Each(prefix, "", func(e *Entry) bool {
+		if !e.Deleted {
+			tombs = append(tombs, e.burial())
+		}
+		return true
+	})
+	s.Merge(now, tombs...)
+}
+
+// burial returns the tombstone that all agents create for an entry, so that their stores stay equal.
+func (e *Entry) burial() *Entry {
+	tomb := &Entry{Key: e.Key, Version: e.Version + 1, Previous: e.Version, Created: e.Created, Writer: e.Writer, Deleted: true}
+	return tomb.seal()
+}

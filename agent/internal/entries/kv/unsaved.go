@@ -1,0 +1,84 @@
+package kv
+
+import (
+	"maps"
+	"slices"
+)
+
+// KeptVersions is the number of earlier values of a key that the file keeps.
+const KeptVersions = 10
+
+// Unsaved are the changes that the file lacks. The cost of a save is proportional to them.
+type Unsaved struct {
+	// Keys have changed, or are gone. Each has its earlier values, oldest first.
+	Keys map[string][]*Entry
+	// Reset means that the saved history is that of another cluster.
+	Reset bool
+	// Position is the number of changes up to here; see Store.Changes.
+	Position uint64
+
+	bytes int // of the earlier values
+}
+
+// touch does nothing in a store without a file.
+func (u *Unsaved) touch(key string) {
+	if _, known := u.Keys[key]; !known && u.Keys != nil {
+		u.Keys[key] = nil
+	}
+}
+
+// keep adds an earlier value. The limit in bytes matters while the disk is full.
+func (u *Unsaved) keep(e *Entry, limit int) {
+	if u.Keys == nil || u.bytes > limit {
+		return
+	}
+	list := append(u.Keys[e.Key], e)
+	if u.bytes += e.size(); len(list) > KeptVersions {
+		u.bytes -= list[0].size()
+		list = slices.Delete(list, 0, 1)
+	}
+	u.Keys[e.Key] = list
+}
+
+func (u *Unsaved) reset() {
+	for key := range maps.Keys(u.Keys) {
+		u.Keys[key] = nil
+	}
+	u.Reset, u.bytes = true, 0
+}
+
+// TakeUnsaved returns the changes since its last call. The first call begins to collect them.
+func (s *Store) TakeUnsaved() Unsaved {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := s.unsaved
+	u.Position = s.changes.next
+	s.unsaved = Unsaved{Keys: map[string][]*Entry{}}
+	return u
+}
+
+// ReturnUnsaved takes back changes that could not be saved. With all, each entry counts as changed.
+func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	newer := s.unsaved
+	if s.unsaved = u; newer.Reset {
+		s.unsaved.reset()
+	}
+	for key, earlier := range newer.Keys {
+		s.unsaved.touch(key)
+		for _, e := range earlier {
+			s.unsaved.keep(e, s.HistoryLimit())
+		}
+	}
+	if all {
+		s.each("", "", func(e *Entry) bool {
+			s.unsaved.touch(e.Key)
+			return true
+		})
+	}
+}
+
+// HistoryLimit is the size of all earlier values in the file, in bytes. It has room for the deletion
+// of a full store.
+func (s *Store) HistoryLimit() int { return s.cfg.Limit + s.cfg.Limit/2 }

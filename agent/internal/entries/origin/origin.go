@@ -1,0 +1,238 @@
+// Package origin decides whether a store belongs to the cluster that its agent is in. It is pure.
+//
+// A store gets a random cluster ID with its first entry. Stores that merge get each other's IDs. An
+// agent that starts with a store which may be of another cluster is on probation: it exchanges
+// entries only with members that have one of its IDs.
+package origin
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"time"
+)
+
+// Record is what a store saves about its cluster.
+type Record struct {
+	Name string   `json:"name,omitempty"`
+	Keys []string `json:"keys,omitempty"` // fingerprints of the gossip keys
+	// Shared means that the agent had a peer.
+	Shared bool `json:"shared,omitempty"`
+	// Renamed means that the entries are from an agent whose settings had changed.
+	Renamed bool `json:"renamed,omitempty"`
+	// Probation means that the saved members are not those with which the store was shared.
+	Probation bool `json:"probation,omitempty"`
+}
+
+// Settings returns the Record for a cluster name and gossip keys.
+func Settings(name string, keys [][]byte) Record {
+	r := Record{Name: name}
+	for _, key := range keys {
+		sum := sha256.Sum256(append([]byte("gossip store "), key...))
+		r.Keys = append(r.Keys, hex.EncodeToString(sum[:8]))
+	}
+	slices.Sort(r.Keys)
+	return r
+}
+
+// renamed reports whether agents with these settings could not talk to each other.
+func (r Record) renamed(other Record) bool {
+	common := slices.ContainsFunc(r.Keys, func(key string) bool { return slices.Contains(other.Keys, key) })
+	return r.Name != other.Name || !common && len(r.Keys)+len(other.Keys) > 0
+}
+
+// Doubt is the reason for a probation.
+type Doubt uint8
+
+// The values are sent to other agents.
+const (
+	None      Doubt = iota
+	Restarted       // with a shared store
+	Renamed         // the cluster name or all keys have changed
+)
+
+// probation is how long agents on probation must be together to count as a cluster of their own.
+func (d Doubt) probation() time.Duration {
+	if d == Renamed {
+		return 10 * time.Minute
+	}
+	return time.Minute
+}
+
+// Claim is what an agent reports about its store.
+type Claim struct {
+	IDs    []string `json:",omitempty"` // the first MaxIDs; none if the store is blank
+	Doubt  Doubt    `json:",omitzero"`
+	Shared bool     `json:",omitzero"`
+	// Loading means that a blank store may soon get the entries of another member.
+	Loading bool `json:",omitzero"`
+	// Established means that the agent has had peers for EstablishedAfter.
+	Established bool `json:",omitzero"`
+	// Related, in an answer, means that the store has an ID of the question.
+	Related bool `json:",omitzero"`
+}
+
+const (
+	// MaxIDs limits the size of a Claim.
+	MaxIDs = 16
+	// EstablishedAfter is the age from which a cluster without entries takes none from a renamed host.
+	EstablishedAfter = time.Minute
+)
+
+// Verdict is what an agent does after it has met another one.
+type Verdict uint8
+
+const (
+	// Share means that the agents exchange entries. An agent on probation adds the other's first ID.
+	Share Verdict = iota
+	// Home means that this agent is in the cluster of its store. Its probation ends.
+	Home
+	// Yield means that this agent sets its store aside, and takes that of the other one.
+	Yield
+	// Stranger means that the stores are of different clusters, and it is open which one yields.
+	Stranger
+	// Later means that the other agent cannot answer yet.
+	Later
+)
+
+// meet decides for one of two agents. joined means that this agent has asked to join others.
+func meet(mine, theirs Claim, related, joined bool) Verdict {
+	blank := len(theirs.IDs) == 0
+	switch {
+	case mine.Doubt == None:
+		return Share
+	case related && theirs.Doubt == None:
+		return Home
+	case related:
+		return Share
+	case blank && theirs.Loading:
+		return Later
+	case blank && theirs.Established && mine.Doubt == Renamed:
+		return Yield
+	case blank:
+		return Share
+	case theirs.Doubt != None && !mine.Shared && !theirs.Shared: // both were written to before they first met
+		return Share
+	case theirs.Doubt != None:
+		return Stranger
+	case mine.Doubt == Restarted && !theirs.Shared && !joined: // a new host joins the last one of a cluster
+		return Home
+	}
+	return Yield
+}
+
+// Guard is the probation of one agent. The zero Guard has none.
+type Guard struct {
+	doubt  Doubt
+	record Record // while there is a doubt, that of the last run
+	since  time.Time
+	met    map[string]contact
+}
+
+type contact struct {
+	stranger bool
+	id       string // its first cluster ID
+}
+
+// Start returns the Guard for a saved store with a cluster ID. hasMembers means that the agent knows
+// members of its last run; it does not after a leave.
+func Start(saved, settings Record, hasMembers bool) Guard {
+	g := Guard{record: saved, met: map[string]contact{}}
+	switch {
+	case saved.Renamed || saved.renamed(settings):
+		g.doubt = Renamed
+	case saved.Shared:
+		g.doubt = Restarted
+	default:
+		return Guard{}
+	}
+	g.record.Probation = saved.Probation || !hasMembers || g.doubt == Renamed
+	return g
+}
+
+// Doubt returns None unless the agent is on probation.
+func (g *Guard) Doubt() Doubt { return g.doubt }
+
+// Shared reports whether the agent had a peer, apart from those during its probation.
+func (g *Guard) Shared() bool { return g.record.Shared }
+
+// HasPeer notes that the agent is not alone.
+func (g *Guard) HasPeer() { g.record.Shared = g.record.Shared || g.doubt == None }
+
+// Record returns what to save.
+func (g *Guard) Record(settings Record) Record {
+	if g.doubt != None {
+		return g.record
+	}
+	settings.Shared = g.record.Shared
+	return settings
+}
+
+// End ends the probation.
+func (g *Guard) End() { *g = Guard{record: Record{Shared: true}} }
+
+// Recognise ends the probation if most live members have the names and addresses of the last run. Then
+// the cluster is the same, even if they have all lost their stores.
+func (g *Guard) Recognise(remembered, alive int) {
+	if g.doubt != None && !g.record.Probation && 2*remembered > alive {
+		g.End()
+	}
+}
+
+// Inherit puts an agent with a blank store on the probation of another one, if it will get that one's
+// entries. Otherwise it would pass them on to a cluster that they do not belong to.
+func (g *Guard) Inherit(settings Record, mine, theirs Claim) {
+	if len(mine.IDs) == 0 && len(theirs.IDs) > 0 && theirs.Doubt != None && meet(theirs, mine, false, true) == Share {
+		record := Record{Shared: theirs.Shared, Renamed: theirs.Doubt == Renamed, Probation: true}
+		record.Name, record.Keys = settings.Name, settings.Keys
+		*g = Guard{doubt: theirs.Doubt, record: record, met: map[string]contact{}}
+	}
+}
+
+// Meet records the claim of a member. After Yield, the caller replaces the store and calls End.
+func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, joined bool) Verdict {
+	verdict := meet(mine, theirs, related, joined)
+	switch {
+	case g.doubt == None, verdict == Later:
+	case verdict == Home:
+		g.End()
+	case verdict == Share:
+		g.met[member], g.since = contact{}, cmp.Or(g.since, now)
+	case verdict == Stranger:
+		g.met[member], g.since = contact{stranger: true, id: theirs.IDs[0]}, cmp.Or(g.since, now)
+		g.record.Probation = true
+	default:
+		delete(g.met, member)
+		g.record.Probation = true
+	}
+	return verdict
+}
+
+// Outnumbered reports whether the store of strangers is more likely that of the cluster. Of equal
+// groups, the one with the older ID prevails.
+func (g *Guard) Outnumbered(id string) bool {
+	lead, older := 1, false
+	for _, c := range g.met {
+		if c.stranger {
+			lead, older = lead-1, older || c.id < id
+		} else {
+			lead++
+		}
+	}
+	return lead < 0 || lead == 0 && older
+}
+
+// Tick ends a probation that has lasted long enough in the company of others.
+func (g *Guard) Tick(now time.Time, id string, alive func(member string) bool) {
+	for member := range g.met {
+		if !alive(member) {
+			delete(g.met, member)
+		}
+	}
+	if len(g.met) == 0 {
+		g.since = time.Time{}
+	} else if now.Sub(g.since) >= g.doubt.probation() && !g.Outnumbered(id) {
+		g.End()
+	}
+}

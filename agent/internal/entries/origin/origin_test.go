@@ -1,0 +1,86 @@
+package origin
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestStart(t *testing.T) {
+	t.Parallel()
+	a, b := []byte("key a"), []byte("key b")
+	shared := func(r Record) Record { r.Shared = true; return r }
+	for name, tt := range map[string]struct {
+		saved, settings Record
+		want            Doubt
+	}{
+		"never had a peer":  {Settings("x", nil), Settings("x", nil), None},
+		"restart":           {shared(Settings("x", nil)), Settings("x", nil), Restarted},
+		"one key in common": {shared(Settings("", [][]byte{a, b})), Settings("", [][]byte{b}), Restarted},
+		"other key":         {Settings("", [][]byte{a}), Settings("", [][]byte{b}), Renamed},
+		"first key":         {Settings("", nil), Settings("", [][]byte{b}), Renamed},
+		"other name":        {Settings("x", nil), Settings("y", nil), Renamed},
+	} {
+		g := Start(tt.saved, tt.settings, true)
+		again := Start(g.Record(tt.settings), tt.settings, true)
+		if g.Doubt() != tt.want || again.Doubt() != tt.want {
+			t.Errorf("%s: got %d, and %d after a restart, want %d", name, g.Doubt(), again.Doubt(), tt.want)
+		}
+		if data, _ := json.Marshal(g.Record(tt.settings)); strings.Contains(string(data), "key a") {
+			t.Errorf("%s: the record has a key: %s", name, data)
+		}
+	}
+}
+
+// After a leave, the saved members of the next run may be those of another cluster.
+func TestMembersProveNothingAfterLeave(t *testing.T) {
+	t.Parallel()
+	for _, left := range []bool{false, true} {
+		g := Start(Record{Shared: true}, Record{}, !left)
+		g = Start(g.Record(Record{}), Record{}, true)
+		if g.Recognise(2, 4); g.Doubt() == None {
+			t.Error("half of the members are enough")
+		}
+		if g.Recognise(3, 4); (g.Doubt() != None) != left {
+			t.Errorf("left %t: got %d", left, g.Doubt())
+		}
+	}
+}
+
+// Of two agents, at most one yields, and never to an agent on probation.
+func TestMeetIsConsistent(t *testing.T) {
+	t.Parallel()
+	var claims []Claim
+	for bits := range 3 << 4 {
+		c := Claim{Doubt: Doubt(bits >> 4), Shared: bits&1 != 0, Loading: bits&2 != 0, Established: bits&4 != 0}
+		if bits&8 != 0 || c.Doubt != None {
+			c.IDs = []string{"id"}
+		}
+		claims = append(claims, c)
+	}
+	for _, a := range claims {
+		for _, b := range claims {
+			ab, ba := meet(a, b, false, true), meet(b, a, false, true)
+			if ab == Yield && (ba != Share || b.Doubt != None) || (ab == Stranger) != (ba == Stranger) || meet(a, b, true, true) == Yield {
+				t.Errorf("%+v and %+v: got %d and %d", a, b, ab, ba)
+			}
+		}
+	}
+}
+
+func TestEqualStrangers(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	claim := func(id string) Claim { return Claim{IDs: []string{id}, Doubt: Restarted, Shared: true} }
+	for _, ids := range [][2]string{{"1", "2"}, {"2", "1"}} {
+		g := Start(Record{Shared: true}, Record{}, false)
+		g.Meet(now, "other", claim(ids[0]), claim(ids[1]), false, true)
+		for _, wait := range []time.Duration{time.Second, time.Hour} {
+			g.Tick(now.Add(wait), ids[0], func(string) bool { return true })
+			if want := ids[0] == "1" && wait == time.Hour; (g.Doubt() == None) != want {
+				t.Errorf("ID %s after %v: got %d", ids[0], wait, g.Doubt())
+			}
+		}
+	}
+}

@@ -1,0 +1,275 @@
+package entries
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/origin"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Identity describes the cluster that an agent is in.
+type Identity interface {
+	// Credentials returns the cluster name and the gossip keys.
+	Credentials() (name string, keys [][]byte)
+	// Remembered counts the members that had the same name and address in the last run. It reports
+	// whether that run has saved any.
+	Remembered(members []*view.Member) (n int, any bool)
+	// Joined reports whether this agent has tried to join others.
+	Joined() bool
+}
+
+// probation applies package origin to the store.
+type probation struct {
+	mu        sync.Mutex // may be held while the kv.Store is used, but not Store.mu
+	guard     origin.Guard
+	firstPeer time.Time
+	opened    kv.Version // the newest at the start
+
+	yielding sync.Mutex // keeps fetches from merging entries of the old cluster
+	yields   atomic.Int32
+}
+
+var (
+	errProbation = errors.New("this agent does not know yet whether its entries belong to this cluster")
+	errStranger  = errors.New("the member has the entries of another cluster")
+)
+
+func (s *Store) settings() origin.Record { return origin.Settings(s.cfg.Identity.Credentials()) }
+
+// startProbation reads what the file has saved about its cluster.
+func (s *Store) startProbation(saved []byte) {
+	var record origin.Record
+	if json.Unmarshal(saved, &record) != nil || s.clusterID() == "" {
+		return
+	}
+	_, hasMembers := s.cfg.Identity.Remembered(nil)
+	s.probation.guard, s.probation.opened = origin.Start(record, s.settings(), hasMembers), s.Stats().Newest
+}
+
+// originRecord returns what the file saves about its cluster.
+func (s *Store) originRecord() []byte {
+	p := &s.probation
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	data, _ := json.Marshal(p.guard.Record(s.settings())) //nolint:errchkjson // texts only
+	return data
+}
+
+func (s *Store) clusterID() string {
+	if ids := s.kv.ClusterIDs(1); len(ids) > 0 {
+		return ids[0]
+	}
+	return ""
+}
+
+// identify gives a store with entries a cluster ID. IDs sort by age.
+func (s *Store) identify() {
+	if stats := s.Stats(); stats.Entries+stats.Tombstones > 0 && s.clusterID() == "" {
+		id := fmt.Sprintf("%011x-%016x", max(0, s.cfg.Now().UnixMilli()), rand.Uint64())
+		if err := s.WriteReserved(kv.Write{Key: kv.ClusterKey(id)}); err != nil {
+			s.log.Warn("cannot give the store a cluster ID", "err", err)
+		}
+	}
+}
+
+// onProbation reports whether a key must be kept from members that were not checked.
+func (s *Store) onProbation(key string) bool {
+	s.probation.mu.Lock()
+	defer s.probation.mu.Unlock()
+	return s.probation.guard.Doubt() != origin.None && !strings.HasPrefix(key, s.cfg.MemberPrefix)
+}
+
+// atHome reports whether the store is known to belong to this cluster.
+func (s *Store) atHome() bool {
+	p := &s.probation
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.guard.Doubt() != origin.None {
+		alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
+			return m.Status != view.StatusAlive || m.Name == s.cfg.Self
+		})
+		remembered, _ := s.cfg.Identity.Remembered(alive)
+		p.guard.Recognise(remembered, len(alive))
+	}
+	return p.guard.Doubt() == origin.None
+}
+
+// askEntries returns the connection for comparisons with a member. On probation, each question names
+// the cluster, because the member may set its store aside at any time.
+func (s *Store) askEntries(member string, noUDP *bool) kv.Ask {
+	if s.atHome() {
+		return s.ask(member, peer.KindCompare, noUDP)
+	}
+	ask, id := s.ask(member, peer.KindCompareIn, noUDP), s.clusterID()
+	return func(question []byte) ([]byte, error) { return ask(append([]byte(id+"\n"), question...)) }
+}
+
+// AnswerIn is the peer.Handler for comparisons by agents on probation.
+func (s *Store) AnswerIn(from string, question []byte, room int) ([]byte, error) {
+	id, question, _ := bytes.Cut(question, []byte("\n"))
+	if !s.hasID(string(id)) {
+		return nil, errStranger
+	}
+	return s.answer(from, question, room)
+}
+
+func (s *Store) hasID(id string) bool { return s.kv.Get(kv.ClusterKey(id)) != nil }
+
+// hasPeer notes that entries were exchanged with a member.
+func (s *Store) hasPeer() {
+	p := &s.probation
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.firstPeer = cmp.Or(p.firstPeer, time.Now())
+	shared := p.guard.Shared()
+	if p.guard.HasPeer(); p.guard.Shared() != shared {
+		s.life.Go(s.save)
+	}
+}
+
+// claim describes the store. The caller holds probation.mu.
+func (s *Store) claim(loading bool) origin.Claim {
+	p := &s.probation
+	return origin.Claim{
+		IDs: s.kv.ClusterIDs(origin.MaxIDs), Doubt: p.guard.Doubt(), Shared: p.guard.Shared(), Loading: loading,
+		Established: !p.firstPeer.IsZero() && time.Since(p.firstPeer) >= origin.EstablishedAfter,
+	}
+}
+
+// admit checks the claim of a member if that is needed. If the member has the store of this cluster
+// and this agent has not, the agent sets its own aside. Only the repairer calls it.
+func (s *Store) admit(member string) error {
+	if s.atHome() {
+		return nil
+	}
+	p := &s.probation
+	p.mu.Lock()
+	mine := s.claim(false)
+	p.mu.Unlock()
+	theirs, err := s.askClaim(member, mine)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	verdict := s.meet(member, s.claim(false), theirs, theirs.Related)
+	outnumbered := p.guard.Outnumbered(s.clusterID())
+	p.mu.Unlock()
+	switch {
+	case verdict == origin.Yield:
+		return s.yield(member)
+	case verdict == origin.Stranger && !outnumbered:
+		return errStranger
+	case verdict == origin.Stranger, verdict == origin.Later:
+		return errProbation
+	}
+	return nil
+}
+
+// meet applies the claim of a member. The caller holds probation.mu.
+func (s *Store) meet(member string, mine, theirs origin.Claim, related bool) origin.Verdict {
+	g := &s.probation.guard
+	verdict := g.Meet(time.Now(), member, mine, theirs, related, s.cfg.Identity.Joined())
+	if verdict != origin.Share || g.Doubt() == origin.None || len(theirs.IDs) == 0 || s.hasID(theirs.IDs[0]) {
+		return verdict
+	}
+	if _, err := s.kv.WriteReserved(s.cfg.Now(), kv.Write{Key: kv.ClusterKey(theirs.IDs[0])}); err != nil {
+		s.log.Warn("cannot add the cluster ID of a member", "member", member, "err", err)
+	}
+	return verdict
+}
+
+func (s *Store) askClaim(member string, mine origin.Claim) (theirs origin.Claim, err error) {
+	question, err := json.Marshal(mine)
+	if err != nil {
+		return theirs, err
+	}
+	answer, err := s.ask(member, peer.KindOrigin, new(bool))(question)
+	if err == nil {
+		return theirs, json.Unmarshal(answer, &theirs)
+	}
+	if !errors.Is(err, peer.ErrUnknownKind) {
+		return theirs, err
+	}
+	// An earlier release has the ID like any entry. It knows no probation, so a blank one counts as related.
+	if answer, err = s.ask(member, peer.KindEntry, new(bool))([]byte(kv.ClusterKey(s.clusterID()))); err != nil {
+		return theirs, err
+	}
+	var status Status
+	err = json.Unmarshal(answer, &status)
+	theirs = origin.Claim{IDs: []string{"unknown"}, Shared: true, Related: status.Version != 0 || status.Entries == 0}
+	return theirs, err
+}
+
+// AnswerOrigin is the peer.Handler for claims.
+func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error) {
+	var theirs origin.Claim
+	if err := json.Unmarshal(question, &theirs); err != nil || len(theirs.IDs) > origin.MaxIDs {
+		return nil, kv.ErrDamaged
+	}
+	s.identify() // entries of an earlier release must not count as blank
+	s.atHome()   // may end the probation
+	loading := s.awaitsOthers(from)
+	p := &s.probation
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	mine, related := s.claim(loading), slices.ContainsFunc(theirs.IDs, s.hasID)
+	p.guard.Inherit(s.settings(), mine, theirs)
+	if s.meet(from, mine, theirs, related) == origin.Yield {
+		s.Differs(from)
+	}
+	mine.Related = related
+	return json.Marshal(mine)
+}
+
+// yield sets the entries of another cluster aside. It keeps what was written on this agent since its
+// start, because that was meant for this cluster.
+func (s *Store) yield(member string) error {
+	p := &s.probation
+	p.yielding.Lock()
+	defer p.yielding.Unlock()
+	keep := func(e *kv.Entry) bool {
+		return e.Writer == s.cfg.Self && (e.Version > p.opened || strings.HasPrefix(e.Key, s.cfg.MemberPrefix))
+	}
+	var foreign []*kv.Entry
+	s.kv.Each("", "", func(e *kv.Entry) bool {
+		if !keep(e) && !e.Deleted && !kv.Reserved(e.Key) {
+			foreign = append(foreign, e)
+		}
+		return true
+	})
+	s.restart()
+	if err := s.setAside(otherCluster, foreign); err != nil {
+		return err
+	}
+	s.kv.Reset(s.cfg.Now(), keep)
+	s.save() // before the probation ends, so that a kill cannot leave the old entries without one
+	p.mu.Lock()
+	p.guard.End()
+	p.mu.Unlock()
+	p.yields.Add(1)
+	s.log.Info("taking over the entries of this cluster", "member", member)
+	return nil
+}
+
+// tickProbation ends a probation that has lasted long enough.
+func (s *Store) tickProbation(now time.Time) {
+	snap, p := s.cfg.View.Load(), &s.probation
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.guard.Tick(now, s.clusterID(), func(name string) bool {
+		m, ok := snap.Member(name)
+		return ok && m.Status == view.StatusAlive
+	})
+}

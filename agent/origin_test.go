@@ -1,0 +1,199 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// fleet has hosts that keep their data. Production has the hosts 0 to 2, staging 3 to 5.
+type fleet struct {
+	*bubble
+	dir string
+}
+
+func withFleet(t *testing.T, test func(*testing.T, fleet)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := fleet{newBubble(t), t.TempDir()}
+		defer f.end()
+		test(t, f)
+	})
+}
+
+// boot starts hosts with a cluster name. They join the seed.
+func (f fleet) boot(cluster string, seed int, hosts ...int) {
+	for _, i := range hosts {
+		f.start(nthName(i), nthAddr(i), func(cfg *Config) {
+			cfg.Cluster, cfg.DataDir, cfg.RetryInterval = cluster, f.dir, time.Second
+			if i != seed {
+				cfg.RetryJoin = []string{nthAddr(seed).String()}
+			}
+		})
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func (f fleet) leave(hosts ...int) {
+	for _, i := range hosts {
+		if err := f.nth(i).Leave(f.t.Context()); err != nil {
+			f.t.Fatal(err)
+		}
+		f.stop(nthName(i))
+	}
+}
+
+func (f fleet) want(entries string, hosts ...int) {
+	f.t.Helper()
+	for _, i := range hosts {
+		if got := f.entries(nthName(i)); got != entries || f.nth(i).backend.Ready() != nil {
+			f.t.Errorf("host %d has %q, want %q; ready: %v", i, got, entries, f.nth(i).backend.Ready())
+		}
+	}
+}
+
+// twoClusters starts production and staging, whose entries are newer.
+func (f fleet) twoClusters(production, staging string) {
+	f.boot(production, 0, 0, 1, 2)
+	f.boot(staging, 3, 3, 4, 5)
+	f.write(nthName(0), "db", "production")
+	f.write(nthName(0), "flag", "on")
+	time.Sleep(time.Second)
+	f.write(nthName(3), "db", "staging")
+	f.write(nthName(3), "flag", "on")
+	f.write(nthName(3), "flag", "")
+	time.Sleep(2 * time.Minute)
+}
+
+const production = "db=production flag=on"
+
+func TestMovedHostChangesNothing(t *testing.T) {
+	for name, names := range map[string][2]string{"named": {"production", "staging"}, "unnamed": {}} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(t *testing.T, f fleet) {
+				f.twoClusters(names[0], names[1])
+				f.leave(4, 5)
+				f.boot(names[0], 4, 4, 5, 6) // they meet each other and a new host first
+				f.write(nthName(5), "meant", "for production")
+				if _, err := f.nth(4).Join(t.Context(), []string{nthAddr(0).String()}, false); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Second)
+				f.want(production+" meant=for production", 0, 1, 2, 4, 5, 6)
+				f.want("db=staging", 3)
+
+				files, _ := filepath.Glob(filepath.Join(f.dir, nthName(4), "entries-other-cluster-*.json"))
+				if problems := f.nth(4).kv.Problems(); len(files) != 1 || len(problems) != 1 || !strings.Contains(problems[0], files[0]) {
+					t.Fatalf("got the files %v and the problems %q", files, problems)
+				}
+				if data, _ := os.ReadFile(files[0]); !strings.Contains(string(data), `"c3RhZ2luZw=="`) {
+					t.Errorf("the old store is not in %s", data)
+				}
+				f.stop(nthName(4))
+				f.boot(names[0], 0, 4)
+				f.want(production+" meant=for production", 0, 4)
+			})
+		})
+	}
+}
+
+// All hosts of both clusters are on probation. The larger group prevails.
+func TestMovedHostMeetsRestartedCluster(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		f.twoClusters("", "")
+		f.leave(0, 1, 2, 5)
+		f.boot("", 5, 5)
+		f.boot("", 5, 0, 1, 2)
+		f.want(production, 0, 1, 2)
+		time.Sleep(80 * time.Second)
+		f.want(production, 0, 1, 2, 5)
+	})
+}
+
+func TestRenamedHostMeetsClusterWithoutEntries(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		f.boot("production", 0, 0, 1)
+		f.boot("staging", 3, 3)
+		f.write(nthName(3), "db", "staging")
+		time.Sleep(2 * time.Minute)
+		f.leave(3)
+		f.boot("production", 0, 3)
+		f.want("", 0, 1, 3)
+	})
+}
+
+func TestClusterKeepsItsEntries(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0, 1, 2)
+		f.write(nthName(0), "a", "1")
+		time.Sleep(time.Second)
+		f.leave(0, 1, 2)
+		f.boot("", 6, 6, 0, 1, 2) // a new host is first
+		f.want("a=1", 0, 1, 2, 6)
+
+		f.leave(0, 1, 2, 6)
+		f.boot("named", 0, 0, 1, 2, 6, 7)
+		f.write(nthName(1), "b", "1")
+		time.Sleep(100 * time.Millisecond)
+		f.want("a=1 b=1", 0, 1, 2, 6, 7)
+
+		time.Sleep(11 * time.Minute)
+		for _, i := range []int{0, 1, 2, 6, 7} { // all but one lose their data
+			if f.stop(nthName(i)); i > 0 {
+				if err := os.RemoveAll(filepath.Join(f.dir, nthName(i))); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		f.boot("named", 1, 1, 2, 6, 7)
+		f.write(nthName(1), "c", "1")
+		f.boot("named", 1, 0)
+		f.want("a=1 b=1 c=1", 0, 1, 2, 6, 7)
+	})
+}
+
+func TestStoresMergeAtFirstMeeting(t *testing.T) {
+	for _, name := range []string{"", "named"} {
+		t.Run("name="+name, func(t *testing.T) {
+			withFleet(t, func(t *testing.T, f fleet) {
+				for i, key := range []string{"a", "b", "c"} {
+					f.boot("", i, i)
+					f.write(nthName(i), key, "1")
+					f.leave(i)
+				}
+				f.boot(name, 0, 0, 1, 2)
+				f.want("a=1 b=1 c=1", 0, 1, 2)
+
+				time.Sleep(11 * time.Minute)
+				f.boot(name, 3, 3, 4) // an operator joins two running clusters
+				f.write(nthName(3), "d", "1")
+				if _, err := f.nth(3).Join(t.Context(), []string{nthAddr(0).String()}, false); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Second)
+				f.want("a=1 b=1 c=1 d=1", 0, 1, 2, 3, 4)
+			})
+		})
+	}
+}
+
+func TestTooSmallStoreIsNotReady(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0)
+		f.startNth(1, func(cfg *Config) { cfg.KVLimit = 1 })
+		for _, value := range []string{strings.Repeat("x", kv.MaxValue), ""} {
+			for _, key := range []string{"a", "b", "c", "d", "e"} {
+				f.write(nthName(0), key, value)
+			}
+			time.Sleep(10 * time.Second)
+			if err := f.nth(1).backend.Ready(); (err == nil) != (value == "") {
+				t.Errorf("with values of %d bytes: got %v", len(value), err)
+			}
+		}
+	})
+}
