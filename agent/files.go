@@ -42,10 +42,11 @@ func (a *Agent) owner() string {
 	return fmt.Sprintf("agent %s (process %d)", a.cfg.NodeName, os.Getpid())
 }
 
-// openDataDir creates and locks this agent's directory in data_dir. The agent runs without it if need be.
-func (a *Agent) openDataDir() {
+// openDataDir creates and locks this agent's directory in data_dir. It fails if another agent uses the
+// directory. After other errors, the agent runs without it.
+func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
-		return
+		return nil
 	}
 	dir := a.cfg.NodeDir()
 	err := os.MkdirAll(dir, 0o700)
@@ -54,9 +55,13 @@ func (a *Agent) openDataDir() {
 		if lock, err = filelock.Acquire(filepath.Join(dir, "snapshot"), a.owner()); err == nil {
 			a.life.OnStop("lock of data_dir", func(context.Context) error { return lock.Release() })
 			a.dataDir = dir
-			return
+			return nil
 		}
+	}
+	if _, held := errors.AsType[*filelock.HeldError](err); held {
+		return fmt.Errorf("data_dir: %w; stop that agent, or set another node name or data_dir for this one", err)
 	}
 	a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
 		"data_dir", a.cfg.DataDir, "err", err)
+	return nil
 }

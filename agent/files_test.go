@@ -67,3 +67,19 @@ func TestDamagedFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestDataDirOfOneAgent(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	agenttest.Start(t, "twin", func(cfg *agent.Config) { cfg.DataDir = dir })
+	cfg := agenttest.Config("twin")
+	cfg.DataDir = dir
+	second, err := agent.New(cfg, agent.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := second.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "is in use by agent twin (process ") {
+		t.Errorf("Start of a second agent = %v, want that the first uses the directory", err)
+	}
+	agenttest.Start(t, "other", func(cfg *agent.Config) { cfg.DataDir = dir })
+}

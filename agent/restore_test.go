@@ -91,8 +91,7 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Start(t, "taken", func(cfg *agent.Config) { cfg.DataDir = dir })
-	for name, path := range map[string]string{"x": file, "taken": dir} {
+	for name, path := range map[string]string{"x": file, "file": dir} {
 		cfg := agenttest.Config(name)
 		cfg.DataDir = path
 		log := &safeBuffer{}

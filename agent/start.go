@@ -46,7 +46,9 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := a.lockFiles(); err != nil {
 		return err
 	}
-	a.openDataDir()
+	if err := a.openDataDir(); err != nil {
+		return err
+	}
 	if err := registry.CheckFile(a.servicesFile()); err != nil {
 		return err
 	}

@@ -164,6 +164,16 @@ func TestViews(t *testing.T) {
 	p.shot("no-agent")
 }
 
+func TestOverviewOfEntries(t *testing.T) {
+	agents := start(t, []string{"web-1", "web-2"}, "-event-handler=entry:app/=grep good")
+	agents[0].put(t, "kv/app/%3Cb%3Ex", "bad")
+	p := open(t, agents[0].url())
+	p.sees("2 members have failing entry handlers", "Handler on web-2", "The handler of app/<b>x fails")
+	p.shot("failing")
+	agents[0].put(t, "kv/app/%3Cb%3Ex", "good")
+	p.sees("All 2 members are alive")
+}
+
 func TestAccess(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens")
 	token, err := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), "token", "new", "oncall", "-level=read", "-tokens-file="+file).Output()

@@ -10,6 +10,7 @@ const (
 	CommandKVHistory = "x-gossip-kv-history" // read the previous versions of an entry
 	CommandKVStatus  = "x-gossip-kv-status"  // compare the members
 	CommandKVFreeze  = "x-gossip-kv-freeze"  // stop and allow writes in the whole cluster
+	CommandKVRoom    = "x-gossip-kv-room"    // check whether writes would fit
 )
 
 // Entry is a key with its value.
@@ -26,7 +27,11 @@ type Entry struct {
 }
 
 // KVWriteRequest changes entries: all or none.
-type KVWriteRequest struct{ Writes []KVWrite }
+type KVWriteRequest struct {
+	Writes []KVWrite
+	// Force also writes to a frozen store. It needs the same permission as a freeze.
+	Force bool
+}
 
 // KVWrite changes one entry, or with Prefix deletes all whose keys begin with Key.
 type KVWrite struct {
@@ -47,12 +52,35 @@ type KVWriteResponse struct {
 	Unsaved string `json:"unsaved,omitempty"`
 }
 
+// KVRoomRequest asks how much room writes would take. It changes nothing, and fails like these writes
+// if a key is invalid or the store is frozen.
+type KVRoomRequest struct {
+	Sizes []KVSize
+	Force bool // as in KVWriteRequest
+}
+
+// KVSize is a key with the length of a value in bytes.
+type KVSize struct {
+	Key  string
+	Size int
+}
+
+// KVRoomResponse has sizes in bytes. Writes fit if the sum of their Growth is at most Free.
+type KVRoomResponse struct {
+	Growth []int // for each of Sizes; negative if the entry shrinks
+	Free   int64 // only for a request without Sizes
+	// Incomplete is why the agent may lack entries of its cluster, or "".
+	Incomplete string
+}
+
 // KVListRequest reads entries. An answer has a few MiB at most.
 type KVListRequest struct {
 	Key    string
 	Prefix bool   // all entries whose keys begin with Key
 	After  string // only keys behind this one: the last of the previous answer
 	NoData bool   // leave out the values
+	// Export reads for a backup: it fails unless the agent has all entries of its cluster.
+	Export bool
 }
 
 // KVListResponse has the entries in the order of their keys.
@@ -85,7 +113,7 @@ type KVWatchResponse struct {
 	Resync bool
 }
 
-// KVHistoryRequest asks for the versions of an entry that this agent has seen since its start.
+// KVHistoryRequest asks for the versions of an entry that this agent has seen.
 type KVHistoryRequest struct{ Key string }
 
 // KVHistoryResponse has the latest versions, newest first.
@@ -99,6 +127,8 @@ type KVStatusRequest struct {
 	Wait time.Duration // for members that differ, up to MaxReceiptWait
 	// Handled also waits until the handlers of the entry have succeeded.
 	Handled bool
+	// Version, unless 0, is the version that the key must keep on this agent. Otherwise the wait ends, and OK is false.
+	Version uint64
 }
 
 // KVStatusResponse has the state of all members that are not failed or gone, sorted by name.
@@ -109,6 +139,8 @@ type KVStatusResponse struct {
 	Members []KVMember `json:"members"`
 	// Failed are the names of failed members. They get the changes when they return.
 	Failed []string `json:"failed,omitempty"`
+	// Isolated is why this agent may not reach members that are alive, or "". OK is then false.
+	Isolated string `json:"isolated,omitempty"`
 }
 
 // The values of KVMember.Status.
@@ -128,6 +160,13 @@ type KVMember struct {
 	Entries  int         `json:"entries"`           // number of entries in its store
 	Digest   string      `json:"digest"`            // of its store; equal digests mean equal stores
 	Handlers []KVHandler `json:"handlers,omitempty"`
+
+	// The other fields are set only if the whole store is compared. Texts may be shortened.
+
+	Failing    int      `json:"failing,omitempty"`     // entries whose handlers fail
+	FailingKey string   `json:"failing_key,omitempty"` // one of them
+	Unsaved    string   `json:"unsaved,omitempty"`     // why it cannot save entries
+	Problems   []string `json:"problems,omitempty"`    // entries that it has set aside or dropped, or that do not fit
 }
 
 // KVHandler is the result of an entry handler.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,27 @@ import (
 
 // KVWrite changes entries of the key-value store, all or none. The agent sends them to all others.
 func (c *Client) KVWrite(ctx context.Context, writes ...api.KVWrite) (api.KVWriteResponse, error) {
-	return call[api.KVWriteResponse](ctx, c, api.CommandKVWrite, api.KVWriteRequest{Writes: writes})
+	return c.KVChange(ctx, api.KVWriteRequest{Writes: writes})
+}
+
+// KVChange is KVWrite with the options of the request.
+func (c *Client) KVChange(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	return call[api.KVWriteResponse](ctx, c, api.CommandKVWrite, req)
+}
+
+// KVRoom checks whether writes would fit into the store. Earlier agents return ErrUnsupported and close the connection.
+func (c *Client) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
+	return call[api.KVRoomResponse](ctx, c, api.CommandKVRoom, req)
+}
+
+// withValues makes empty values differ from absent ones, which are null in JSON.
+func withValues(entries []api.Entry) []api.Entry {
+	for i, e := range entries {
+		if e.Value == nil && !e.Deleted {
+			entries[i].Value = []byte{}
+		}
+	}
+	return entries
 }
 
 // KVGet returns an entry. ok is false if the key does not exist.
@@ -21,31 +42,53 @@ func (c *Client) KVGet(ctx context.Context, key string) (e api.Entry, ok bool, e
 	if err != nil || len(resp.Entries) == 0 {
 		return api.Entry{}, false, err
 	}
-	return resp.Entries[0], true, nil
+	return withValues(resp.Entries)[0], true, nil
 }
 
 // KVList returns all entries whose keys begin with prefix, sorted by key. Without data, it leaves out the values.
 func (c *Client) KVList(ctx context.Context, prefix string, data bool) ([]api.Entry, error) {
 	var entries []api.Entry
-	req := api.KVListRequest{Key: prefix, Prefix: true, NoData: !data}
-	for {
-		resp, err := call[api.KVListResponse](ctx, c, api.CommandKVList, req)
-		entries = append(entries, resp.Entries...)
-		if err != nil || !resp.More || len(resp.Entries) == 0 {
+	for page, err := range c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, NoData: !data}) {
+		if entries = append(entries, page...); err != nil {
 			return entries, err
 		}
-		req.After = entries[len(entries)-1].Key
+	}
+	return entries, nil
+}
+
+// KVExport is KVList for a backup, a few MiB at a time. It ends with an error if the agent may lack entries of its cluster.
+func (c *Client) KVExport(ctx context.Context, prefix string) iter.Seq2[[]api.Entry, error] {
+	return c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, Export: true})
+}
+
+func (c *Client) kvPages(ctx context.Context, first api.KVListRequest) iter.Seq2[[]api.Entry, error] {
+	return func(yield func([]api.Entry, error) bool) {
+		for req := first; ; {
+			resp, err := call[api.KVListResponse](ctx, c, api.CommandKVList, req)
+			if !req.NoData {
+				withValues(resp.Entries)
+			}
+			if !yield(resp.Entries, err) || err != nil || !resp.More || len(resp.Entries) == 0 {
+				return
+			}
+			req.After = resp.Entries[len(resp.Entries)-1].Key
+		}
 	}
 }
 
 // KVHistory returns the latest versions of an entry that the agent has seen, newest first.
 func (c *Client) KVHistory(ctx context.Context, key string) ([]api.Entry, error) {
 	resp, err := call[api.KVHistoryResponse](ctx, c, api.CommandKVHistory, api.KVHistoryRequest{Key: key})
-	return resp.Entries, err
+	return withValues(resp.Entries), err
 }
 
 // KVStatus compares an entry, or with an empty key the whole store, on all members.
 func (c *Client) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
+	if _, ok := ctx.Deadline(); !ok { // the wait can be longer than the usual time limit
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(max(req.Wait, 0), api.MaxReceiptWait)+slowFactor*c.timeout)
+		defer cancel()
+	}
 	return call[api.KVStatusResponse](ctx, c, api.CommandKVStatus, req)
 }
 
@@ -72,7 +115,7 @@ func (c *Client) KVWatch(ctx context.Context, prefix string, f func(entries []ap
 			}
 		}
 		if resp.Resync || len(resp.Changes) > 0 {
-			if err := f(resp.Changes, resp.Resync); err != nil {
+			if err := f(withValues(resp.Changes), resp.Resync); err != nil {
 				return err
 			}
 		}

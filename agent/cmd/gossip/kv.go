@@ -14,6 +14,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 func kvCommand() *command {
@@ -27,6 +28,7 @@ that was down gets the changes when it returns.
 Keys are paths such as app/timeout, of up to 512 bytes. Values have up to 512 KiB. If two agents
 change a key at the same time, the newer value wins on all agents.`,
 		subs: []*command{
+			kvDiffCommand(),
 			kvExportCommand(),
 			kvFreezeCommand(),
 			kvGetCommand(),
@@ -35,6 +37,7 @@ change a key at the same time, the newer value wins on all agents.`,
 			kvListCommand(),
 			kvPutCommand(),
 			kvRemoveCommand(),
+			kvRollbackCommand(),
 			kvStatusCommand(),
 			kvThawCommand(),
 			kvVerifyCommand(),
@@ -77,34 +80,49 @@ an empty value.
 
 With -wait, wait until all live members have the value and their entry handlers have succeeded,
 and show the result of each member. If a member does not have the value, or if a handler has failed
-or is still running at the time limit, the exit code is 1. Members that run Serf are ignored.`,
+or is still running at the time limit, the exit code is 1. So it is if another write replaces the
+value, or if this agent is isolated. Members that run Serf are ignored.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			wait := waitFlag(fs)
-			version := versionFlag(fs)
+			o := kvWriteFlags(fs)
 			return func(ctx context.Context, args []string) error {
 				if len(args) == 0 || len(args) > 2 {
 					return usagef("give a key and a value, @FILE, or -")
 				}
-				if err := checkWait(*wait, args[0], "key"); err != nil {
+				if err := checkWait(*o.wait, args[0], "key"); err != nil {
 					return err
 				}
 				value, err := c.readValue(append(args, "")[1])
 				if err != nil {
 					return err
 				}
-				write := api.KVWrite{Key: args[0], Value: value, If: *version}
+				write := api.KVWrite{Key: args[0], Value: value, If: *o.version}
 				return r.run(ctx, "Error writing entry", func(cl *client.Client) (any, string, error) {
-					return c.kvWrite(ctx, cl, write, *wait)
+					return c.kvPut(ctx, cl, write, o)
 				})
 			}
 		},
 	}
 }
 
+// kvPut is kvWrite with a warning for an empty value, which is what a failed command in a pipe leaves.
+func (c *cli) kvPut(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (any, string, error) {
+	var old api.Entry
+	if len(write.Value) == 0 {
+		old, _, _ = cl.KVGet(ctx, write.Key) // the write may work even if this fails
+	}
+	value, text, err := c.kvWrite(ctx, cl, write, o)
+	if old.Size > 0 && text != "" {
+		fmt.Fprintf(c.stderr, "warning: an empty value has replaced %d bytes; to undo that, run 'gossip kv rollback' for %q\n", old.Size, write.Key)
+	}
+	return value, text, err
+}
+
+func isInput(arg string) bool { return arg == "-" || strings.HasPrefix(arg, "@") }
+
 // readValue returns the value that an argument of 'kv put' specifies.
 func (c *cli) readValue(arg string) ([]byte, error) {
-	if arg != "-" && !strings.HasPrefix(arg, "@") {
+	if !isInput(arg) {
 		return []byte(arg), nil
 	}
 	in, err := c.openInput(arg)
@@ -112,8 +130,11 @@ func (c *cli) readValue(arg string) ([]byte, error) {
 		return nil, fmt.Errorf("%w (to write a value that begins with @, use standard input)", err)
 	}
 	defer func() { _ = in.Close() }()
-	// One byte more than allowed, so that the agent rejects a value that is too large.
-	return io.ReadAll(io.LimitReader(in, 512<<10+1))
+	value, err := io.ReadAll(io.LimitReader(in, kv.MaxValue+1))
+	if len(value) > kv.MaxValue {
+		return nil, kv.ErrValueSize
+	}
+	return value, err
 }
 
 // openInput opens FILE, @FILE, or with - standard input.
@@ -124,15 +145,40 @@ func (c *cli) openInput(arg string) (io.ReadCloser, error) {
 	return os.Open(strings.TrimPrefix(arg, "@"))
 }
 
-// kvWrite changes entries and, if wait is not 0, waits for all members.
-func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite, wait time.Duration) (value any, text string, err error) {
-	resp, err := cl.KVWrite(ctx, write)
+// kvWriteOptions are the options of commands that change a key.
+type kvWriteOptions struct {
+	wait    *time.Duration
+	version **uint64
+	force   *bool
+}
+
+func kvWriteFlags(fs *flag.FlagSet) kvWriteOptions {
+	return kvWriteOptions{wait: waitFlag(fs), version: versionFlag(fs), force: forceFlag(fs)}
+}
+
+func forceFlag(fs *flag.FlagSet) *bool {
+	return fs.Bool("force", false, "write even if the store is frozen; a token needs the level operate")
+}
+
+func (c *cli) warnUnsaved(reason string) {
+	if reason != "" {
+		fmt.Fprintf(c.stderr, "warning: the change was sent to the other members, but this agent cannot save it on its disk: %s\n", clean(reason))
+	}
+}
+
+// kvWrite changes entries and, with -wait, waits for all members. text is empty if nothing was changed.
+func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (value any, text string, err error) {
+	wait := *o.wait
+	if wait != 0 {
+		if err := kvKnowsCluster(ctx, cl); err != nil {
+			return nil, "", fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
 	if err != nil {
 		return nil, "", err
 	}
-	if resp.Unsaved != "" {
-		fmt.Fprintf(c.stderr, "warning: the change was sent to the other members, but this agent cannot save it on its disk: %s\n", clean(resp.Unsaved))
-	}
+	c.warnUnsaved(resp.Unsaved)
 	switch {
 	case len(resp.Entries) == 0 && !write.Prefix:
 		return resp, "", fmt.Errorf("there is no key %q", write.Key)
@@ -146,15 +192,30 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 	if wait == 0 || len(resp.Entries) == 0 {
 		return resp, text, nil
 	}
-	req := api.KVStatusRequest{Key: write.Key, Wait: wait, Handled: true}
+	written := resp.Entries[0]
+	req := api.KVStatusRequest{Key: write.Key, Wait: wait, Handled: true, Version: written.Version}
 	if write.Prefix {
 		req = api.KVStatusRequest{Wait: wait}
 	}
 	status, err := cl.KVStatus(ctx, req)
-	if err == nil && !status.OK {
+	if err != nil {
+		return nil, text, fmt.Errorf("the change was made, but the members could not be compared: %w", err)
+	}
+	if now := status.Entry; !write.Prefix && (now == nil || now.Version != written.Version || now.Writer != written.Writer) {
+		status.OK = false
+		return status, text + replacedText(now), errSilent
+	}
+	if !status.OK {
 		err = errSilent
 	}
 	return status, text + kvStatusText(req.Key, status), err
+}
+
+func replacedText(now *api.Entry) string {
+	if now == nil {
+		return "The entry has disappeared from this agent while waiting\n"
+	}
+	return fmt.Sprintf("Another write has replaced this version while waiting: %s; see 'gossip kv history'\n", versionText(*now))
 }
 
 func kvRemoveCommand() *command {
@@ -165,19 +226,18 @@ func kvRemoveCommand() *command {
 		help:     "Delete a key. With -recursive, delete all keys with a prefix. With both options, -wait does not wait\nfor handlers.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			wait := waitFlag(fs)
-			version := versionFlag(fs)
+			o := kvWriteFlags(fs)
 			recursive := fs.Bool("recursive", false, "delete all keys that begin with KEY")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" { // an unset variable of a script would delete everything
 					return usagef("name one key")
 				}
-				if err := checkWait(*wait, args[0], "key"); err != nil {
+				if err := checkWait(*o.wait, args[0], "key"); err != nil {
 					return err
 				}
-				write := api.KVWrite{Key: args[0], Delete: true, Prefix: *recursive, If: *version}
+				write := api.KVWrite{Key: args[0], Delete: true, Prefix: *recursive, If: *o.version}
 				return r.run(ctx, "Error deleting entry", func(cl *client.Client) (any, string, error) {
-					return c.kvWrite(ctx, cl, write, *wait)
+					return c.kvWrite(ctx, cl, write, o)
 				})
 			}
 		},
@@ -238,39 +298,6 @@ func entriesText(entries []api.Entry) string {
 	return columns(rows) + "\n"
 }
 
-func kvHistoryCommand() *command {
-	return &command{
-		name:     "kv history",
-		args:     "[options] key",
-		synopsis: "Show the latest versions of a key",
-		help: `Show the latest versions of a key, newest first. The agent keeps them in memory: old versions are
-dropped when it restarts, or after many changes.
-
-To restore version N: gossip kv history -version N KEY | gossip kv put KEY -`,
-		setup: func(c *cli, fs *flag.FlagSet) action {
-			r := c.requestFlags(fs)
-			version := fs.Uint64("version", 0, "`VERSION`: print the value of this version")
-			return func(ctx context.Context, args []string) error {
-				if len(args) != 1 {
-					return usagef("name one key")
-				}
-				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
-					entries, err := cl.KVHistory(ctx, args[0])
-					if err != nil || *version == 0 {
-						return entries, entriesText(entries), err
-					}
-					for _, e := range entries {
-						if e.Version == *version {
-							return e, string(e.Value), nil
-						}
-					}
-					return nil, "", fmt.Errorf("this agent has no version %d of %q any more", *version, args[0])
-				})
-			}
-		},
-	}
-}
-
 func kvWatchCommand() *command {
 	return &command{
 		name:     "kv watch",
@@ -297,8 +324,8 @@ with this prefix. -format json also prints the values.`,
 						}
 						for _, e := range entries {
 							old := known[e.Key]
-							known[e.Key] = api.Entry{Version: e.Version, Deleted: e.Deleted}
-							if first || old.Version == e.Version {
+							known[e.Key] = api.Entry{Version: e.Version, Writer: e.Writer, Deleted: e.Deleted}
+							if first || old.Version == e.Version && old.Writer == e.Writer && old.Deleted == e.Deleted {
 								continue
 							}
 							if *r.format == formatJSON {
@@ -338,6 +365,8 @@ func addDeletions(ctx context.Context, cl *client.Client, known map[string]api.E
 		}
 		if len(history) > 0 && history[0].Deleted {
 			entries = append(entries, history[0])
+		} else if len(history) == 0 || history[0].Version <= old.Version { // gone without a tombstone
+			entries = append(entries, api.Entry{Key: key, Time: time.Now(), Deleted: true})
 		}
 	}
 	sort.Slice(entries, func(i, j int) bool { return entries[i].Version < entries[j].Version })

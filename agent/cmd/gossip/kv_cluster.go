@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"strings"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 func kvStatusCommand() *command {
@@ -117,6 +116,9 @@ func kvStatusText(key string, resp api.KVStatusResponse) string {
 	if len(resp.Failed) > 0 {
 		what += "\nFailed members, which get changes when they return: " + clean(strings.Join(resp.Failed, ", "))
 	}
+	if resp.Isolated != "" {
+		what += "\nThis agent is isolated, so the result may be incomplete: " + clean(resp.Isolated)
+	}
 	return fmt.Sprintf("%s\n%s\n", columns(rows), what)
 }
 
@@ -126,7 +128,8 @@ func kvFreezeCommand() *command {
 		args:     onlyOptions,
 		synopsis: "Stop all writes in the cluster",
 		help: `Make all agents reject writes until 'gossip kv thaw', for example while you repair a wrong change.
-Agents still replicate entries, and publish the state of their services.`,
+Operators can still write with -force. Agents still replicate entries, and publish the state of
+their services.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			rpc := c.rpcFlags(fs)
 			reason := fs.String("reason", "", "`TEXT`: reason, shown when a write is rejected")
@@ -135,7 +138,7 @@ Agents still replicate entries, and publish the state of their services.`,
 					if err := cl.KVFreeze(ctx, true, *reason); err != nil {
 						return failed("Error stopping writes", err)
 					}
-					return c.printf("All agents reject writes until 'gossip kv thaw'\n")
+					return c.confirmFreeze(ctx, cl, "All agents reject writes until 'gossip kv thaw'")
 				})
 			}
 		},
@@ -155,105 +158,33 @@ func kvThawCommand() *command {
 					if err := cl.KVFreeze(ctx, false, ""); err != nil {
 						return failed("Error allowing writes", err)
 					}
-					return c.printf("All agents accept writes again\n")
+					return c.confirmFreeze(ctx, cl, "All agents accept writes again")
 				})
 			}
 		},
 	}
 }
 
-// exported is an entry in the format of Consul's command 'kv export'.
-type exported struct {
-	Key   string `json:"key"`
-	Flags uint64 `json:"flags"`
-	Value []byte `json:"value"`
-}
+// freezeWait is how long the members may take to learn of a freeze or its end.
+const freezeWait = 5 * time.Second
 
-func kvExportCommand() *command {
-	return &command{
-		name:     "kv export",
-		args:     "[options] [prefix]",
-		synopsis: "Print entries as JSON for 'kv import'",
-		help:     "Print all entries, or the entries with a prefix, in the JSON format of 'consul kv export'.",
-		setup: func(c *cli, fs *flag.FlagSet) action {
-			rpc := c.rpcFlags(fs)
-			return func(ctx context.Context, args []string) error {
-				if len(args) > 1 {
-					return usagef("give one prefix, or none to export all entries")
-				}
-				return rpc.with(ctx, func(cl *client.Client) error {
-					entries, err := cl.KVList(ctx, strings.Join(args, ""), true)
-					if err != nil {
-						return failed("Error reading entries", err)
-					}
-					out := []exported{}
-					for _, e := range entries {
-						if !strings.HasPrefix(e.Key, "_") { // reserved for the agents
-							out = append(out, exported{e.Key, e.Flags, e.Value})
-						}
-					}
-					return c.printJSON(out)
-				})
-			}
-		},
+// confirmFreeze prints text when all live members have the state of this agent.
+func (c *cli) confirmFreeze(ctx context.Context, cl *client.Client, text string) error {
+	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Key: kv.FreezeKey, Wait: freezeWait})
+	if err != nil {
+		return failed("The change was made, but the members could not be asked", err)
 	}
-}
-
-func kvImportCommand() *command {
-	return &command{
-		name:     "kv import",
-		args:     "[options] [file|-]",
-		synopsis: "Write the entries of 'kv export'",
-		help: `Write the entries of 'gossip kv export' or 'consul kv export' from a file or standard input. Other
-keys are not changed. If the import fails, run it again.`,
-		setup: func(c *cli, fs *flag.FlagSet) action {
-			rpc := c.rpcFlags(fs)
-			return func(ctx context.Context, args []string) error {
-				if len(args) > 1 {
-					return usagef("give one file, or none for standard input")
-				}
-				var entries []exported
-				in, err := c.openInput(append(args, "-")[0])
-				if err != nil {
-					return err
-				}
-				defer func() { _ = in.Close() }()
-				if err := json.NewDecoder(in).Decode(&entries); err != nil {
-					return fmt.Errorf("the input is not the output of 'kv export': %w", err)
-				}
-				return rpc.with(ctx, func(cl *client.Client) error { return c.kvImport(ctx, cl, entries) })
-			}
-		},
+	if status.Isolated != "" {
+		return fmt.Errorf("the change was made, but may not have reached the other members: %s", clean(status.Isolated))
 	}
-}
-
-// Limits of one write request.
-const (
-	importCount = 500
-	importBytes = 1 << 20
-)
-
-func (c *cli) kvImport(ctx context.Context, cl *client.Client, entries []exported) error {
-	for done := 0; done < len(entries); {
-		var writes []api.KVWrite
-		for size := 0; done+len(writes) < len(entries) && len(writes) < importCount && size < importBytes; {
-			e := entries[done+len(writes)]
-			writes = append(writes, api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags})
-			size += len(e.Value)
+	var behind []string
+	for _, m := range status.Members {
+		if m.Status != api.KVSame && m.Status != api.KVUnknown {
+			behind = append(behind, m.Name)
 		}
-		_, err := cl.KVWrite(ctx, writes...)
-		switch {
-		case errors.Is(err, api.ErrWriteRate):
-			select {
-			case <-time.After(100 * time.Millisecond):
-				continue
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		case err != nil:
-			return failed(fmt.Sprintf("Error after %d of %d entries", done, len(entries)), err)
-		}
-		done += len(writes)
 	}
-	return c.printf("Imported %d entries\n", len(entries))
+	if len(behind) > 0 {
+		return fmt.Errorf("the change was made, but these members have not confirmed it: %s", clean(strings.Join(behind, ", ")))
+	}
+	return c.printf("%s\n", text)
 }

@@ -49,7 +49,45 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	if node != "" && node != b.cfg.Self && len(tested) == 0 {
 		return api.DoctorResponse{}, fmt.Errorf("%w as %q", peer.ErrUnknownMember, node)
 	}
-	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local { return b.examineSelf(ctx, snap) }), nil
+	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
+		l := b.examineSelf(ctx, snap)
+		l.Stores = b.compareStores(ctx, tested)
+		for _, m := range snap.Members {
+			if node == "" && m.Status == view.StatusFailed {
+				l.FailedNames = append(l.FailedNames, m.Name)
+			}
+		}
+		return l
+	}), nil
+}
+
+// doctorStores is how long stores may take to become equal.
+const doctorStores = 3 * time.Second
+
+// compareStores compares the entries of this agent with those of the live members among others.
+func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doctor.Stores {
+	names := []string{b.cfg.Self}
+	for _, m := range others {
+		if m.Status == view.StatusAlive {
+			names = append(names, m.Name)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, doctorStores+streamWait)
+	defer cancel()
+	stores := doctor.Stores{Members: map[string]api.KVMember{}}
+	var differing []string
+	for _, m := range b.askEntries(ctx, api.KVStatusRequest{}, names) {
+		if stores.Members[m.Name] = m; m.Status == api.KVOther {
+			differing = append(differing, m.Name)
+			b.cfg.Entries.Differs(m.Name) // so that only a difference that lasts is reported
+		}
+	}
+	before := b.cfg.Entries.Changes()
+	for _, m := range b.askEntries(ctx, api.KVStatusRequest{Wait: doctorStores}, differing) {
+		stores.Members[m.Name] = m
+	}
+	stores.Busy, stores.Frozen = b.cfg.Entries.Changes() != before, b.cfg.Entries.Frozen()
+	return stores
 }
 
 func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.Local {

@@ -22,20 +22,23 @@ func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KV
 	ctx, cancel := context.WithTimeout(ctx, min(max(req.Wait, streamWait), api.MaxReceiptWait))
 	defer cancel()
 	defer context.AfterFunc(b.life, cancel)()
-	resp := api.KVStatusResponse{OK: true, Members: []api.KVMember{}}
-	for _, m := range b.cfg.View.Load().Members {
+	resp := api.KVStatusResponse{}
+	var names []string
+	snap := b.cfg.View.Load()
+	for _, m := range snap.Members {
 		switch m.Status {
 		case view.StatusAlive:
-			resp.Members = append(resp.Members, api.KVMember{Name: m.Name})
+			names = append(names, m.Name)
 		case view.StatusFailed:
 			resp.Failed = append(resp.Failed, m.Name)
 		}
 	}
-	b.askEntries(ctx, req, resp.Members)
-	if e := b.cfg.Entries.Get(req.Key); e != nil {
-		own := entries.ToAPI(e, false)
-		resp.Entry = &own
+	if snap.Confidence.Isolated {
+		resp.Isolated = snap.Confidence.Distrust()
 	}
+	resp.Members = b.askEntries(ctx, req, names)
+	resp.Entry = b.cfg.Entries.Stored(req.Key)
+	resp.OK = resp.Isolated == "" && !replaced(req, resp.Entry)
 	for _, m := range resp.Members {
 		failed := slices.ContainsFunc(m.Handlers, func(h api.KVHandler) bool {
 			return h.State == string(kvhandler.Failed) || req.Handled && h.State != string(kvhandler.Done)
@@ -45,26 +48,46 @@ func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KV
 	return resp, nil
 }
 
-// askEntries fills in the states of the members. The entries of this agent can change in the
-// meantime. Then members that had the same before are asked again: equal to this agent at different
-// times does not mean equal.
-func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, members []api.KVMember) {
+// replaced reports whether an entry, which may be nil, is not the one that a request waits for.
+func replaced(req api.KVStatusRequest, e *api.Entry) bool {
+	return req.Version != 0 && (e == nil || e.Version != req.Version)
+}
+
+// replica is the state of one member.
+type replica struct {
+	api.KVMember
+	has entries.Holding
+}
+
+// askEntries returns the states of members. The entries of this agent can change in the meantime.
+// Then members that had the same before are asked again: equal to this agent at different times does
+// not mean equal.
+func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names []string) []api.KVMember {
 	until := time.Now().Add(req.Wait)
-	expired := func() bool { return !time.Now().Before(until) }
-	open := pointers(members)
+	over := func() bool { return !time.Now().Before(until) || replaced(req, b.cfg.Entries.Stored(req.Key)) }
+	replicas := make([]replica, len(names))
+	for i, name := range names {
+		replicas[i].Name = name
+	}
+	open := pointers(replicas)
 	repeat(ctx, func() bool {
-		askUntilDone(ctx, open, func(m *api.KVMember) bool { return b.askEntry(ctx, req, m) || expired() })
-		own := b.cfg.Entries.Status(req.Key)
-		open = slices.DeleteFunc(open, func(m *api.KVMember) bool { return m.Status != api.KVSame || own.Equals(req.Key, *m) })
-		return len(open) == 0 || expired()
+		askUntilDone(ctx, open, func(m *replica) bool { return b.askEntry(ctx, req, m) || over() })
+		own := b.cfg.Entries.Holding(req.Key)
+		open = slices.DeleteFunc(open, func(m *replica) bool { return m.Status != api.KVSame || own.Equals(m.has) })
+		return len(open) == 0 || over()
 	})
 	for _, m := range open {
 		m.Status = api.KVOther
 	}
+	members := make([]api.KVMember, len(replicas))
+	for i, m := range replicas {
+		members[i] = m.KVMember
+	}
+	return members
 }
 
 // askEntry fills in the state of one member. It reports whether waiting would not change it.
-func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.KVMember) (final bool) {
+func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *replica) (final bool) {
 	reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
@@ -79,7 +102,8 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.
 		m.Status = api.KVSilent
 		return true
 	}
-	own := b.cfg.Entries.Status(req.Key)
+	m.has = theirs.Holding(req.Key)
+	m.Failing, m.FailingKey, m.Unsaved, m.Problems = theirs.Failing, theirs.FailingKey, theirs.Unsaved, theirs.Problems
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
 	handled := true
 	for _, h := range theirs.Handlers {
@@ -87,7 +111,7 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *api.
 		handled = handled && h.State == kvhandler.Done
 	}
 	switch {
-	case own.Equals(req.Key, *m):
+	case b.cfg.Entries.Holding(req.Key).Equals(m.has):
 		m.Status = api.KVSame
 	case req.Key != "" && (theirs.Version == 0 || theirs.Deleted):
 		m.Status = api.KVMissing

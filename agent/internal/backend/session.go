@@ -199,7 +199,29 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 			return api.KVWriteResponse{}, err
 		}
 	}
+	if err := s.allowForce(req.Force); err != nil {
+		return api.KVWriteResponse{}, err
+	}
 	return s.b.cfg.Entries.Write(ctx, req)
+}
+
+// allowForce checks that a caller who writes despite a freeze could also end it.
+func (s Session) allowForce(force bool) error {
+	if !force {
+		return nil
+	}
+	return access.Allow(s.caller, access.Change, access.Store, "")
+}
+
+// KVRoom checks whether writes would be accepted.
+func (s Session) KVRoom(_ context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
+	if err := access.Allow(s.caller, access.Change, access.Entries, ""); err != nil {
+		return api.KVRoomResponse{}, err
+	}
+	if err := s.allowForce(req.Force); err != nil {
+		return api.KVRoomResponse{}, err
+	}
+	return s.b.cfg.Entries.Room(req)
 }
 
 // KVList reads entries.

@@ -18,7 +18,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 	for level, names := range map[access.Level]string{
 		access.Read: `View Stats Metrics Coordinate Recent Why Doctor Subscribe KVList KVWatch KVIndex KVHistory
 			KVStatus Services LocalServices LocalChecks`,
-		access.Write: `UpdateTags KVWrite Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
+		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			RegisterCheck DeregisterCheck CheckUpdate`,
 	} {
 		for name := range strings.FieldsSeq(names) {
@@ -51,4 +51,15 @@ func denied(operation reflect.Value) bool {
 	results := operation.Call(args)
 	err, _ := results[len(results)-1].Interface().(error)
 	return access.Denied(err)
+}
+
+func TestOnlyOperatorsIgnoreAFreeze(t *testing.T) {
+	t.Parallel()
+	s := new(Backend).As(access.Caller{Level: access.Write})
+	if _, err := s.KVWrite(t.Context(), api.KVWriteRequest{Force: true, Writes: []api.KVWrite{{Key: "k"}}}); !access.Denied(err) {
+		t.Errorf("KVWrite: %v", err)
+	}
+	if _, err := s.KVRoom(t.Context(), api.KVRoomRequest{Force: true}); !access.Denied(err) {
+		t.Errorf("KVRoom: %v", err)
+	}
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"math"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
@@ -84,9 +85,9 @@ var settings = []setting{
 	{key: "tags_file", flag: "tags-file", arg: "FILE", field: func(c *Config) any { return &c.TagsFile },
 		help: "file for tags that change at run time; cannot be combined with -tag"},
 
-	{group: "Key-value store", key: "kv_limit", flag: "kv-limit", arg: "MIB", initial: 32, min: 1, max: 4096,
+	{group: "Key-value store", key: "kv_limit", flag: "kv-limit", arg: "MIB", initial: 32, min: 1, max: min(4096, math.MaxInt>>20),
 		field: func(c *Config) any { return &c.KVLimit },
-		help:  "maximum size of the store in MiB, 1 to 4096; use the same value on all agents"},
+		help:  "maximum size of the store in MiB, 1 to 4096 (2047 on 32-bit systems); use the same value on all agents"},
 	{key: "kv_write_rate", flag: "kv-write-rate", arg: "N", initial: 200, min: 1, field: func(c *Config) any { return &c.KVWriteRate },
 		help: "maximum number of entries written per second through this agent; bursts can be five times as large"},
 	{key: "kv_tombstone_ttl", initial: 240 * time.Hour, min: int64(time.Hour), field: func(c *Config) any { return &c.KVTombstoneTTL },

@@ -24,10 +24,8 @@ const (
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
 	var writes []kv.Write
 	for _, w := range req.Writes {
-		if w.Prefix || w.If != nil || w.Delete && s.Get(w.Key) == nil { // these depend on what is absent
-			if err := s.Ready(); err != nil {
-				return resp, err
-			}
+		if err := s.canDecide(w); err != nil {
+			return resp, err
 		}
 		if !w.Prefix {
 			writes = append(writes, kv.Write{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete, If: (*kv.Version)(w.If)})
@@ -43,7 +41,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 			return true
 		})
 	}
-	entries, err := s.writeEntries(ctx, writes)
+	entries, err := s.writeEntries(ctx, writes, req.Force)
 	if err != nil {
 		return resp, err
 	}
@@ -58,25 +56,78 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 			s.log.Warn("entries are only in memory, and lost if all agents stop at the same time; set data_dir")
 		})
 	}
-	if s.file != nil {
-		ctx, cancel := context.WithTimeout(ctx, saveWait)
-		defer cancel()
-		if err := s.file.Flush(ctx); errors.Is(err, context.DeadlineExceeded) {
-			resp.Unsaved = fmt.Sprintf("the disk has not finished after %v", saveWait)
-		} else if err != nil {
-			resp.Unsaved = err.Error()
+	if err := s.awaitDisk(ctx); err != nil {
+		resp.Unsaved = err.Error()
+	}
+	return resp, nil
+}
+
+// canDecide returns an error if a write depends on entries that this agent may lack.
+func (s *Store) canDecide(w api.KVWrite) error {
+	switch e := s.kv.Get(w.Key); {
+	case !w.Prefix && (e == nil || e.Deleted) && (w.Delete || w.If != nil):
+		return s.whole()
+	case w.Prefix || w.If != nil:
+		return s.Ready()
+	}
+	return nil
+}
+
+// awaitDisk waits until all entries are on the disk, if the store has a file.
+func (s *Store) awaitDisk(ctx context.Context) error {
+	if s.file == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveWait)
+	defer cancel()
+	err := s.file.Flush(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("the disk has not finished after %v", saveWait)
+	}
+	return err
+}
+
+// Room checks writes without applying them.
+func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
+	now := s.cfg.Now()
+	if s.kv.Frozen() != nil && !req.Force {
+		if _, err := s.kv.Write(now); err != nil { // has the reason
+			return resp, explainFreeze(err)
+		}
+	}
+	if err := s.whole(); err != nil {
+		resp.Incomplete = err.Error()
+	}
+	if len(req.Sizes) == 0 {
+		resp.Free = int64(s.kv.Free(now))
+	}
+	resp.Growth = make([]int, len(req.Sizes))
+	for i, w := range req.Sizes {
+		if resp.Growth[i], err = s.kv.Growth(now, w.Key, w.Size); err != nil {
+			return api.KVRoomResponse{}, err
 		}
 	}
 	return resp, nil
 }
 
+func explainFreeze(err error) error {
+	if errors.Is(err, kv.ErrFrozen) {
+		return fmt.Errorf("%w; an operator can write with the option -force of 'gossip kv'", err)
+	}
+	return err
+}
+
 // writeEntries changes the store when it is the turn of the write.
-func (s *Store) writeEntries(ctx context.Context, writes []kv.Write) (entries []*kv.Entry, err error) {
+func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool) (entries []*kv.Entry, err error) {
 	if len(writes) == 0 {
 		return nil, nil
 	}
+	write := s.kv.Write
+	if force {
+		write = s.kv.Repair
+	}
 	if err = s.awaitTurn(ctx, writes); err == nil {
-		entries, err = s.kv.Write(s.cfg.Now(), writes...)
+		entries, err = write(s.cfg.Now(), writes...)
 	}
 	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
 		s.mu.Lock()
@@ -84,7 +135,7 @@ func (s *Store) writeEntries(ctx context.Context, writes []kv.Write) (entries []
 		s.mu.Unlock()
 		metrics.IncrCounter([]string{"gossip", "kv", "rejected"}, 1)
 	}
-	return entries, err
+	return entries, explainFreeze(err)
 }
 
 const (
@@ -135,7 +186,9 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 		Writer: e.Writer, Flags: e.Flags, Deleted: e.Deleted,
 	}
 	if data {
-		out.Value = e.Value
+		if out.Value = e.Value; e.Value == nil && !e.Deleted {
+			out.Value = []byte{} // nil is null in JSON
+		}
 	}
 	return out
 }
@@ -143,8 +196,14 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 // List reads entries. Until the store is ready, it returns only single entries that exist, and lists
 // of a saved store that are not empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
+	if req.Export {
+		if err := s.whole(); err != nil {
+			return api.KVListResponse{}, err
+		}
+		return list(s.kv, req), nil // without the overrides of this agent
+	}
 	unready := s.Ready() // before reading, because entries arrive in the meantime
-	resp := s.list(req)
+	resp := list(s.Reader, req)
 	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored.Load()) {
 		return api.KVListResponse{}, unready
 	}
@@ -154,7 +213,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	return resp, nil
 }
 
-func (s *Store) list(req api.KVListRequest) api.KVListResponse {
+func list(s kv.Reader, req api.KVListRequest) api.KVListResponse {
 	resp := api.KVListResponse{Entries: []api.Entry{}}
 	if !req.Prefix {
 		if e := s.Get(req.Key); e != nil {
@@ -219,6 +278,9 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 // History returns the latest versions of an entry.
 func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
 	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
+	if err := s.whole(); err != nil && s.kv.Get(req.Key) == nil {
+		return resp, err
+	}
 	var saved []*kv.Entry
 	if s.file != nil {
 		var err error
@@ -232,16 +294,26 @@ func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHist
 	return resp, nil
 }
 
-// Freeze stops the writes of users on all agents, or allows them again.
-func (s *Store) Freeze(_ context.Context, req api.KVFreezeRequest) (resp api.Done, err error) {
+// Freeze stops the writes of users on all agents, or allows them again. It waits until that is saved
+// on this host.
+func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.Done, err error) {
+	if err := s.Ready(); err != nil {
+		return resp, err
+	}
 	var entries []*kv.Entry
 	if req.Frozen {
 		entries, err = s.kv.Freeze(s.cfg.Now(), req.Reason)
 	} else {
 		entries, err = s.kv.Thaw(s.cfg.Now())
 	}
+	if err != nil {
+		return resp, err
+	}
 	s.spread(entries...)
-	return resp, err
+	if err := s.awaitDisk(ctx); err != nil {
+		return resp, fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
+	}
+	return resp, nil
 }
 
 // WriteReserved changes entries of the agent itself. Neither the write rate nor a freeze applies.

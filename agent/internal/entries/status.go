@@ -15,10 +15,17 @@ import (
 // Status is what an agent has of a key, as JSON for other agents.
 type Status struct {
 	Version  kv.Version      `json:",omitzero"` // 0 if it knows nothing of the key
+	Sum      uint32          `json:",omitzero"` // see kv.Stamp
 	Deleted  bool            `json:",omitzero"`
 	Entries  int             // in its store
 	Digest   kv.Digest       // of its store
 	Handlers []HandlerStatus `json:",omitempty"`
+
+	// Without a key; see api.KVMember.
+	Failing    int      `json:",omitzero"`
+	FailingKey string   `json:",omitempty"`
+	Unsaved    string   `json:",omitempty"`
+	Problems   []string `json:",omitempty"`
 }
 
 // HandlerStatus is the result of a handler for an entry.
@@ -40,11 +47,18 @@ func (s *Store) Status(key string) Status {
 	stats := s.kv.Stats()
 	status := Status{Entries: stats.Entries, Digest: stats.Digest}
 	if key == "" {
+		status.Failing, status.FailingKey = s.handlers.Failing()
+		status.Problems = s.Problems()
+		if s.file != nil {
+			if err := s.file.Err(); err != nil {
+				status.Unsaved = shorten(err.Error(), maxHandlerOutput)
+			}
+		}
 		return status
 	}
 	e := s.kv.Get(key)
 	stamp := e.Stamp()
-	status.Version, status.Deleted = stamp.Version, e != nil && e.Deleted
+	status.Version, status.Sum, status.Deleted = stamp.Version, stamp.Sum, e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
 		if !r.Stamp.Matches(stamp) {
 			r.State = kvhandler.Waiting
@@ -62,7 +76,7 @@ func shorten(text string, limit int) string {
 }
 
 // AnswerStatus tells another agent what this one has of a key. If the results of many handlers do
-// not fit into a packet, their output is left out.
+// not fit into a packet, their output is left out; so are all problems but the first.
 func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	status := s.Status(string(key))
 	body, err := json.Marshal(status)
@@ -72,14 +86,48 @@ func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	for i := range status.Handlers {
 		status.Handlers[i].Output = ""
 	}
+	status.FailingKey = shorten(status.FailingKey, maxHandlerCommand)
+	if len(status.Problems) > 0 {
+		status.Problems = []string{shorten(status.Problems[0], 2*maxHandlerOutput)}
+	}
 	return json.Marshal(status)
 }
 
-// Equals reports whether a member has the same version of the key as this agent, or with an empty
-// key the same entries.
-func (status Status) Equals(key string, m api.KVMember) bool {
-	if key == "" {
-		return m.Digest == status.Digest.String()
-	}
-	return m.Version == uint64(status.Version)
+// Holding is what agents compare: the entry of a key, or with an empty key all entries.
+type Holding struct {
+	stamp  kv.Stamp
+	digest kv.Digest
 }
+
+// Holding returns what the agent of a status has.
+func (status Status) Holding(key string) Holding {
+	if key == "" {
+		return Holding{digest: status.Digest}
+	}
+	return Holding{stamp: kv.Stamp{Version: status.Version, Sum: status.Sum}}
+}
+
+// Holding returns what this agent has.
+func (s *Store) Holding(key string) Holding {
+	if key == "" {
+		return Holding{digest: s.kv.Digest()}
+	}
+	return Holding{stamp: s.kv.Get(key).Stamp()}
+}
+
+// Equals reports whether two agents have the same.
+func (h Holding) Equals(other Holding) bool {
+	return h.digest == other.digest && h.stamp.Matches(other.stamp)
+}
+
+// Stored returns the entry that this agent compares with the others, without its value, or nil.
+func (s *Store) Stored(key string) *api.Entry {
+	e := s.kv.Get(key)
+	if e == nil {
+		return nil
+	}
+	return new(ToAPI(e, false))
+}
+
+// Frozen reports whether the writes of users are stopped.
+func (s *Store) Frozen() bool { return s.kv.Frozen() != nil }

@@ -141,6 +141,9 @@ type Local struct {
 	DNSAddr  string // "" if it is off
 	DNSError string
 	Shared   []string // other live members that announce the same address
+
+	FailedNames []string // of the failed members, if all members are tested
+	Stores      Stores
 }
 
 // Examine returns the findings about one member.
@@ -164,7 +167,7 @@ func (m *Member) Examine(self Local) []api.Finding {
 	} else if shared {
 		found = append(found, conflict)
 	}
-	return found
+	return append(found, self.Stores.examine(m.Name)...)
 }
 
 func (m *Member) query() api.Finding {
@@ -308,7 +311,26 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		found = append(found, api.Finding{Check: "events", Level: api.LevelWarn, Text: fmt.Sprintf("%d events were dropped since the start", l.Dropped),
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})
 	}
-	return found
+	if len(l.FailedNames) > 0 {
+		found = append(found, l.failedMembers())
+	}
+	return append(found, l.Stores.examineOwn(l.Name)...)
+}
+
+const checkMembers = "members"
+
+// failedMembers is a fault from half of the cluster on. A large cluster always has a few.
+func (l *Local) failedMembers() api.Finding {
+	f := api.Finding{Check: checkMembers, Level: api.LevelWarn, Remedy: "start them, or remove them with `gossip force-leave NAME`"}
+	verb := "have"
+	if l.Failed == 1 {
+		verb = "has"
+	}
+	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", l.Failed, l.Failed+l.Alive, verb, someNames(l.FailedNames))
+	if l.Failed >= l.Alive {
+		f.Level = api.LevelFault
+	}
+	return f
 }
 
 func (l *Local) ownAddress(others []Member) api.Finding {

@@ -38,7 +38,9 @@ func Verdict(local []api.Finding, cases []Case) []string {
 		}
 	}
 	for _, f := range local {
-		if f.Level == api.LevelFault {
+		if f.Check == checkMembers {
+			lines = append(lines, f.Text+".")
+		} else if f.Level == api.LevelFault || aboutStore(f) {
 			lines = append(lines, fmt.Sprintf("This agent: %s: %s.", f.Check, f.Text))
 		}
 	}
@@ -46,7 +48,7 @@ func Verdict(local []api.Finding, cases []Case) []string {
 	for _, c := range cases {
 		var own []string
 		for _, f := range c.Findings {
-			if f.Level == api.LevelFault && !common[f.Check] {
+			if f.Level == api.LevelFault && !common[f.Check] && !aboutStore(f) {
 				own = append(own, f.Check)
 			}
 		}
@@ -61,10 +63,12 @@ func Verdict(local []api.Finding, cases []Case) []string {
 			faulty++
 		}
 	}
+	lines = append(lines, storeVerdict(cases)...)
 	switch {
 	case faulty > 0:
 		lines = append(lines, fmt.Sprintf("%d of %d members tested are healthy as seen from here.", tested-faulty, tested))
 	case Faulty(local):
+	case tested == 0 && len(lines) > 0:
 	case tested == 0:
 		lines = append(lines, "This agent is healthy; there is no other member to test.")
 	case tested == 1:
@@ -73,4 +77,26 @@ func Verdict(local []api.Finding, cases []Case) []string {
 		lines = append(lines, fmt.Sprintf("No fault found between this agent and the %d members tested.", tested))
 	}
 	return lines
+}
+
+// storeVerdict returns one sentence for all members with the same finding about their store.
+func storeVerdict(cases []Case) []string {
+	var texts []string
+	names := map[string][]string{}
+	for _, c := range cases {
+		for _, f := range c.Findings {
+			if !aboutStore(f) {
+				continue
+			}
+			text := f.Check + ": " + f.Text
+			if names[text] == nil {
+				texts = append(texts, text)
+			}
+			names[text] = append(names[text], c.Name)
+		}
+	}
+	for i, text := range texts {
+		texts[i] = fmt.Sprintf("%s: %s.", someNames(names[text]), text)
+	}
+	return texts
 }

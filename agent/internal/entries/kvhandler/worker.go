@@ -181,9 +181,10 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 
 // handle runs the script for the present state of a key.
 func (w *worker) handle(t *task) {
-	ready := w.cfg.Ready() == nil // before reading, because entries arrive in the meantime
+	// Entries can arrive, and the store can be replaced, in the meantime.
+	ready := w.cfg.Ready() == nil
 	e := w.cfg.Store.Get(t.key)
-	if !w.begin(t, e, ready) {
+	if !w.begin(t, e, ready && w.cfg.Ready() == nil) {
 		return
 	}
 	mark := e.Stamp()

@@ -89,7 +89,7 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 			return answer{}, &statusError{http.StatusNotImplemented, "?" + name + ": " + errSessions}
 		}
 	}
-	_, err := q.backend.KVWrite(q.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+	resp, err := q.backend.KVWrite(q.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
 	switch {
 	case errors.Is(err, backend.ErrKey):
 		return answer{}, badRequest(err.Error())
@@ -99,6 +99,8 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 		return answer{}, &statusError{http.StatusTooManyRequests, err.Error()}
 	case err != nil:
 		return answer{}, err
+	case resp.Unsaved != "" && len(resp.Entries) > 0:
+		return answer{}, errors.New("the change was sent to the other members, but this agent cannot save it on its disk: " + resp.Unsaved)
 	}
 	return answer{body: true}, nil
 }

@@ -55,6 +55,11 @@ func TestNoWrongEmptyAnswers(t *testing.T) {
 			t.Errorf("%s before the join: got %d %s, want %d", path, r.code, r.body, want)
 		}
 	}
+	for _, path := range []string{"kv/a", "kv/?recurse"} {
+		if r := f.do(http.MethodDelete, path, ""); r.code != http.StatusInternalServerError {
+			t.Errorf("DELETE %s before the join: got %d %s, want 500", path, r.code, r.body)
+		}
+	}
 }
 
 func TestIndexRisesWithLateEntry(t *testing.T) {

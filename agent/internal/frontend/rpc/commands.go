@@ -43,6 +43,7 @@ type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
@@ -84,6 +85,7 @@ var commands = map[string]command{
 	api.CommandWhy:           call(Backend.Why),
 	api.CommandDoctor:        call(Backend.Doctor),
 	api.CommandKVWrite:       call(Backend.KVWrite),
+	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),
 	api.CommandKVWatch:       call(Backend.KVWatch),
 	api.CommandKVHistory:     call(Backend.KVHistory),

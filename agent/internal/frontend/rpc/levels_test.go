@@ -24,7 +24,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandKVHistory, api.CommandKVStatus,
 		},
 		access.Write: {
-			api.CommandTags, api.CommandKVWrite, api.CommandServiceRegister, api.CommandServiceDeregister,
+			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
 		},
 	} {

@@ -73,6 +73,29 @@ export function commonTag(some, members) {
     .filter(({count}) => count <= members.length / 2).sort((a, b) => a.count - b.count)[0];
 }
 
+/**
+ * The state of the key-value store of a member.
+ * @typedef {object} Store
+ * @property {string} name
+ * @property {string} status
+ * @property {boolean} [differs] from this agent, twice in a row
+ * @property {number} [failing] entries whose handlers fail
+ * @property {string} [failing_key]
+ * @property {string} [unsaved]
+ * @property {string[]} [problems]
+ */
+
+/**
+ * Returns what is wrong with a store, apart from its handlers.
+ * @param {Store} store
+ * @returns {string[]}
+ */
+export const storeProblems = ({differs, unsaved, problems = []}) => [
+  ...differs ? ['Its entries differ from those of this agent'] : [],
+  ...unsaved ? [`It cannot save entries: ${unsaved}`] : [],
+  ...problems,
+];
+
 const texts = new WeakMap();
 
 /** Reports whether all words occur in the name, address, status, tags or services of a member. */

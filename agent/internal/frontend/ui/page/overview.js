@@ -1,8 +1,8 @@
 // The state of the cluster at a glance: what needs attention, and what has changed.
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
-import {commonTag, compare, countBy, group, number, plural, services, states, statusOf, tone} from './model.js';
-import {recentChanges, state} from './state.js';
+import {commonTag, compare, countBy, group, number, plural, services, states, statusOf, storeProblems, tone} from './model.js';
+import {recentChanges, refreshStores, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const minutes = 60;
@@ -19,10 +19,13 @@ export function overview() {
     const members = [...state.members.values()], found = [...services(members).values()];
     const status = countBy(members, statusOf);
     const instances = countBy(found.flatMap(s => s.instances), i => i.status);
-    const list = attention(members, found);
+    refreshStores();
+    const stores = state.stores.filter(s => state.members.get(s.name)?.status === 'alive');
+    const failing = stores.filter(s => s.failing).length, troubled = stores.filter(s => storeProblems(s).length).length;
+    const list = attention(members, found, stores);
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
-    fill(head, {status, down, instances, common, doubt: state.doubt, services: found.length}, headline);
+    fill(head, {status, down, instances, common, failing, troubled, doubt: state.doubt, services: found.length}, headline);
     fill(tiles, {status, instances, services: found.length, node: state.node, doubt: state.doubt}, summary);
     problems.update(list);
     const changes = recentChanges();
@@ -31,15 +34,17 @@ export function overview() {
   }};
 }
 
-function headline({status, down, instances, common, doubt, services}) {
+function headline({status, down, instances, common, failing, troubled, doubt, services}) {
   const {failed = 0, flapping = 0, alive = 0} = status, {critical = 0, warning = 0} = instances;
   const parts = [];
   if (down.length) parts.push(down.length === 1 ? `Service ${down[0]} is down` : `${down.length} services are down`);
   if (failed) parts.push(plural(failed, 'member has', 'members have') + ' failed');
+  if (failing) parts.push(plural(failing, 'member has', 'members have') + ' failing entry handlers');
   const unhealthy = critical + warning + (instances.flapping ?? 0);
-  const tone = parts.length ? 'bad' : unhealthy + flapping ? 'warn' : 'ok';
+  const tone = parts.length ? 'bad' : unhealthy + flapping + troubled ? 'warn' : 'ok';
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
+  if (troubled) parts.push(plural(troubled, 'member has', 'members have') + ' problems with entries');
   const fine = alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
   const title = parts.join(', ') || fine + (services ? ', all services are healthy' : '');
   return el('div.headline.' + (doubt ? 'warn' : tone), null,
@@ -78,7 +83,7 @@ function summary({status, instances, services, node, doubt}) {
 }
 
 /** Returns what an engineer should look at, the most important first. */
-function attention(members, found) {
+function attention(members, found, stores) {
   const list = [];
   const ranks = {failed: 1, critical: 2, flapping: 3, warning: 4, maintenance: 5};
   const add = (status, problem) => list.push({rank: ranks[status], status, ...problem});
@@ -98,15 +103,24 @@ function attention(members, found) {
     if (status !== 'failed' && status !== 'flapping') continue;
     add(status, {key: 'm/' + m.name, name: m.name, href: link('members', m.name), text: m.note, since: m.since});
   }
+  for (const s of stores) {
+    if (s.failing) {
+      const text = `The handler of ${s.failing_key} fails` + (s.failing > 1 ? `, and ${number(s.failing - 1)} more` : '');
+      const href = link('entries', s.failing_key);
+      add('failed', {rank: 2.5, key: 'h/' + s.name, name: `Handler on ${s.name}`, href, all: href, text});
+    }
+    const text = storeProblems(s).join('. '), href = link('members', s.name);
+    if (text) add('warning', {rank: 3.5, key: 'e/' + s.name, name: `Entries of ${s.name}`, href, all: link('members'), text});
+  }
   list.sort((a, b) => a.rank - b.rank || compare(a.name, b.name));
   return [...Map.groupBy(list, p => p.rank).values()].flatMap(shorten);
 }
 
 /** Replaces the end of a long list of equal problems by a link to all of them. */
 function shorten(problems) {
-  const [{rank, status}] = problems, rest = problems.length - mostOfStatus;
+  const [{rank, status, all}] = problems, rest = problems.length - mostOfStatus;
   if (rest < 2) return problems;
-  const href = rank === 0 ? link('services') : `${link('members')}?q=${status}`;
+  const href = all ?? (rank === 0 ? link('services') : `${link('members')}?q=${status}`);
   return [...problems.slice(0, mostOfStatus), {key: `more/${rank}`, status, href, name: `and ${rest} more: show all`}];
 }
 

@@ -20,6 +20,8 @@ export const state = {
   events: [],         // user events, newest first
   entries: null,      // of the key-value store by key, once loadEntries was called
   coordinates: new Map(),
+  /** @type {import('./model.js').Store[]} */
+  stores: [],         // of the live members, once refreshStores was called
 };
 
 const listeners = [];
@@ -229,6 +231,33 @@ export async function refreshCoordinates() {
   } catch {
     loading = 0; // try again with the next update
   }
+}
+
+let comparing = false;
+/** @type {Set<string>} */
+let differing = new Set(); // at the last comparison
+
+/**
+ * Compares the key-value stores of all members, less often in a large cluster. A store counts as
+ * different only the second time, because changes take a moment to spread.
+ * @returns {Promise<void>}
+ */
+export async function refreshStores() {
+  if (state.link !== 'live' || comparing) return;
+  comparing = true;
+  try {
+    /** @type {import('./model.js').Store[]} */
+    const members = (await get('gossip/replication?key=')).members;
+    state.stores = members.map(m => ({...m, differs: m.status === 'other' && differing.has(m.name)}));
+    differing = new Set(members.filter(m => m.status === 'other').map(m => m.name));
+  } catch {
+    state.stores = []; // the agent is gone or not ready, which the page shows anyway
+  }
+  notify();
+  setTimeout(() => {
+    comparing = false;
+    notify();
+  }, Math.max(5000, 100 * state.members.size));
 }
 
 let listing;

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/diff"
+)
+
+func kvHistoryCommand() *command {
+	return &command{
+		name:     "kv history",
+		args:     "[options] key",
+		synopsis: "Show the latest versions of a key",
+		help: `Show the latest versions of a key that this agent has seen, newest first. 'gossip kv diff' compares
+them, and 'gossip kv rollback' restores one.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			version := fs.Uint64("version", 0, "`VERSION`: print the value of this version")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 {
+					return usagef("name one key")
+				}
+				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
+					entries, err := cl.KVHistory(ctx, args[0])
+					if err != nil || *version == 0 {
+						return entries, entriesText(entries), err
+					}
+					e, err := findVersion(entries, args[0], *version)
+					return e, string(e.Value), err
+				})
+			}
+		},
+	}
+}
+
+// findVersion returns a version that has a value.
+func findVersion(history []api.Entry, key string, version uint64) (api.Entry, error) {
+	i := slices.IndexFunc(history, func(e api.Entry) bool { return e.Version == version })
+	switch {
+	case i < 0:
+		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q any more", version, key)
+	case history[i].Deleted:
+		return api.Entry{}, fmt.Errorf("version %d of %q is a deletion, and has no value", version, key)
+	}
+	return history[i], nil
+}
+
+// kvEarlier returns the present entry of a key, without a version if the key does not exist, and an
+// earlier one. Version 0 selects the newest that has another value.
+func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint64) (present, earlier api.Entry, err error) {
+	present, exists, err := cl.KVGet(ctx, key)
+	if err != nil {
+		return present, earlier, err
+	}
+	history, err := cl.KVHistory(ctx, key)
+	if err != nil {
+		return present, earlier, err
+	}
+	others := slices.DeleteFunc(slices.Clone(history), func(e api.Entry) bool {
+		return e.Deleted || exists && e.Flags == present.Flags && bytes.Equal(e.Value, present.Value)
+	})
+	switch {
+	case version != 0: // others first, because a value that lost a conflict can have the present version
+		earlier, err = findVersion(append(others, history...), key, version)
+	case len(others) > 0:
+		earlier = others[0]
+	case len(history) == 0:
+		err = fmt.Errorf("there is no key %q ('gossip kv ls' lists all)", key)
+	default:
+		err = fmt.Errorf("this agent has no earlier value of %q; try another member, or import a backup", key)
+	}
+	return present, earlier, err
+}
+
+func kvRollbackCommand() *command {
+	return &command{
+		name:     "kv rollback",
+		args:     "[options] key",
+		synopsis: "Restore an earlier value of a key",
+		help: `Write an earlier value of a key again, as a new version. This also undoes a deletion. The default is
+the newest value that differs from the present one, so a second rollback undoes the first.
+'gossip kv diff' shows the change that a rollback undoes.
+
+If the key changes in the meantime, nothing is written, and the exit code is 1.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			o := kvWriteFlags(fs)
+			version := fs.Uint64("version", 0, "`VERSION`: restore this version of 'gossip kv history'")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return usagef("name one key")
+				}
+				if err := checkWait(*o.wait, args[0], "key"); err != nil {
+					return err
+				}
+				return r.run(ctx, "Error restoring entry", func(cl *client.Client) (any, string, error) {
+					present, e, err := kvEarlier(ctx, cl, args[0], *version)
+					if err != nil {
+						return nil, "", err
+					}
+					write := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, If: cmp.Or(*o.version, &present.Version)}
+					value, text, err := c.kvWrite(ctx, cl, write, o)
+					return value, fmt.Sprintf("Restored the value of %s\n%s", versionText(e), text), err
+				})
+			}
+		},
+	}
+}
+
+func versionText(e api.Entry) string {
+	if e.Version == 0 {
+		return "no entry"
+	}
+	return fmt.Sprintf("version %d (%s, %s)", e.Version, clean(e.Writer), clock(e.Time))
+}
+
+// kvDifference is the output of 'kv diff -format json'. A version is 0 for a deleted key or a file.
+type kvDifference struct {
+	Key  string `json:"key"`
+	From uint64 `json:"from_version"`
+	To   uint64 `json:"to_version"`
+	Diff string `json:"diff"`
+}
+
+func kvDiffCommand() *command {
+	return &command{
+		name:     "kv diff",
+		args:     "[options] key [@file|-]",
+		synopsis: "Show how a value has changed",
+		help: `Show the last change of a value as a unified diff. With @FILE or -, show what 'gossip kv put' with
+that input would change. Equal values print nothing. The exit code is 0 in both cases.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			version := fs.Uint64("version", 0, "`VERSION`: compare with this version of 'gossip kv history'")
+			return func(ctx context.Context, args []string) error {
+				if len(args) == 0 || len(args) > 2 || len(args) == 2 && !isInput(args[1]) {
+					return usagef("name one key, and optionally @FILE or -")
+				}
+				return r.run(ctx, "Error comparing values", func(cl *client.Client) (any, string, error) {
+					d, err := c.kvDiff(ctx, cl, args[0], append(args, "")[1], *version)
+					return d, d.Diff, err
+				})
+			}
+		},
+	}
+}
+
+func (c *cli) kvDiff(ctx context.Context, cl *client.Client, key, input string, version uint64) (d kvDifference, err error) {
+	var from, to api.Entry
+	if input != "" && version == 0 {
+		from, _, err = cl.KVGet(ctx, key)
+	} else {
+		to, from, err = kvEarlier(ctx, cl, key, version)
+	}
+	name := key + ", " + versionText(to)
+	if err == nil && input != "" {
+		to, name = api.Entry{}, input
+		to.Value, err = c.readValue(input)
+	}
+	text := diff.Text(key+", "+versionText(from), from.Value, name, to.Value)
+	return kvDifference{Key: key, From: from.Version, To: to.Version, Diff: text}, err
+}

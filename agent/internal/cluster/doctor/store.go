@@ -1,0 +1,73 @@
+package doctor
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// The checks of the key-value store.
+const (
+	checkEntries  = "entries"
+	checkHandlers = "handlers"
+)
+
+// Stores is a comparison of the key-value stores.
+type Stores struct {
+	Members map[string]api.KVMember // by name, this agent included; those that were not compared are absent
+	Busy    bool                    // entries of this agent changed during the comparison
+	Frozen  bool
+}
+
+// examine returns the findings about the store of a member. The other checks explain a member that
+// does not answer.
+func (s Stores) examine(name string) []api.Finding {
+	m := s.Members[name]
+	var found []api.Finding
+	add := func(check string, level api.Level, text, remedy string) {
+		found = append(found, api.Finding{Check: check, Level: level, Text: text, Remedy: remedy})
+	}
+	differs := fmt.Sprintf("its store (%d entries) differs from that of this agent", m.Entries)
+	switch {
+	case m.Status == api.KVOther && s.Busy:
+		add(checkEntries, api.LevelWarn, differs+", while entries are changing", "run `gossip kv verify -wait 1m`")
+	case m.Status == api.KVOther:
+		add(checkEntries, api.LevelFault, differs, "look into the logs of both for lines with \"kv:\", and compare their kv_limit")
+	}
+	if m.Unsaved != "" {
+		add(checkEntries, api.LevelFault, "cannot save entries: "+m.Unsaved, "free space in data_dir, or repair the disk")
+	}
+	for _, problem := range m.Problems {
+		add(checkEntries, api.LevelWarn, problem, "look into the log of that agent for lines with \"kv:\"")
+	}
+	if m.Failing > 0 {
+		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
+		if m.Failing > 1 {
+			text = fmt.Sprintf("the handlers of %d entries fail, such as %q", m.Failing, m.FailingKey)
+		}
+		add(checkHandlers, api.LevelFault, text, "run `gossip kv status KEY` for their output; `gossip kv rollback KEY` restores the earlier value")
+	}
+	return found
+}
+
+func (s Stores) examineOwn(name string) []api.Finding {
+	found := s.examine(name)
+	if s.Frozen {
+		found = append(found, api.Finding{Check: checkEntries, Level: api.LevelWarn, Text: "the store is frozen", Remedy: "run `gossip kv thaw` to allow writes"})
+	}
+	return found
+}
+
+// aboutStore reports whether the verdict quotes a finding, even if it is only a warning.
+func aboutStore(f api.Finding) bool { return f.Check == checkEntries || f.Check == checkHandlers }
+
+// maxNames limits the members that one sentence names.
+const maxNames = 5
+
+func someNames(names []string) string {
+	if len(names) <= maxNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
+}

@@ -1,0 +1,36 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+func TestVerdictNamesProblems(t *testing.T) {
+	t.Parallel()
+	both := func(m api.KVMember) Stores { return Stores{Members: map[string]api.KVMember{"b": m, "c": m}} }
+	busy := both(api.KVMember{Status: api.KVOther})
+	busy.Busy = true
+	for _, tt := range []struct {
+		local   Local
+		healthy bool
+		want    string
+	}{
+		{Local{Alive: 1, Failed: 3, FailedNames: []string{"x", "y", "z"}}, false, "3 of 4 members have failed: x, y, z."},
+		{Local{Alive: 3, Failed: 1, FailedNames: []string{"x"}}, true, "1 of 4 members has failed: x."},
+		{Local{Stores: both(api.KVMember{Status: api.KVOther})}, false, "b, c: entries: its store (0 entries) differs"},
+		{Local{Stores: busy}, true, "while entries are changing"},
+		{Local{Stores: both(api.KVMember{Failing: 2, FailingKey: "k"})}, false, `b, c: handlers: the handlers of 2 entries fail, such as "k".`},
+		{Local{Stores: both(api.KVMember{Unsaved: "no space"})}, false, "cannot save entries: no space"},
+		{Local{Name: "b", Stores: both(api.KVMember{Problems: []string{"7 were set aside"}})}, true, "This agent: entries: 7 were set aside."},
+		{Local{Stores: Stores{Frozen: true}}, true, "This agent: entries: the store is frozen."},
+	} {
+		own := tt.local.Examine(nil)
+		cases := []Case{{Member{Name: "b"}, tt.local.Stores.examine("b")}, {Member{Name: "c"}, tt.local.Stores.examine("c")}}
+		got := strings.Join(Verdict(own, cases), "\n")
+		if healthy := !Faulty(own) && !Faulty(cases[0].Findings); healthy != tt.healthy || !strings.Contains(got, tt.want) {
+			t.Errorf("got healthy=%t, %q, want %t, %q", healthy, got, tt.healthy, tt.want)
+		}
+	}
+}
