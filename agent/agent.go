@@ -27,6 +27,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/host"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
 // Config is an agent's settings.
@@ -73,6 +74,7 @@ type Agent struct {
 	rollbacks *rollback.Detector
 	services  *registry.Registry // of this agent
 	updates   *update.Updater
+	balancers *balancer.Balancers
 	backend   *backend.Backend
 	frontend  *frontend.Frontend
 	checkRuns func() uint64

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -52,8 +53,11 @@ func (a *Agent) startServices() {
 
 // startUpdates lets clients and rollouts update the services of this agent.
 func (a *Agent) startUpdates() {
+	a.balancers = balancer.New(balancer.Config{Self: a.cfg.NodeName, Store: a.kv, View: a.View(), Instance: a.catalog.Entry, Call: a.cluster.Call})
+	a.cluster.Handle(peer.KindBalancer, a.balancers.Answer)
 	a.updates = update.New(update.Config{
-		Self: a.cfg.NodeName, Registry: a.services, View: a.View(), Call: a.cluster.Call, Log: a.logs.Logger("services"),
+		Confirm: a.balancers.Confirm,
+		Self:    a.cfg.NodeName, Registry: a.services, View: a.View(), Call: a.cluster.Call, Log: a.logs.Logger("services"),
 	})
 	a.cluster.Handle(peer.KindServing, a.updates.Answer)
 }

@@ -153,6 +153,7 @@ func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Registry: a.services, CheckRuns: a.checkRuns,
+		Updates: a.updates, Balancers: a.balancers,
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs,
 	})
 	a.backend.AnswerMembers()

@@ -28,6 +28,8 @@ type LocalService struct {
 	service.Instance
 	Configured bool          `json:"configured"` // in a configuration file, and not registered at run time
 	Checks     []CheckResult `json:"checks"`     // of the service and of the node
+	// KeepCriticalFor is keep_critical of its definition.
+	KeepCriticalFor Duration `json:"keep_critical_seconds,omitempty"`
 }
 
 // CheckResult is a check with its latest result.

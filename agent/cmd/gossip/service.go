@@ -35,6 +35,7 @@ Define services in configuration files, or register them with 'gossip service re
 			serviceRegisterCommand(),
 			serviceShowCommand(),
 			serviceUndampCommand(),
+			serviceUpdateCommand(),
 		},
 	}
 }
@@ -183,7 +184,10 @@ func serviceDrainCommand() *command {
 requests. Unlike 'gossip service maintenance', this still shows the status of the checks.
 
 Without an ID, the command applies to all services of the node. The setting survives a restart of
-the agent.`, "draining", "accepting new clients")
+the agent.
+
+With -wait, the command returns when the service gets no traffic (on), or when the load balancers use
+it again (off). If 'on -wait' fails, the service is not drained.`, "draining", "accepting new clients")
 }
 
 // serviceSwitch returns the command maintenance or drain.
@@ -192,9 +196,13 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 		name: "service " + name, args: "[options] [id] on|off", synopsis: synopsis, help: help,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			reason := ""
+			reason, wait := "", false
+			var waiting api.ServiceUpdateRequest
 			if name == "maintenance" {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
+			} else {
+				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have followed")
+				drainFlags(fs, &waiting, "with -wait: ")
 			}
 			return func(ctx context.Context, args []string) error {
 				if n := len(args); n == 0 || n > 2 || args[n-1] != "on" && args[n-1] != "off" {
@@ -209,20 +217,23 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if req.On {
 					state = on
 				}
+				if err := checkWaitFlags(fs, wait, waiting); err != nil {
+					return err
+				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
-					return switchService(ctx, cl, req, name, what+" "+state+"\n")
+					if err := c.order(ctx, cl, req, wait, waiting); err != nil {
+						return nil, "", err
+					}
+					return switchResult(ctx, cl, req, name, what+" "+state+"\n")
 				})
 			}
 		},
 	}
 }
 
-// switchService gives an order, and returns the resulting state. success is the text if the services
+// switchResult returns the state after an order. success is the text if the services
 // have the state that the operator expects.
-func switchService(ctx context.Context, cl *client.Client, req api.ServiceMaintenanceRequest, order, success string) (any, string, error) {
-	if err := cl.ServiceMaintenance(ctx, req); err != nil {
-		return nil, "", err
-	}
+func switchResult(ctx context.Context, cl *client.Client, req api.ServiceMaintenanceRequest, order, success string) (any, string, error) {
 	list, err := ownServices(ctx, cl)
 	if err != nil {
 		return nil, "", fmt.Errorf("the change was made, but its result cannot be read: %w", err)
@@ -361,7 +372,7 @@ no traffic, the exit code is 1.`,
 						if decided[i].Traffic != service.TrafficActive {
 							err = errSilent
 						}
-						return services[i], serviceText(decided[i], services[i].Checks), err
+						return services[i], serviceText(decided[i], services[i]), err
 					}
 					return nil, "", fmt.Errorf("there is no service %q on this agent ('gossip service ls' lists all)", args[0])
 				})
@@ -370,10 +381,15 @@ no traffic, the exit code is 1.`,
 	}
 }
 
-func serviceText(s memberService, checks []api.CheckResult) string {
+func serviceText(s memberService, local api.LocalService) string {
 	var b strings.Builder
 	b.WriteString(servicesText([]memberService{s}))
-	for _, c := range checks {
+	if keep := time.Duration(local.KeepCriticalFor); s.KeepCritical && keep > 0 {
+		fmt.Fprintf(&b, "keep_critical: %v; until %s it gets traffic if no other instance can serve\n", keep, clock(s.Since.Add(keep)))
+	} else if keep > 0 {
+		fmt.Fprintf(&b, "keep_critical: %v\n", keep)
+	}
+	for _, c := range local.Checks {
 		since := "has not run yet"
 		if !c.Since.IsZero() {
 			since = "since " + clock(c.Since)

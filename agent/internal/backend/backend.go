@@ -5,6 +5,7 @@ package backend
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,6 +20,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -33,6 +36,8 @@ type Config struct {
 	Entries   *entries.Store
 	Registry  *registry.Registry
 	CheckRuns func() uint64
+	Updates   *update.Updater
+	Balancers *balancer.Balancers
 	Events    *event.Log
 	Handlers  *handler.Runner
 	Receipts  *receipt.Store
@@ -47,6 +52,8 @@ type Backend struct {
 	// The listeners start after the backend, which reports on them.
 	rpc atomic.Pointer[rpcListener]
 	dns atomic.Pointer[dnsbridge.Bridge]
+
+	changing sync.Map // updates that wait for their client: by ID, the channel that lets them continue
 }
 
 type rpcListener struct {

@@ -46,6 +46,7 @@ func (b *Backend) services() api.ServicesResponse {
 	resp := api.ServicesResponse{Services: []api.LocalService{}}
 	for _, s := range b.cfg.Registry.Services() {
 		one := api.LocalService{Instance: s.Instance, Configured: s.Configured, Checks: []api.CheckResult{}}
+		one.KeepCriticalFor = api.Duration(s.KeepCritical)
 		for _, c := range s.Checks {
 			one.Checks = append(one.Checks, api.CheckResult{
 				ID: c.ID, Name: c.Name, Type: c.Type, Target: target(c.Check), Node: c.ServiceID == "", Interval: api.Duration(c.Interval),

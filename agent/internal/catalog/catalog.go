@@ -135,3 +135,9 @@ func (c *Catalog) register(nodes map[string]bool) {
 func (c *Catalog) instances(node string) []service.Instance {
 	return slices.SortedFunc(maps.Values(c.members[node]), func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
 }
+
+// Entry returns the entry of an instance, or nil. When it returns, the view has at least that version.
+func (c *Catalog) Entry(node, id string) *kv.Entry {
+	defer c.catchUp()
+	return c.cfg.Store.Get(serviceKey(node, id))
+}

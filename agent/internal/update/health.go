@@ -43,7 +43,10 @@ type Health struct {
 func (up *Updater) Health(nameOrID string) (Health, <-chan struct{}) {
 	all, next := up.cfg.Registry.Watch()
 	var h Health
-	for _, s := range matching(all, nameOrID) {
+	for _, s := range all {
+		if !matches(s, nameOrID) {
+			continue
+		}
 		h.Instances++
 		for _, c := range s.Checks {
 			if c.ServiceID != "" {
@@ -57,9 +60,7 @@ func (up *Updater) Health(nameOrID string) (Health, <-chan struct{}) {
 	return h, next
 }
 
-func matching(all []registry.Service, nameOrID string) []registry.Service {
-	return slices.DeleteFunc(all, func(s registry.Service) bool { return s.Name != nameOrID && s.ID != nameOrID })
-}
+func matches(s registry.Service, nameOrID string) bool { return s.Name == nameOrID || s.ID == nameOrID }
 
 func healthy(s service.Status) bool { return s == service.Passing || s == service.Warning }
 

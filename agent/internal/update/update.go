@@ -22,14 +22,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
 
 // DefaultBalancerTimeout is the default of Request.BalancerTimeout.
-const DefaultBalancerTimeout = time.Minute
+const DefaultBalancerTimeout = api.DefaultStepTimeout
 
 // Errors of Begin. The service was not changed.
 var (
@@ -45,7 +47,9 @@ type Config struct {
 	View     *view.Store
 	// Call is peer.Peer.Call. Updater.Answer must handle peer.KindServing.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
-	Log  hclog.Logger
+	// Confirm is balancer.Balancers.Confirm. Optional.
+	Confirm func(context.Context, balancer.Change) (balancer.Result, error)
+	Log     hclog.Logger
 }
 
 // Updater updates the services of this agent. Safe for concurrent use.
@@ -102,37 +106,54 @@ type Update struct {
 // Begin drains the instances, and returns when they get no traffic. ctx limits only this call: the
 // caller must call Close. After an error, the drain has ended.
 func (up *Updater) Begin(ctx context.Context, req Request) (*Update, error) {
-	if req.MinHealthy < 0 || req.Wait < 0 || req.Drain < 0 || req.BalancerTimeout < 0 {
-		return nil, errors.New("the minimum of healthy instances and the times of an update must not be negative")
-	}
-	req.BalancerTimeout = cmp.Or(req.BalancerTimeout, DefaultBalancerTimeout)
-	u := &Update{updater: up, req: req}
-	for _, s := range matching(up.cfg.Registry.Services(), req.Service) {
-		u.ids = append(u.ids, s.ID)
-	}
-	if len(u.ids) == 0 {
-		return nil, fmt.Errorf("%w: no service with the name or ID %q is registered on this agent", ErrUnknownService, req.Service)
-	}
-	if why := up.cfg.View.Load().Confidence.Distrust(); why != "" && !req.NoDrain {
-		if err := u.tolerate(fmt.Errorf("other members may not learn of the drain: %s", why)); err != nil {
-			return nil, err
-		}
-	}
-	deadline := time.Now().Add(req.Wait)
-	if err := u.acquire(ctx, deadline); err != nil {
+	u, err := up.prepare(req, func(s registry.Service) bool { return matches(s, req.Service) })
+	if err != nil {
 		return nil, err
 	}
-	err := u.awaitTurn(ctx, deadline)
-	if err == nil && !req.NoDrain {
-		err = u.drain(ctx)
-	}
-	if err != nil {
-		u.Close()
+	if err := u.begin(ctx); err != nil {
 		return nil, err
 	}
 	u.suspect = !req.NoDrain
 	up.cfg.Log.Info("an update of a service begins", "service", req.Service)
 	return u, nil
+}
+
+// prepare checks a request and selects its instances.
+func (up *Updater) prepare(req Request, selected func(registry.Service) bool) (*Update, error) {
+	if req.MinHealthy < 0 || req.Wait < 0 || req.Drain < 0 || req.BalancerTimeout < 0 {
+		return nil, errors.New("the minimum of healthy instances and the times of an update must not be negative")
+	}
+	req.BalancerTimeout = cmp.Or(req.BalancerTimeout, DefaultBalancerTimeout)
+	u := &Update{updater: up, req: req}
+	for _, s := range up.cfg.Registry.Services() {
+		if selected(s) {
+			u.ids = append(u.ids, s.ID)
+		}
+	}
+	if len(u.ids) == 0 {
+		return nil, fmt.Errorf("%w: %q is not defined on this agent (services of tags cannot be updated)", ErrUnknownService, req.Service)
+	}
+	return u, nil
+}
+
+func (u *Update) begin(ctx context.Context) error {
+	if why := u.updater.cfg.View.Load().Confidence.Distrust(); why != "" && !u.req.NoDrain {
+		if err := u.tolerate(fmt.Errorf("other members may not learn of the drain: %s", why)); err != nil {
+			return err
+		}
+	}
+	deadline := time.Now().Add(u.req.Wait)
+	if err := u.acquire(ctx, deadline); err != nil {
+		return err
+	}
+	err := u.awaitTurn(ctx, deadline)
+	if err == nil && !u.req.NoDrain {
+		err = u.drain(ctx)
+	}
+	if err != nil {
+		u.Close()
+	}
+	return err
 }
 
 // acquire waits until no other update has the instances.
@@ -143,16 +164,6 @@ func (u *Update) acquire(ctx context.Context, deadline time.Time) (err error) {
 			return err
 		}
 	}
-}
-
-func (u *Update) drain(ctx context.Context) error {
-	until := time.Now()
-	if slices.ContainsFunc(u.services(), func(s registry.Service) bool { return s.Instance.KeepCritical || healthy(s.Instance.Status) }) {
-		until = until.Add(u.req.Drain)
-	}
-	u.lease.Drain(true)
-	u.report("draining")
-	return sleep(ctx, time.Until(until))
 }
 
 // Verify runs the checks of the instances at once, and repeats failed ones quickly. It returns nil
@@ -201,7 +212,10 @@ func (u *Update) Finish(ctx context.Context) error {
 		return errors.New("the update has already ended")
 	}
 	u.lease.Drain(false)
-	return nil
+	if u.req.NoDrain {
+		return nil
+	}
+	return u.confirm(ctx, true)
 }
 
 // Serving returns why an instance of the update cannot take requests now, or nil.

@@ -161,6 +161,7 @@ type ActualServer struct {
 	// Sessions is the number of open sessions; -1 if unknown. With a cookie or a stick table,
 	// clients may return to a server without sessions.
 	Sessions int
+	InFlight int           // sessions and queued requests now, also if Sessions is unknown
 	Found    string        // result of the last check
 	For      time.Duration // since the last change of Health
 }

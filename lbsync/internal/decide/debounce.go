@@ -53,3 +53,14 @@ func (d *debounce) due(now time.Time, wait config.Wait, pending [changeKinds]str
 }
 
 func (d *debounce) reset() { *d = debounce{} }
+
+// urgentWait collects the changes of updates that one event has started.
+const urgentWait = 20 * time.Millisecond
+
+// shorten returns the waits for a service whose server is being updated.
+func shorten(wait config.Wait, urgent bool) config.Wait {
+	if urgent {
+		wait.Add, wait.Leave = min(wait.Add, urgentWait), min(wait.Leave, urgentWait)
+	}
+	return wait
+}

@@ -23,6 +23,7 @@ type View struct {
 	// By service; a service may be missing.
 	Facts     map[string]Facts
 	Overrides map[string]Overrides
+	Urgent    map[string]bool // an update of a server waits for the load balancers
 }
 
 // Facts are what the load balancers report about a service.

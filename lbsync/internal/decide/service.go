@@ -84,7 +84,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 
 	next := s.plan(at, decision, want, facts)
 	st.report(next)
-	due, gathers := s.changes.due(at, s.cfg.Wait, next.kinds())
+	due, gathers := s.changes.due(at, shorten(s.cfg.Wait, view.Urgent[s.cfg.Name]), next.kinds())
 	if !gathers {
 		s.changes.reset()
 	}

@@ -268,3 +268,15 @@ func address(m api.Member) netip.Addr {
 	addr, _ := netip.AddrFromSlice(m.Addr)
 	return addr.Unmap()
 }
+
+// ServerNames returns the names of the servers for the instances of a member that have these IDs.
+// It leaves out instances that the service does not select.
+func ServerNames(spec Spec, m api.Member, ids []string) (names []string) {
+	offered, _ := offers(spec, m)
+	for _, i := range offered {
+		if slices.Contains(ids, i.ID) {
+			names = append(names, serverName(m, i))
+		}
+	}
+	return names
+}

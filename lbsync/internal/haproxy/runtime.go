@@ -321,7 +321,8 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 			}
 			out = append(out, adapter.ActualServer{
 				Pool: be.Name, Service: be.Service, Name: name, Addr: s.Addr.Addr(), Port: s.Addr.Port(), Weight: s.Weight,
-				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, Found: explain(s.Found), For: s.Since,
+				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, InFlight: s.Used,
+				Found: explain(s.Found), For: s.Since,
 			})
 		}
 	}

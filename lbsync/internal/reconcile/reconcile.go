@@ -7,7 +7,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,14 +86,16 @@ type Loop struct {
 	failures  source.Failures
 	view      client.View
 	turned    time.Time
-	took      time.Duration   // duration of the last decision
-	unsaved   map[string]bool // services with changes since they were last saved
+	took      time.Duration        // duration of the last decision
+	unsaved   map[string]bool      // services with changes since they were last saved
+	questions map[uint64]*question // of updates, by ID
 }
 
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
-		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{}}
+		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
+		questions: map[uint64]*question{}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
@@ -112,9 +113,9 @@ func New(o Options) (*Loop, error) {
 		return nil, err
 	}
 	initial := map[string]decide.Initial{}
-	var published []string
+	var names []string
 	for _, s := range l.cfg.Services {
-		published = append(published, cmp.Or(s.Spec.Published, s.Name))
+		names = append(names, published(s))
 		var in decide.Initial
 		var err error
 		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
@@ -138,7 +139,7 @@ func New(o Options) (*Loop, error) {
 		l.workers = append(l.workers, l.newWorker(t))
 	}
 	l.entries = source.NewEntries(prefixes)
-	l.hosts = source.NewHosts(published, net.DefaultResolver.LookupNetIP)
+	l.hosts = source.NewHosts(names, net.DefaultResolver.LookupNetIP)
 	l.decider = decide.New(l.cfg.Services, initial)
 	return l, nil
 }
@@ -158,6 +159,9 @@ func (l *Loop) Run(ctx context.Context) {
 	}
 	workers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
 	workers.Go(func() { l.hosts.Run(ctx, l.wake) })
+	if !l.dryRun {
+		workers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Confirm, l.log) })
+	}
 	defer l.flush()
 	defer workers.Wait()
 
@@ -262,6 +266,7 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	overrides, ends := l.overrides.Services(now)
 	statuses, again := l.decider.Step(now, decide.View{
 		Members: l.hosts.Complete(view.Members), Distrust: distrust, Until: until, Overrides: overrides, Facts: l.shared.facts(l.cfg),
+		Urgent: l.shared.urgentServices(),
 	}, immediately)
 	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
 }

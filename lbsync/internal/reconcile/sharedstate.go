@@ -27,8 +27,9 @@ type sharedState struct {
 	common         common
 	commonGen      uint64 // generation of common
 	changed        chan struct{}
-	targets        map[string]observed // by target ID
-	observedChange chan struct{}       // signals a change of targets; capacity 1
+	targets        map[string]observed  // by target ID
+	observedChange chan struct{}        // signals a change of targets; capacity 1
+	urgent         map[string]time.Time // by service: until when an update waits for it
 }
 
 // observed is the state of a load balancer as last read.
@@ -36,10 +37,12 @@ type observed struct {
 	gens    map[string]uint64 // generations of the services that the load balancer has applied
 	runtime bool
 	actual  adapter.Actual
+	stale   bool // the last pass could not read the load balancer
 }
 
 func newSharedState() *sharedState {
-	return &sharedState{sets: map[string]desiredSet{}, changed: make(chan struct{}), targets: map[string]observed{}, observedChange: make(chan struct{}, 1)}
+	return &sharedState{sets: map[string]desiredSet{}, changed: make(chan struct{}), targets: map[string]observed{}, observedChange: make(chan struct{}, 1),
+		urgent: map[string]time.Time{}}
 }
 
 func (b *sharedState) setServers(name string, e desiredSet) {

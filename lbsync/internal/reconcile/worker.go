@@ -143,8 +143,21 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 		defer ticker.Stop()
 		probe = ticker.C
 	}
-	for {
+	for took := time.Duration(0); ; {
+		var urgent <-chan time.Time
+		if w.loop.shared.isUrgent(w.Config().Services) {
+			urgent = time.After(max(urgentRead, 4*took))
+		}
 		select {
+		case <-urgent:
+			start := time.Now()
+			if actual, err := w.Read(ctx); err == nil {
+				if actual.Instance != w.instance {
+					return true
+				}
+				w.loop.shared.updateActual(w.ID(), actual)
+			}
+			took = time.Since(start)
 		case <-changed:
 			return true
 		case <-timer.C:
@@ -270,7 +283,7 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 	}
 	w.loop.metrics.pass(w.ID(), res, stage)
 	w.loop.metrics.deprecated.pass(w.ID(), res, stage, maps.Equal(o.gens(), w.done))
-	found := observed{runtime: w.Traits().Runtime, actual: res.Actual}
+	found := observed{runtime: w.Traits().Runtime, actual: res.Actual, stale: !res.Seen}
 	if err == nil && res.Waits == "" {
 		for _, e := range o.sets {
 			if !e.caused.IsZero() && w.done[e.set.Name] != e.gen {

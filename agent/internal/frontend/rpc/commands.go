@@ -55,6 +55,10 @@ type Backend interface {
 	Undamp(context.Context, api.UndampRequest) (api.UndampResponse, error)
 	ServiceMaintenance(context.Context, api.ServiceMaintenanceRequest) (api.Done, error)
 	CheckUpdate(context.Context, api.CheckUpdateRequest) (api.Done, error)
+	ServiceUpdate(api.ServiceUpdateRequest) (func(context.Context, func(api.ServiceUpdateRecord)), error)
+	ServiceUpdateFinish(context.Context, api.ServiceUpdateFinishRequest) (api.Done, error)
+	Balancer(api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error)
+	BalancerAnswer(context.Context, api.BalancerAnswer) (api.Done, error)
 }
 
 // commands has all commands by name. It is never modified.
@@ -98,6 +102,11 @@ var commands = map[string]command{
 	api.CommandUndamp:             call(Backend.Undamp),
 	api.CommandServiceMaintenance: call(Backend.ServiceMaintenance),
 	api.CommandCheckUpdate:        call(Backend.CheckUpdate),
+
+	api.CommandServiceUpdate:       streamed(Backend.ServiceUpdate),
+	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),
+	api.CommandBalancer:            streamed(Backend.Balancer),
+	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
 }
 
 // command carries out one RPC command.

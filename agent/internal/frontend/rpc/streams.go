@@ -68,6 +68,34 @@ func (c *conn) removeStream(seq uint64, st *stream) {
 	close(st.done)
 }
 
+// streamed returns a command that begins a stream. The method returns the function that sends the
+// records. Unlike a call, that function notices at once when the client is gone.
+func streamed[Req, Record any](method func(Backend, Req) (func(context.Context, func(Record)), error)) command {
+	return with(func(c *conn, seq uint64, req Req) answer {
+		run, err := method(c.backend, req)
+		if err != nil {
+			return answer{err: err}
+		}
+		ctx, st, err := c.addStream(seq, false)
+		if err != nil {
+			ended, cancel := context.WithCancel(c.ctx)
+			cancel()
+			run(ended, func(Record) {}) // releases what the method holds
+			return answer{err: err}
+		}
+		return answer{then: func() {
+			c.tasks.Go(func() {
+				defer c.removeStream(seq, st)
+				run(ctx, func(r Record) {
+					if ctx.Err() == nil {
+						c.record(seq, r)
+					}
+				})
+			})
+		}}
+	})
+}
+
 // stopStream ends a stream or the monitor. An unknown number is no error. No record follows the
 // answer.
 func (c *conn) stopStream(_ uint64, req api.StopRequest) answer {

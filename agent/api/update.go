@@ -1,0 +1,100 @@
+package api
+
+import "time"
+
+// Commands that update a service without failed requests. The first two begin streams, which end
+// with their connection.
+const (
+	CommandServiceUpdate       = "x-gossip-service-update"        // drain a service; a stream of ServiceUpdateRecord
+	CommandBalancer            = "x-gossip-balancer"              // announce a load balancer; a stream of BalancerQuestion
+	CommandServiceUpdateFinish = "x-gossip-service-update-finish" // verify a service and end its drain
+	CommandBalancerAnswer      = "x-gossip-balancer-answer"       // answer a BalancerQuestion
+)
+
+// UpdateAction is the purpose of a ServiceUpdateRequest.
+type UpdateAction string
+
+// The values of UpdateAction.
+const (
+	// UpdateChange drains the service until the client has changed it, or the stream ends.
+	UpdateChange UpdateAction = ""
+	// UpdateDrain and UpdateResume set and end the drain of a ServiceMaintenanceRequest, and wait for
+	// the load balancers. Service is an ID, or "" for all services of the node.
+	UpdateDrain  UpdateAction = "drain"
+	UpdateResume UpdateAction = "resume"
+)
+
+// ServiceUpdateRequest begins an update of the instances of a service on this agent.
+type ServiceUpdateRequest struct {
+	Service string // name or ID
+	Action  UpdateAction
+	// MinHealthy is how many other instances must serve. The update waits for them up to Wait.
+	MinHealthy int
+	Wait       time.Duration
+	// Drain is the minimum time without traffic before the change, for clients of DNS and HTTP.
+	Drain   time.Duration
+	NoDrain bool // leave the service in traffic
+	// Force continues with a warning if load balancers do not confirm, or the agent appears isolated.
+	Force bool
+	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
+	// checks. 0 means DefaultUpdateTimeout or DefaultStepTimeout.
+	Timeout, BalancerTimeout, CheckTimeout time.Duration
+}
+
+// Defaults of ServiceUpdateRequest.
+const (
+	DefaultUpdateTimeout = 10 * time.Minute
+	DefaultStepTimeout   = time.Minute
+)
+
+// UpdateGrace is how long after its Timeout an update stays drained, so that the client can stop
+// its change.
+const UpdateGrace = 10 * time.Second
+
+// UpdateStep is the type of a ServiceUpdateRecord.
+type UpdateStep string
+
+// The values of UpdateStep. The last record is UpdateDone or UpdateFailed.
+const (
+	UpdateProgress UpdateStep = "progress"
+	UpdateWarning  UpdateStep = "warning"
+	UpdateReady    UpdateStep = "ready" // make the change, then send a ServiceUpdateFinishRequest
+	UpdateDone     UpdateStep = "done"
+	UpdateFailed   UpdateStep = "failed"
+)
+
+// ServiceUpdateRecord is a step of an update.
+type ServiceUpdateRecord struct {
+	Step UpdateStep
+	Text string
+	ID   uint64 // with UpdateReady
+}
+
+// ServiceUpdateFinishRequest reports that the change was made. The result arrives on the stream.
+type ServiceUpdateFinishRequest struct{ ID uint64 }
+
+// BalancerRequest announces a program that directs traffic to services. Updates of these services
+// wait for its answers, also for some time after its stream has ended.
+type BalancerRequest struct {
+	Name     string   // identifies it on this agent, also after a restart
+	Services []string // names
+}
+
+// BalancerQuestion asks whether a load balancer has followed a change of instances. The agent lists
+// the change before it asks. It repeats the question while the update waits.
+type BalancerQuestion struct {
+	ID        uint64
+	Node      string
+	Service   string   // name
+	Instances []string // IDs
+	Serving   bool     // whether the instances must be in use; otherwise they must get no traffic
+}
+
+// BalancerAnswer answers a BalancerQuestion.
+type BalancerAnswer struct {
+	Name string // of the BalancerRequest
+	ID   uint64 // of the question
+	Done bool
+	// Text is what the load balancer still waits for. With Done, it is a warning or "".
+	Text string
+}

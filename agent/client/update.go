@@ -1,0 +1,90 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/api/frame"
+)
+
+// ServiceUpdate drains a service of the agent, waits until it gets no traffic, and calls change. Then
+// it waits for passing checks, ends the drain, and waits until the load balancers use the service. A
+// result of nil means that the service serves.
+//
+// If change fails or the connection ends, the drain ends, and the service gets traffic as soon as its
+// checks pass again. The context of change ends after req.Timeout. change is not called for
+// api.UpdateDrain and api.UpdateResume. progress is optional.
+func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest, change func(context.Context) error,
+	progress func(api.ServiceUpdateRecord),
+) error {
+	timeout := cmp.Or(req.Timeout, api.DefaultUpdateTimeout)
+	changing, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the update took more than %v", timeout))
+	defer cancel()
+	ctx, cancel = context.WithTimeoutCause(ctx, timeout+2*api.UpdateGrace, errors.New("the agent does not answer"))
+	defer cancel()
+	records, err := subscribe(ctx, c, api.CommandServiceUpdate, req, eventQueue, func(body []byte) (r api.ServiceUpdateRecord, ok, last bool) {
+		err := frame.Decode(body, &r)
+		return r, err == nil, r.Step == api.UpdateDone || r.Step == api.UpdateFailed
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = records.Close() }()
+	for {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case r, open := <-records.C():
+			switch {
+			case !open:
+				return cmp.Or(records.Err(), ErrClosed)
+			case r.Step == api.UpdateDone:
+				return nil
+			case r.Step == api.UpdateFailed:
+				return &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
+			case progress != nil:
+				progress(r)
+			}
+			if r.Step != api.UpdateReady {
+				continue
+			}
+			if err := change(changing); err != nil {
+				return err
+			}
+			if _, err := call[api.Done](ctx, c, api.CommandServiceUpdateFinish, api.ServiceUpdateFinishRequest{ID: r.ID}); err != nil {
+				return fmt.Errorf("the change was made, but not verified: %w", err)
+			}
+		}
+	}
+}
+
+// ServeBalancer announces a load balancer, and answers the questions of updates until ctx or the
+// connection ends. answer returns the fields Done and Text of api.BalancerAnswer, and must not wait.
+func (c *Client) ServeBalancer(ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) (done bool, text string)) error {
+	questions, err := subscribe(ctx, c, api.CommandBalancer, req, eventQueue, func(body []byte) (q api.BalancerQuestion, ok, last bool) {
+		err := frame.Decode(body, &q)
+		return q, err == nil, false
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = questions.Close() }()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case q, open := <-questions.C():
+			if !open {
+				return cmp.Or(questions.Err(), ErrClosed)
+			}
+			a := api.BalancerAnswer{Name: req.Name, ID: q.ID}
+			a.Done, a.Text = answer(q)
+			if _, err := call[api.Done](ctx, c, api.CommandBalancerAnswer, a); err != nil {
+				return err
+			}
+		}
+	}
+}

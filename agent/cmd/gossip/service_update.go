@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os/exec"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// drainFlags defines the options of 'service update' and 'service drain -wait'. note begins their help.
+func drainFlags(fs *flag.FlagSet, req *api.ServiceUpdateRequest, note string) {
+	fs.IntVar(&req.MinHealthy, "min-healthy", 1, "`N`: "+note+"number of other instances that must serve (default 1)")
+	fs.DurationVar(&req.Wait, "min-healthy-timeout", time.Minute, "`TIME`: "+note+"maximum wait for these instances; 0 refuses at once (default 1m)")
+	fs.DurationVar(&req.Drain, "drain", time.Second, "`TIME`: "+note+"minimum time of the drain, for clients of DNS and HTTP (default 1s)")
+	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultStepTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 1m)")
+	fs.DurationVar(&req.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: "+note+"maximum time of all steps together (default 10m)")
+	fs.BoolVar(&req.Force, "force", false, note+"continue if load balancers do not confirm, or the agent appears isolated")
+}
+
+func checkDrainFlags(req api.ServiceUpdateRequest) error {
+	switch {
+	case req.MinHealthy < 0 || req.Wait < 0 || req.Drain < 0:
+		return usagef("-min-healthy, -min-healthy-timeout and -drain must not be negative")
+	case req.Timeout <= 0 || req.BalancerTimeout <= 0:
+		return usagef("-timeout and -balancer-timeout must be more than 0")
+	case req.Drain >= req.Timeout && !req.NoDrain:
+		return usagef("-drain (%v) must be less than -timeout (%v)", req.Drain, req.Timeout)
+	}
+	return nil
+}
+
+// checkWaitFlags rejects options of 'service drain' that have no effect without -wait.
+func checkWaitFlags(fs *flag.FlagSet, wait bool, req api.ServiceUpdateRequest) (err error) {
+	if wait {
+		return checkDrainFlags(req)
+	}
+	waiting := flag.NewFlagSet("", flag.ContinueOnError)
+	drainFlags(waiting, &req, "")
+	fs.Visit(func(f *flag.Flag) {
+		if waiting.Lookup(f.Name) != nil {
+			err = usagef("-%s requires -wait", f.Name)
+		}
+	})
+	return err
+}
+
+// order starts or ends a drain or maintenance.
+func (c *cli) order(ctx context.Context, cl *client.Client, order api.ServiceMaintenanceRequest, wait bool, req api.ServiceUpdateRequest) error {
+	if !wait {
+		return cl.ServiceMaintenance(ctx, order)
+	}
+	if req.Service, req.Action = order.ID, api.UpdateResume; order.On {
+		req.Action = api.UpdateDrain
+	}
+	_, err := c.updateService(ctx, cl, req, nil)
+	return err
+}
+
+// updateResult is the JSON of 'service update'.
+type updateResult struct {
+	Service  string       `json:"service"`
+	Took     api.Duration `json:"seconds"`
+	Warnings []string     `json:"warnings"`
+}
+
+// updateService carries out a request, and prints its progress to standard error.
+func (c *cli) updateService(ctx context.Context, cl *client.Client, req api.ServiceUpdateRequest, change func(context.Context) error) (updateResult, error) {
+	result, start := updateResult{Service: req.Service, Warnings: []string{}}, time.Now()
+	err := cl.ServiceUpdate(ctx, req, change, func(r api.ServiceUpdateRecord) {
+		if r.Step == api.UpdateWarning {
+			result.Warnings = append(result.Warnings, r.Text)
+			fmt.Fprintf(c.stderr, "warning: %s\n", clean(r.Text))
+		} else if r.Text != "" {
+			fmt.Fprintf(c.stderr, "%s\n", clean(r.Text))
+		}
+	})
+	result.Took = api.Duration(time.Since(start).Round(time.Millisecond))
+	return result, err
+}
+
+func serviceUpdateCommand() *command {
+	return &command{
+		name:     "service update",
+		args:     "[options] name -- command [args]",
+		synopsis: "Restart or change a service without failed requests",
+		help: `Drain the instances of a service on this agent, and wait until they get no traffic. Then run the
+command, wait for passing checks, end the drain, and wait until the load balancers use the instances.
+
+    gossip service update web -- systemctl restart web
+
+Exit code 0 means that the instances serve. If the command fails or is interrupted, the drain ends,
+and the instances get traffic as soon as their checks pass again.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			var req api.ServiceUpdateRequest
+			drainFlags(fs, &req, "")
+			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout, "`TIME`: maximum wait for passing checks after the command (default 1m)")
+			fs.BoolVar(&req.NoDrain, "no-drain", false, "leave the instances in traffic, as for a graceful reload")
+			return func(ctx context.Context, args []string) error {
+				if len(args) < 2 || args[0] == "" {
+					return usagef("give the name or ID of a service, then -- and a command")
+				}
+				if err := checkDrainFlags(req); err != nil {
+					return err
+				}
+				if req.CheckTimeout <= 0 {
+					return usagef("-check-timeout must be more than 0")
+				}
+				req.Service = args[0]
+				const fault = "Error updating service"
+				if _, err := exec.LookPath(args[1]); err != nil {
+					return failed(fault, fmt.Errorf("%w; nothing was changed", err))
+				}
+				return r.run(ctx, fault, func(cl *client.Client) (any, string, error) {
+					result, err := c.updateService(ctx, cl, req, func(ctx context.Context) error { return c.runChange(ctx, args[1:], *r.format) })
+					return result, fmt.Sprintf("%s is updated and serves (%v)\n", clean(req.Service), time.Duration(result.Took)), err
+				})
+			}
+		},
+	}
+}
+
+// runChange runs the command of an update. When ctx ends, it stops the command before the agent
+// ends the drain.
+func (c *cli) runChange(ctx context.Context, argv []string, f format) error {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the user's command
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.stdin, c.stdout, c.stderr, api.UpdateGrace/2
+	if f == formatJSON {
+		cmd.Stdout = c.stderr
+	}
+	fmt.Fprintf(c.stderr, "running %s\n", clean(argv[0]))
+	switch err := runAttached(ctx, cmd); {
+	case ctx.Err() != nil:
+		return fmt.Errorf("%s was stopped: %w", argv[0], context.Cause(ctx))
+	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // programs in the background may keep its output open
+		return fmt.Errorf("%s failed: %w", argv[0], err)
+	}
+	return nil
+}

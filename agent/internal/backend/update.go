@@ -1,0 +1,139 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/update"
+)
+
+// ServiceUpdate returns a function that carries out an update and sends its records. If the context
+// of that function ends, the update and its drain end.
+func (s Session) ServiceUpdate(req api.ServiceUpdateRequest) (func(context.Context, func(api.ServiceUpdateRecord)), error) {
+	if err := access.Allow(s.caller, access.Change, access.Services, req.Service); err != nil {
+		return nil, err
+	}
+	if req.Timeout < 0 || req.CheckTimeout < 0 {
+		return nil, errors.New("the timeouts of an update must not be negative")
+	}
+	return func(ctx context.Context, send func(api.ServiceUpdateRecord)) {
+		if err := s.b.update(ctx, req, send); err != nil {
+			s.b.log.Warn("an update of a service has failed", "service", req.Service, "err", err)
+			send(api.ServiceUpdateRecord{Step: api.UpdateFailed, Text: err.Error()})
+		} else {
+			send(api.ServiceUpdateRecord{Step: api.UpdateDone})
+		}
+	}, nil
+}
+
+func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send func(api.ServiceUpdateRecord)) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	timeout := cmp.Or(req.Timeout, api.DefaultUpdateTimeout)
+	late := fmt.Errorf("the update took more than %v", timeout)
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, late)
+	defer cancel()
+	r := update.Request{
+		Service: req.Service, MinHealthy: req.MinHealthy, Wait: req.Wait, Drain: req.Drain, NoDrain: req.NoDrain,
+		BalancerTimeout: req.BalancerTimeout, Force: req.Force,
+		Progress: func(text string, warning bool) {
+			if warning {
+				send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text})
+			} else {
+				send(api.ServiceUpdateRecord{Step: api.UpdateProgress, Text: text})
+			}
+		},
+	}
+	switch req.Action {
+	case api.UpdateDrain:
+		return b.cfg.Updates.Drain(limited, r)
+	case api.UpdateResume:
+		return b.cfg.Updates.Resume(limited, r)
+	case api.UpdateChange:
+	default:
+		return fmt.Errorf("unknown action %q", req.Action)
+	}
+	u, err := b.cfg.Updates.Begin(limited, r)
+	if err != nil {
+		return fmt.Errorf("%w; nothing was changed", err)
+	}
+	defer u.Close()
+	if health, _ := b.cfg.Updates.Health(req.Service); health.Checks == 0 {
+		r.Progress(req.Service+" has no check, so it gets traffic as soon as the change has ended", true)
+	}
+	id, changed := rand.Uint64(), make(chan struct{})
+	b.changing.Store(id, changed)
+	defer b.changing.Delete(id)
+	send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
+	deadline, _ := limited.Deadline()
+	select {
+	case <-changed:
+	case <-ctx.Done():
+		return errors.New("the client has ended the update")
+	case <-time.After(time.Until(deadline.Add(api.UpdateGrace))):
+		return late
+	}
+	r.Progress("waiting for the checks", false)
+	checking, cancel := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
+	defer cancel()
+	if err := u.Verify(checking); err != nil {
+		return err
+	}
+	if err := u.Finish(limited); err != nil {
+		return err
+	}
+	return u.Serving()
+}
+
+// ServiceUpdateFinish lets an update continue after its change.
+func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFinishRequest) (api.Done, error) {
+	if err := access.Allow(s.caller, access.Change, access.Services, ""); err != nil {
+		return api.Done{}, err
+	}
+	changed, ok := s.b.changing.LoadAndDelete(req.ID)
+	if !ok {
+		return api.Done{}, errors.New("the update has already ended")
+	}
+	close(changed.(chan struct{}))
+	return api.Done{}, nil
+}
+
+// Balancer announces a load balancer, and returns a function that sends its questions until its
+// context ends. The caller must call that function.
+//
+// Load balancers usually have the level read. If that were not enough, updates would not wait for them.
+func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error) {
+	if err := access.Allow(s.caller, access.See, access.Services, ""); err != nil {
+		return nil, err
+	}
+	questions, detach, err := s.b.cfg.Balancers.Attach(req)
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, send func(api.BalancerQuestion)) {
+		defer detach()
+		for {
+			select {
+			case q := <-questions:
+				send(q)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}, nil
+}
+
+// BalancerAnswer records the answer of a load balancer.
+func (s Session) BalancerAnswer(_ context.Context, a api.BalancerAnswer) (api.Done, error) {
+	if err := access.Allow(s.caller, access.See, access.Services, ""); err != nil {
+		return api.Done{}, err
+	}
+	return api.Done{}, s.b.cfg.Balancers.Record(a)
+}

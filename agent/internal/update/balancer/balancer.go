@@ -1,0 +1,283 @@
+// Package balancer asks the load balancers of the cluster whether they have followed a change of
+// instances.
+//
+// gossip-lbsync announces its services to its agent, which writes them to the entry
+// _balancer/NODE/NAME. The entry outlives the process, because its load balancer still directs
+// traffic. An updating agent finds the members in these entries, and repeats its question until all
+// have confirmed. The agent of a load balancer passes each question on, and replies with the latest
+// answer. So no request waits, and nothing runs between updates.
+package balancer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	prefix = "_balancer/"
+
+	// A load balancer whose process is gone stops updates for blockTime. Then it causes warnings
+	// until forgetTime.
+	blockTime  = 10 * time.Minute
+	forgetTime = 24 * time.Hour
+
+	maxBalancers = 32       // of one agent
+	maxEntry     = 64 << 10 // bytes
+	maxAnswers   = 4096     // in memory, for each load balancer
+	maxText      = 400      // bytes
+)
+
+// Store has the entries; see package entries.
+type Store interface {
+	kv.Reader
+	Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func())
+	WriteReserved(...kv.Write) error
+	Bury(prefix string)
+	Receive(message []byte)
+}
+
+// Config sets up Balancers.
+type Config struct {
+	Self  string
+	Store Store
+	View  *view.Store
+	// Instance returns the entry of an instance that is in the view, or nil.
+	Instance func(node, id string) *kv.Entry
+	// Call is peer.Peer.Call. Balancers.Answer must handle peer.KindBalancer.
+	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
+}
+
+// Balancers has the load balancers of this agent, and asks those of all. Safe for concurrent use.
+type Balancers struct {
+	cfg     Config
+	started time.Time
+
+	mu    sync.Mutex
+	local map[string]*local // by key
+}
+
+// local is a load balancer that has announced itself since the start of this agent.
+type local struct {
+	value     []byte                    // of its entry
+	questions chan api.BalancerQuestion // nil while its process is gone
+	gone      time.Time
+	answers   map[uint64]api.BalancerAnswer
+}
+
+// announcement is the value of an entry.
+type announcement struct {
+	Services []string `json:"services"`
+}
+
+// New returns Balancers. They restore the entries of this agent that another agent has buried.
+func New(cfg Config) *Balancers {
+	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}}
+	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for key, l := range b.local {
+			_ = b.write(key, l.value) // the entry has fitted before
+		}
+	})
+	return b
+}
+
+func key(node, name string) string { return prefix + url.PathEscape(node) + "/" + name }
+
+func splitKey(key string) (node, name string) {
+	node, name, _ = strings.Cut(strings.TrimPrefix(key, prefix), "/")
+	node, _ = url.PathUnescape(node)
+	return node, name
+}
+
+func (b *Balancers) write(key string, value []byte) error {
+	if e := b.cfg.Store.Get(key); e != nil && slices.Equal(e.Value, value) {
+		return nil
+	}
+	return b.cfg.Store.WriteReserved(kv.Write{Key: key, Value: value})
+}
+
+// keys returns the entries below a prefix that use a service, or with an empty service all.
+func (b *Balancers) keys(prefix, service string) (keys []string) {
+	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
+		var a announcement
+		if !e.Deleted && (service == "" || json.Unmarshal(e.Value, &a) == nil && slices.Contains(a.Services, service)) {
+			keys = append(keys, e.Key)
+		}
+		return true
+	})
+	return keys
+}
+
+// Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
+func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
+	value, _ := json.Marshal(announcement{slices.Compact(slices.Sorted(slices.Values(req.Services)))})
+	if req.Name == "" || len(value) > maxEntry {
+		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services are limited to %d KiB", maxEntry>>10)
+	}
+	b.buryOrphans()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	own := key(b.cfg.Self, req.Name)
+	if l := b.local[own]; l != nil && l.questions != nil {
+		return nil, nil, fmt.Errorf("a load balancer with the name %q is already connected to this agent", req.Name)
+	}
+	if known := b.remembered(""); len(known) >= maxBalancers && !slices.Contains(known, own) {
+		return nil, nil, fmt.Errorf("an agent has at most %d load balancers", maxBalancers)
+	}
+	if err := b.write(own, value); err != nil {
+		return nil, nil, err
+	}
+	l := &local{value: value, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
+	b.local[own] = l
+	return l.questions, func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		l.questions, l.answers, l.gone = nil, nil, time.Now()
+	}, nil
+}
+
+// absence returns how long the process of a load balancer is gone. The caller holds mu.
+func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
+	switch l := b.local[key]; {
+	case l == nil:
+		return time.Since(b.started), true
+	case l.questions == nil:
+		return time.Since(l.gone), true
+	}
+	return 0, false
+}
+
+// remembered is keys for this agent. It deletes the entries that are older than forgetTime. The
+// caller holds mu.
+func (b *Balancers) remembered(service string) []string {
+	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), service), func(key string) bool {
+		if d, _ := b.absence(key); d < forgetTime {
+			return false
+		}
+		delete(b.local, key)
+		return b.cfg.Store.WriteReserved(kv.Write{Key: key, Delete: true}) == nil
+	})
+}
+
+// buryOrphans deletes the entries of forgotten members. New load balancers usually replace them.
+func (b *Balancers) buryOrphans() {
+	snap := b.cfg.View.Load()
+	if snap.Confidence.Distrust() != "" {
+		return
+	}
+	for _, entry := range b.keys(prefix, "") {
+		node, _ := splitKey(entry)
+		_, listed := snap.Member(node)
+		if e := b.cfg.Store.Get(entry); !listed && e != nil && time.Since(e.Version.Time()) > forgetTime {
+			b.cfg.Store.Bury(key(node, ""))
+		}
+	}
+}
+
+// Record stores the answer of a load balancer.
+func (b *Balancers) Record(a api.BalancerAnswer) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l := b.local[key(b.cfg.Self, a.Name)]
+	if l == nil || l.questions == nil {
+		return fmt.Errorf("no load balancer with the name %q is connected", a.Name)
+	}
+	if len(l.answers) >= maxAnswers {
+		clear(l.answers) // open questions are repeated
+	}
+	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text)}
+	return nil
+}
+
+func printable(text string) string { return definition.Printable(check.Shorten(text, maxText)) }
+
+// question and answer are the messages between agents.
+type question struct {
+	ID       uint64                `json:"id"`
+	Service  string                `json:"service"`
+	Versions map[string]kv.Version `json:"versions"` // of the entries of the instances, by ID
+	Serving  bool                  `json:"serving,omitempty"`
+	// Entries are sent to an agent that has missed their push.
+	Entries [][]byte `json:"entries,omitempty"`
+}
+
+type answer struct {
+	Confirmed int    `json:"confirmed,omitempty"` // load balancers
+	Waiting   string `json:"waiting,omitempty"`   // for what; "" if all are done
+	Warning   string `json:"warning,omitempty"`
+	Behind    bool   `json:"behind,omitempty"` // the agent lacks a version
+	Gone      bool   `json:"gone,omitempty"`   // it only waits for processes that are gone
+}
+
+// Answer is the handler of peer.KindBalancer.
+func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
+	var q question
+	if json.Unmarshal(body, &q) != nil || q.Service == "" {
+		return nil, errors.New("invalid question")
+	}
+	for _, message := range q.Entries {
+		b.cfg.Store.Receive(message)
+	}
+	ask := api.BalancerQuestion{ID: q.ID, Node: from, Service: q.Service, Serving: q.Serving}
+	for id, version := range q.Versions {
+		// An older version may be the drain of the update before.
+		if e := b.cfg.Instance(from, id); e == nil || e.Version < version {
+			return json.Marshal(answer{Waiting: "its agent has not received the change", Behind: true})
+		}
+		ask.Instances = append(ask.Instances, id)
+	}
+	return json.Marshal(b.askLocal(ask))
+}
+
+// askLocal passes a question to the load balancers of this agent, and combines their latest answers.
+func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	blocked := ""
+	for _, key := range b.remembered(q.Service) {
+		if d, gone := b.absence(key); gone {
+			_, name := splitKey(key)
+			text := fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
+			if d < blockTime {
+				blocked = text
+			} else {
+				a.Warning = text
+			}
+			continue
+		}
+		l := b.local[key]
+		latest := l.answers[q.ID]
+		if latest.Done {
+			if a.Confirmed++; latest.Text != "" {
+				a.Warning = latest.Text
+			}
+			continue
+		}
+		if a.Waiting = latest.Text; a.Waiting == "" {
+			a.Waiting = "gossip-lbsync has not answered"
+		}
+		select {
+		case l.questions <- q:
+		default:
+		}
+	}
+	if a.Waiting == "" && blocked != "" {
+		a.Waiting, a.Gone = blocked, true
+	}
+	return a
+}

@@ -1,0 +1,148 @@
+package balancer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// The pause between two questions is a fortieth of the time so far, within these limits.
+	minPause, maxPause = 8 * time.Millisecond, 250 * time.Millisecond
+	// reportAfter is when a wait is long enough to be reported.
+	reportAfter = 2 * time.Second
+	// entryRoom is the maximum size of an entry in a question. Larger ones are fetched.
+	entryRoom = 600
+	maxNamed  = 3 // members in an error
+)
+
+// Change is a change of instances of this agent that is already published.
+type Change struct {
+	Service   string   // name
+	Instances []string // IDs
+	Serving   bool     // the instances must be in use; otherwise they must get no traffic
+	// SkipGone turns load balancers whose process is gone into warnings.
+	SkipGone bool
+	// Waiting is called once for each member that takes long. Calls do not overlap.
+	Waiting func(text string)
+}
+
+// Result is the result of Confirm.
+type Result struct {
+	Confirmed int // load balancers
+	Warnings  []string
+}
+
+// Confirm waits until the load balancers that use the service have followed a change. If ctx ends
+// before, the error names those that have not. Load balancers on failed members are warnings.
+func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
+	members := map[string]bool{}
+	for _, key := range b.keys(prefix, c.Service) {
+		node, _ := splitKey(key)
+		members[node] = true
+	}
+	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Versions: map[string]kv.Version{}}
+	var entries [][]byte
+	for _, id := range c.Instances {
+		e := b.cfg.Instance(b.cfg.Self, id)
+		if e == nil {
+			return Result{}, fmt.Errorf("the instance %s is not published", id)
+		}
+		q.Versions[id], entries = e.Version, append(entries, e.AppendMessage(nil, b.cfg.Self, entryRoom))
+	}
+	names := slices.Sorted(maps.Keys(members))
+	answers := make([]answer, len(names))
+	var reporting sync.Mutex
+	var asking sync.WaitGroup
+	for i, name := range names {
+		asking.Go(func() {
+			answers[i] = b.await(ctx, name, q, entries, c.SkipGone, func(text string) {
+				reporting.Lock()
+				defer reporting.Unlock()
+				c.Waiting(name + ": " + text)
+			})
+		})
+	}
+	asking.Wait()
+	return combine(names, answers)
+}
+
+func combine(members []string, answers []answer) (r Result, err error) {
+	var missing []string
+	for i, a := range answers {
+		if r.Confirmed += a.Confirmed; a.Warning != "" {
+			r.Warnings = append(r.Warnings, "load balancer on "+members[i]+": "+printable(a.Warning))
+		}
+		if a.Waiting != "" {
+			missing = append(missing, members[i]+": "+printable(a.Waiting))
+		}
+	}
+	if more := len(missing) - maxNamed; more > 0 {
+		missing = append(missing[:maxNamed], fmt.Sprintf("%d more", more))
+	}
+	if len(missing) > 0 {
+		err = errors.New(strings.Join(missing, "; "))
+	}
+	return r, err
+}
+
+// await asks a member until it is done or ctx ends, and returns its last answer.
+func (b *Balancers) await(ctx context.Context, member string, q question, entries [][]byte, skipGone bool, report func(string)) (last answer) {
+	reported := false
+	for start := time.Now(); ; {
+		a := b.ask(ctx, member, q)
+		switch {
+		case a.Gone && skipGone:
+			return answer{Confirmed: a.Confirmed, Warning: a.Waiting}
+		case a.Waiting == "":
+			return a
+		case ctx.Err() == nil || last.Waiting == "":
+			last = a
+		}
+		if q.Entries = nil; a.Behind {
+			q.Entries = entries
+		}
+		if !reported && time.Since(start) >= reportAfter {
+			reported = true
+			report(printable(last.Waiting))
+		}
+		select {
+		case <-time.After(min(max(time.Since(start)/40, minPause), maxPause)):
+		case <-ctx.Done():
+			return last
+		}
+	}
+}
+
+func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer) {
+	snap := b.cfg.View.Load()
+	switch m, listed := snap.Member(member); {
+	case !listed || m.Status == view.StatusLeft:
+		return answer{}
+	case m.Status == view.StatusFailed && snap.Confidence.Distrust() == "":
+		return answer{Warning: "not confirmed, because the member has failed"}
+	}
+	body, _ := json.Marshal(q)
+	reply, err := b.cfg.Call(ctx, member, peer.KindBalancer, body, peer.Options{Wait: 100 * time.Millisecond})
+	if errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) {
+		return answer{Warning: "not confirmed, because the member runs Serf or an earlier release"}
+	}
+	if err == nil {
+		err = json.Unmarshal(reply.Body, &a)
+	}
+	if err != nil {
+		return answer{Waiting: "cannot ask its agent: " + err.Error()}
+	}
+	return a
+}

@@ -1,0 +1,260 @@
+package reconcile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/desired"
+	"github.com/gossip/gossip/lbsync/internal/instance"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+// This file tells updates of services whether the load balancers have followed their drain, or its end.
+
+const (
+	// An update repeats its question several times a second. After questionLife it has ended.
+	questionLife = 2 * time.Second
+	// urgentRead is the interval between two reads of a load balancer while an update waits.
+	urgentRead = 15 * time.Millisecond
+)
+
+// question is an open question of an update.
+type question struct {
+	first, last time.Time
+	gens        map[string]uint64 // by service: the first generation with the change
+}
+
+// verdict is the answer for a service or a target.
+type verdict struct {
+	waits   string // for what; empty if it is done
+	warning string
+}
+
+func (v *verdict) add(other verdict) {
+	v.waits, v.warning = cmp.Or(v.waits, other.waits), cmp.Or(v.warning, other.warning)
+}
+
+func published(s config.Service) string { return cmp.Or(s.Spec.Published, s.Name) }
+
+// announcement returns the services of the targets. The state directory identifies the process.
+func (l *Loop) announcement() api.BalancerRequest {
+	req := api.BalancerRequest{Name: l.cfg.StateDir}
+	for _, s := range l.cfg.Services {
+		if len(l.workersOf(s.Name)) > 0 {
+			req.Services = append(req.Services, published(s))
+		}
+	}
+	return req
+}
+
+func (l *Loop) workersOf(service string) []*worker {
+	return slices.DeleteFunc(slices.Clone(l.workers), func(w *worker) bool { return !slices.Contains(w.Config().Services, service) })
+}
+
+// Confirm answers the question of an update; see api.BalancerAnswer.
+func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
+	now := time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
+	open := l.questions[q.ID]
+	if open == nil {
+		open = &question{first: now, gens: map[string]uint64{}}
+		l.questions[q.ID] = open
+	}
+	open.last = now
+	var all verdict
+	for _, s := range l.cfg.Services {
+		if published(s) != q.Service || len(l.workersOf(s.Name)) == 0 {
+			continue
+		}
+		if l.shared.hurry(s.Name, now.Add(questionLife)) {
+			l.Resync()
+		}
+		all.add(l.confirmService(s, q, open))
+	}
+	return all.waits == "", cmp.Or(all.waits, all.warning)
+}
+
+// confirmService is Confirm for one service. The caller holds mu.
+func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *question) (v verdict) {
+	at := slices.IndexFunc(l.view.Members, func(m api.Member) bool { return m.Name == q.Node })
+	if !l.view.Connected || at < 0 || !shows(l.view.Members[at], q) {
+		return verdict{waits: "gossip-lbsync has not received the change"}
+	}
+	st := l.decider.Status(s.Name)
+	if !st.Known {
+		return verdict{waits: "service " + s.Name + " waits: " + st.Waiting}
+	}
+	var servers []pool.Server
+	for _, name := range desired.ServerNames(s.Spec, l.view.Members[at], q.Instances) {
+		srv, listed := st.Service.Server(name)
+		if srv.Name = name; (listed && !srv.Draining()) == q.Serving {
+			servers = append(servers, srv)
+		} else {
+			v.add(l.undecided(s.Name, name))
+		}
+	}
+	if v.waits != "" || len(servers) == 0 {
+		delete(open.gens, s.Name)
+		return v
+	}
+	open.gens[s.Name] = cmp.Or(open.gens[s.Name], st.Gen)
+	for _, w := range l.workersOf(s.Name) {
+		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
+		if one, final := target.applied(s.Name, open.gens[s.Name]); final {
+			v.add(one)
+		} else if q.Serving {
+			v.add(target.uses(s.Name, servers))
+		} else {
+			v.add(target.idle(s.Name, servers, time.Since(open.first) >= s.Drain.Timeout))
+		}
+	}
+	return v
+}
+
+// shows reports whether the instances of a member have the drain that a question is about.
+func shows(m api.Member, q api.BalancerQuestion) bool {
+	for _, id := range q.Instances {
+		if !slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return i.ID == id && i.Drain != q.Serving }) {
+			return false
+		}
+	}
+	return true
+}
+
+// undecided explains why a server does not have the state that its instance asks for. The caller
+// holds mu.
+func (l *Loop) undecided(service, server string) verdict {
+	st := l.decider.Status(service)
+	for _, h := range st.Held {
+		if h.Name == server {
+			return verdict{waits: fmt.Sprintf("the removal of %s is held: %s", server, h.Reason)}
+		}
+	}
+	for _, r := range st.Refused {
+		if r.Member == server && !st.Pending {
+			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
+		}
+	}
+	for _, i := range l.decider.Kept(service).Instances {
+		switch {
+		case i.Server.Name != server || i.Traffic() || i.Ask == instance.Wants:
+		case i.Ask == instance.Flaps: // it can serve, and is used if others fail
+			return verdict{warning: server + " gets no traffic, because it is flapping"}
+		default:
+			return verdict{waits: server + " " + string(i.Ask)}
+		}
+	}
+	return verdict{waits: "the change of " + server + " is not applied yet"}
+}
+
+// targetState is what is known about a load balancer. Its methods are pure.
+type targetState struct {
+	status TargetStatus
+	observed
+}
+
+// applied returns final unless the load balancer runs with a generation of a service, or a later one.
+func (t targetState) applied(service string, gen uint64) (v verdict, final bool) {
+	switch s := t.status; {
+	case s.State == Down:
+		return verdict{warning: s.Target + " does not run"}, true
+	case t.gens[service] >= gen && !t.stale:
+		return verdict{}, false
+	case s.Error != "" || s.Waits != "":
+		return verdict{waits: fmt.Sprintf("%s: %s: %s", s.Target, s.State, cmp.Or(s.Error, s.Waits))}, true
+	default:
+		return verdict{waits: s.Target + " has not applied the change"}, true
+	}
+}
+
+// actualOf returns the servers of the load balancer for those of a service.
+func (t targetState) actualOf(service string, servers []pool.Server) []adapter.ActualServer {
+	return slices.DeleteFunc(slices.Clone(t.actual.Servers), func(a adapter.ActualServer) bool {
+		return a.Service != service || !slices.ContainsFunc(servers, func(s pool.Server) bool { return s.Name == a.Name })
+	})
+}
+
+// idle waits until drained servers have no requests. With overdue, remaining ones are a warning.
+func (t targetState) idle(service string, servers []pool.Server, overdue bool) verdict {
+	busy := ""
+	if n := t.actual.OldWorkers; n > 0 {
+		busy = fmt.Sprintf("%s: %d old workers have connections", t.status.Target, n)
+	}
+	for _, a := range t.actualOf(service, servers) {
+		switch where := t.status.Target + ": " + a.Pool + "/" + a.Name; {
+		case !a.Draining && !a.Out:
+			return verdict{waits: where + " gets new requests"}
+		case a.InFlight > 0:
+			busy = fmt.Sprintf("%s has %d sessions", where, a.InFlight)
+		case a.Sessions < 0 && !a.Out:
+			busy = where + " gets the clients with a cookie or an entry in a stick table"
+		}
+	}
+	if overdue && busy != "" {
+		return verdict{warning: busy + " after drain.timeout"}
+	}
+	return verdict{waits: busy}
+}
+
+// uses waits until servers are enabled and pass the checks of the load balancer.
+func (t targetState) uses(service string, servers []pool.Server) verdict {
+	used := slices.DeleteFunc(slices.Clone(servers), func(s pool.Server) bool { return s.Level > 1 })
+	for _, a := range t.actualOf(service, used) {
+		switch where := t.status.Target + ": " + a.Pool + "/" + a.Name; {
+		case a.Draining || a.Out:
+			return verdict{waits: where + " is disabled"}
+		case a.Health == adapter.Down:
+			return verdict{waits: where + " is not up yet: " + cmp.Or(a.Found, "no check has run")}
+		}
+	}
+	return verdict{}
+}
+
+// hurry marks a service as urgent until a time. It reports whether that is new.
+func (b *sharedState) hurry(service string, until time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	was := time.Now().Before(b.urgent[service])
+	b.urgent[service] = until
+	return !was
+}
+
+func (b *sharedState) urgentServices() map[string]bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	urgent := map[string]bool{}
+	for service, until := range b.urgent {
+		urgent[service] = time.Now().Before(until)
+	}
+	return urgent
+}
+
+func (b *sharedState) isUrgent(services []string) bool {
+	urgent := b.urgentServices()
+	return slices.ContainsFunc(services, func(name string) bool { return urgent[name] })
+}
+
+func (b *sharedState) observedOf(id string) observed {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.targets[id]
+}
+
+// updateActual is updateHealth that also stores the sessions.
+func (b *sharedState) updateActual(id string, actual adapter.Actual) {
+	b.updateHealth(id, actual)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	found := b.targets[id]
+	found.actual, found.stale = actual, false
+	b.targets[id] = found
+}

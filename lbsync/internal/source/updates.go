@@ -1,0 +1,59 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/lbsync/internal/config"
+)
+
+// The pause before the next attempt to announce the load balancer doubles within these limits.
+const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
+
+// ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
+// ends.
+func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) (bool, string), log *slog.Logger) {
+	pause, logged := minAnnounce, false
+	for len(req.Services) > 0 && ctx.Err() == nil {
+		start := time.Now()
+		c, err := client.Dial(ctx, clientConfig(cfg))
+		if err == nil {
+			if err = c.ServeBalancer(ctx, req, answer); errors.Is(err, client.ErrUnsupported) {
+				log.Info("the agent runs Serf or an earlier release, so updates of services do not wait for this load balancer")
+				_ = c.Close()
+				awaitRestart(ctx, cfg)
+			}
+			_ = c.Close()
+		}
+		if time.Since(start) > maxAnnounce {
+			pause, logged = minAnnounce, false
+		}
+		// After a reload, the agent may still have the connection of the old configuration for a moment.
+		if _, refused := errors.AsType[*client.RemoteError](err); refused && pause == maxAnnounce && !logged {
+			logged = true
+			log.Error("updates of services do not wait for this load balancer", "error", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+		pause = min(2*pause, maxAnnounce)
+	}
+}
+
+// awaitRestart returns when the agent has stopped. Its successor may know more commands.
+func awaitRestart(ctx context.Context, cfg config.Source) {
+	c, err := client.Dial(ctx, clientConfig(cfg))
+	if err != nil {
+		return
+	}
+	defer func() { _ = c.Close() }()
+	select {
+	case <-c.Done():
+	case <-ctx.Done():
+	}
+}
