@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/examples/internal/fleet"
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
@@ -17,6 +18,7 @@ import (
 var programs string
 
 func TestMain(m *testing.M) {
+	fleet.RunWebServer()
 	_ = os.Unsetenv("GOGC") // agents must collect garbage as in production
 	os.Exit(run(m))
 }

@@ -96,10 +96,11 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	var servers []pool.Server
 	for _, name := range desired.ServerNames(s.Spec, l.view.Members[at], q.Instances) {
 		srv, listed := st.Service.Server(name)
-		if srv.Name = name; (listed && !srv.Draining()) == q.Serving {
+		used := listed && (!srv.Draining() || s.Spec.Ring && !q.Serving) // a draining server stays on a ring
+		if srv.Name = name; used == q.Serving {
 			servers = append(servers, srv)
 		} else {
-			v.add(l.undecided(s.Name, name))
+			v.add(l.undecided(s, name))
 		}
 	}
 	if v.waits != "" || len(servers) == 0 {
@@ -132,8 +133,8 @@ func shows(m api.Member, q api.BalancerQuestion) bool {
 
 // undecided explains why a server does not have the state that its instance asks for. The caller
 // holds mu.
-func (l *Loop) undecided(service, server string) verdict {
-	st := l.decider.Status(service)
+func (l *Loop) undecided(s config.Service, server string) verdict {
+	st := l.decider.Status(s.Name)
 	for _, h := range st.Held {
 		if h.Name == server {
 			return verdict{waits: fmt.Sprintf("the removal of %s is held: %s", server, h.Reason)}
@@ -144,11 +145,13 @@ func (l *Loop) undecided(service, server string) verdict {
 			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
 		}
 	}
-	for _, i := range l.decider.Kept(service).Instances {
+	for _, i := range l.decider.Kept(s.Name).Instances {
 		switch {
 		case i.Server.Name != server || i.Traffic() || i.Ask == instance.Wants:
 		case i.Ask == instance.Flaps: // it can serve, and is used if others fail
 			return verdict{warning: server + " gets no traffic, because it is flapping"}
+		case i.State == pool.Draining && i.Ask == instance.Drains && s.Spec.Ring:
+			return verdict{waits: server + " stays on the ring of twemproxy until drain.timeout"}
 		default:
 			return verdict{waits: server + " " + string(i.Ask)}
 		}

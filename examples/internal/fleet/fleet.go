@@ -1,0 +1,131 @@
+// Package fleet runs hosts with a real web server behind real load balancers, for tests of deploys.
+// The web server needs a second to start, and a deploy kills it. The load balancers never repeat a
+// request, so each request that reaches a stopped server fails. A program that uses the package must
+// call RunWebServer.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+// FirstRelease is the release with which hosts start.
+const FirstRelease = "v1"
+
+// Config describes a fleet.
+type Config struct {
+	Hosts          int // named web-1, web-2 and so on
+	HAProxy, Nginx bool
+	// Args returns further flags for the agent of a host, such as handlers that run Host.Install.
+	// Optional.
+	Args func(*Host) []string
+}
+
+// Fleet is a cluster of an agent lb, its load balancers, and hosts with the service web.
+type Fleet struct {
+	LB        *harness.Agent
+	Hosts     []*Host
+	Balancers []*Balancer
+
+	stage *harness.Stage
+	cfg   Config
+}
+
+// Host is an agent with a web server.
+type Host struct {
+	*harness.Agent
+	Name string
+	Web  string // host:port
+	// Install is the path of a script that restarts the web server with the release in its argument.
+	Install string
+	// CLI is the beginning of a shell command that runs gossip for this agent.
+	CLI string
+}
+
+// Start starts a fleet, and waits until the load balancers use all hosts. Call Close, also after an
+// error.
+func Start(ctx context.Context, s *harness.Stage, cfg Config) (f *Fleet, err error) {
+	f = &Fleet{stage: s, cfg: cfg}
+	if f.LB, err = s.StartAgent(ctx, harness.AgentConfig{Name: "lb"}); err != nil {
+		return f, err
+	}
+	for range cfg.Hosts {
+		if _, err := f.AddHost(ctx); err != nil {
+			return f, err
+		}
+	}
+	if err := f.Serving(ctx, cfg.Hosts); err != nil {
+		return f, err
+	}
+	return f, f.startBalancers(ctx)
+}
+
+// AddHost starts another host with FirstRelease.
+func (f *Fleet) AddHost(ctx context.Context) (*Host, error) {
+	h := &Host{Name: fmt.Sprint("web-", len(f.Hosts)+1)}
+	h.Install = f.stage.Path(h.Name + "/install")
+	f.Hosts = append(f.Hosts, h)
+	web, err1 := loopback.FreeAddr(harness.Loopback(1))
+	rpc, err2 := loopback.FreeAddr(harness.Loopback(1))
+	self, err3 := os.Executable()
+	h.Web, h.CLI = web, f.stage.Program("gossip")+" -rpc-addr="+rpc
+	_, err4 := f.stage.Write(h.Name+"/address", web)
+	service, err5 := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(web), web))
+	_, err6 := f.stage.Write(h.Name+"/install", install)
+	err := errors.Join(err1, err2, err3, err4, err5, err6, os.Chmod(h.Install, 0o755), os.Symlink(self, h.path("server")))
+	if err != nil {
+		return nil, err
+	}
+	if r, err := f.stage.Run(ctx, nil, "/bin/sh", h.Install, FirstRelease); err != nil || r.Code != 0 {
+		return nil, errors.Join(err, fmt.Errorf("install on %s: %s", h.Name, r.Stderr))
+	}
+	args := []string{"-config-file=" + service, "-join=" + f.LB.Gossip, "-tag=role=web"}
+	if f.cfg.Args != nil {
+		args = append(args, f.cfg.Args(h)...)
+	}
+	h.Agent, err = f.stage.StartAgent(ctx, harness.AgentConfig{Name: h.Name, RPC: rpc, Args: args})
+	return h, err
+}
+
+const definition = `service {
+  name = "web"
+  port = %d
+  check {
+    http     = "http://%s/health"
+    interval = "1s"
+  }
+}
+`
+
+func (h *Host) path(name string) string { return filepath.Join(filepath.Dir(h.Install), name) }
+
+// Releases returns all releases that the host has started, oldest first.
+func (h *Host) Releases() []string {
+	text, _ := os.ReadFile(h.path("releases"))
+	return strings.Fields(string(text))
+}
+
+// Serving waits until n instances get traffic, in the view of the agent lb.
+func (f *Fleet) Serving(ctx context.Context, n int) error {
+	return harness.Eventually(ctx, func() error {
+		r, err := f.LB.Command(ctx, "why", "web")
+		if err == nil && !strings.Contains(r.Stdout, fmt.Sprintf("traffic goes to %d of", n)) {
+			err = fmt.Errorf("want %d instances with traffic: %s", n, r.Stdout)
+		}
+		return err
+	})
+}
+
+// Close makes the web servers exit within a second. The stage stops all other programs.
+func (f *Fleet) Close() {
+	for _, h := range f.Hosts {
+		_ = os.Remove(h.path("address"))
+	}
+}

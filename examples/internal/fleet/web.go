@@ -1,0 +1,72 @@
+package fleet
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+)
+
+// The name of a release decides how it behaves. All other releases work.
+const (
+	Answers500   = "broken"  // answers each request with status 500
+	DoesNotStart = "crashes" // exits instead of listening
+	InstallFails = "corrupt" // the script exits with 1, and the old release keeps running
+	BreaksLater  = "decays"  // answers with status 500 from BreakTime after its start
+)
+
+// BreakTime is how long the release BreaksLater works.
+const BreakTime = 10 * time.Second
+
+const (
+	startTime   = time.Second
+	requestTime = 20 * time.Millisecond // so that a restart always meets requests in flight
+	lifeTime    = 10 * time.Minute
+	webArgument = "fleet-web-server"
+)
+
+// install is the deploy script of a host: install RELEASE. It has no drain and no sleep.
+const install = `#!/bin/sh
+set -e
+cd "$(dirname "$0")"
+if [ "$1" = ` + InstallFails + ` ]; then echo "cannot unpack release $1" >&2; exit 1; fi
+if [ -f pid ]; then kill -9 "$(cat pid)" 2>/dev/null || true; fi
+echo "$1" >> releases
+./server ` + webArgument + ` "$(cat address)" "$1" </dev/null >/dev/null 2>&1 &
+echo $! > pid
+`
+
+// RunWebServer turns the process into the web server of a host if the script of the host has
+// started it. Otherwise it returns. Call it first in main or TestMain.
+func RunWebServer() {
+	if len(os.Args) != 4 || os.Args[1] != webArgument {
+		return
+	}
+	addr, release, start := os.Args[2], os.Args[3], time.Now()
+	go func() { // the server is in no process group of the stage
+		for _, err := os.Stat("address"); err == nil && time.Since(start) < lifeTime; _, err = os.Stat("address") {
+			time.Sleep(time.Second)
+		}
+		os.Exit(0)
+	}()
+	time.Sleep(startTime)
+	l, err := net.Listen("tcp", addr)
+	if err != nil || release == DoesNotStart {
+		os.Exit(1)
+	}
+	server := http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if !strings.HasSuffix(r.URL.Path, "/health") {
+			time.Sleep(requestTime)
+		}
+		if release == Answers500 || release == BreaksLater && time.Since(start) > BreakTime {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		fmt.Fprintln(w, release)
+	})}
+	_ = server.Serve(l)
+	os.Exit(1)
+}
