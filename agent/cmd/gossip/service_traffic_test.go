@@ -4,8 +4,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/situation"
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -30,6 +32,16 @@ func TestSituations(t *testing.T) {
 			if inTraffic.MatchString(got.status()) != active || strings.Contains(why[i], "gets traffic") != active {
 				t.Errorf("%s: got %q and %q, want %+v", s.Name, got.status(), why[i], want)
 			}
+		}
+	}
+}
+
+func TestServiceTextHasKeepCritical(t *testing.T) {
+	t.Parallel()
+	local := api.LocalService{KeepCriticalFor: api.Duration(5 * time.Minute)}
+	for kept, want := range map[bool]string{false: "keep_critical: 5m0s\n", true: "keep_critical: 5m0s; until "} {
+		if got := serviceText(memberService{Instance: service.Instance{KeepCritical: kept}}, local); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -1,0 +1,50 @@
+package registry
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+func TestFailuresDuringALeaseAreNotFlapping(t *testing.T) {
+	t.Parallel()
+	for _, leased := range []bool{true, false} {
+		r := newRig(t, "")
+		r.cfg.FlapHalfLife = time.Minute
+		if err := r.Register(web("w", "c"), false); err != nil {
+			t.Fatal(err)
+		}
+		for range 6 {
+			r.result("c", service.Passing)
+			if !leased {
+				r.result("c", service.Critical)
+				continue
+			}
+			l, _ := r.Lease([]string{"w"})
+			r.result("c", service.Critical)
+			l.Release()
+		}
+		if got := r.Services()[0].Instance.Flapping; got == leased {
+			t.Errorf("leased %v: flapping is %v", leased, got)
+		}
+	}
+}
+
+func TestRestartForgetsALeaseAndItsResults(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, filepath.Join(t.TempDir(), "services.json"))
+	if err := r.Register(web("w", "c"), false); err != nil {
+		t.Fatal(err)
+	}
+	r.result("c", service.Passing)
+	l, _ := r.Lease([]string{"w"})
+	l.Drain(true)
+	r.Stop()
+	got := newRig(t, r.path, r.Services()[0].Instance).published
+	if strings.Contains(got, "drain") || !strings.Contains(got, "critical") {
+		t.Errorf("published %q", got)
+	}
+}

@@ -1,0 +1,39 @@
+package reconcile
+
+import (
+	"testing"
+
+	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+func TestVerdictsOfATarget(t *testing.T) {
+	t.Parallel()
+	servers := []pool.Server{{Name: "a"}}
+	for name, c := range map[string]struct {
+		server              adapter.ActualServer
+		oldWorkers          int
+		idle, overdue, used bool // which questions are confirmed
+	}{
+		"in use":            {used: true},
+		"on probation":      {server: adapter.ActualServer{Health: adapter.Down}},
+		"drained":           {server: adapter.ActualServer{Draining: true}, idle: true, overdue: true},
+		"request in flight": {server: adapter.ActualServer{Draining: true, Sessions: 1, InFlight: 1}, overdue: true},
+		"cookies":           {server: adapter.ActualServer{Draining: true, Sessions: -1}, overdue: true},
+		"cookies, parked":   {server: adapter.ActualServer{Out: true, Sessions: -1}, idle: true, overdue: true},
+		"old worker":        {server: adapter.ActualServer{Draining: true}, oldWorkers: 1, overdue: true},
+	} {
+		c.server.Service, c.server.Name = "web", "a"
+		var target targetState
+		target.actual = adapter.Actual{OldWorkers: c.oldWorkers, Servers: []adapter.ActualServer{c.server, {Service: "web", Name: "b", InFlight: 9}}}
+		idle, overdue, used := target.idle("web", servers, false), target.idle("web", servers, true), target.uses("web", servers)
+		if (idle.waits == "") != c.idle || (overdue.waits == "") != c.overdue || (used.waits == "") != c.used ||
+			(overdue.warning != "") != (c.overdue && !c.idle) {
+			t.Errorf("%s: idle %+v, overdue %+v, used %+v", name, idle, overdue, used)
+		}
+	}
+	postponed := targetState{TargetStatus{State: Due, Waits: "reload.min_interval"}, observed{gens: map[string]uint64{"web": 4}}}
+	if v, final := postponed.applied("web", 5); !final || v.waits == "" {
+		t.Errorf("a postponed reload is confirmed: %+v", v)
+	}
+}
