@@ -23,6 +23,7 @@ func (a *Agent) openKV() error {
 		Run: func(command string, env []string, input []byte) (string, error) {
 			script := handler.Script{
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
+				Shell: a.host.Shell,
 			}
 			return script.Run(a.life)
 		},

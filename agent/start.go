@@ -98,6 +98,7 @@ func (a *Agent) startEvents() error {
 		Logger:  a.log,
 		Timeout: a.cfg.HandlerTimeout,
 		Watch:   a.receipts,
+		Shell:   a.host.Shell,
 
 		Concurrency: a.cfg.HandlerConcurrency, //nolint:staticcheck // still supported
 		Ran: func(command string, took time.Duration, _ error) {

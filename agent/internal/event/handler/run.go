@@ -9,6 +9,9 @@ import (
 	"github.com/gossip/gossip/agent/subprocess"
 )
 
+// Shell replaces the shell in simulations. nil is the real one.
+type Shell func(command string, env []string, input []byte) error
+
 // Script is a command that runs outside the queues of a Runner.
 type Script struct {
 	Command string
@@ -17,12 +20,13 @@ type Script struct {
 	Env     []string // further variables
 	Input   []byte
 	Timeout time.Duration // after which it is killed with its children; 0 means no limit
+	Shell   Shell
 }
 
 // Run runs the script in a shell. If it fails, said is the last line that it printed. Programs that it leaves in the background
 // keep running, and their output is discarded until ctx ends.
 func (s Script) Run(ctx context.Context) (said string, err error) {
-	p, err := run(s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
+	p, err := s.Shell.run(s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
 	if p == nil {
 		return "", err
 	}
@@ -37,8 +41,11 @@ func (s Script) Run(ctx context.Context) (said string, err error) {
 }
 
 // run runs a command in a shell, with variables besides those of the agent. The process is nil if it
-// could not be started.
-func run(command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
+// could not be started, or the shell is simulated.
+func (sh Shell) run(command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
+	if sh != nil {
+		return nil, sh(command, env, input)
+	}
 	ctx, cancel := context.Background(), context.CancelFunc(func() {})
 	if timeout > 0 {
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("exceeded handler_timeout of %v", timeout))

@@ -44,6 +44,7 @@ type Config struct {
 	Ran func(command string, took time.Duration, err error)
 	// Watch, if set, follows each event.
 	Watch Watch
+	Shell Shell
 }
 
 // Watch follows events through their handlers. Its methods are called from any goroutine. They must
@@ -345,7 +346,7 @@ func (r *Runner) execute(command string, e event.Event) {
 // said is the last line that it printed.
 func (r *Runner) invoke(command string, e event.Event) (said string, err error) {
 	start := time.Now()
-	p, err := run(command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
+	p, err := r.cfg.Shell.run(command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
 	if r.cfg.Ran != nil {
 		r.cfg.Ran(command, time.Since(start), err)
 	}

@@ -1,6 +1,6 @@
-// Package host describes what an agent takes from its machine: the network and the wall clock. A
-// simulation replaces them through the context of Agent.Start, so that it runs the real start
-// sequence in virtual time.
+// Package host describes what an agent takes from its machine: the network, the wall clock and the
+// shell. A simulation replaces them through the context of Agent.Start, so that it runs the real
+// start sequence in virtual time.
 package host
 
 import (
@@ -19,6 +19,10 @@ type Host struct {
 	Sockets Sockets
 	// ClockOffset is how far the wall clock is ahead.
 	ClockOffset time.Duration
+	// ClockJump returns how far the wall clock has jumped in addition.
+	ClockJump func() time.Duration
+	// Shell runs the scripts of handlers.
+	Shell func(command string, env []string, input []byte) error
 }
 
 // Sockets opens the addresses of RPC, HTTP and DNS.
@@ -28,7 +32,13 @@ type Sockets interface {
 }
 
 // Now returns the wall clock. Use it for times that other members compare with their own.
-func (h Host) Now() time.Time { return time.Now().Add(h.ClockOffset) }
+func (h Host) Now() time.Time {
+	now := time.Now().Add(h.ClockOffset)
+	if h.ClockJump != nil {
+		return now.Add(h.ClockJump())
+	}
+	return now
+}
 
 type key struct{}
 
