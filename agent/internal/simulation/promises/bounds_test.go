@@ -28,6 +28,7 @@ func (m *model) failureBound() time.Duration {
 
 // presence is what the model knows about the agent of a host.
 type presence struct {
+	cluster int // 0 or 1
 	running bool
 	starts  int
 	changed time.Time // the last start or stop
@@ -54,6 +55,9 @@ type model struct {
 	detected  time.Time       // until then, a new neighbor may pass on an unreachable member as alive
 	hold      span[time.Time] // in this time, the hosts of the fault must know that they are isolated
 	retention time.Duration   // reconnect_timeout
+	abandoned [2]int          // by cluster: members that moved away without a leave
+	writeLog
+	events []*event
 }
 
 func newModel() *model {
@@ -148,6 +152,10 @@ func (m *model) connected() bool { return len(m.fault.hosts) == 0 || m.fault.ver
 
 func (m *model) started(h *member, wiped, moved bool) {
 	h.restore(wiped)
+	m.reopen(h, wiped || h.starts == 0)
+	if wiped || h.starts == 0 {
+		m.firstJoin(h)
+	}
 	h.starts++
 	h.running, h.changed, h.settled = true, time.Now(), after(spreadBound)
 	if !m.connected() || !passed(m.calm) { // its first peer may have a wrong view
@@ -163,6 +171,7 @@ func (m *model) started(h *member, wiped, moved bool) {
 }
 
 func (m *model) stopped(h *member) {
+	m.excuseEvents(h)
 	h.returns++
 	h.running, h.changed, h.settled = false, time.Now(), after(m.failureBound())
 	m.hold.most = time.Time{}
@@ -183,13 +192,7 @@ func (m *model) disturbed(fault step) {
 		m.calm = latest(m.calm, after(rejoinBound))
 	}
 	m.fault, m.hold = fault, span[time.Time]{}
-	across := yes
-	switch fault.verb {
-	case "cut", "reject":
-		across = no
-	case "oneway":
-		across = maybe
-	}
+	m.relink()
 	majority := 0
 	for _, o := range m.members {
 		if o.running && m.affected(o) {
@@ -197,8 +200,25 @@ func (m *model) disturbed(fault step) {
 		} else if o.running {
 			majority++
 		}
+	}
+	// Refused connections look like stopped agents, unless the agent hears no member at all.
+	if wasHealthy && majority > 0 && !m.twoClusters() && (fault.verb == "cut" || fault.verb == "reject" && len(fault.hosts) == 1) {
+		m.hold = span[time.Time]{after(m.failureBound()), after(min(holdLimit, m.retention))}
+	}
+}
+
+// relink applies a change of the network's fault or of the clusters to the links.
+func (m *model) relink() {
+	across := yes
+	switch m.fault.verb {
+	case "cut", "reject":
+		across = no
+	case "oneway":
+		across = maybe
+	}
+	for _, o := range m.members {
 		for _, h := range m.members {
-			works := max(across, known(m.affected(o) == m.affected(h)))
+			works := min(known(o.cluster == h.cluster), max(across, known(m.affected(o) == m.affected(h))))
 			if l := &o.links[h.index]; l.works != works {
 				l.works, l.settled = works, after(rejoinBound)
 				m.detected = after(m.failureBound())
@@ -208,8 +228,17 @@ func (m *model) disturbed(fault step) {
 			}
 		}
 	}
-	// Refused connections look like stopped agents, unless the agent hears no member at all.
-	if wasHealthy && majority > 0 && (fault.verb == "cut" || fault.verb == "reject" && len(fault.hosts) == 1) {
-		m.hold = span[time.Time]{after(m.failureBound()), after(min(holdLimit, m.retention))}
+}
+
+// place puts a host into a cluster before its first start.
+func (m *model) place(h *member, cluster int) {
+	if h.starts > 0 || h.cluster == cluster {
+		return
 	}
+	h.cluster = cluster
+	for _, o := range m.members {
+		works := known(o.cluster == cluster)
+		o.links[h.index], h.links[o.index] = link{works: works}, link{works: works}
+	}
+	m.relink()
 }

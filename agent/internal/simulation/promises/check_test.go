@@ -23,11 +23,12 @@ func (v *verdict) add(kind, format string, args ...any) {
 
 // check compares a reading with the model.
 func (m *model) check(o *member, r reading) []violation {
+	r.ready = r.ready || r.trusted && m.crowded(o) // a store that is too small does not affect services
 	v := verdict{model: m, o: o, ready: r.ready}
 	if r.ready && m.isolated(o) {
 		v.add("ready while isolated", "reports that it is ready")
 	}
-	if !r.ready && m.healthy() {
+	if !r.ready && m.healthy() && m.abandoned[o.cluster] < len(m.runningIn(o.cluster)) {
 		v.add("not ready without a fault", "reports that it is not ready")
 	}
 	for _, a := range r.answers {
@@ -49,14 +50,19 @@ func (m *model) check(o *member, r reading) []violation {
 	return v.found
 }
 
-// checkAgreement compares an answer with that of HTTP, which has both ports and addresses.
+// checkAgreement compares an answer with that of HTTP, which has both ports and addresses. But
+// keep_critical has no effect on HTTP.
 func (v *verdict) checkAgreement(a answer, all []answer) {
+	reference := readerHTTP
+	if a.kept {
+		reference = readerWatcher
+	}
 	for _, b := range all {
-		if b.reader != readerHTTP || b.service != a.service || b.failed || a.reader == readerCatalog {
+		if b.reader != reference || b.service != a.service || b.failed || a.reader == readerCatalog {
 			continue
 		}
 		if a.reader == readerA && !slices.Equal(a.addrs, b.addrs) || a.reader != readerA && !slices.Equal(a.ports, b.ports) {
-			v.add("readers: "+a.reader+" differs from HTTP", "has %v, but %v", a, b)
+			v.add("readers: "+a.reader+" differs from "+reference, "has %v, but %v", a, b)
 		}
 	}
 }
@@ -64,6 +70,9 @@ func (v *verdict) checkAgreement(a answer, all []answer) {
 func (f *facts) shownBy(a answer) history {
 	if a.reader == readerCatalog {
 		return f.exists
+	}
+	if a.kept {
+		return f.kept
 	}
 	return f.qualifies
 }

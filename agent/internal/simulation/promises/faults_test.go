@@ -21,6 +21,7 @@ type machine struct {
 	addr     netip.AddrPort
 	clock    time.Duration
 	seed     bool     // it is in retry_join of the others
+	spare    bool     // it never is
 	silent   bool     // it has no power
 	process  *process // nil: no agent runs
 	serf     *memberlist.Memberlist
@@ -39,6 +40,7 @@ func (w *world) create(s step) {
 	cfg.TombstoneTimeout, w.model.retention = cfg.ReconnectTimeout, cfg.ReconnectTimeout
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
 	cfg.EnableCompression = false // it would take a large part of the time
+	cfg.EventHandlers = handlers(s)
 	for h := range w.machines {
 		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))
 		w.machines[h] = &machine{member: w.model.members[h], settings: cfg, addr: address(h + 1), seed: h < s.number("size")}
@@ -53,26 +55,31 @@ func (w *world) start(m *machine, s step) {
 		return
 	}
 	m.stopSerf()
+	w.model.place(m.member, s.number("cluster"))
 	before := m.addr
 	if n := s.number("addr"); n > 0 {
 		m.addr = address(n)
 	}
-	for w.inUse(m.addr) {
+	for w.inUse(m.addr) || !w.guarded() && slices.Contains(w.seeds[1-m.cluster], m.addr) { // a seed would join the clusters
 		m.addr = netip.AddrPortFrom(m.addr.Addr().Next(), m.addr.Port())
 	}
 	if s.has("wiped") {
 		w.ok(os.RemoveAll(m.settings.DataDir))
 	}
-	m.seed, m.silent, m.clock = true, false, cmp.Or(s.duration("clock"), m.clock)
+	m.spare = m.spare || s.has("spare")
+	m.seed, m.silent, m.clock = !m.spare, false, cmp.Or(s.duration("clock"), m.clock)
+	m.settings.Cluster, m.settings.EncryptKey = w.identities[m.cluster].name, w.identities[m.cluster].key
 	m.settings.KVLimit = cmp.Or(s.number("kv_limit"), m.settings.KVLimit)
 	m.settings.Bind, m.settings.RetryJoin = m.addr.String(), nil
 	for _, other := range w.machines {
 		if other.addr == m.addr {
 			other.silent = false
-		} else if other.seed {
+		} else if other.seed && other.cluster == m.cluster {
 			m.settings.RetryJoin = append(m.settings.RetryJoin, other.addr.String())
+			w.seeds[m.cluster] = append(w.seeds[m.cluster], other.addr)
 		}
 	}
+	m.limit, w.model.skewed = m.settings.KVLimit, w.model.skewed || m.clock != 0
 	w.model.started(m.member, s.has("wiped"), m.addr != before)
 	w.wire()
 	m.process = w.launch(&m.settings, m.clock)
@@ -129,6 +136,12 @@ func (w *world) stop(m *machine, s step) {
 	w.finish()
 	if crash {
 		w.replace(dir, dir+".crash")
+		w.model.crashed(m.member)
+	} else {
+		w.observeScripts(m, p)
+	}
+	if s.verb == "leave" {
+		m.left = time.Now()
 	}
 	w.freeDisk(m, s)
 }

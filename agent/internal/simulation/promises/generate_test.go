@@ -12,6 +12,8 @@ type generator struct {
 	*rand.Rand
 	text       strings.Builder
 	size       int
+	maxSize    int
+	second     bool     // there is a second cluster
 	instances  []string // HOST ID
 	focus      int      // the host of the latest fault
 	pinned     bool     // all operations use that host
@@ -44,7 +46,7 @@ var faults = []func(*generator) string{
 	func(g *generator) string { return g.down(g.group(g.size)) + g.pick("", " wiped") },
 	func(g *generator) string {
 		for range 1 + g.IntN(3) { // new hosts, which may meet each other first
-			g.size = min(g.size+1, maxHosts)
+			g.size = min(g.size+1, g.maxSize)
 			g.focus = g.size - 1
 			g.add("start", hostName(g.focus))
 		}
@@ -81,8 +83,16 @@ var faults = []func(*generator) string{
 	func(g *generator) string { g.add("fill", g.victim(), g.pick("kb=100", "kb=1100")); return "" },
 }
 
+// generate returns a scenario about services for an even seed, and one about entries for an odd seed.
 func generate(seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	if seed%2 == 1 {
+		return generateEntries(seed / 2)
+	}
+	return generateServices(seed / 2)
+}
+
+func generateServices(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), maxSize: maxHosts}
 	g.size = []int{3, 3, 4, 5, 5}[g.IntN(5)]
 	if g.IntN(25) == 0 {
 		g.size = 6 + g.IntN(maxHosts-5)
@@ -96,11 +106,16 @@ func generate(seed uint64) scenario {
 		g.register()
 	}
 	g.operate()
-	g.add("wait for=11s")
 	kinds := [2]int{g.IntN(len(faults)), g.IntN(len(faults))}
+	return g.withFaults(func() func(*generator) string { return faults[kinds[g.IntN(2)]] })
+}
+
+// withFaults completes the scenario by some faults, with operations during and between them.
+func (g *generator) withFaults(next func() func(*generator) string) scenario {
+	g.add("wait for=11s")
 	var overlapping string
 	for range 1 + g.IntN(3) {
-		end := faults[kinds[g.IntN(2)]](g)
+		end := next()(g)
 		g.operate()
 		g.add("wait", "for="+g.pick("0s", "300ms", "2s", "2s", "5s", "5s", "12s", "12s", "35s", "65s"))
 		g.operate()

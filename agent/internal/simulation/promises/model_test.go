@@ -104,6 +104,9 @@ type instance struct {
 	ttl     span[time.Duration]
 	expires span[time.Time]
 	unsaved bool // the last report came while the disk was full
+
+	keep   span[time.Duration] // keep_critical
+	passed span[time.Time]     // when the check last passed
 }
 
 // span has the limits of a value that is not known exactly.
@@ -129,6 +132,21 @@ func (i *instance) result() truth {
 	return min(i.passes, maybe)
 }
 
+// kept returns whether the check passes now, or has passed within keep_critical.
+func (i *instance) kept() truth {
+	result := max(not(i.checked), i.result())
+	if result == yes && i.checked == yes {
+		i.passed.least = time.Now()
+	}
+	if result != no {
+		i.passed.most = after(time.Second) // the model advances at least once a second
+	}
+	if i.keep.most == 0 || passed(i.passed.most.Add(i.keep.most)) {
+		return result
+	}
+	return max(result, maybe, known(!passed(i.passed.least.Add(i.keep.least-time.Second))))
+}
+
 // report records a result of the check, which starts its TTL.
 func (i *instance) report(passes truth, confirmed bool) {
 	i.passes = i.result()
@@ -143,6 +161,7 @@ func (i *instance) report(passes truth, confirmed bool) {
 // member is the model of one host.
 type member struct {
 	presence
+	store
 	switches
 	index     int
 	instances [len(slots)]instance
@@ -151,15 +170,17 @@ type member struct {
 }
 
 // facts are what answers may say about a port, if its member is alive.
-type facts struct{ exists, qualifies history }
+type facts struct{ exists, qualifies, kept history }
 
 // record applies the rule for traffic to the present state.
 func (m *member) record() {
 	for slot := range m.instances {
 		i := &m.instances[slot]
 		open := min(m.off(), i.off(), max(not(i.checked), i.result()))
+		kept := min(m.off(), i.off(), i.kept())
 		if slot == tagSlot {
 			open = max(m.off(), maybe) // the manual does not say whether the switches apply to tags
+			kept = open
 		}
 		for version, defined := range i.defined {
 			p := portOf(m.index, slot, version)
@@ -169,6 +190,7 @@ func (m *member) record() {
 			if f := m.facts[p]; f != nil {
 				f.exists.record(defined)
 				f.qualifies.record(min(defined, open, known(version != idleVersion)))
+				f.kept.record(min(defined, kept, known(version != idleVersion)))
 			}
 		}
 	}
@@ -181,7 +203,8 @@ func (m *member) restore(wiped bool) {
 		m.instances = [len(slots)]instance{fileSlot: {defined: m.instances[fileSlot].defined}}
 	}
 	for slot := range m.instances {
-		if i := &m.instances[slot]; i.unsaved {
+		i := &m.instances[slot]
+		if i.passed.least = (time.Time{}); i.unsaved { // the manual does not say that keep_critical outlasts a restart
 			i.report(maybe, false)
 		}
 	}

@@ -29,18 +29,26 @@ type process struct {
 	sockets  simnet.Loopback
 	cancel   context.CancelFunc
 
+	revised chan<- struct{}
+
 	rpc       *client.Client
+	reader    *client.Client // it never waits behind a request of a step
 	watcher   *client.Watcher
 	dns, http net.Conn
 	responses *bufio.Reader
 	packet    [4096]byte
 	parsed    map[string][]healthEntry // by the body of the HTTP response
 
-	last   reading
-	reread time.Time // when to read again without a new revision
+	last    reading
+	entries entryReading
+	reread  time.Time // when to read again without a new revision
 
-	mu    sync.Mutex
-	views []client.View // not checked yet
+	mu             sync.Mutex
+	views          []client.View   // not checked yet
+	scripts        []script        // likewise
+	failed         map[string]bool // by key: the last attempt of the handler
+	watched        entries
+	entriesChanged bool
 }
 
 // launch starts an agent, and connects its clients.
@@ -50,35 +58,48 @@ func (w *world) launch(settings *agent.Config, clock time.Duration) *process {
 		opts.LogOutput, settings.LogLevel = logWriter(settings.NodeName), "DEBUG"
 	}
 	ctx, cancel := context.WithCancel(w.t.Context())
-	p := &process{agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, parsed: map[string][]healthEntry{}}
+	p := &process{
+		agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, revised: w.revised,
+		parsed: map[string][]healthEntry{}, failed: map[string]bool{}, watched: toEntries(nil, true),
+	}
 	endpoint := must(w.net.Listen(netip.MustParseAddrPort(settings.Bind)))
-	w.ok(p.agent.Start(host.With(ctx, host.Host{Transport: endpoint, Sockets: &p.sockets, ClockOffset: clock})))
+	w.ok(p.agent.Start(host.With(ctx, host.Host{
+		Transport: endpoint, Sockets: &p.sockets, Shell: p.shell,
+		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
+	})))
 
 	rpc := client.Config{Addr: rpcAddr, Dialer: p.sockets.Dial}
-	p.rpc = must(client.Dial(ctx, rpc))
+	p.rpc, p.reader = must(client.Dial(ctx, rpc)), must(client.Dial(ctx, rpc))
 	p.dns, p.http = must(p.sockets.Dial(ctx, "udp", dnsAddr)), must(p.sockets.Dial(ctx, "tcp", httpAddr))
 	p.responses = bufio.NewReader(p.http)
 	p.watcher = client.NewWatcher(client.WatcherConfig{Client: rpc})
 	go func() { _ = p.watcher.Run(ctx) }()
-	go p.follow(ctx, w.revised)
+	go p.follow(ctx)
+	if w.watchEntries {
+		go p.followEntries(ctx, rpc)
+	}
 	return p
 }
 
 // follow collects the views of the watcher, and signals each one.
-func (p *process) follow(ctx context.Context, revised chan<- struct{}) {
+func (p *process) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		view, newer := p.watcher.Watch()
 		p.mu.Lock()
 		p.views = append(p.views, view)
 		p.mu.Unlock()
-		select {
-		case revised <- struct{}{}:
-		default:
-		}
+		p.signal()
 		select {
 		case <-newer:
 		case <-ctx.Done():
 		}
+	}
+}
+
+func (p *process) signal() {
+	select {
+	case p.revised <- struct{}{}:
+	default:
 	}
 }
 
@@ -103,6 +124,7 @@ func (p *process) exited() bool {
 func (p *process) stop() {
 	p.cancel()
 	p.rpc.Close()
+	p.reader.Close()
 	p.http.Close()
 	_ = p.agent.Stop(context.Background()) // fails with a full disk
 }

@@ -29,7 +29,8 @@ const (
 
 // reading has all answers of one agent at one revision.
 type reading struct {
-	ready   bool
+	ready   bool // by /readyz
+	trusted bool // by the view, which does not depend on room for entries
 	answers []answer
 	active  map[string]int // instances with traffic by service, from the metrics; nil if not read
 }
@@ -38,6 +39,7 @@ type reading struct {
 type answer struct {
 	reader, service string
 	failed          bool // the agent reported an error
+	kept            bool // no instance passes, so keep_critical applies
 	ports           []port
 	addrs           []string
 }
@@ -52,6 +54,10 @@ func (a answer) String() string {
 	return fmt.Sprintf("%s of %s = %v", a.reader, a.service, content)
 }
 
+func (a *answer) add(p port, addr string) {
+	a.ports, a.addrs = append(a.ports, p), append(a.addrs, addr)
+}
+
 func (a answer) sorted() answer {
 	slices.Sort(a.ports)
 	slices.Sort(a.addrs)
@@ -62,13 +68,21 @@ func (a answer) sorted() answer {
 // read takes no virtual time, so all its answers belong to the same revision.
 func (p *process) read(services []string, warnings bool) reading {
 	view, _ := p.watcher.Watch()
-	status, _ := p.get("/readyz")
-	r := reading{ready: status == http.StatusOK, answers: readView(view, services)}
+	r := reading{answers: readView(view, services)}
+	r.ready, r.trusted = p.readiness()
 	for _, name := range services {
-		r.answers = append(r.answers, p.readHTTP(name, warnings),
-			p.readDNS(readerSRV, name, dnsmessage.TypeSRV), p.readDNS(readerA, name, dnsmessage.TypeA))
+		passing := p.readHTTP(name, warnings)
+		srv, a := p.readDNS(readerSRV, name, dnsmessage.TypeSRV), p.readDNS(readerA, name, dnsmessage.TypeA)
+		srv.kept, a.kept = len(passing.ports) == 0, len(passing.ports) == 0
+		r.answers = append(r.answers, passing, srv, a)
 	}
 	return r
+}
+
+func (p *process) readiness() (ready, trusted bool) {
+	view, _ := p.watcher.Watch()
+	status, _ := p.get("/readyz")
+	return status == http.StatusOK, view.Connected && view.Confidence.Distrust() == ""
 }
 
 // readView applies the rule for traffic to the members that RPC returns. It does not use the
@@ -78,6 +92,7 @@ func readView(view client.View, services []string) (answers []answer) {
 	for _, name := range services {
 		all := answer{reader: readerCatalog, service: name, failed: failed}
 		serving := answer{reader: readerWatcher, service: name, failed: failed}
+		critical := answer{reader: readerWatcher, service: name, failed: failed, kept: true}
 		damped := false
 		for _, m := range view.Members {
 			for _, i := range must(m.Instances()) {
@@ -85,10 +100,17 @@ func readView(view client.View, services []string) (answers []answer) {
 					continue
 				}
 				all.ports, damped = append(all.ports, port(i.Port)), damped || m.Damped
-				if (m.Status == "alive" || m.Held) && passes(string(i.Status)) == yes && !i.Drain && i.Weight > 0 {
-					serving.ports = append(serving.ports, port(i.Port))
+				switch {
+				case m.Status != "alive" && !m.Held || i.Drain || i.Weight <= 0:
+				case passes(string(i.Status)) == yes:
+					serving.add(port(i.Port), m.Addr.String())
+				case i.KeepCritical:
+					critical.add(port(i.Port), m.Addr.String())
 				}
 			}
+		}
+		if len(serving.ports) == 0 {
+			serving = critical
 		}
 		if slices.ContainsFunc(serving.ports, isPrimary) {
 			serving.ports = slices.DeleteFunc(serving.ports, func(p port) bool { return !isPrimary(p) })
@@ -115,7 +137,7 @@ func (p *process) readHTTP(service string, warnings bool) answer {
 	}
 	a := answer{reader: readerHTTP, service: service, failed: failed}
 	for _, e := range entries {
-		a.ports, a.addrs = append(a.ports, e.Service.Port), append(a.addrs, e.Node.Address)
+		a.add(e.Service.Port, e.Node.Address)
 	}
 	return a.sorted()
 }
@@ -189,11 +211,15 @@ func (p *process) get(path string) (status int, body []byte) {
 	return resp.StatusCode, must(io.ReadAll(resp.Body))
 }
 
-// put sends a change to Consul's API, and returns an error unless it is confirmed.
 func (p *process) put(ctx context.Context, path string, body []byte) error {
+	return p.send(ctx, http.MethodPut, "agent/"+path, body)
+}
+
+// send sends a change to Consul's API, and returns an error unless it is confirmed.
+func (p *process) send(ctx context.Context, method, path string, body []byte) error {
 	conn := must(p.sockets.Dial(ctx, "tcp", httpAddr))
 	defer conn.Close()
-	req := must(http.NewRequestWithContext(ctx, http.MethodPut, "http://"+httpAddr+"/v1/agent/"+path, bytes.NewReader(body)))
+	req := must(http.NewRequestWithContext(ctx, method, "http://"+httpAddr+"/v1/"+path, bytes.NewReader(body)))
 	must(0, req.Write(conn))
 	resp := must(http.ReadResponse(bufio.NewReader(conn), req))
 	if text := must(io.ReadAll(resp.Body)); resp.StatusCode != http.StatusOK {

@@ -38,6 +38,10 @@ func register(m *member, s step) request {
 	if ttl > 0 {
 		definition["check"] = map[string]string{"ttl": ttl.String(), "status": status}
 	}
+	keep := s.duration("keep")
+	if keep > 0 {
+		definition["keep_critical"] = keep.String()
+	}
 	body := must(json.Marshal(definition))
 	return request{
 		subject: id, service: slots[slot].service, valid: yes,
@@ -52,6 +56,10 @@ func register(m *member, s step) request {
 			i.define(version, confirmed)
 			certain := confirmed || before.exists() == no // if a new instance appears, it has its check
 			i.checked.set(known(ttl > 0), certain)
+			i.keep, i.passed.least = span[time.Duration]{0, max(keep, i.keep.most)}, time.Time{}
+			if certain {
+				i.keep = span[time.Duration]{keep, keep}
+			}
 			if ttl == 0 {
 				return
 			}

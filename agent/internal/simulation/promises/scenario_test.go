@@ -22,7 +22,7 @@ type step struct {
 // requests are the steps of clients. Consecutive ones run concurrently, unless they change the
 // same thing. With the word http, they use Consul's API instead of RPC.
 var requests = map[string]func(*member, step) request{
-	"register":    register,    // HOST ID [v=N] [ttl=D] [status=S]; v changes the port
+	"register":    register,    // HOST ID [v=N] [ttl=D] [status=S] [keep=D]; v changes the port
 	"deregister":  deregister,  // HOST ID
 	"report":      report,      // HOST ID status=S
 	"maintenance": maintenance, // HOST ID|all on|off
@@ -34,9 +34,9 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N]
+	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky]
 	"wait":     func(w *world, s step) { w.wait(s.duration("for")) },
-	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N]
+	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
 	"kill":     eachHost((*world).stop),      // HOSTS: SIGKILL
 	"poweroff": eachHost((*world).stop),      // HOSTS: they do not even refuse connections
@@ -46,6 +46,17 @@ var actions = map[string]func(*world, step){
 	"serf":     eachHost((*world).startSerf), // HOSTS: until the next start, they have no gossip agent
 	"diskfull": eachHost((*world).fillDisk),
 	"diskfree": eachHost((*world).freeDisk),
+	"age":      (*world).age, // for=D: longer than kv_tombstone_ttl
+
+	"identify": (*world).identify,       // [cluster=1] name|key
+	"move":     eachHost((*world).move), // HOST [stop] [paused=N]: to the other cluster, while host N is paused
+	"merge":    (*world).merge,
+
+	"put":    eachHost((*world).write),   // HOSTS KEYS [if=seen|other] [http]: several keys are an import
+	"delete": eachHost((*world).write),   // HOSTS KEY|prefix=P [if=seen] [http]
+	"empty":  eachHost((*world).empty),   // HOST: delete the entries of fill
+	"verify": eachHost((*world).compare), // HOST
+	"event":  eachHost((*world).fire),    // HOST deploy|job
 
 	// Each of these replaces the previous one.
 	"cut":    (*world).disturb, // HOSTS are partitioned from the others

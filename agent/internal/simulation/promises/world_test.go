@@ -2,9 +2,11 @@ package promises
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"runtime/debug"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +20,9 @@ const rereadInterval = 15 * time.Second
 // hangLimit is the real time that a scenario may take on a busy machine with the race detector.
 const hangLimit = 3 * time.Minute
 
+// today is when a scenario begins. Virtual time starts in 2000, which agents treat as a wrong clock.
+var today = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // world runs a scenario. One goroutine takes the steps, reads the agents and owns the model.
 type world struct {
 	t        *testing.T
@@ -28,6 +33,12 @@ type world struct {
 	model    *model
 	services []string // that the scenario has used
 	warnings bool     // it has reported a warning
+
+	watchEntries bool                // the scenario writes entries
+	identities   [2]identity         // by cluster
+	renamed      int                 // how often they have changed
+	seeds        [2][]netip.AddrPort // the addresses that are or were in retry_join, by cluster
+	jumped       atomic.Int64        // nanoseconds by which all wall clocks are ahead
 
 	revised  chan struct{}
 	pending  map[string]bool // calls in the background, by subject
@@ -49,10 +60,12 @@ func run(t *testing.T, sc scenario) (found []violation) {
 		panic(fmt.Sprintf("%s hangs: a goroutine spins, or waits for a mutex\n%v", t.Name(), sc))
 	}).Stop()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(today))
 		w := &world{
 			t: t, dir: dir, began: time.Now(), model: newModel(),
 			net:     simnet.New(simnet.Options{Delay: time.Millisecond, Jitter: time.Millisecond}),
 			revised: make(chan struct{}, 1), pending: map[string]bool{}, finished: make(chan func()),
+			watchEntries: slices.ContainsFunc(sc, func(s step) bool { return s.verb == "put" || s.verb == "delete" }),
 		}
 		defer w.close()
 		for _, s := range sc {
@@ -60,6 +73,10 @@ func run(t *testing.T, sc scenario) (found []violation) {
 		}
 		w.take(step{verb: "heal"})
 		w.wait(max(spreadBound, time.Until(w.model.settled())) + time.Second)
+		if w.watchEntries {
+			w.wait(handlerBound)
+			w.checkConvergence()
+		}
 		found = w.found
 	})
 	return found
@@ -111,6 +128,9 @@ func (w *world) request(m *machine, s step) {
 		w.services = append(w.services, r.service)
 	}
 	w.warnings = w.warnings || s.option("status") == "warning"
+	if s.verb == "fill" {
+		w.model.filled, w.model.filledAt, w.model.emptied = w.model.filled+s.number("kb"), time.Now(), time.Time{}
+	}
 	if r.valid != no {
 		r.apply(false)
 		w.model.advance()
@@ -167,25 +187,33 @@ func (w *world) observe() {
 	synctest.Wait()
 	w.model.advance()
 	for _, m := range w.machines {
-		p := m.process
-		if p == nil {
-			continue
+		if m.process != nil {
+			w.observeScripts(m, m.process)
+			w.observeEntries(m, w.observeServices(m))
 		}
-		views := p.takeViews()
-		if len(views) == 0 && !passed(p.reread) && len(w.model.check(m.member, p.last)) == 0 {
-			continue
-		}
-		for _, view := range views[:max(0, len(views)-1)] { // replaced within the same instant
-			if view.Connected && view.Confidence.Distrust() == "" {
-				w.report(w.model.check(m.member, reading{ready: true, answers: readView(view, w.services)})...)
-			}
-		}
-		p.last = p.read(w.services, w.warnings)
-		if passed(p.reread) {
-			p.last.active, p.reread = p.readMetrics(), after(rereadInterval)
-		}
-		w.report(w.model.check(m.member, p.last)...)
 	}
+}
+
+// observeServices checks the members and services of an agent. It reports whether it has read them again.
+func (w *world) observeServices(m *machine) bool {
+	p := m.process
+	views := p.takeViews()
+	if len(views) == 0 && !passed(p.reread) && len(w.model.check(m.member, p.last)) == 0 {
+		return false
+	}
+	for _, view := range views[:max(0, len(views)-1)] { // replaced within the same instant
+		if view.Connected && view.Confidence.Distrust() == "" {
+			w.report(w.model.check(m.member, reading{ready: true, answers: readView(view, w.services)})...)
+		}
+	}
+	view, _ := p.watcher.Watch()
+	w.report(w.model.checkMembers(m.member, view)...)
+	p.last = p.read(w.services, w.warnings)
+	if passed(p.reread) {
+		p.last.active, p.reread = p.readMetrics(), after(rereadInterval)
+	}
+	w.report(w.model.check(m.member, p.last)...)
+	return true
 }
 
 func (w *world) report(violations ...violation) {

@@ -1,0 +1,155 @@
+package promises
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/config"
+)
+
+// identity has the settings that keep a cluster apart from others.
+type identity struct {
+	name string
+	key  config.Secret
+}
+
+// identify gives a cluster a new name or key, while none of its agents runs.
+func (w *world) identify(s step) {
+	cluster := s.number("cluster")
+	if len(w.model.runningIn(cluster)) > 0 {
+		return
+	}
+	w.renamed++
+	if s.has("name") {
+		w.identities[cluster].name = fmt.Sprint("cluster-", w.renamed)
+	}
+	if s.has("key") {
+		w.identities[cluster].key = config.Secret(base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%16d", w.renamed)))
+	}
+	for _, h := range w.model.members {
+		if h.cluster == cluster && h.left.IsZero() {
+			h.left = h.changed
+		}
+	}
+}
+
+// guarded reports whether the two clusters have always rejected each other.
+func (w *world) guarded() bool { return w.identities[1] != identity{} }
+
+// move starts a host with its data in the other cluster. Without a name or key, it leaves first, as
+// the manual requires. The step waits until both clusters are steady.
+func (w *world) move(m *machine, s step) {
+	target := 1 - m.cluster
+	if m.process == nil || !w.model.connected() || len(w.model.runningIn(m.cluster)) < 2 || !w.model.established(target) {
+		return
+	}
+	w.wait(time.Until(w.model.settled()))
+	if paused := s.option("paused"); paused != "" {
+		w.pause(w.machines[s.number("paused")], step{words: []string{"for=15s"}})
+	}
+	end := step{verb: "leave"}
+	if s.has("stop") && w.guarded() {
+		end.verb = "stop"
+		w.model.abandoned[m.cluster]++
+	}
+	w.stop(m, end)
+	w.model.moved(m.member, target)
+	w.start(m, step{})
+}
+
+// merge joins the two clusters as an operator does.
+func (w *world) merge(step) {
+	first, second := w.model.runningIn(0), w.model.runningIn(1)
+	if len(first) == 0 || len(second) == 0 || w.identities[0] != w.identities[1] || !w.model.connected() {
+		return
+	}
+	if w.wait(time.Until(w.model.settled())); !w.model.healthy() {
+		return
+	}
+	w.model.merged()
+	w.ok(w.call(func(ctx context.Context) error {
+		_, err := w.machines[second[0].index].process.rpc.Join(ctx, []string{w.machines[first[0].index].addr.String()}, false)
+		return err
+	}))
+	w.wait(spreadBound) // a host that stops earlier may not know that its cluster has grown
+}
+
+// age lets days pass. While agents run, only their wall clocks can advance that fast.
+func (w *world) age(s step) {
+	w.model.aged = true
+	if len(w.model.runningIn(0))+len(w.model.runningIn(1)) == 0 {
+		time.Sleep(s.duration("for"))
+		return
+	}
+	const jumps = 10
+	for range jumps {
+		w.jumped.Add(int64(s.duration("for") / jumps))
+		w.wait(3 * time.Second)
+	}
+}
+
+func (m *model) runningIn(cluster int) []*member {
+	return slices.DeleteFunc(slices.Clone(m.members[:]), func(h *member) bool { return !h.running || h.cluster != cluster })
+}
+
+func (m *model) twoClusters() bool {
+	return slices.ContainsFunc(m.members[:], func(h *member) bool { return h.cluster != 0 })
+}
+
+// established reports whether all hosts of a cluster run, and it has entries. A cluster without any
+// cannot be distinguished from the former cluster of a host after a loss of all data.
+func (m *model) established(cluster int) bool {
+	written := false
+	for _, h := range m.members {
+		if h.cluster != cluster || h.starts == 0 {
+			continue
+		}
+		if !h.running {
+			return false
+		}
+		written = written || slices.ContainsFunc(h.shown[:], func(e entry) bool { return e.value != "" })
+	}
+	return written
+}
+
+func (m *model) moved(h *member, cluster int) {
+	h.cluster, h.left, h.unsure = cluster, time.Time{}, latest(h.unsure, after(m.failureBound()))
+	for _, o := range m.members {
+		o.links[h.index].horizon = time.Time{}
+	}
+	m.setAside(h)
+	m.firstJoin(h)
+	m.relink()
+}
+
+func (m *model) merged() {
+	for _, h := range m.members {
+		h.cluster = 0
+	}
+	for _, w := range slices.Concat(m.writes[:]...) {
+		w.cluster = 0
+	}
+	for _, e := range m.events { // the two clusters had no common order
+		e.cluster, e.past, e.owed = 0, [maxHosts]bool{}, [maxHosts]bool{}
+	}
+	m.calm = after(rejoinBound)
+	m.relink()
+}
+
+// checkMembers finds members of the other cluster.
+func (m *model) checkMembers(o *member, view client.View) []violation {
+	v := verdict{model: m, o: o}
+	for _, listed := range view.Members {
+		for _, h := range m.members {
+			if h.cluster != o.cluster && listed.Status == "alive" && listed.Name == hostName(h.index) &&
+				(h.starts == 1 && o.starts == 1 || passed(latest(h.unsure, o.unsure))) {
+				v.add("clusters: member of another cluster", "lists %s as alive", listed.Name)
+			}
+		}
+	}
+	return v.found
+}

@@ -1,0 +1,169 @@
+package promises
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// coalesceDelay is how long an agent may hold back an event that coalesces.
+const coalesceDelay = 3 * time.Second
+
+// handlers returns the setting event_handlers. The commands are arguments of process.shell.
+func handlers(s step) []string {
+	entry := "entry:" + keyPrefix
+	if s.has("splay") {
+		entry += ",splay:3s"
+	}
+	if s.has("flaky") {
+		return []string{entry + "=flaky", "user=event"}
+	}
+	return []string{entry + "=entry", "user=event"}
+}
+
+// script is a successful run of a handler.
+type script struct {
+	env   []string
+	input string
+}
+
+func (s script) variable(name string) string { return step{words: s.env}.option("GOSSIP_" + name) }
+
+// shell records a script instead of running it. The command flaky fails at the first attempt.
+func (p *process) shell(command string, env []string, input []byte) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := script{env, strings.TrimSpace(string(input))}
+	if key := s.variable("ENTRY_KEY"); command == "flaky" {
+		if p.failed[key] = !p.failed[key]; p.failed[key] {
+			return errors.New("first attempt")
+		}
+	}
+	p.scripts = append(p.scripts, s)
+	return nil
+}
+
+// observeScripts passes the scripts that an agent has run to the model.
+func (w *world) observeScripts(m *machine, p *process) {
+	p.mu.Lock()
+	scripts := p.scripts
+	p.scripts = nil
+	p.mu.Unlock()
+	v := verdict{model: w.model, o: m.member}
+	for _, s := range scripts {
+		w.log(fmt.Sprintf("%s ran %s%s %q", hostName(m.index), s.variable("ENTRY_KEY"), s.variable("USER_EVENT"), s.input))
+		if key := s.variable("ENTRY_KEY"); key == "" {
+			v.ran(w.model.events[must(strconv.Atoi(s.input))], must(strconv.ParseUint(s.variable("USER_LTIME"), 10, 64)))
+		} else if m.handled[keyIndex(key)] = s.input; (s.input == "") != (s.variable("ENTRY_DELETED") == "true") {
+			v.add("entries: handler gets a wrong input", "got %q with %v", s.input, s.env)
+		}
+	}
+	v.checkDelivery()
+	w.report(v.found...)
+}
+
+// event is a user event. Its payload is its index.
+type event struct {
+	index, sender, cluster int
+	coalesce               bool
+	at                     time.Time
+	lamport                uint64   // as handlers get it
+	follows                []*event // its sender had sent or handled them
+	ran                    [maxHosts]bool
+	past                   [maxHosts]bool // the cluster had it before the first join of the host
+	owed                   [maxHosts]bool // the host must run it, unless it or the sender stops
+}
+
+func (e *event) String() string { return fmt.Sprintf("event %d of %s", e.index, hostName(e.sender)) }
+
+// supersedes reports whether e must not run after newer.
+func supersedes(newer, e *event) bool {
+	return newer.coalesce && e.coalesce && newer.cluster == e.cluster &&
+		(slices.Contains(newer.follows, e) || e.lamport < newer.lamport && !e.at.After(newer.at))
+}
+
+// fire sends the event deploy with coalescing, or job without.
+func (w *world) fire(m *machine, s step) {
+	if m.process == nil {
+		return
+	}
+	e := &event{index: len(w.model.events), sender: m.index, cluster: m.cluster, coalesce: s.has("deploy"), at: time.Now()}
+	for _, old := range w.model.events {
+		if old.ran[m.index] || old.sender == m.index && old.at.After(m.changed) {
+			e.follows = append(e.follows, old)
+		}
+	}
+	w.model.events = append(w.model.events, e)
+	err := w.call(func(ctx context.Context) error {
+		return m.process.rpc.UserEvent(ctx, s.words[0], []byte(strconv.Itoa(e.index)), e.coalesce)
+	})
+	met := func(o, h *member) bool {
+		return o.running && passed(o.settled) && o.links[h.index].horizon.After(h.changed)
+	}
+	for _, o := range w.model.members {
+		e.owed[o.index] = err == nil && o.cluster == m.cluster && met(o, m.member) && met(m.member, o)
+	}
+	if err != nil && w.model.healthy() {
+		w.report(violation{"events: refused without a reason", fmt.Sprint(s, ": ", err)})
+	}
+}
+
+// firstJoin applies the start of a host that is new in its cluster.
+func (m *model) firstJoin(h *member) {
+	for _, e := range m.events {
+		e.ran[h.index], e.past[h.index] = false, true
+		for _, o := range m.members {
+			if o.running && o.cluster == h.cluster && !e.past[o.index] && !e.ran[o.index] {
+				e.past[h.index] = false // h can join through a member that has not received it yet
+			}
+		}
+	}
+}
+
+// excuseEvents applies the end of an agent. Events are only in memory.
+func (m *model) excuseEvents(h *member) {
+	for _, e := range m.events {
+		if e.owed[h.index] = false; e.sender == h.index {
+			e.owed = [maxHosts]bool{}
+		}
+	}
+}
+
+func (v *verdict) ran(e *event, lamport uint64) {
+	e.lamport = lamport
+	switch h := v.o.index; {
+	case e.cluster != v.o.cluster:
+		v.add("events: from another cluster", "ran %v", e)
+	case e.ran[h]:
+		v.add("events: ran twice", "ran %v again", e)
+	case e.past[h]:
+		v.add("events: from before the first join", "ran %v", e)
+	}
+	for _, newer := range v.events {
+		if newer.ran[v.o.index] && supersedes(newer, e) {
+			v.add("events: older after newer", "ran %v after %v", e, newer)
+		}
+	}
+	e.ran[v.o.index] = true
+}
+
+// checkDelivery finds events that an agent has not run within the bound.
+func (v *verdict) checkDelivery() {
+	h := v.o.index
+	for _, e := range v.events {
+		if !e.owed[h] || e.ran[h] || !v.o.links[e.sender].horizon.After(e.at.Add(coalesceDelay+time.Second)) {
+			continue
+		}
+		instead := func(other *event) bool {
+			return e.coalesce && other.coalesce && !slices.Contains(e.follows, other) &&
+				(other.ran[h] || time.Since(other.at) < spreadBound)
+		}
+		if !slices.ContainsFunc(v.events, instead) {
+			v.add("events: lost", "has not run %v", e)
+		}
+	}
+}
