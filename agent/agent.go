@@ -24,6 +24,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/system/host"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -75,6 +76,7 @@ type Agent struct {
 	services  *registry.Registry // of this agent
 	updates   *update.Updater
 	balancers *balancer.Balancers
+	rollouts  *rollout.Manager
 	backend   *backend.Backend
 	frontend  *frontend.Frontend
 	checkRuns func() uint64

@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
 // openKV loads the key-value store.
@@ -19,7 +20,7 @@ func (a *Agent) openKV() error {
 	}
 	a.kv, err = entries.Open(a.life, entries.Config{
 		Self: a.cfg.NodeName, Dir: a.dataDir, Limit: a.cfg.KVLimit << 20, WriteRate: a.cfg.KVWriteRate,
-		TombstoneTTL: a.cfg.KVTombstoneTTL, Handlers: specs, HandlerGrace: handlerGrace,
+		TombstoneTTL: a.cfg.KVTombstoneTTL, Handlers: specs, HandlerGrace: handlerGrace, Candidates: rollout.Candidates,
 		Run: func(command string, env []string, input []byte) (string, error) {
 			script := handler.Script{
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
@@ -37,7 +38,6 @@ func (a *Agent) openKV() error {
 	a.cluster.Handle(peer.KindCompare, a.kv.Answer)
 	a.cluster.Handle(peer.KindCompareIn, a.kv.AnswerIn)
 	a.cluster.Handle(peer.KindOrigin, a.kv.AnswerOrigin)
-	a.cluster.Handle(peer.KindEntry, a.kv.AnswerStatus)
 	a.catalog = catalog.New(catalog.Config{
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
 	})

@@ -58,6 +58,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 		}
 	}
 	a.startServices()
+	a.startRollouts()
 	a.openBackend()
 	if err := a.listen(); err != nil {
 		return err
@@ -155,7 +156,7 @@ func (a *Agent) openBackend() {
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers,
-		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs,
+		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
 	})
 	a.backend.AnswerMembers()
 }

@@ -81,6 +81,8 @@ type KVListRequest struct {
 	NoData bool   // leave out the values
 	// Export reads for a backup: it fails unless the agent has all entries of its cluster.
 	Export bool
+	// Stable reads the stable values, also on a member that has the candidate of a rollout. Export implies it.
+	Stable bool
 }
 
 // KVListResponse has the entries in the order of their keys.

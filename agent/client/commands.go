@@ -20,7 +20,8 @@ func waits(command string) bool {
 	switch command {
 	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
-		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch:
+		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch,
+		api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:
 		return true
 	}
 	return false

@@ -38,7 +38,16 @@ func withValues(entries []api.Entry) []api.Entry {
 
 // KVGet returns an entry. ok is false if the key does not exist.
 func (c *Client) KVGet(ctx context.Context, key string) (e api.Entry, ok bool, err error) {
-	resp, err := call[api.KVListResponse](ctx, c, api.CommandKVList, api.KVListRequest{Key: key})
+	return c.kvGet(ctx, api.KVListRequest{Key: key})
+}
+
+// KVGetStable is KVGet for the value that all agents have, also if this one has the candidate of a rollout.
+func (c *Client) KVGetStable(ctx context.Context, key string) (e api.Entry, ok bool, err error) {
+	return c.kvGet(ctx, api.KVListRequest{Key: key, Stable: true})
+}
+
+func (c *Client) kvGet(ctx context.Context, req api.KVListRequest) (e api.Entry, ok bool, err error) {
+	resp, err := call[api.KVListResponse](ctx, c, api.CommandKVList, req)
 	if err != nil || len(resp.Entries) == 0 {
 		return api.Entry{}, false, err
 	}

@@ -75,6 +75,7 @@ func commands() []*command {
 		queryCommand(),
 		reachabilityCommand(),
 		resolveCommand(),
+		rolloutCommand(),
 		rttCommand(),
 		serviceCommand(),
 		tagsCommand(),

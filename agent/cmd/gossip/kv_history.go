@@ -55,7 +55,7 @@ func findVersion(history []api.Entry, key string, version uint64) (api.Entry, er
 // kvEarlier returns the present entry of a key, without a version if the key does not exist, and an
 // earlier one. Version 0 selects the newest that has another value.
 func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint64) (present, earlier api.Entry, err error) {
-	present, exists, err := cl.KVGet(ctx, key)
+	present, exists, err := cl.KVGetStable(ctx, key)
 	if err != nil {
 		return present, earlier, err
 	}
@@ -155,7 +155,7 @@ that input would change. Equal values print nothing. The exit code is 0 in both 
 func (c *cli) kvDiff(ctx context.Context, cl *client.Client, key, input string, version uint64) (d kvDifference, err error) {
 	var from, to api.Entry
 	if input != "" && version == 0 {
-		from, _, err = cl.KVGet(ctx, key)
+		from, _, err = cl.KVGetStable(ctx, key)
 	} else {
 		to, from, err = kvEarlier(ctx, cl, key, version)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -34,6 +35,7 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	View      *view.Store
 	Entries   *entries.Store
+	Rollouts  *rollout.Manager
 	Registry  *registry.Registry
 	CheckRuns func() uint64
 	Updates   *update.Updater

@@ -58,6 +58,8 @@ func (b *Backend) collect(p *monitoring.Page) {
 		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(saved))
 	}
 
+	b.collectRollouts(p)
+
 	checks := map[service.Status]int{}
 	for _, c := range b.cfg.Registry.Checks() {
 		checks[c.Result.Status]++

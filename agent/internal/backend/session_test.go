@@ -17,9 +17,9 @@ func TestLevelOfEachOperation(t *testing.T) {
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
 		access.Read: `View Stats Metrics Coordinate Recent Why Doctor Subscribe KVList KVWatch KVIndex KVHistory
-			KVStatus Services LocalServices LocalChecks Balancer BalancerAnswer`,
+			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus Balancer BalancerAnswer`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
-			RegisterCheck DeregisterCheck CheckUpdate ServiceUpdate ServiceUpdateFinish`,
+			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			needs[name] = level

@@ -50,6 +50,8 @@ type Config struct {
 	// Run runs the command of a handler. Stop waits for it up to HandlerGrace.
 	Run          func(command string, env []string, input []byte) (output string, err error)
 	HandlerGrace time.Duration
+	// Candidates returns what SetCandidate had set before a restart. It may be nil.
+	Candidates func(self string, stable kv.Reader) []*kv.Entry
 	// View has the members. Its assessor must call Store.Review.
 	View     *view.Store
 	Network  Network
@@ -71,6 +73,7 @@ type Store struct {
 	handlers  *kvhandler.Runner
 	repairer  *antientropy.Repairer[string]
 	prefixes  prefixes
+	floors    sync.Map // of the indexes of keys that had a candidate
 	probation probation
 	restored  atomic.Bool // the file had entries of this cluster
 	run       uint64      // identifies this run of the agent for clients that watch
@@ -111,6 +114,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		}
 		handlers.Marks = s.file
 	}
+	s.restoreCandidates()
 	s.handlers = kvhandler.Start(handlers, cfg.Handlers)
 	s.life.OnStop("handlers", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cfg.HandlerGrace)

@@ -24,9 +24,9 @@ func (i Index) Value() uint64 {
 		return i.store.prefixes.index(i.store, i.key)
 	}
 	if e := i.store.Get(i.key); e != nil {
-		return uint64(e.Version)
+		return max(uint64(e.Version), i.store.floor(i.key))
 	}
-	return 1
+	return i.store.floor(i.key)
 }
 
 // Watch returns a function that waits until the number may have changed, or until ctx ends.

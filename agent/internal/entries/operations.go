@@ -203,7 +203,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 		return list(s.kv, req), nil // without the overrides of this agent
 	}
 	unready := s.Ready() // before reading, because entries arrive in the meantime
-	resp := list(s.Reader, req)
+	resp := list(s.reader(req.Stable), req)
 	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored.Load()) {
 		return api.KVListResponse{}, unready
 	}

@@ -50,6 +50,8 @@ type Config struct {
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
 	Run func(command string, env []string, input []byte) (output string, err error)
 	Log hclog.Logger
+
+	changes *changes
 }
 
 // Runner runs the handlers. Each handler runs one script at a time, and handlers do not wait for each other. Safe for
@@ -71,6 +73,7 @@ func Start(cfg Config, specs []Spec) *Runner {
 	if cfg.Ready == nil {
 		cfg.Ready = func() error { return nil }
 	}
+	cfg.changes = new(changes)
 	r := &Runner{cfg: cfg, running: map[string]*worker{}}
 	r.Replace(specs)
 	return r
@@ -83,6 +86,7 @@ func (r *Runner) Replace(specs []Spec) {
 	if r.stopped {
 		return
 	}
+	defer r.cfg.changes.notify()
 	old := r.running
 	r.running = make(map[string]*worker, len(specs))
 	for _, s := range specs {

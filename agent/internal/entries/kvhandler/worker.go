@@ -1,6 +1,7 @@
 package kvhandler
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"strconv"
@@ -68,6 +69,8 @@ type worker struct {
 	retries  queue // Failed
 	absent   queue // Waiting until the store is ready
 	running  *task
+	idle     context.Context // ends when Retry has queued a task
+	wake     context.CancelFunc
 	retried  bool // the last run was a retry
 }
 
@@ -86,12 +89,14 @@ func (w *worker) loop() {
 	watcher := w.cfg.Store.Watch(prefix)
 	for w.life.Err() == nil {
 		w.unmark(w.add(watcher.Poll())...)
+		w.cfg.changes.notify()
+		awake := w.awake()
 		t, wait := w.next(time.Now())
 		if t != nil {
 			w.handle(t)
 			continue
 		}
-		ctx, cancel := context.WithTimeout(w.life, wait)
+		ctx, cancel := context.WithTimeout(awake, wait)
 		_ = watcher.Wait(ctx)
 		cancel()
 	}
@@ -263,7 +268,7 @@ func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 	}
 	pause := min(firstRetry<<min(t.failures, 16), lastRetry)
 	t.failures++
-	t.State, t.Output = Failed, output
+	t.State, t.Output = Failed, cmp.Or(output, err.Error())
 	w.retries.put(t, time.Now().Add(pause))
 	w.cfg.Log.Error("the handler of an entry failed", "key", t.key, "script", w.spec.Command, "err", err, "next attempt in", pause)
 }

@@ -49,6 +49,10 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVFreeze(context.Context, api.KVFreezeRequest) (api.Done, error)
+	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
+	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
+	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
+	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
 	Services(context.Context, api.ServicesRequest) (api.ServicesResponse, error)
 	ServiceRegister(context.Context, api.ServiceRegisterRequest) (api.ServiceRegisterResponse, error)
 	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
@@ -95,6 +99,11 @@ var commands = map[string]command{
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
 	api.CommandKVFreeze:      call(Backend.KVFreeze),
+
+	api.CommandRolloutStart:   call(Backend.RolloutStart),
+	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
+	api.CommandRolloutList:    call(Backend.RolloutList),
+	api.CommandRolloutControl: call(Backend.RolloutControl),
 
 	api.CommandServices:           call(Backend.Services),
 	api.CommandServiceRegister:    call(Backend.ServiceRegister),

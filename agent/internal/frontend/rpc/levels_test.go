@@ -21,9 +21,10 @@ func TestLevelOfEachCommand(t *testing.T) {
 		access.Read: {
 			api.CommandMembers, api.CommandMembersFiltered, api.CommandStats, api.CommandGetCoordinate, api.CommandStream,
 			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
-			api.CommandKVHistory, api.CommandKVStatus, api.CommandBalancer, api.CommandBalancerAnswer,
+			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
 		},
 		access.Write: {
+			api.CommandRolloutStart, api.CommandRolloutControl,
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish,

@@ -5,6 +5,7 @@ package webapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	ops "github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -29,6 +31,10 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
+	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
+	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
+	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
+	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	Subscribe() (*event.Cursor, error)
@@ -84,6 +90,14 @@ var endpoints = map[string]endpoint{
 	}},
 	"targets": {http.MethodGet, (*session).targets},
 	"event":   {http.MethodPost, (*session).sendEvent},
+
+	"rollouts":        {http.MethodGet, (*session).listRollouts},
+	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
+	"rollouts/start":  {http.MethodPost, (*session).startRollout},
+	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
+	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
+	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
+
 	// These only tell a client with a token what it may do.
 	"level/read":    {http.MethodGet, done},
 	"level/write":   {http.MethodGet, done},
@@ -107,6 +121,9 @@ func (s *Server) Level(r *http.Request) access.Level {
 	if path == "event" {
 		return access.Needs(access.Change, access.Events)
 	}
+	if strings.HasPrefix(path, "rollouts/") && endpoints[path].method == http.MethodPost {
+		return access.Needs(access.Change, access.Entries)
+	}
 	if name, ok := strings.CutPrefix(path, "level/"); ok {
 		level, _ := access.ParseLevel(name) // ServeHTTP rejects other names
 		return max(access.Read, level)
@@ -129,6 +146,8 @@ func fail(w http.ResponseWriter, err error) {
 	code := http.StatusBadRequest
 	if access.Denied(err) {
 		code = http.StatusForbidden
+	} else if errors.Is(err, ops.ErrUnknownRollout) {
+		code = http.StatusNotFound
 	}
 	http.Error(w, err.Error(), code)
 }

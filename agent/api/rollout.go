@@ -1,0 +1,183 @@
+package api
+
+import "time"
+
+// Commands of rollouts. A rollout changes one entry in waves.
+const (
+	CommandRolloutStart   = "x-gossip-rollout-start"   // plan a rollout, and start it
+	CommandRolloutStatus  = "x-gossip-rollout-status"  // read a rollout, or wait for its next change
+	CommandRolloutList    = "x-gossip-rollout-list"    // list running and past rollouts
+	CommandRolloutControl = "x-gossip-rollout-control" // pause, resume or abort
+)
+
+// Defaults of RolloutOptions.
+const (
+	DefaultRolloutWaves          = "1,25%,100%"
+	DefaultRolloutMaxUnavailable = "25%"
+	DefaultRolloutWatch          = 10 * time.Second
+	DefaultRolloutDrain          = time.Second
+	DefaultRolloutTimeout        = 2 * time.Minute
+)
+
+// The values of RolloutOptions.OnFailure.
+const (
+	OnFailureRollback = "rollback"
+	OnFailurePause    = "pause"
+)
+
+// RolloutOptions select the members and set the pace. At least one of Service, Tags and Members is
+// required, and a member must match all that are set. Other zero values mean the default.
+type RolloutOptions struct {
+	// Service is the name of the service that is drained and checked. Without it, all services of a
+	// member are.
+	Service     string            `json:"service,omitempty"`
+	ServiceTags []string          `json:"service_tags,omitempty"` // of the instance; requires Service
+	Tags        map[string]string `json:"tags,omitempty"`         // of the member
+	Members     []string          `json:"members,omitempty"`      // node names
+
+	// Waves are cumulative numbers or percentages of the members, such as "1,25%,100%".
+	Waves string `json:"waves,omitempty"`
+	// MaxUnavailable is how many members change at once, such as "2" or "25%". It is at least one.
+	MaxUnavailable string `json:"max_unavailable,omitempty"`
+	// By is a member tag. The rollout finishes one of its values at a time.
+	By string `json:"by,omitempty"`
+	// Watch is how long all updated members must stay healthy after each wave.
+	Watch *Duration `json:"watch_seconds,omitempty"`
+	// Timeout is how long the handlers and checks of one member may take.
+	Timeout Duration `json:"timeout_seconds,omitempty"`
+	// Drain is how long a drained member waits for clients of DNS and HTTP.
+	Drain     *Duration `json:"drain_seconds,omitempty"`
+	NoDrain   bool      `json:"no_drain,omitempty"`
+	OnFailure string    `json:"on_failure,omitempty"`
+}
+
+// RolloutStartRequest starts a rollout. The response is a Rollout.
+type RolloutStartRequest struct {
+	Key     string         `json:"key"`
+	Value   []byte         `json:"value"` // the candidate; in JSON as base64
+	Flags   uint64         `json:"flags,omitempty"`
+	Options RolloutOptions `json:"options"`
+	// DryRun changes nothing. The response has the state RolloutPlanned, and no ID.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// RolloutStatusRequest reads the rollout with an ID, or else the present or latest one of a key. The
+// response is a Rollout.
+type RolloutStatusRequest struct {
+	Key string
+	ID  string
+	// After is the Revision of the last response. The agent then waits for another one, at most for
+	// Wait, up to MaxKVWait.
+	After string
+	Wait  time.Duration
+	// Values asks for Rollout.Values.
+	Values bool
+}
+
+// RolloutListRequest lists the rollouts of a key, or with an empty key all.
+type RolloutListRequest struct{ Key string }
+
+// RolloutListResponse has the rollouts without Members, newest first.
+type RolloutListResponse struct {
+	Rollouts []Rollout `json:"rollouts"`
+}
+
+// The values of RolloutControlRequest.Action.
+const (
+	RolloutPause  = "pause"  // admit no further member
+	RolloutResume = "resume" // continue, and try failed members again
+	RolloutAbort  = "abort"  // return all members to the stable value
+)
+
+// RolloutControlRequest changes the rollout of a key that has not ended. If its driver is lost, the
+// agent that gets the request takes over. The response is a Rollout.
+type RolloutControlRequest struct {
+	Key    string
+	ID     string // optional
+	Action string
+}
+
+// RolloutState is the state of a rollout.
+type RolloutState string
+
+// The values of RolloutState.
+const (
+	RolloutPlanned     RolloutState = "planned" // by a dry run
+	RolloutRunning     RolloutState = "running"
+	RolloutPaused      RolloutState = "paused" // by an operator, after a failure, or without a driver
+	RolloutRollingBack RolloutState = "rolling-back"
+	RolloutPromoted    RolloutState = "promoted"    // the candidate is the stable value
+	RolloutRolledBack  RolloutState = "rolled-back" // after a failure or an abort
+	RolloutSuperseded  RolloutState = "superseded"  // by a plain write of the key
+)
+
+// Ended reports whether the state is final.
+func (s RolloutState) Ended() bool {
+	return s == RolloutPromoted || s == RolloutRolledBack || s == RolloutSuperseded
+}
+
+// Rollout is a rollout as one agent sees it.
+type Rollout struct {
+	ID    string       `json:"id,omitempty"`
+	Key   string       `json:"key"`
+	State RolloutState `json:"state"`
+	// Reason is why the rollout waits, is paused, or was not promoted.
+	Reason   string `json:"reason,omitempty"`
+	Revision string `json:"revision,omitempty"` // changes with the other fields
+	Driver   string `json:"driver"`             // node name
+
+	Version       uint64 `json:"version,omitempty"`        // of the candidate, also after its promotion
+	StableVersion uint64 `json:"stable_version,omitempty"` // at the start; 0 if the key did not exist
+	// Options are those of the request, with the defaults.
+	Options        RolloutOptions `json:"options"`
+	MaxUnavailable int            `json:"max_unavailable"` // in members
+
+	Wave    int `json:"wave"` // the present one, from 1
+	Waves   int `json:"waves"`
+	Updated int `json:"updated"` // members that have the candidate and passed
+	Total   int `json:"total"`   // members in all waves
+
+	Started time.Time `json:"started,omitzero"`
+	Ended   time.Time `json:"ended,omitzero"`
+
+	Members []RolloutMember `json:"members,omitempty"` // skipped ones first, then in their order
+	Values  *RolloutValues  `json:"values,omitempty"`  // nil if they are no longer kept
+}
+
+// RolloutValues are the values before and after a rollout, in JSON as base64.
+type RolloutValues struct {
+	Stable    []byte `json:"stable"`
+	Candidate []byte `json:"candidate"`
+}
+
+// RolloutPhase is how far a member is.
+type RolloutPhase string
+
+// The values of RolloutPhase.
+const (
+	PhaseSkipped    RolloutPhase = "skipped" // takes no part; see RolloutMember.Note
+	PhaseWaiting    RolloutPhase = "waiting"
+	PhaseDraining   RolloutPhase = "draining"
+	PhaseApplying   RolloutPhase = "applying"   // its handlers run with the candidate
+	PhaseVerifying  RolloutPhase = "verifying"  // it waits for passing checks
+	PhaseUndraining RolloutPhase = "undraining" // it waits for the load balancers
+	PhaseUpdated    RolloutPhase = "updated"
+	PhaseFailed     RolloutPhase = "failed" // and it still has the candidate
+
+	PhaseReturnDraining RolloutPhase = "return-draining"
+	PhaseReturning      RolloutPhase = "returning" // its handlers and checks run with the stable value
+	PhaseReturned       RolloutPhase = "returned"
+	PhaseReturnFailed   RolloutPhase = "return-failed" // it has the stable value, but is not healthy
+)
+
+// RolloutMember is one selected member.
+type RolloutMember struct {
+	Name  string       `json:"name"`
+	Wave  int          `json:"wave"` // 0 if it was skipped
+	Phase RolloutPhase `json:"phase"`
+	// Note is what an operator should know: it is down, runs Serf or an earlier build, has no check,
+	// or was critical before.
+	Note string `json:"note,omitempty"`
+	// Error names the handler or check that failed, with its output.
+	Error string `json:"error,omitempty"`
+}

@@ -1,0 +1,244 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func rolloutCommand() *command {
+	return &command{
+		name:     "rollout",
+		args:     "<command> [options]",
+		synopsis: "Change an entry in waves, with health gates and rollback",
+		help: `Change one entry, such as a release or a configuration file, a few members at a time. Each member is
+drained, runs its entry handlers, and gets traffic again when its checks pass. After a failure, all
+members return to the stable value.`,
+		subs: []*command{
+			rolloutControlCommand(api.RolloutAbort, "Return all members to the stable value",
+				`Return all members to the stable value, and wait until they have. If the driver of the rollout is
+lost, this agent takes over.`),
+			rolloutListCommand(),
+			rolloutControlCommand(api.RolloutPause, "Admit no further member",
+				`Admit no further member until 'gossip rollout resume'. Members that have begun finish their update,
+and a failure still ends the rollout.`),
+			rolloutControlCommand(api.RolloutResume, "Continue a paused rollout",
+				`Continue a paused rollout, and show its progress. Failed members are tried again, and members that
+are down are left out. If the driver of the rollout is lost, this agent takes over.`),
+			rolloutStartCommand(),
+			rolloutStatusCommand(),
+		},
+	}
+}
+
+// rolloutFlags defines the flags of api.RolloutOptions.
+func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
+	o := &api.RolloutOptions{Tags: map[string]string{}}
+	duration := func(name, usage string, set func(api.Duration)) {
+		fs.Func(name, "`TIME`: "+usage, func(text string) error {
+			d, err := time.ParseDuration(text)
+			if err != nil || d == 0 && name == "timeout" {
+				return errors.New("want a duration such as 30s")
+			}
+			set(api.Duration(d))
+			return nil
+		})
+	}
+	fs.StringVar(&o.Service, "service", "", "`NAME`: select the members with this service; drain and check only it")
+	fs.Var((*stringList)(&o.ServiceTags), "service-tag", "`TAG`: select instances with this tag; may be repeated")
+	fs.Var(tagMap(o.Tags), "tag", "`KEY=VALUE`: select members with this tag; may be repeated")
+	fs.Func("node", "`NAME,...`: select members by name; may be repeated", func(text string) error {
+		o.Members = append(o.Members, strings.Split(text, ",")...)
+		return nil
+	})
+	fs.StringVar(&o.Waves, "waves", "", "`LIST`: cumulative numbers or percentages of members (default "+api.DefaultRolloutWaves+")")
+	fs.StringVar(&o.MaxUnavailable, "max-unavailable", "", "`N|N%`: members that change at once, at least 1 (default "+api.DefaultRolloutMaxUnavailable+")")
+	fs.StringVar(&o.By, "by", "", "`TAG`: finish one value of this member tag at a time")
+	fs.StringVar(&o.OnFailure, "on-failure", "", "`rollback|pause`: what follows a failure (default rollback)")
+	fs.BoolVar(&o.NoDrain, "no-drain", false, "keep members in traffic, for changes without a restart")
+	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) { o.Watch = &d })
+	duration("drain", "minimum time of each drain, for clients of DNS and HTTP (default 1s)", func(d api.Duration) { o.Drain = &d })
+	duration("timeout", "maximum time for the handlers and checks of one member (default 2m)", func(d api.Duration) { o.Timeout = d })
+	return o
+}
+
+func detachFlag(fs *flag.FlagSet) *bool {
+	return fs.Bool("detach", false, "return at once; 'gossip rollout status -follow' waits for the result")
+}
+
+func rolloutStartCommand() *command {
+	return &command{
+		name:     "rollout start",
+		args:     "[options] key value|@file|-",
+		synopsis: "Start a rollout and show its progress",
+		help: `Roll a value out to the members that -service, -tag and -node select. The key keeps its stable value
+until all of them have passed; then all other members get the new one, too. The exit code is 0 only
+after that promotion. The agent drives the rollout, so it continues if this command is interrupted.
+
+  gossip rollout start release/web v42 -service web -waves 1,25%,100% -watch 30s
+  gossip rollout start app/nginx.conf @nginx.conf -service proxy -no-drain`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, options, detach := c.requestFlags(fs), rolloutFlags(fs), detachFlag(fs)
+			dryRun := fs.Bool("dry-run", false, "print the plan and change nothing")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 2 {
+					return usagef("give a key and a value, @FILE, or -")
+				}
+				if options.Service == "" && len(options.Tags) == 0 && len(options.Members) == 0 {
+					return usagef("no member is selected: use -service, -tag or -node")
+				}
+				value, err := c.readValue(args[1])
+				if err != nil {
+					return err
+				}
+				req := api.RolloutStartRequest{Key: args[0], Value: value, Options: *options, DryRun: *dryRun}
+				return r.rollout(ctx, rolloutCall{
+					fault: "Error starting the rollout", follow: !*detach && !*dryRun, goal: api.RolloutPromoted, intro: planText,
+					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
+				})
+			}
+		},
+	}
+}
+
+func rolloutControlCommand(name, synopsis, help string) *command {
+	return &command{
+		name: "rollout " + name, args: "[options] key", synopsis: synopsis, help: help,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, detach, goal := c.requestFlags(fs), new(true), api.RolloutPromoted
+			if name != api.RolloutPause {
+				detach = detachFlag(fs)
+			}
+			if name == api.RolloutAbort {
+				goal = api.RolloutRolledBack
+			}
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return usagef("name the key of the rollout")
+				}
+				return r.rollout(ctx, rolloutCall{
+					fault: "Error changing the rollout", follow: !*detach, goal: goal,
+					send: func(cl *client.Client) (api.Rollout, error) {
+						return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: args[0], Action: name})
+					},
+				})
+			}
+		},
+	}
+}
+
+func rolloutStatusCommand() *command {
+	return &command{
+		name:     "rollout status",
+		args:     "[options] key",
+		synopsis: "Show the present or latest rollout of a key",
+		help: `Show the present or latest rollout of a key, and the state of each member. With -follow, the exit code
+is 0 only after the promotion.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			follow := fs.Bool("follow", false, "show the progress until the rollout ends or is paused")
+			id := fs.String("id", "", "`ID`: show this rollout of 'gossip rollout ls'")
+			return func(ctx context.Context, args []string) error {
+				req := api.RolloutStatusRequest{Key: strings.Join(args, ""), ID: *id}
+				if len(args) > 1 || req.Key == "" && req.ID == "" {
+					return usagef("name one key; 'gossip rollout ls' lists all rollouts")
+				}
+				return r.rollout(ctx, rolloutCall{
+					fault: "Error reading the rollout", follow: *follow, goal: api.RolloutPromoted,
+					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStatus(ctx, req) },
+				})
+			}
+		},
+	}
+}
+
+func rolloutListCommand() *command {
+	return &command{
+		name:     "rollout ls",
+		args:     "[options] [key]",
+		synopsis: "List running and past rollouts",
+		help:     "List the rollouts of a key, or all, newest first. The agents keep the last 20 that have ended.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, args []string) error {
+				if len(args) > 1 {
+					return usagef("give one key, or none to list all rollouts")
+				}
+				return r.run(ctx, "Error listing rollouts", func(cl *client.Client) (any, string, error) {
+					list, err := cl.RolloutList(ctx, strings.Join(args, ""))
+					return api.RolloutListResponse{Rollouts: append([]api.Rollout{}, list...)}, rolloutListText(list), err
+				})
+			}
+		},
+	}
+}
+
+// rolloutCall is a request whose response is a rollout.
+type rolloutCall struct {
+	fault  string
+	send   func(*client.Client) (api.Rollout, error)
+	intro  func(api.Rollout) string // printed in place of the status, and before the progress
+	follow bool
+	goal   api.RolloutState // for exit code 0 after following
+}
+
+func (r request) rollout(ctx context.Context, call rolloutCall) error {
+	quiet := call.follow && *r.format == formatJSON // the only output is the last state
+	if quiet {
+		r.format = new(formatText)
+	}
+	var first api.Rollout
+	err := r.run(ctx, call.fault, func(cl *client.Client) (_ any, text string, err error) {
+		switch first, err = call.send(cl); {
+		case err != nil || quiet:
+		case call.intro != nil:
+			text = call.intro(first)
+		case !call.follow:
+			text = rolloutText(first)
+		}
+		return first, text, err
+	})
+	switch {
+	case err != nil || !call.follow:
+		return err
+	case quiet:
+		return r.followRollout(ctx, first, call.goal, nil)
+	}
+	return r.followRollout(ctx, first, call.goal, newProgress(r.cli.stdout, r.cli.getenv))
+}
+
+// followRollout shows the progress, or without a display only the last state as JSON.
+func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.RolloutState, display *progress) error {
+	cfg, err := r.config()
+	if err != nil {
+		return err
+	}
+	var show func(api.Rollout)
+	if display != nil {
+		show = display.show
+	}
+	last, err := client.FollowRollout(ctx, cfg, first.ID, show)
+	switch key := shellWord(first.Key); {
+	case ctx.Err() != nil:
+		return fmt.Errorf("interrupted, but the rollout continues; see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", key)
+	case err != nil:
+		return fmt.Errorf("%w; run 'gossip rollout status %s' on another agent", err, key)
+	case display == nil:
+		err = r.cli.printJSON(last)
+	}
+	text, ok := rolloutResult(last, goal)
+	switch {
+	case !ok:
+		fmt.Fprint(r.cli.stderr, text)
+		return errSilent
+	case display != nil:
+		return r.cli.printf("%s", text)
+	}
+	return err
+}

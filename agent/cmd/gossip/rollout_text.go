@@ -1,0 +1,144 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// planText describes a rollout before its first step. Members with a note come first.
+func planText(r api.Rollout) string {
+	var b strings.Builder
+	var notes [][]string
+	waves := make([][]string, r.Waves+1)
+	for _, m := range r.Members {
+		if m.Wave == 0 {
+			notes = append(notes, []string{"Skipped:", clean(m.Name) + " " + clean(m.Note)})
+		} else if m.Note != "" {
+			notes = append(notes, []string{"Note:", clean(m.Name) + " " + clean(m.Note)})
+		}
+		if m.Wave < len(waves) {
+			waves[m.Wave] = append(waves[m.Wave], clean(m.Name))
+		}
+	}
+	if len(notes) > 0 {
+		b.WriteString(columns(notes) + "\n\n")
+	}
+	fmt.Fprintf(&b, "Rollout of %s to %s, at most %d at once", clean(r.Key), counted(r.Total, "member"), r.MaxUnavailable)
+	if r.StableVersion == 0 {
+		b.WriteString(" (a new key)")
+	}
+	b.WriteString("\n")
+	for i, names := range waves[1:] {
+		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))
+	}
+	o, drain := r.Options, "no drain"
+	if o.Drain != nil && !o.NoDrain {
+		drain = "drain " + time.Duration(*o.Drain).String()
+	}
+	if o.Watch != nil {
+		fmt.Fprintf(&b, "  %s, timeout %v, watch %v, on failure %s\n", drain, time.Duration(o.Timeout), time.Duration(*o.Watch), o.OnFailure)
+	}
+	if r.State == api.RolloutPlanned {
+		return b.String() + "Dry run: nothing was changed\n"
+	}
+	return b.String() + fmt.Sprintf("Started %s, driven by %s\n", clean(r.ID), clean(r.Driver))
+}
+
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.Itoa(n) + " " + noun
+}
+
+// rolloutHeadline is the state of a rollout in one line.
+func rolloutHeadline(r api.Rollout) string {
+	text := fmt.Sprintf("%s, wave %d of %d, %d of %d updated", r.State, r.Wave, r.Waves, r.Updated, r.Total)
+	if r.Reason != "" {
+		text += ": " + clean(r.Reason)
+	}
+	return text
+}
+
+func memberDetail(m api.RolloutMember) string {
+	if m.Error != "" && m.Note != "" {
+		return clean(m.Error + "; " + m.Note)
+	}
+	return clean(m.Error + m.Note)
+}
+
+// rolloutText is the output of 'rollout status'.
+func rolloutText(r api.Rollout) string {
+	rows := [][]string{{"MEMBER", "WAVE", "PHASE"}}
+	for _, m := range r.Members {
+		row := []string{clean(m.Name), waveText(m), string(m.Phase)}
+		if detail := memberDetail(m); detail != "" {
+			row = append(row, detail)
+		}
+		rows = append(rows, row)
+	}
+	return fmt.Sprintf("Rollout %s of %s, started %s, driven by %s\n%s\n\n%s\n",
+		clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), clean(r.Driver), rolloutHeadline(r), columns(rows))
+}
+
+func waveText(m api.RolloutMember) string {
+	if m.Wave == 0 {
+		return "-"
+	}
+	return strconv.Itoa(m.Wave)
+}
+
+func rolloutListText(list []api.Rollout) string {
+	if len(list) == 0 {
+		return "No rollouts\n"
+	}
+	rows := [][]string{{"ID", "KEY", "STARTED", "STATE", "UPDATED", "REASON"}}
+	for _, r := range list {
+		row := []string{clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), string(r.State), fmt.Sprintf("%d/%d", r.Updated, r.Total)}
+		if r.Reason != "" {
+			row = append(row, clean(r.Reason))
+		}
+		rows = append(rows, row)
+	}
+	return columns(rows) + "\n"
+}
+
+// rolloutResult describes the last state. ok means that it is the goal, and that no member has
+// failed to return.
+func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) {
+	key := clean(r.Key)
+	switch r.State {
+	case api.RolloutPromoted:
+		text = fmt.Sprintf("Promoted: %s has the new value; %d of %s updated", key, r.Updated, counted(r.Total, "member"))
+	case api.RolloutRolledBack:
+		text = fmt.Sprintf("Rolled back: %s keeps its stable value\nCause: %s", key, clean(r.Reason))
+	case api.RolloutPaused:
+		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'", clean(r.Reason), shellWord(r.Key))
+	default:
+		text = fmt.Sprintf("Not promoted: %s", clean(r.Reason))
+	}
+	ok = r.State == goal
+	for _, m := range r.Members {
+		left := r.State == api.RolloutRolledBack && m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped
+		if left || r.State == api.RolloutPromoted && (m.Phase != api.PhaseUpdated || m.Note != "") {
+			text += fmt.Sprintf("\n  %s: %s", clean(m.Name), strings.TrimSuffix(string(m.Phase)+"; "+memberDetail(m), "; "))
+		}
+		ok = ok && !left
+	}
+	return text + "\n", ok
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:@%+=,-]+$`)
+
+// shellWord quotes a key for a command that the user may copy.
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`").Replace(clean(text)) + `"`
+}

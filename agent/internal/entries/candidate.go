@@ -1,0 +1,96 @@
+package entries
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+)
+
+// Stable returns the entries as all agents have them, without the candidates of this one.
+func (s *Store) Stable() kv.Reader { return s.kv }
+
+// SetCandidate lets the readers and handlers of this agent see e in place of the stable entry of a
+// key; nil ends that. Config.Candidates restores it after a restart.
+func (s *Store) SetCandidate(key string, e *kv.Entry) {
+	if seen := s.Get(key).Stamp().Version; e == nil && seen > s.kv.Get(key).Stamp().Version {
+		s.floors.Store(key, max(uint64(seen), s.floor(key))+1)
+	}
+	s.kv.Override(key, e)
+}
+
+// floor is the minimum index of a key. Blocking queries wait for a higher index, also when the key
+// returns from a candidate to its older stable version.
+func (s *Store) floor(key string) uint64 {
+	stored, _ := s.floors.Load(key)
+	floor, _ := stored.(uint64)
+	return max(floor, 1)
+}
+
+func (s *Store) restoreCandidates() {
+	if s.cfg.Candidates != nil {
+		for _, e := range s.cfg.Candidates(s.cfg.Self, s.kv) {
+			s.SetCandidate(e.Key, e)
+		}
+	}
+}
+
+// reader returns the stable entries, or those that this agent sees.
+func (s *Store) reader(stable bool) kv.Reader {
+	if stable {
+		return s.kv
+	}
+	return s.Reader
+}
+
+// Admits returns the error that a write of a user would get.
+func (s *Store) Admits(key string, value []byte) error {
+	return s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value})
+}
+
+// Promote makes a candidate the stable entry on all agents. It keeps its version, so nothing changes
+// for the readers and handlers that see it already.
+func (s *Store) Promote(e *kv.Entry) error {
+	entries, err := s.kv.Promote(s.cfg.Now(), *e)
+	s.spread(entries...)
+	return err
+}
+
+// Save waits until the present entries are on the disk, if the store has a file.
+func (s *Store) Save(ctx context.Context) error {
+	if s.file == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveWait)
+	defer cancel()
+	return s.file.Flush(ctx)
+}
+
+// AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It
+// returns the first failure, or which handler has not finished when ctx ends. Handlers that have failed
+// before get another attempt at once.
+func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
+	s.handlers.Retry(key)
+	for {
+		changed := s.handlers.Changed()
+		var open error
+		stamp := s.Get(key).Stamp()
+		for _, r := range s.handlers.Status(key) {
+			switch command := shorten(r.Command, maxHandlerCommand); {
+			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
+				open = fmt.Errorf("handler %q has not finished in time", command)
+			case r.State == kvhandler.Failed:
+				return fmt.Errorf("handler %q failed: %s", command, shorten(r.Output, maxHandlerOutput))
+			}
+		}
+		if open == nil {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return open
+		}
+	}
+}

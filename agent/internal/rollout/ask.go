@@ -1,0 +1,158 @@
+package rollout
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// askPrefix marks a request of peer.KindEntry as a question. Earlier builds take it for a key that
+// they do not have.
+const askPrefix = prefix + "?"
+
+// askOptions make a silent member take about two seconds.
+var askOptions = peer.Options{Tries: 2, Wait: 250 * time.Millisecond, Length: 300}
+
+type question struct {
+	Key     string `json:"key"`
+	ID      string `json:"id,omitempty"` // without it, the question is about a start
+	Service string `json:"service,omitempty"`
+}
+
+type answer struct {
+	Supported bool `json:"rollouts"`
+
+	Order uint64           `json:"order,omitempty"` // decide.Order.Seq
+	Phase api.RolloutPhase `json:"phase,omitempty"`
+
+	Stable    uint64 `json:"stable,omitempty"` // version of the key
+	Active    string `json:"active,omitempty"` // ID of a rollout of the key
+	Claim     string `json:"claim,omitempty"`
+	Instances int    `json:"instances,omitempty"` // that are registered
+	Checks    int    `json:"checks,omitempty"`
+}
+
+// Answer is the peer.Handler for peer.KindEntry.
+func (m *Manager) Answer(from string, body []byte, room int) ([]byte, error) {
+	text, ok := bytes.CutPrefix(body, []byte(askPrefix))
+	if !ok {
+		return m.cfg.Entries.AnswerStatus(from, body, room)
+	}
+	var q question
+	if err := json.Unmarshal(text, &q); err != nil {
+		return nil, err
+	}
+	return json.Marshal(m.answer(q))
+}
+
+func (m *Manager) answer(q question) answer {
+	m.mu.Lock()
+	a := answer{Supported: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
+	m.mu.Unlock()
+	records, _ := m.load()
+	if q.ID != "" {
+		if plan := records.plans[q.ID]; plan != nil {
+			r := records.rollout(plan, m.store)
+			a.Order, a.Phase = r.Order.Seq, r.Report(m.cfg.Self).Phase
+		}
+		return a
+	}
+	if e := m.store.Get(q.Key); e != nil {
+		a.Stable = uint64(e.Version)
+	}
+	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
+		a.Active = r.Plan.ID
+	}
+	for _, s := range m.services(q.Service) {
+		a.Instances++
+		a.Checks += len(s.Checks)
+	}
+	return a
+}
+
+// ask returns the answer of one member. ok is false if it is silent.
+func (m *Manager) ask(ctx context.Context, member string, q question) (a answer, ok bool) {
+	if member == m.cfg.Self {
+		return m.answer(q), true
+	}
+	text, _ := json.Marshal(q) // only strings
+	reply, err := m.cfg.Call(ctx, member, peer.KindEntry, append([]byte(askPrefix), text...), askOptions)
+	if errors.Is(err, peer.ErrUnknownKind) {
+		return a, true
+	}
+	return a, err == nil && json.Unmarshal(reply.Body, &a) == nil
+}
+
+// askAll asks members at the same time, until all have answered or are silent, or until enough,
+// which may be nil, accepts the answers.
+func (m *Manager) askAll(ctx context.Context, members []string, q question, enough func(map[string]answer) bool) map[string]answer {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	answers := map[string]answer{}
+	for _, member := range slices.Compact(slices.Sorted(slices.Values(members))) {
+		asking.Go(func() {
+			if a, ok := m.ask(ctx, member, q); ok {
+				mu.Lock()
+				defer mu.Unlock()
+				if answers[member] = a; enough != nil && enough(answers) {
+					cancel()
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+// recentFailure is how long a failed member still counts for the majority. After that, the view
+// shows whether this agent is isolated.
+const recentFailure = 30 * time.Second
+
+// A quorum shows that this agent is not in the smaller part of a partition.
+type quorum struct {
+	live  []string // to ask, with this agent
+	total int      // with those that have just failed
+}
+
+// newQuorum returns a random sample of at most limit gossip agents.
+func newQuorum(snap *view.Snapshot, limit int) (q quorum) {
+	voters := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
+		recent := m.Status == view.StatusFailed && time.Since(snap.Marks.Of(m.Name).Since) < recentFailure
+		return m.Name == snap.Local || !m.RunsGossip() || m.Status != view.StatusAlive && !recent
+	})
+	rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	voters = voters[:min(len(voters), limit-1)]
+	q = quorum{live: []string{snap.Local}, total: len(voters) + 1}
+	for _, m := range voters {
+		if m.Status == view.StatusAlive {
+			q.live = append(q.live, m.Name)
+		}
+	}
+	return q
+}
+
+// check returns an error unless more than half have answered.
+func (q quorum) check(answers map[string]answer) error {
+	n := 0
+	for _, name := range q.live {
+		if _, ok := answers[name]; ok {
+			n++
+		}
+	}
+	if 2*n > q.total {
+		return nil
+	}
+	return fmt.Errorf("the agent may be isolated: only %d of %d agents answer", n, q.total)
+}

@@ -1,0 +1,160 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// ErrUnknown means that no rollout has a key or an ID.
+var ErrUnknown = errors.New("no such rollout")
+
+// find returns the rollout with an ID, or the newest of a key. One that has not ended goes first.
+func (m *Manager) find(records records, key, id string) (decide.Rollout, error) {
+	if key == "" && id == "" {
+		return decide.Rollout{}, errors.New("name the key or the ID of a rollout")
+	}
+	list := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool {
+		return id != "" && r.Plan.ID != id || key != "" && r.Plan.Key != key
+	})
+	if len(list) == 0 {
+		return decide.Rollout{}, fmt.Errorf("%w: %q; 'gossip rollout ls' lists all", ErrUnknown, cmp.Or(id, key))
+	}
+	return list[max(0, slices.IndexFunc(list, active))], nil
+}
+
+// lost returns why the driver of a rollout cannot decide, as far as this agent knows.
+func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
+	if why := snap.Confidence.Distrust(); why != "" {
+		return why
+	}
+	if driver, ok := snap.Member(r.Driver()); !ok || driver.Status != view.StatusAlive || !driver.RunsGossip() {
+		return "its driver " + r.Driver() + " is lost; resume or abort on any agent takes over"
+	}
+	return ""
+}
+
+func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
+	s := r.Status(members(r, snap), m.lost(r, snap))
+	sum := fnv.New64a()
+	_ = json.NewEncoder(sum).Encode(s) // a hash accepts all writes
+	s.Revision = strconv.FormatUint(sum.Sum64(), 36)
+	return s
+}
+
+// Status returns a rollout, at once or after its next change.
+func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest) (api.Rollout, error) {
+	if req.Wait <= 0 || req.Wait > api.MaxKVWait {
+		req.Wait = api.MaxKVWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, req.Wait)
+	defer cancel()
+	defer context.AfterFunc(m.life, cancel)()
+	for {
+		if err := m.cfg.Entries.Ready(); err != nil {
+			return api.Rollout{}, err
+		}
+		records, changed := m.load()
+		snap, next := m.cfg.View.Watch()
+		r, err := m.find(records, req.Key, req.ID)
+		if err != nil {
+			return api.Rollout{}, err
+		}
+		if s := m.status(r, snap); s.Revision != req.After || ctx.Err() != nil {
+			if req.Values {
+				s.Values = m.values(s.ID)
+			}
+			if s.State == api.RolloutPromoted {
+				m.save(ctx)
+			}
+			return s, nil
+		}
+		select {
+		case <-changed:
+		case <-next:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *Manager) values(id string) *api.RolloutValues {
+	stable, candidate := m.store.Get(partKey(id, partStable)), m.store.Get(partKey(id, partCandidate))
+	if stable == nil || candidate == nil || stable.Deleted || candidate.Deleted {
+		return nil
+	}
+	return &api.RolloutValues{Stable: stable.Value, Candidate: candidate.Value}
+}
+
+// List returns the rollouts of a key, or all, newest first and without their members.
+func (m *Manager) List(key string) ([]api.Rollout, error) {
+	if err := m.cfg.Entries.Ready(); err != nil {
+		return nil, err
+	}
+	records, _ := m.load()
+	list, snap := []api.Rollout{}, m.cfg.View.Load()
+	for _, r := range records.all(m.store) {
+		if key == "" || r.Plan.Key == key {
+			s := m.status(r, snap)
+			s.Members = nil
+			list = append(list, s)
+		}
+	}
+	return list, nil
+}
+
+// Control pauses, resumes or aborts a rollout. If the driver does not answer, this agent takes over.
+func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
+	if !slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutAbort}, req.Action) {
+		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume or abort", req.Action)
+	}
+	r, snap, err := m.controllable(req)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	req.ID = r.Plan.ID
+	driver, voters := r.Driver(), newQuorum(snap, sampleSize)
+	asked := voters.live
+	if m.lost(r, snap) == "" {
+		asked = append(asked, driver)
+	}
+	answers := m.askAll(ctx, asked, question{Key: r.Plan.Key, ID: req.ID}, func(answers map[string]answer) bool {
+		return voters.check(answers) == nil && (answers[driver].Supported || !slices.Contains(asked, driver))
+	})
+	if err := errors.Join(ctx.Err(), voters.check(answers)); err != nil {
+		return api.Rollout{}, err
+	}
+	if r, snap, err = m.controllable(req); err != nil {
+		return api.Rollout{}, err
+	}
+	order := r.NextOrder(req.Action, m.cfg.Self, members(r, snap))
+	if r.Driver() == driver && !answers[driver].Supported {
+		order.Driver = m.cfg.Self
+	}
+	if err := m.write(partKey(req.ID, partOrder), order); err != nil {
+		return api.Rollout{}, err
+	}
+	m.cfg.Log.Info("an operator has changed a rollout", "key", r.Plan.Key, "action", req.Action, "driver", order.Driver)
+	m.save(ctx)
+	return m.Status(ctx, api.RolloutStatusRequest{ID: req.ID, Wait: time.Second})
+}
+
+func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout, snap *view.Snapshot, err error) {
+	if snap, err = m.trustedView(); err != nil {
+		return r, nil, err
+	}
+	records, _ := m.load()
+	if r, err = m.find(records, req.Key, req.ID); err != nil {
+		return r, nil, err
+	}
+	return r, snap, r.Allows(req.Action)
+}

@@ -1,0 +1,197 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Host is what a member knows about itself.
+type Host struct {
+	Name string
+	Now  time.Time
+	// Done means that the work of the present phase has ended, and Error is why it has failed. The
+	// work of the phase updated is to watch the checks.
+	Done  bool
+	Error string
+	// Critical means that the checks keep an instance out of traffic.
+	Critical bool
+	// Isolated is since when the agent has not reached its cluster; zero if it does.
+	Isolated time.Time
+	// Up reports whether another member is alive.
+	Up func(member string) bool
+}
+
+// Next returns the report of a member after its next step, and when to decide again if nothing
+// changes. old must belong to the rollout.
+func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
+	m := &member{Report: old, rollout: r, plan: r.Plan, progress: r.Current(), host: h}
+	switch {
+	case m.returning():
+		m.stepBack()
+	case r.Overwritten():
+		m.release()
+	case m.updating():
+		m.stepForward()
+	case m.Busy():
+		m.hold()
+	case m.admitted() && m.undone():
+		m.Report = Report{ID: m.ID, Phase: api.PhaseReturned, Attempt: m.progress.Attempt}
+	case m.admitted():
+		m.begin()
+	}
+	return m.Report, m.wake
+}
+
+type member struct {
+	Report
+	rollout  Rollout
+	plan     *Plan
+	progress Progress
+	host     Host
+	wake     time.Time
+}
+
+// undone reports whether the rollout will not be promoted.
+func (m *member) undone() bool {
+	return m.progress.State != api.RolloutRunning && m.progress.State != api.RolloutPromoted
+}
+
+func (m *member) admitted() bool {
+	return !m.progress.State.Ended() && m.host.Isolated.IsZero() && slices.Contains(m.progress.Admit, m.host.Name) &&
+		(m.Phase == api.PhaseWaiting || m.Attempt < m.progress.Attempt)
+}
+
+func (m *member) enter(phase api.RolloutPhase, limit time.Duration) {
+	m.Phase, m.Deadline = phase, m.host.Now.Add(limit).UTC()
+}
+
+func (m *member) rest(phase api.RolloutPhase) { m.Phase, m.Drain = phase, false }
+
+func (m *member) drainLimit() time.Duration { return duration(m.plan.Options.Drain) + m.plan.Timeout() }
+
+func (m *member) begin() {
+	retry := m.HasCandidate()
+	m.Report = Report{
+		ID: m.ID, Attempt: m.progress.Attempt, Drain: !m.plan.Options.NoDrain, Touched: retry,
+		Critical: retry && m.Critical || !retry && m.host.Critical,
+	}
+	m.enter(api.PhaseDraining, m.drainLimit())
+}
+
+func (m *member) stepForward() {
+	h := m.host
+	switch {
+	case h.Done && h.Error != "" && m.Phase == api.PhaseVerifying && m.Critical && h.Isolated.IsZero():
+		m.Unhealthy = true
+		m.rest(api.PhaseUpdated)
+	case h.Done && h.Error != "":
+		m.Error, m.Attempt = h.Error, m.progress.Attempt
+		if m.Touched && m.plan.pauses() && !m.undone() && h.Isolated.IsZero() {
+			m.rest(api.PhaseFailed)
+		} else {
+			m.giveUp()
+		}
+	case m.undone():
+		m.giveUp()
+	case !h.Done:
+	case m.Phase == api.PhaseDraining:
+		m.Touched = true
+		m.enter(api.PhaseApplying, m.plan.Timeout())
+	case m.Phase == api.PhaseApplying:
+		if m.Phase = api.PhaseVerifying; m.Critical {
+			m.enter(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
+		}
+	case m.Phase == api.PhaseVerifying:
+		m.enter(api.PhaseUndraining, m.plan.Timeout())
+	default:
+		m.enter(api.PhaseUpdated, m.plan.Timeout()+m.plan.Watch())
+		m.Drain = false
+	}
+}
+
+// giveUp ends an update. The member keeps its drain and its place until it is back.
+func (m *member) giveUp() {
+	switch {
+	case !m.Touched:
+		m.rest(api.PhaseReturned)
+	case m.Phase == api.PhaseUndraining || m.Phase == api.PhaseDraining: // it may have traffic
+		m.enter(api.PhaseReturnDraining, m.drainLimit())
+	default:
+		m.enter(api.PhaseReturning, m.plan.Timeout())
+	}
+}
+
+// hold is the step of a member that has the candidate and is not drained.
+func (m *member) hold() {
+	h := m.host
+	if m.Phase == api.PhaseUpdated && h.Done && h.Error != "" {
+		m.Phase, m.Error, m.Attempt = api.PhaseFailed, h.Error, m.progress.Attempt
+	}
+	broken := m.Phase == api.PhaseFailed && h.Critical && (!m.plan.pauses() || m.undone())
+	switch {
+	case m.cutOff():
+		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
+		m.enter(api.PhaseReturning, m.plan.Timeout())
+	case m.undone() && m.turn():
+		m.Drain = !m.plan.Options.NoDrain
+		m.enter(api.PhaseReturnDraining, m.drainLimit())
+	case broken:
+		m.enter(api.PhaseReturning, m.plan.Timeout())
+	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
+		m.begin()
+	}
+}
+
+// cutOff reports whether the member has been isolated for too long, from a time when the change may
+// have been the cause. A later partition does not restart all members on one side.
+func (m *member) cutOff() bool {
+	since := m.host.Isolated
+	if since.IsZero() || since.After(m.Deadline.Add(maxPatience)) {
+		return false
+	}
+	if due := since.Add(m.plan.Patience()); m.host.Now.Before(due) {
+		m.wake = due
+		return false
+	}
+	return true
+}
+
+// turn reports whether the member may drain to return. Members that missed the rollback have no
+// driver any more, and take turns by name.
+func (m *member) turn() bool {
+	if m.progress.State != api.RolloutRolledBack {
+		return slices.Contains(m.progress.Return, m.host.Name)
+	}
+	ahead := 0
+	for name, r := range m.rollout.Reports {
+		ahead += count(name != m.host.Name && r.ID == m.ID && (r.Changing() || r.Busy() && name < m.host.Name) && m.host.Up(name))
+	}
+	return ahead < m.plan.Limit
+}
+
+func (m *member) stepBack() {
+	switch {
+	case !m.host.Done:
+	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
+		m.enter(api.PhaseReturning, m.plan.Timeout())
+	case m.host.Error != "" && !m.Critical:
+		m.ReturnError = m.host.Error
+		m.rest(api.PhaseReturnFailed)
+	default:
+		m.rest(api.PhaseReturned)
+	}
+}
+
+// release ends the part of a member after a promotion or a plain write. A member in the middle of its
+// update keeps the drain until its handlers have finished with the new stable value.
+func (m *member) release() {
+	switch {
+	case m.updating() && m.Touched:
+		m.enter(api.PhaseReturning, m.plan.Timeout())
+	case m.Busy():
+		m.rest(api.PhaseReturned)
+	}
+}

@@ -1,0 +1,68 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Allows returns why an operator cannot pause, resume or abort the rollout, or nil.
+func (r Rollout) Allows(action string) error {
+	switch state := r.Current().State; {
+	case state.Ended():
+		return fmt.Errorf("the rollout of %q has ended: it is %s", r.Plan.Key, state)
+	case action == api.RolloutPause && (state == api.RolloutRollingBack || r.Order.Action == api.RolloutAbort):
+		return fmt.Errorf("the rollout of %q is rolling back, which cannot be paused", r.Plan.Key)
+	}
+	return nil
+}
+
+// NextOrder returns the order for a request that the agent by has received. To resume a rollback
+// continues the rollback.
+func (r Rollout) NextOrder(action, by string, members []Member) Order {
+	o := r.Order
+	if o.Driver = r.Driver(); o.Action != api.RolloutAbort {
+		o.Action, o.By = action, by
+	}
+	if action == api.RolloutPause {
+		return o
+	}
+	o.Attempt += count(o.Action == api.RolloutResume && r.Current().State == api.RolloutRunning)
+	o.Excused = nil
+	for _, m := range members {
+		if !m.Up || r.Report(m.Name).Phase == api.PhaseReturnFailed {
+			o.Excused = append(o.Excused, m.Name)
+		}
+	}
+	return o
+}
+
+// Precedes reports whether the rollout of another key must wait for this one. Their gates would take
+// each other's restarts for failures, and together they would exceed their limits.
+func (r Rollout) Precedes(other Rollout, earlier bool) bool {
+	a, b := r.Plan.Options.Service, other.Plan.Options.Service
+	if a != b && a != "" && b != "" {
+		return false
+	}
+	own := map[string]bool{}
+	for _, m := range r.Plan.Members {
+		own[m.Name] = m.Wave > 0
+	}
+	if !slices.ContainsFunc(other.Plan.Members, func(m Planned) bool { return m.Wave > 0 && own[m.Name] }) {
+		return false
+	}
+	if r.begun() != other.begun() {
+		return r.begun()
+	}
+	return earlier
+}
+
+func (r Rollout) begun() bool {
+	for _, report := range r.Reports {
+		if report.ID == r.Plan.ID {
+			return true
+		}
+	}
+	return len(r.Current().Admit) > 0
+}

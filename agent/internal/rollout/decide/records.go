@@ -1,0 +1,210 @@
+// Package decide has the rules of rollouts: the plan, the decisions of the driver and of a member,
+// and the status. It is pure: records and times go in, records come out.
+//
+// Each record has one writer, so that no write is lost to a concurrent one. The starter writes the
+// Plan once, each driver its own Progress, and each member its own Report. Only the Order of
+// operators is shared, and the newest one wins.
+package decide
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Plan is the part of a rollout that never changes.
+type Plan struct {
+	ID      string `json:"id"`
+	Key     string `json:"key"`
+	Starter string `json:"starter"`
+	// Version is that of the candidate. The promoted entry has the same one, so handlers do not run
+	// again, and every write after the start wins over the promotion.
+	Version uint64 `json:"version"`
+	// Base is the version of the key at the start, or of its tombstone.
+	Base    uint64             `json:"base,omitempty"`
+	Created uint64             `json:"created,omitempty"` // of the key; 0 if it does not exist
+	Flags   uint64             `json:"flags,omitempty"`
+	Started time.Time          `json:"started"`
+	Options api.RolloutOptions `json:"options"`
+	Limit   int                `json:"limit"` // of members that are out at once
+	Waves   int                `json:"waves"`
+	Alone   bool               `json:"alone,omitempty"` // the starter was the only gossip agent
+	Members []Planned          `json:"members"`
+}
+
+// Planned is a selected member.
+type Planned struct {
+	Name string `json:"name"`
+	Wave int    `json:"wave,omitempty"` // 0 if it is skipped
+	Note string `json:"note,omitempty"`
+	// Down means that it is skipped only until it returns.
+	Down bool `json:"down,omitempty"`
+}
+
+// Timeout is how long one step of a member may take.
+func (p *Plan) Timeout() time.Duration { return time.Duration(p.Options.Timeout) }
+
+// Watch is the time between the end of a wave and the next step.
+func (p *Plan) Watch() time.Duration { return duration(p.Options.Watch) }
+
+// Patience is how long a member may be silent, isolated, or as critical as before.
+func (p *Plan) Patience() time.Duration { return min(p.Timeout(), maxPatience) }
+
+const maxPatience = 30 * time.Second
+
+func (p *Plan) pauses() bool { return p.Options.OnFailure == api.OnFailurePause }
+
+func duration(d *api.Duration) time.Duration {
+	if d == nil {
+		return 0
+	}
+	return time.Duration(*d)
+}
+
+// Order is the latest request of an operator.
+type Order struct {
+	Seq    uint64 `json:"-"` // the version of its entry
+	Action string `json:"action"`
+	By     string `json:"by"` // the agent that got the request
+	Driver string `json:"driver"`
+	// Attempt rises with each resume. Failures of earlier attempts no longer count.
+	Attempt int `json:"attempt,omitempty"`
+	// Excused members were down or had failed to return. The rollout continues without them.
+	Excused []string `json:"excused,omitempty"`
+}
+
+// Progress is what a driver has decided.
+type Progress struct {
+	State   api.RolloutState `json:"state"`         // never paused: see Halt
+	Seq     uint64           `json:"seq,omitempty"` // of the latest Order that it follows
+	Wave    int              `json:"wave"`
+	Attempt int              `json:"attempt,omitempty"`
+	// Admit has the admitted members until they report the end of their update. Return is the same
+	// for the way back. So the record stays as small as the limit.
+	Admit  []string `json:"admit,omitempty"`
+	Return []string `json:"return,omitempty"`
+
+	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
+	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order
+	Waits string `json:"waits,omitempty"`
+
+	// Ended and Results are set at the end, because the next rollout of the key replaces the reports.
+	Ended   time.Time         `json:"ended,omitzero"`
+	Results map[string]Result `json:"results,omitempty"`
+}
+
+// Result is the last Report of a member, in short.
+type Result struct {
+	Phase api.RolloutPhase `json:"phase"`
+	Error string           `json:"error,omitempty"`
+}
+
+// Report is the state of one member. It survives a restart of the member.
+type Report struct {
+	ID      string           `json:"id"`
+	Phase   api.RolloutPhase `json:"phase"`
+	Attempt int              `json:"attempt,omitempty"`
+	// Deadline ends the phase, by the member's own clock.
+	Deadline time.Time `json:"deadline,omitzero"`
+	// Drain means that the member is out of traffic in this phase.
+	Drain bool `json:"drain,omitempty"`
+	// Touched means that the member got the candidate.
+	Touched bool `json:"touched,omitempty"`
+	// Critical means that the member was critical before, and Unhealthy that it still is.
+	Critical  bool `json:"critical,omitempty"`
+	Unhealthy bool `json:"unhealthy,omitempty"`
+
+	Error       string `json:"error,omitempty"`
+	ReturnError string `json:"return_error,omitempty"`
+}
+
+// HasCandidate reports whether the readers of the member see the candidate.
+func (r Report) HasCandidate() bool { return r.Touched && r.Busy() && r.Phase != api.PhaseReturning }
+
+// Busy reports whether the member has the candidate or is changing.
+func (r Report) Busy() bool {
+	return r.Changing() || r.Phase == api.PhaseUpdated || r.Phase == api.PhaseFailed
+}
+
+// Changing reports whether the member counts against the limit.
+func (r Report) Changing() bool { return r.updating() || r.returning() }
+
+func (r Report) updating() bool {
+	switch r.Phase {
+	case api.PhaseDraining, api.PhaseApplying, api.PhaseVerifying, api.PhaseUndraining:
+		return true
+	default:
+		return false
+	}
+}
+
+func (r Report) returning() bool {
+	return r.Phase == api.PhaseReturnDraining || r.Phase == api.PhaseReturning
+}
+
+// Rollout is all that one agent has of a rollout.
+type Rollout struct {
+	Plan     *Plan
+	Order    Order               // zero without a request of an operator
+	Progress map[string]Progress // by driver
+	Reports  map[string]Report   // by member; they may belong to another rollout of the key
+	// Stable and Writer describe the present entry of the key, or its tombstone.
+	Stable uint64
+	Writer string
+}
+
+// Driver returns the agent that decides.
+func (r Rollout) Driver() string {
+	if r.Order.Driver != "" {
+		return r.Order.Driver
+	}
+	return r.Plan.Starter
+}
+
+// Report returns the report of a member for this rollout.
+func (r Rollout) Report(member string) Report {
+	if report := r.Reports[member]; report.ID == r.Plan.ID {
+		return report
+	}
+	return Report{ID: r.Plan.ID, Phase: api.PhaseWaiting}
+}
+
+// Overwritten reports whether the key has changed since the start, also by the promotion.
+func (r Rollout) Overwritten() bool { return r.Stable > r.Plan.Base }
+
+// stages are the states in the order in which they follow each other.
+var stages = []api.RolloutState{
+	api.RolloutRunning, api.RolloutRollingBack, api.RolloutSuperseded, api.RolloutRolledBack, api.RolloutPromoted,
+}
+
+// Current combines the progress of all drivers with the key. A driver that takes over continues from
+// it, and a rollback or an end that any driver has decided holds.
+func (r Rollout) Current() Progress {
+	p, own := r.Progress[r.Driver()]
+	if !own {
+		p = Progress{State: api.RolloutRunning, Wave: 1}
+	}
+	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
+		other := r.Progress[driver]
+		p.Wave = max(p.Wave, other.Wave)
+		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
+			p.State, p.Cause, p.Ended, p.Results = other.State, other.Cause, other.Ended, other.Results
+		}
+		if !own || other.Seq > p.Seq { // these members may be on their way
+			p.Admit, p.Return, p.Attempt = union(p.Admit, other.Admit), union(p.Return, other.Return), max(p.Attempt, other.Attempt)
+		}
+	}
+	switch {
+	case r.Stable == r.Plan.Version:
+		p.State, p.Cause = api.RolloutPromoted, ""
+	case r.Overwritten() && !p.State.Ended():
+		p.State, p.Cause = api.RolloutSuperseded, "a write of the key on "+r.Writer+" has ended the rollout; all members get that value"
+	}
+	return p
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}

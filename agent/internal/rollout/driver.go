@@ -1,0 +1,200 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// sampleSize limits the agents that confirm a step, besides the members that it concerns.
+	sampleSize = 31
+	// retryPause is the time until a step that could not be confirmed or stored is tried again.
+	retryPause = 250 * time.Millisecond
+)
+
+// driver drives one rollout.
+type driver struct {
+	*Manager
+	run      *life.Group
+	timers   decide.Driver
+	silent   sync.Map      // names of members that are alive, but do not answer
+	answered chan struct{} // one of them does again
+}
+
+// drive returns when the rollout has ended, or when another agent has taken over.
+func (m *Manager) drive(id string) {
+	d := &driver{Manager: m, run: life.New(m.life), answered: make(chan struct{}, 1)}
+	defer func() { _ = d.run.Stop(m.life) }()
+	var confirmed *decide.Decision
+	for m.life.Err() == nil {
+		records, changed := m.load()
+		snap, next := m.cfg.View.Watch()
+		plan := records.plans[id]
+		if plan == nil {
+			return
+		}
+		r := records.rollout(plan, m.store)
+		if r.Driver() != m.cfg.Self || !r.Current().Ended.IsZero() {
+			return
+		}
+		var retry time.Time
+		var err error
+		decision := d.timers.Decide(r, d.cluster(r, records, snap))
+		if len(decision.Confirm) > 0 && !covers(confirmed, decision) {
+			if err = d.confirm(r, snap, decision); err == nil {
+				confirmed = &decision
+				continue // the answers took time, so decide again
+			}
+			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
+			decision.Progress.Waits = err.Error()
+		}
+		confirmed = nil
+		if err = errors.Join(err, d.apply(r, decision)); err != nil {
+			retry, changed = time.Now().Add(retryPause), nil
+		}
+		select {
+		case <-changed:
+		case <-next:
+		case <-d.answered:
+		case <-after(time.Now(), decision.Wake, retry):
+		case <-m.life.Done():
+		}
+	}
+}
+
+// covers reports whether the confirmation of one decision also holds for the next.
+func covers(confirmed *decide.Decision, next decide.Decision) bool {
+	return confirmed != nil && confirmed.Promote == next.Promote && confirmed.Progress.Seq == next.Progress.Seq &&
+		!slices.ContainsFunc(next.Confirm, func(name string) bool { return !slices.Contains(confirmed.Confirm, name) })
+}
+
+func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot) decide.Cluster {
+	c := decide.Cluster{Now: time.Now(), Members: members(r, snap), Distrust: snap.Confidence.Distrust()}
+	for i, m := range c.Members {
+		if _, silent := d.silent.Load(m.Name); silent {
+			c.Members[i].Up = false
+		}
+	}
+	for _, other := range records.all(d.store) {
+		switch earlier := compareAge(other.Plan, r.Plan) < 0; {
+		case other.Plan == r.Plan || !active(other):
+		case other.Plan.Key == r.Plan.Key && earlier && other.Current().State == api.RolloutRunning:
+			c.Rival = other.Plan.ID
+		case other.Plan.Key == r.Plan.Key:
+			c.Blocked = "waiting for the rollback of rollout " + other.Plan.ID + " of the same key"
+		case other.Paused(d.lost(other, snap)) == "" && other.Precedes(r, earlier):
+			c.Blocked = "waiting for the rollout of " + other.Plan.Key + ", which changes the same members"
+		}
+	}
+	return c
+}
+
+// confirm asks the members of a decision and a quorum. The error is what the rollout waits for.
+func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.Decision) error {
+	voters, q := newQuorum(snap, sampleSize), question{Key: r.Plan.Key, ID: r.Plan.ID}
+	answers := d.askAll(d.run, slices.Concat(voters.live, decision.Confirm), q, func(answers map[string]answer) bool {
+		return len(answers) >= len(decision.Confirm) && voters.check(answers) == nil &&
+			!slices.ContainsFunc(decision.Confirm, func(name string) bool { return !answers[name].Supported })
+	})
+	err := voters.check(answers)
+	if err != nil {
+		return err
+	}
+	for name, a := range answers {
+		if a.Order > r.Order.Seq {
+			d.cfg.Entries.Differs(name)
+			return errors.New("waiting for the latest request of an operator")
+		}
+	}
+	for _, name := range decision.Confirm {
+		switch a := answers[name]; {
+		case !a.Supported:
+			d.awaitAnswer(name, q)
+			err = errors.New("waiting for " + name + ": no answer")
+		case r.Report(name).Phase == api.PhaseUpdated && a.Phase != api.PhaseUpdated:
+			d.cfg.Entries.Differs(name)
+			err = errors.New("waiting for the latest report of " + name)
+		}
+	}
+	return err
+}
+
+// awaitAnswer counts a member as down until it answers.
+func (d *driver) awaitAnswer(name string, q question) {
+	if _, known := d.silent.LoadOrStore(name, true); known {
+		return
+	}
+	d.run.Go(func() {
+		for sleep(d.run, time.Second) == nil {
+			if a, _ := d.ask(d.run, name, q); a.Supported {
+				break
+			}
+		}
+		d.silent.Delete(name)
+		select {
+		case d.answered <- struct{}{}:
+		default:
+		}
+	})
+}
+
+// apply carries out a decision.
+func (d *driver) apply(r decide.Rollout, decision decide.Decision) error {
+	if d.life.Err() != nil {
+		return nil
+	}
+	p, old := decision.Progress, r.Progress[d.cfg.Self]
+	if decision.Promote {
+		err := d.promote(d.run, r.Plan)
+		if err == nil {
+			return nil
+		}
+		p.Halt = "cannot promote: " + err.Error()
+	}
+	for _, list := range []*[]string{&p.Admit, &p.Return} {
+		if len(*list) == 0 {
+			*list = nil // as in a decoded record
+		}
+	}
+	if reflect.DeepEqual(p, old) {
+		return nil
+	}
+	if err := d.write(progressKey(r.Plan.ID, d.cfg.Self), p); err != nil {
+		d.cfg.Log.Error("cannot store the progress of a rollout", "key", r.Plan.Key, "err", err)
+		return err
+	}
+	switch {
+	case p.Halt != "" && p.Halt != old.Halt:
+		d.cfg.Log.Warn("a rollout is paused", "key", r.Plan.Key, "reason", p.Halt)
+	case p.State == old.State || p.State == api.RolloutRunning:
+	case p.State == api.RolloutPromoted:
+		d.cfg.Log.Info("a rollout is promoted", "key", r.Plan.Key)
+	default:
+		d.cfg.Log.Warn("a rollout is not promoted", "key", r.Plan.Key, "state", p.State, "reason", p.Cause)
+	}
+	if !slices.Equal(p.Admit, old.Admit) || !slices.Equal(p.Return, old.Return) {
+		d.save(d.run)
+	}
+	return nil
+}
+
+func (d *driver) promote(ctx context.Context, plan *decide.Plan) error {
+	e := candidate(plan, d.store)
+	if e == nil {
+		return errors.New("this agent does not have the candidate")
+	}
+	if err := d.cfg.Entries.Promote(e); err != nil {
+		return err
+	}
+	d.save(ctx)
+	return nil
+}

@@ -1,0 +1,188 @@
+package rollout_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// moments are the phases of a member in which a fault occurs. The last two require an abort.
+var moments = []api.RolloutPhase{
+	api.PhaseDraining, api.PhaseApplying, api.PhaseVerifying, api.PhaseUpdated, api.PhaseReturnDraining, api.PhaseReturning,
+}
+
+// inEachPhase runs a test for each phase of web1, which is in the second wave. back means that the
+// rollout was aborted.
+func inEachPhase(t *testing.T, driver int, test func(t *testing.T, f *fleet, back bool)) {
+	t.Parallel()
+	for i, phase := range moments {
+		t.Run(string(phase), func(t *testing.T) {
+			withFleet(t, 5, "v1", func(t *testing.T, f *fleet) {
+				f.start(driver, "v2")
+				back := i >= 4
+				if back {
+					f.await(1, inPhase(1, api.PhaseUpdated))
+					f.control(driver, api.RolloutAbort)
+				}
+				f.await(1, inPhase(1, phase))
+				test(t, f, back)
+			})
+		})
+	}
+}
+
+func outcome(back bool) (api.RolloutState, string) {
+	if back {
+		return api.RolloutRolledBack, "v1"
+	}
+	return api.RolloutPromoted, "v2"
+}
+
+func TestRestart(t *testing.T) {
+	t.Parallel()
+	for role, c := range map[string]struct{ driver, killed int }{"member": {4, 1}, "driver and member": {1, 1}} {
+		t.Run(role, func(t *testing.T) {
+			inEachPhase(t, c.driver, func(t *testing.T, f *fleet, back bool) {
+				f.kill(c.killed)
+				time.Sleep(3 * time.Second)
+				f.boot(c.killed)
+				state, release := outcome(back)
+				f.result(2, state, "")
+				f.settles(release, 2)
+				if runs := strings.Join(f.hosts[1].runs, ","); strings.Contains(runs, "v1,v2") {
+					t.Errorf("web1 ran the stable value in between: %s", runs)
+				}
+			})
+		})
+	}
+}
+
+func TestAnotherAgentTakesOver(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"kill", "partition"} {
+		for _, action := range []string{api.RolloutResume, api.RolloutAbort} {
+			t.Run(fmt.Sprint(fault, " and ", action), func(t *testing.T) {
+				inEachPhase(t, 1, func(t *testing.T, f *fleet, back bool) {
+					time.Sleep(10 * time.Millisecond)
+					if fault == "kill" {
+						f.kill(1)
+					} else {
+						f.partition(1)
+					}
+					f.result(3, api.RolloutPaused, "its driver web1 is lost")
+					if r := f.control(3, action); r.Driver != "web3" {
+						t.Errorf("got %+v", r)
+					}
+					state, release := outcome(back || action == api.RolloutAbort)
+					f.result(3, state, "")
+					if f.partition(); fault == "kill" {
+						f.boot(1)
+					}
+					f.settles(release, 3) // the new driver cannot count the drain of the lost member
+					f.result(1, state, "")
+				})
+			})
+		}
+	}
+}
+
+func TestSilenceIsFailure(t *testing.T) {
+	inEachPhase(t, 4, func(_ *testing.T, f *fleet, back bool) {
+		f.partition(1)
+		reason := "web1 failed: no answer"
+		if back {
+			reason = "aborted"
+		}
+		f.result(4, api.RolloutRolledBack, reason)
+		f.partition()
+		f.settles("v1", 3)
+	})
+}
+
+func TestChangeThatCutsTheNetworkUndoesItself(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name          string
+		hosts, driver int
+		restart       bool
+	}{{"member", 4, 3, false}, {"driver", 4, 0, false}, {"two hosts", 2, 1, false}, {"with a restart", 4, 3, true}} {
+		t.Run(c.name, func(t *testing.T) {
+			withFleet(t, c.hosts, "v1", func(t *testing.T, f *fleet) {
+				f.start(c.driver, "firewall")
+				if f.await(0, inPhase(0, api.PhaseVerifying)); c.restart {
+					f.kill(0)
+					f.boot(0)
+				}
+				f.result(1, api.RolloutRolledBack, "web0 failed")
+				f.settles("v1", 1)
+				if got := strings.Join(f.hosts[0].runs, ","); got != "firewall,v1" || len(f.hosts[1].runs) > 0 {
+					t.Errorf("web0 ran %s, and web1 %v", got, f.hosts[1].runs)
+				}
+			})
+		})
+	}
+}
+
+func TestIsolatedAgentNeitherStartsNorPromotes(t *testing.T) {
+	withFleet(t, 5, "v1", func(t *testing.T, f *fleet) {
+		onlyOne := func(o *api.RolloutOptions) { o.Members = []string{"web0"} }
+		f.start(1, "v2", onlyOne)
+		f.await(1, inPhase(0, api.PhaseUpdated))
+		f.partition(0, 1)
+		other := request("x", onlyOne)
+		other.Key = "other"
+		for range 4 { // before and after the view shows it
+			if _, err := f.client(0).RolloutStart(t.Context(), other); err == nil || !strings.Contains(err.Error(), "isolated") {
+				t.Errorf("start: %v", err)
+			}
+			if time.Sleep(10 * time.Second); f.get(1, true) != "v1" {
+				t.Fatal("promoted in a minority")
+			}
+		}
+		f.result(1, api.RolloutPaused, "isolated")
+		f.partition()
+		r := f.await(3, func(r api.Rollout) bool { return r.State.Ended() })
+		_, release := outcome(r.State == api.RolloutRolledBack)
+		f.settles(release, 1)
+	})
+}
+
+func TestAbsentAndNewHostsEndWithTheFinalValue(t *testing.T) {
+	withFleet(t, 6, "v1", func(t *testing.T, f *fleet) {
+		f.kill(4)
+		f.kill(5)
+		time.Sleep(10 * time.Second)
+		plan := f.start(0, "v2", func(o *api.RolloutOptions) { o.Watch = seconds(10) })
+		if m := plan.Members[0]; m.Name != "web4" || m.Phase != api.PhaseSkipped || m.Note != "is down" {
+			t.Errorf("plan: %+v", plan)
+		}
+		f.await(0, inPhase(0, api.PhaseUpdated))
+		f.kill(3)
+		f.boot(4)
+		f.add()
+		if r := f.result(0, api.RolloutPromoted, ""); r.Updated != 5 {
+			t.Errorf("got %+v", r)
+		}
+		f.undrained = nil // the first installation on the new host
+		f.ran("v2", "v2", "v2", "", "v2", "", "v1,v2")
+		f.boot(3)
+		f.boot(5)
+		f.settles("v2", 2)
+	})
+}
+
+func TestMemberThatLosesItsDataIsUpdatedAgain(t *testing.T) {
+	withFleet(t, 3, "v1", func(t *testing.T, f *fleet) {
+		f.start(2, "v2", func(o *api.RolloutOptions) { o.Watch = seconds(10) })
+		f.await(2, inPhase(1, api.PhaseUpdated))
+		f.kill(1)
+		f.hosts[1].dir = t.TempDir()
+		f.boot(1)
+		f.result(2, api.RolloutPromoted, "")
+		f.undrained = nil // the first installation
+		f.ran("v2", "v2,v1,v2", "v2")
+	})
+}

@@ -1,0 +1,210 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+const (
+	// reportDelay is how long a phase that only informs operators lasts before it is reported. Each
+	// report goes to all agents.
+	reportDelay = 300 * time.Millisecond
+	// maxError keeps a report within a packet.
+	maxError = 400
+)
+
+// member is the part of this agent in one rollout.
+type member struct {
+	*Manager
+	plan      *decide.Plan
+	report    decide.Report
+	unsent    time.Time // when to write the report; zero if it is written
+	isolated  time.Time
+	candidate *kv.Entry // that the readers see
+
+	updates []*update.Update // belong to the work while it runs
+	cancel  context.CancelFunc
+	result  chan error // of the work; nil if none runs
+}
+
+// takePart returns when this member neither has the candidate nor is admitted.
+func (m *Manager) takePart(r decide.Rollout, restored bool) {
+	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self)}
+	defer w.closeUpdates()
+	defer w.stopWork()
+	w.resume(r, restored)
+	for outcome := (decide.Host{}); m.life.Err() == nil; {
+		records, changed := m.load()
+		snap, next := m.cfg.View.Watch()
+		if r = records.rollout(w.plan, m.store); records.plans[w.plan.ID] == nil { // deleted while this member was away
+			r.Progress = map[string]decide.Progress{"": {State: api.RolloutRolledBack}}
+		}
+		report, wake := decide.Next(w.report, r, w.host(r, snap, outcome))
+		if outcome = (decide.Host{}); report != w.report {
+			w.enter(report, r)
+			continue
+		}
+		w.show(r)
+		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
+			w.send()
+		}
+		if !m.involved(r, w.report) && w.unsent.IsZero() {
+			return
+		}
+		select {
+		case err := <-w.result:
+			outcome, w.result = w.outcome(err), nil
+		case <-changed:
+		case <-next:
+		case <-after(m.cfg.Now(), wake, w.unsent):
+		case <-m.life.Done():
+		}
+	}
+}
+
+// resume continues with the report in the store.
+func (w *member) resume(r decide.Rollout, restored bool) {
+	switch {
+	case !w.report.Busy():
+	case !restored: // it came from the other agents: this one has lost its data, and runs the stable value
+		w.report = decide.Report{ID: w.plan.ID, Phase: api.PhaseWaiting}
+		w.send()
+	default:
+		if !w.report.HasCandidate() {
+			w.report.Deadline = w.cfg.Now().Add(w.plan.Timeout()).UTC()
+		}
+		w.show(r)
+		w.startWork(true)
+	}
+}
+
+func (w *member) outcome(err error) (h decide.Host) {
+	if h.Done = true; err != nil {
+		h.Error = err.Error()
+	}
+	if len(h.Error) > maxError {
+		h.Error = strings.ToValidUTF8(h.Error[:maxError], "") + "..."
+	}
+	if errors.Is(err, errCutOff) {
+		h.Isolated = w.cfg.Now()
+	}
+	return h
+}
+
+// host adds the state of this agent to the outcome of the work.
+func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) decide.Host {
+	h.Name, h.Now = w.cfg.Self, w.cfg.Now()
+	h.Up = func(name string) bool {
+		m, ok := snap.Member(name)
+		return ok && m.Status == view.StatusAlive
+	}
+	// With one other agent, the view never shows isolation.
+	if snap.Confidence.Distrust() == "" && (w.mayBeAlone(r) || len(peers(snap, 1)) > 0) {
+		w.isolated = time.Time{}
+	} else if w.isolated.IsZero() {
+		w.isolated = h.Now
+	}
+	if h.Isolated.IsZero() {
+		h.Isolated = w.isolated
+	}
+	if !w.report.Changing() {
+		h.Critical = slices.ContainsFunc(w.services(w.plan.Options.Service), func(s registry.Service) bool {
+			return s.Instance.Status == service.Critical
+		})
+	}
+	return h
+}
+
+// mayBeAlone reports whether an operator has started or resumed the rollout here without other agents.
+func (w *member) mayBeAlone(r decide.Rollout) bool {
+	return w.plan.Alone || r.Order.Driver == w.cfg.Self && len(r.Order.Excused) > 0 || r.Driver() == w.cfg.Self && w.plan.Starter != w.cfg.Self
+}
+
+func peers(snap *view.Snapshot, n int) (names []string) {
+	for _, m := range snap.RandomPeers(n, (*view.Member).RunsGossip) {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// enter begins a phase. The report is saved before the readers see a change, so that a restart
+// continues with the same value.
+func (w *member) enter(next decide.Report, r decide.Rollout) {
+	w.stopWork()
+	old := w.report
+	w.report = next
+	if !next.Changing() || next.Phase == api.PhaseReturnDraining {
+		w.closeUpdates()
+	}
+	switch next.Phase {
+	case api.PhaseDraining, api.PhaseVerifying, api.PhaseUndraining:
+		if w.unsent.IsZero() {
+			w.unsent = w.cfg.Now().Add(reportDelay)
+		}
+	default:
+		w.send()
+	}
+	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
+		w.save(w.life)
+	}
+	if next.Error != "" && old.Error == "" {
+		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
+	}
+	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)
+	w.show(r)
+	w.startWork(false)
+}
+
+func (w *member) send() {
+	w.unsent = time.Time{}
+	if err := w.write(reportKey(w.plan.Key, w.cfg.Self), w.report); err != nil {
+		w.cfg.Log.Error("cannot store the state of this member in a rollout", "key", w.plan.Key, "err", err)
+		w.unsent = w.cfg.Now().Add(time.Second)
+	}
+}
+
+// show lets the readers of this agent see the value of the present phase.
+func (w *member) show(r decide.Rollout) {
+	switch wanted := w.report.HasCandidate() && !r.Overwritten(); {
+	case wanted && w.candidate == nil:
+		w.candidate = candidate(w.plan, w.store)
+	case !wanted && w.candidate != nil:
+		w.candidate = nil
+	case w.report.Touched && !wanted: // the store may have restored it
+	default:
+		return
+	}
+	w.cfg.Entries.SetCandidate(w.plan.Key, w.candidate)
+}
+
+func (w *member) startWork(restored bool) {
+	if !w.report.Changing() && (w.report.Phase != api.PhaseUpdated || w.report.Unhealthy) {
+		return
+	}
+	ctx, cancel := context.WithCancel(w.life)
+	result, report := make(chan error, 1), w.report
+	w.cancel, w.result = cancel, result
+	go func() {
+		defer cancel()
+		result <- w.work(ctx, report, restored)
+	}()
+}
+
+func (w *member) stopWork() {
+	if w.result != nil {
+		w.cancel()
+		<-w.result
+		w.result = nil
+	}
+}

@@ -1,0 +1,203 @@
+package rollout
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+)
+
+// The entries of rollouts. All but the two values are JSON.
+//
+//	_rollout/ID/plan               decide.Plan
+//	_rollout/ID/candidate          the new value
+//	_rollout/ID/stable             the value at the start
+//	_rollout/ID/order              decide.Order
+//	_rollout/ID/progress/DRIVER    decide.Progress
+//	_rollout/report/SLOT/MEMBER    decide.Report
+//
+// All rollouts of a key share a slot. Otherwise each would leave a tombstone for each member.
+const (
+	prefix        = "_rollout/"
+	reports       = "report"
+	partPlan      = "plan"
+	partCandidate = "candidate"
+	partStable    = "stable"
+	partOrder     = "order"
+	partProgress  = "progress"
+)
+
+// Limits of the rollouts in the store.
+const (
+	maxActive    = 16
+	maxPast      = 20
+	maxPastBytes = 4 << 20 // of the values of past rollouts
+	// orphanAge is how long an entry may wait for its plan.
+	orphanAge = time.Hour
+)
+
+func partKey(id, part string) string { return prefix + id + "/" + part }
+
+func progressKey(id, driver string) string {
+	return partKey(id, partProgress) + "/" + url.PathEscape(driver)
+}
+
+func reportKey(key, member string) string {
+	return partKey(reports, slot(key)) + "/" + url.PathEscape(member)
+}
+
+func slot(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(sum[:8])
+}
+
+func splitKey(key string) (id, part, member string) {
+	id, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
+	part, member, _ = strings.Cut(rest, "/")
+	member, _ = url.PathUnescape(member)
+	return id, part, member
+}
+
+// records are the decoded entries. A value is immutable: with returns a new one.
+type records struct {
+	plans    map[string]*decide.Plan               // by ID
+	orders   map[string]decide.Order               // by ID
+	progress map[string]map[string]decide.Progress // by ID and driver
+	reports  map[string]map[string]decide.Report   // by slot and member
+}
+
+// with returns the records after changes of entries. An entry that cannot be read counts as absent.
+func (old records) with(changes []*kv.Entry) records {
+	r := records{clone(old.plans), clone(old.orders), clone(old.progress), clone(old.reports)}
+	copied := map[string]bool{}
+	for _, e := range changes {
+		switch id, part, member := splitKey(e.Key); {
+		case id == reports:
+			setNested(r.reports, part, member, e, copied)
+		case part == partProgress:
+			setNested(r.progress, id, member, e, copied)
+		case part == partOrder:
+			if set(r.orders, id, e) {
+				order := r.orders[id]
+				order.Seq = uint64(e.Version)
+				r.orders[id] = order
+			}
+		case part == partPlan:
+			if set(r.plans, id, e) && (r.plans[id] == nil || r.plans[id].ID != id) {
+				delete(r.plans, id)
+			}
+		}
+	}
+	return r
+}
+
+func clone[V any](m map[string]V) map[string]V {
+	out := make(map[string]V, len(m))
+	maps.Copy(out, m)
+	return out
+}
+
+func set[V any](m map[string]V, name string, e *kv.Entry) bool {
+	var value V
+	if e.Deleted || json.Unmarshal(e.Value, &value) != nil {
+		delete(m, name)
+		return false
+	}
+	m[name] = value
+	return true
+}
+
+func setNested[V any](m map[string]map[string]V, group, name string, e *kv.Entry, copied map[string]bool) {
+	if !copied[group] || m[group] == nil {
+		m[group], copied[group] = clone(m[group]), true
+	}
+	if set(m[group], name, e); len(m[group]) == 0 {
+		delete(m, group)
+	}
+}
+
+func (r records) rollout(plan *decide.Plan, store kv.Reader) decide.Rollout {
+	out := decide.Rollout{Plan: plan, Order: r.orders[plan.ID], Progress: r.progress[plan.ID], Reports: r.reports[slot(plan.Key)]}
+	if e := store.Get(plan.Key); e != nil {
+		out.Stable, out.Writer = uint64(e.Version), e.Writer
+	}
+	return out
+}
+
+// all returns the rollouts, newest first.
+func (r records) all(store kv.Reader) []decide.Rollout {
+	list := make([]decide.Rollout, 0, len(r.plans))
+	for _, plan := range r.plans {
+		list = append(list, r.rollout(plan, store))
+	}
+	slices.SortFunc(list, func(a, b decide.Rollout) int { return compareAge(b.Plan, a.Plan) })
+	return list
+}
+
+func compareAge(a, b *decide.Plan) int {
+	return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.ID, b.ID))
+}
+
+func active(r decide.Rollout) bool { return !r.Current().State.Ended() }
+
+// candidate returns the entry that admitted members see and that the promotion stores, or nil if
+// its value has not arrived.
+func candidate(plan *decide.Plan, store kv.Reader) *kv.Entry {
+	value := store.Get(partKey(plan.ID, partCandidate))
+	if value == nil || value.Deleted {
+		return nil
+	}
+	return &kv.Entry{
+		Key: plan.Key, Value: value.Value, Flags: plan.Flags, Writer: plan.Starter,
+		Version: kv.Version(plan.Version), Previous: kv.Version(plan.Base), Created: kv.Version(cmp.Or(plan.Created, plan.Version)),
+	}
+}
+
+// Candidates returns the candidates that a member had when its agent stopped.
+func Candidates(self string, store kv.Reader) (list []*kv.Entry) {
+	entries, _ := store.Watch(prefix).Poll()
+	for _, r := range (records{}).with(entries).all(store) {
+		if e := candidate(r.Plan, store); e != nil && r.Report(self).HasCandidate() && !r.Overwritten() {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// obsolete returns the deletions that keep the past rollouts within their limits.
+func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
+	drop, dropValues := map[string]bool{}, map[string]bool{}
+	past, bytes := 0, 0
+	for _, one := range r.all(store) {
+		if active(one) {
+			continue
+		}
+		for _, part := range []string{partCandidate, partStable} {
+			if e := store.Get(partKey(one.Plan.ID, part)); e != nil {
+				bytes += len(e.Value)
+			}
+		}
+		past++
+		drop[one.Plan.ID], dropValues[one.Plan.ID] = past >= maxPast, bytes > maxPastBytes
+	}
+	store.Each(prefix, "", func(e *kv.Entry) bool {
+		id, part, member := splitKey(e.Key)
+		if id == reports {
+			id = r.reports[part][member].ID
+		}
+		orphan := r.plans[id] == nil && now.Sub(e.Version.Time()) > orphanAge
+		if !e.Deleted && (drop[id] || orphan || dropValues[id] && (part == partCandidate || part == partStable)) {
+			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+		}
+		return true
+	})
+	return writes
+}

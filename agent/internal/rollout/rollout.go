@@ -1,0 +1,175 @@
+// Package rollout changes an entry in waves. It carries out what package decide decides: as the
+// driver of the rollouts that were started on this agent, and as a member of those that admit it.
+//
+// All state is in reserved entries of the store, so it reaches every agent and survives restarts.
+// Without a rollout, one goroutine waits for changes of entries; there is no timer and no message.
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Config has the parts that rollouts use.
+type Config struct {
+	Self     string
+	Entries  *entries.Store // opened with Candidates
+	View     *view.Store
+	Registry *registry.Registry
+	Updater  *update.Updater
+	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindEntry.
+	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
+	Now  func() time.Time // the wall clock
+	Log  hclog.Logger
+}
+
+// Manager has the rollouts of an agent. Safe for concurrent use.
+type Manager struct {
+	cfg   Config
+	life  *life.Group
+	store kv.Reader // the stable entries
+
+	mu      sync.Mutex
+	watcher *kv.Watcher
+	records records
+	changed chan struct{}     // closed when the records, or the entries of their keys, change
+	driving map[string]bool   // by ID
+	taking  map[string]bool   // by key: this member takes part
+	claims  map[string]string // by key: the ID of a rollout that this agent is about to start
+}
+
+// Start continues the rollouts in the store, and follows new ones until ctx ends. Call it before the
+// cluster listens, and call Stop.
+func Start(ctx context.Context, cfg Config) *Manager {
+	store := cfg.Entries.Stable()
+	m := &Manager{
+		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""), changed: make(chan struct{}),
+		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
+	}
+	m.mu.Lock()
+	m.read()
+	m.dispatch(true)
+	m.mu.Unlock()
+	m.life.Go(func() {
+		for w := store.Watch(""); m.life.Err() == nil && w.Wait(m.life) == nil; {
+			w.Continue(store.Changes())
+			m.load()
+		}
+	})
+	return m
+}
+
+// Stop ends the drains of this member. Its rollouts continue after the next start.
+func (m *Manager) Stop(ctx context.Context) error { return m.life.Stop(ctx) }
+
+// load returns the present records, and a channel that is closed when they change.
+func (m *Manager) load() (records, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.read() {
+		close(m.changed)
+		m.changed = make(chan struct{})
+		m.dispatch(false)
+	}
+	return m.records, m.changed
+}
+
+// read takes over the changes of the store, and reports whether any concerns a rollout.
+func (m *Manager) read() (changed bool) {
+	changes, all := m.watcher.Poll()
+	if all {
+		m.records = records{}
+	}
+	var own []*kv.Entry
+	for _, e := range changes {
+		if strings.HasPrefix(e.Key, prefix) {
+			own = append(own, e)
+		} else if !changed && !kv.Reserved(e.Key) {
+			changed = m.taking[e.Key] || m.planned(e.Key)
+		}
+	}
+	if len(own) > 0 {
+		m.records = m.records.with(own)
+	}
+	return changed || all || len(own) > 0
+}
+
+func (m *Manager) planned(key string) bool {
+	for _, plan := range m.records.plans {
+		if plan.Key == key {
+			return true
+		}
+	}
+	return false
+}
+
+// dispatch starts a goroutine for each part that this agent has in a rollout. The caller holds mu.
+func (m *Manager) dispatch(restored bool) {
+	for _, r := range m.records.all(m.store) {
+		id, key, p := r.Plan.ID, r.Plan.Key, r.Current()
+		if r.Driver() == m.cfg.Self && p.Ended.IsZero() && !m.driving[id] {
+			m.driving[id] = m.life.Go(func() { m.drive(id); m.release(m.driving, id) })
+		}
+		// A member finishes with one rollout of a key before it takes part in the next.
+		last := r.Reports[m.cfg.Self]
+		occupied := last.ID != id && last.Busy() && m.records.plans[last.ID] != nil
+		if !m.taking[key] && !occupied && m.involved(r, r.Report(m.cfg.Self)) {
+			m.taking[key] = m.life.Go(func() { m.takePart(r, restored); m.release(m.taking, key) })
+		}
+	}
+}
+
+// involved reports whether this member has work in a rollout.
+func (m *Manager) involved(r decide.Rollout, report decide.Report) bool {
+	p := r.Current()
+	return report.Busy() || !p.State.Ended() && slices.Contains(p.Admit, m.cfg.Self)
+}
+
+func (m *Manager) release(running map[string]bool, name string) {
+	m.load()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(running, name)
+	m.dispatch(false)
+}
+
+// write stores a record and sends it to the other agents.
+func (m *Manager) write(key string, record any) error {
+	value, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return m.cfg.Entries.WriteReserved(kv.Write{Key: key, Value: value})
+}
+
+// after returns a channel that receives after the earliest of the times that are not zero, or never.
+func after(now time.Time, times ...time.Time) <-chan time.Time {
+	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) == 0 {
+		return nil
+	}
+	return time.After(slices.MinFunc(times, time.Time.Compare).Sub(now))
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,165 @@
+package rollout
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// A start waits this long for a concurrent one to give up, and for a newer version of the key.
+const (
+	claimWait  = 10 * time.Second
+	claimPause = 50 * time.Millisecond
+)
+
+// Begin plans a rollout, and starts it unless the request is a dry run.
+func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+	options, err := decide.Complete(req.Options)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	if err := m.cfg.Entries.Admits(req.Key, req.Value); err != nil {
+		return api.Rollout{}, err
+	}
+	snap, err := m.trustedView()
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	chosen, err := choose(snap, options)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	id := ""
+	if !req.DryRun {
+		if id, err = m.claim(req.Key); err != nil {
+			return api.Rollout{}, err
+		}
+		defer m.unclaim(req.Key)
+	}
+	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service})
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	plan, err := decide.Arrange(options, describe(snap, chosen, options, answers))
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
+	var stable []byte
+	if e := m.store.Get(req.Key); e != nil {
+		if plan.Base = uint64(e.Version); !e.Deleted {
+			plan.Created, stable = uint64(e.Created), e.Value
+		}
+	}
+	status := m.status(decide.Rollout{Plan: plan}, snap)
+	if req.DryRun {
+		status.State, status.Wave = api.RolloutPlanned, 0
+		return status, nil
+	}
+	if err := m.publish(ctx, plan, stable, req.Value); err != nil {
+		return api.Rollout{}, err
+	}
+	return m.status(decide.Rollout{Plan: plan}, snap), nil
+}
+
+func (m *Manager) trustedView() (*view.Snapshot, error) {
+	snap := m.cfg.View.Load()
+	if why := snap.Confidence.Distrust(); why != "" {
+		return nil, errors.New(why)
+	}
+	return snap, nil
+}
+
+// publish writes the entries of a new rollout, and deletes those of the oldest.
+func (m *Manager) publish(ctx context.Context, plan *decide.Plan, stable, value []byte) error {
+	records, _ := m.load()
+	if n := len(slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return !active(r) })); n >= maxActive {
+		return fmt.Errorf("%d rollouts have not ended, which is the limit; see 'gossip rollout ls'", n)
+	}
+	values := []kv.Write{{Key: partKey(plan.ID, partStable), Value: stable}, {Key: partKey(plan.ID, partCandidate), Value: value}}
+	if err := m.cfg.Entries.WriteReserved(append(records.obsolete(m.store, m.cfg.Now()), values...)...); err != nil {
+		return err
+	}
+	plan.Version, plan.Started = uint64(m.store.Get(values[1].Key).Version), m.cfg.Now().UTC()
+	if err := m.write(partKey(plan.ID, partPlan), plan); err != nil {
+		undo := m.cfg.Entries.WriteReserved(kv.Write{Key: values[0].Key, Delete: true}, kv.Write{Key: values[1].Key, Delete: true})
+		return fmt.Errorf("cannot store the plan: %w", errors.Join(err, undo))
+	}
+	m.cfg.Log.Info("a rollout has started", "key", plan.Key, "id", plan.ID)
+	m.save(ctx)
+	return nil
+}
+
+// save waits for the disk. A failure stops nothing: the entries are on the other agents too, and the
+// store reports a failing disk.
+func (m *Manager) save(ctx context.Context) {
+	if err := m.cfg.Entries.Save(ctx); err != nil && ctx.Err() == nil {
+		m.cfg.Log.Warn("the state of a rollout is not saved", "err", err)
+	}
+}
+
+func (m *Manager) claim(key string) (id string, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.claims[key] != "" {
+		return "", concurrent(key, m.cfg.Self)
+	}
+	var random [4]byte
+	_, _ = rand.Read(random[:]) // never fails
+	m.claims[key] = hex.EncodeToString(random[:])
+	return m.claims[key], nil
+}
+
+func (m *Manager) unclaim(key string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.claims, key)
+}
+
+func concurrent(key, member string) error {
+	return fmt.Errorf("another rollout of %q is being started on %s", key, member)
+}
+
+// survey asks all gossip agents, and fails if one has a rollout of the key or is starting one. Each
+// starter claims the key before it asks, so of two at least one sees the other. The greater ID gives
+// up. The smaller one waits for that, because the other may have seen nothing.
+func (m *Manager) survey(ctx context.Context, id string, q question) (map[string]answer, error) {
+	for until := time.Now().Add(claimWait); ; {
+		voters := newQuorum(m.cfg.View.Load(), math.MaxInt)
+		answers := m.askAll(ctx, voters.live, q, nil)
+		if err := errors.Join(ctx.Err(), voters.check(answers)); err != nil {
+			return nil, err
+		}
+		records, _ := m.load()
+		var pending error
+		for name, a := range answers {
+			plan := records.plans[a.Active]
+			switch {
+			case plan != nil && active(records.rollout(plan, m.store)):
+				return nil, fmt.Errorf("rollout %s of %q has not ended; see 'gossip rollout status', or abort it", a.Active, q.Key)
+			case a.Claim != "" && id != "" && a.Claim < id:
+				return nil, concurrent(q.Key, name)
+			case a.Claim != "" && id != "" && a.Claim > id, a.Active != "" && plan == nil:
+				pending = concurrent(q.Key, name)
+			case a.Stable > answers[m.cfg.Self].Stable:
+				pending = fmt.Errorf("%s has a newer version of %q than this agent; see 'gossip kv status'", name, q.Key)
+			}
+		}
+		if pending == nil {
+			return answers, nil
+		}
+		if time.Now().After(until) || sleep(ctx, claimPause) != nil {
+			return nil, pending
+		}
+	}
+}

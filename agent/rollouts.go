@@ -1,0 +1,16 @@
+package agent
+
+import (
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/rollout"
+)
+
+// startRollouts lets this agent drive rollouts and take part in them.
+func (a *Agent) startRollouts() {
+	a.rollouts = rollout.Start(a.life, rollout.Config{
+		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Registry: a.services, Updater: a.updates,
+		Call: a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
+	})
+	a.life.OnStop("rollouts", a.rollouts.Stop)
+	a.cluster.Handle(peer.KindEntry, a.rollouts.Answer)
+}
