@@ -24,7 +24,7 @@ func testGuide(t *testing.T, dir string) {
 	}{
 		{"setup", c.setup}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
-		{"replace", c.replace}, {"purge", c.purge},
+		{"deploy", c.deploy}, {"replace", c.replace}, {"purge", c.purge},
 	} {
 		start := time.Now()
 		step.run()

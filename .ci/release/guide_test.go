@@ -13,7 +13,7 @@ import (
 // guidePages are the pages of the operations guide.
 var guidePages = []string{
 	"install", "service", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
-	"troubleshooting", "SECURITY",
+	"troubleshooting", "SECURITY", "deploy",
 }
 
 // example is a code block with commands, one command behind a prompt, or a command in a sentence.

@@ -37,3 +37,14 @@ groups:
         for: 15m
         annotations:
           summary: "The key-value store is nearly full. Delete entries, or raise kv_limit on all agents"
+
+      - alert: GossipRolloutPaused
+        expr: max(gossip_rollouts{state="paused"}) > 0
+        for: 10m
+        annotations:
+          summary: "A rollout is paused, so hosts may run different releases: gossip rollout ls"
+
+      - alert: GossipRolloutRolledBack
+        expr: time() - max(gossip_rollout_rolled_back_timestamp_seconds > 0) < 3600
+        annotations:
+          summary: "A rollout was rolled back in the last hour: gossip rollout ls"

@@ -14,7 +14,19 @@ tests:
       - {series: 'gossip_entries_saved{node="web-1"}', values: "0x10"}
       - {series: 'gossip_entries_size_bytes{node="web-1"}', values: "95x20"}
       - {series: 'gossip_entries_limit_bytes{node="web-1"}', values: "100x20"}
+      - {series: 'gossip_rollouts{state="paused", node="web-1"}', values: "1x20"}
+      - {series: 'gossip_rollout_rolled_back_timestamp_seconds{node="web-1"}', values: "0 0 100x70"}
     alert_rule_test:
+      - eval_time: 11m
+        alertname: GossipRolloutPaused
+        exp_alerts:
+          - exp_annotations: {summary: "A rollout is paused, so hosts may run different releases: gossip rollout ls"}
+      - {eval_time: 1m, alertname: GossipRolloutRolledBack, exp_alerts: []}
+      - eval_time: 3m
+        alertname: GossipRolloutRolledBack
+        exp_alerts:
+          - exp_annotations: {summary: "A rollout was rolled back in the last hour: gossip rollout ls"}
+      - {eval_time: 65m, alertname: GossipRolloutRolledBack, exp_alerts: []}
       - eval_time: 3m
         alertname: GossipAgentDown
         exp_alerts:

@@ -1,0 +1,38 @@
+package main
+
+// deploy follows "How do I deploy?". No request through HAProxy may fail.
+func (c *cluster) deploy() {
+	const page = "deploy"
+	c.follow(page, "kv put", edge)
+	for _, host := range []string{web1, web2} {
+		c.run(host, `sudo mkdir -p /srv/releases/{v1,v2,v3} /srv/app /etc/systemd/system/web.service.d
+			for v in v1 v2; do echo $v | sudo tee /srv/releases/$v/{health,index.html}; done
+			sudo rm -f /etc/gossip/agent.d/handlers.hcl /etc/systemd/system/gossip.service.d/*
+			printf '[Service]\nExecStart=\nExecStartPre=sleep 1\nExecStart=busybox httpd -f -p 8080 -h /srv/app/current\n' |
+				sudo tee /etc/systemd/system/web.service.d/release.conf`)
+		c.follow(page, "chmod", host)
+		c.follow(page, "sudoers", host)
+		c.await(host, "curl -f http://localhost:8080/", "v1")
+	}
+	c.healthy()
+	c.shows(page, "Dry run", edge)
+	c.await(edge, "for i in 1 2 3 4; do curl -f http://10.0.0.13/; done", "v1 v1 v1 v1")
+	c.run(edge, `rm -f stop rounds; (n=0; set +e; until [ -e stop ]; do
+		n=$((n + 1)); curl -fsS http://10.0.0.13/ >/dev/null; sleep 0.02
+	done; echo $n >rounds) >errors 2>&1 </dev/null &`)
+
+	c.run(edge, "gossip rollout start release/web v2 -service web")
+	c.shows(page, "no release v9", edge)
+	c.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "404")
+	c.follow(page, "service update", web1)
+	c.run(edge, `gossip rollout start release/web v1 -service web -watch 1h -detach
+		gossip rollout pause release/web; gossip rollout resume release/web -detach; gossip rollout status release/web
+		gossip rollout abort release/web; gossip rollout ls`)
+
+	c.await(edge, "touch stop; test -s rounds", "")
+	if errors := c.run(edge, "cat errors"); errors != "" {
+		c.Errorf("failed requests: %s", errors)
+	}
+	c.Logf("%s requests during the rollouts", c.run(edge, "cat rounds"))
+	c.await(edge, "curl -f http://web-1:8080/; curl -f http://web-2:8080/", "v2 v2")
+}
