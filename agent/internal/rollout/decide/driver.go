@@ -71,6 +71,9 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		*d = Driver{}
 		return s.Decision
 	case p.Seq != r.Order.Seq:
+		if p.Attempt != r.Order.Attempt || r.Order.Action == api.RolloutAbort {
+			p.Back = nil
+		}
 		p.Seq, p.Halt, p.Attempt = r.Order.Seq, "", r.Order.Attempt
 	}
 	p.Waits = ""
@@ -91,7 +94,7 @@ func (s *step) track() {
 	p, d := &s.Decision.Progress, s.timers
 	p.Admit = slices.DeleteFunc(slices.Clone(p.Admit), func(name string) bool {
 		r := s.Report(name)
-		return !r.updating() && (s.reported(r) || s.excused(s.member(name)))
+		return !r.updating() && s.reported(r) || s.excused(s.member(name))
 	})
 	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
 	silent, changing := map[string]time.Time{}, map[string]time.Time{}
@@ -120,7 +123,8 @@ func (s *step) reported(r Report) bool {
 
 // excused reports whether the rollout continues without a member that is not up.
 func (s *step) excused(m Member) bool {
-	return !m.Up && (slices.Contains(s.Order.Excused, m.Name) || m.Left && s.Report(m.Name).Phase == api.PhaseUpdated)
+	ordered := slices.Contains(s.Order.Excused, m.Name) && !slices.Contains(s.Decision.Progress.Back, m.Name)
+	return !m.Up && (ordered || m.Left && s.Report(m.Name).Phase == api.PhaseUpdated)
 }
 
 // out reports whether a member is changing, or may be.
@@ -264,6 +268,9 @@ func (s *step) admit(c census) {
 		}
 		c.out, c.serving = c.out+1, c.serving-count(m.Serving)
 		p.Admit, s.Confirm = append(p.Admit, m.Name), append(s.Confirm, m.Name)
+		if slices.Contains(s.Order.Excused, m.Name) {
+			p.Back = union(p.Back, []string{m.Name})
+		}
 	}
 }
 

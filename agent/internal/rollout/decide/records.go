@@ -85,6 +85,8 @@ type Progress struct {
 	// for the way back. So the record stays as small as the limit.
 	Admit  []string `json:"admit,omitempty"`
 	Return []string `json:"return,omitempty"`
+	// Back has the excused members that were admitted since. Their silence counts again.
+	Back []string `json:"back,omitempty"`
 
 	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
 	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+func TestRolloutProgress(t *testing.T) {
+	t.Parallel()
+	state := func(state api.RolloutState, reason string, phase api.RolloutPhase, fault string) api.Rollout {
+		return api.Rollout{State: state, Reason: reason, Wave: 1, Waves: 2, Total: 2, Members: []api.RolloutMember{
+			{Name: "a\x1b", Wave: 1, Phase: phase, Error: fault}, {Name: "b", Wave: 2, Phase: api.PhaseWaiting},
+		}}
+	}
+	for terminal, want := range map[bool]string{
+		false: `   0.0s  wave 1 of 2
+   0.0s    a\x1b  applying
+   1.0s  rolling back: 500
+   1.0s    a\x1b  returning: 500
+   2.0s    a\x1b  returned: 500
+`,
+		true: `   0.0s  wave 1 of 2
+<?7l           a\x1b  applying
+[------------------------] 0/2  wave 1 of 2<?7h
+<2A<J   1.0s  rolling back: 500
+<?7l           a\x1b  returning: 500
+[------------------------] 0/2  rolling back: 500<?7h
+<2A<J   2.0s    a\x1b  returned: 500
+`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			p := newProgress(&out, func(string) string { return "" })
+			p.terminal = terminal
+			for _, r := range []api.Rollout{
+				state(api.RolloutRunning, "", api.PhaseApplying, ""),
+				state(api.RolloutRollingBack, "500", api.PhaseReturning, "500"),
+				state(api.RolloutRolledBack, "500", api.PhaseReturned, "500"),
+			} {
+				p.show(r)
+				time.Sleep(time.Second)
+			}
+			if got := strings.NewReplacer("\x1b[", "<", "\r", "").Replace(out.String()); got != want {
+				t.Errorf("terminal %v:\n%s\nwant:\n%s", terminal, got, want)
+			}
+		})
+	}
+}

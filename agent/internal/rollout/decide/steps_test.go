@@ -1,0 +1,174 @@
+package decide
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// testPlan has the waves a, b c, and d e, with two members at once.
+func testPlan() *Plan {
+	return &Plan{
+		ID: "id", Key: "key", Starter: "a", Base: 10, Version: 20, Limit: 2, Waves: 3,
+		Options: api.RolloutOptions{Watch: new(api.Duration(10 * time.Second)), Timeout: api.Duration(time.Minute)},
+		Members: []Planned{{Name: "a", Wave: 1}, {Name: "b", Wave: 2}, {Name: "c", Wave: 2}, {Name: "d", Wave: 3}, {Name: "e", Wave: 3}},
+	}
+}
+
+// situation reads members as "NAME=PHASE", followed by any of ",down", ",left", ",critical" and ",error".
+func situation(p Progress, text string) (Rollout, Cluster) {
+	r := Rollout{Plan: testPlan(), Stable: 10, Progress: map[string]Progress{"a": p}, Reports: map[string]Report{}}
+	states := map[string]string{}
+	for field := range strings.FieldsSeq(text) {
+		name, state, _ := strings.Cut(field, "=")
+		phase, _, _ := strings.Cut(state, ",")
+		report := Report{ID: "id", Phase: api.RolloutPhase(phase), Touched: true}
+		if strings.Contains(state, ",error") {
+			report.Error = "500"
+		}
+		states[name], r.Reports[name] = state, report
+	}
+	c := Cluster{Now: start}
+	for _, m := range r.Plan.Members {
+		has := func(word string) bool { return strings.Contains(states[m.Name], word) }
+		c.Members = append(c.Members, Member{m.Name, m.Wave, !has(",down") && !has(",left"), has(",left"), !has(",critical")})
+	}
+	return r, c
+}
+
+func (d Decision) String() string {
+	p := d.Progress
+	text := fmt.Sprintf("%s %d", p.State, p.Wave)
+	for _, part := range [][2]string{
+		{"admit", strings.Join(p.Admit, "")}, {"return", strings.Join(p.Return, "")}, {"cause", p.Cause}, {"halt", p.Halt}, {"waits", p.Waits},
+	} {
+		if part[1] != "" {
+			text += ", " + part[0] + " " + part[1]
+		}
+	}
+	if d.Promote {
+		text += ", promote"
+	}
+	return text
+}
+
+func TestDriver(t *testing.T) {
+	t.Parallel()
+	const all = "a=updated b=updated c=updated d=updated e=updated"
+	running := func(wave int, admit ...string) Progress {
+		return Progress{State: api.RolloutRunning, Wave: wave, Admit: admit}
+	}
+	back := Progress{State: api.RolloutRollingBack, Wave: 3}
+	order := func(action string, excused ...string) func(*Rollout, *Cluster) {
+		return func(r *Rollout, _ *Cluster) { r.Order = Order{Seq: 1, Action: action, By: "b", Excused: excused} }
+	}
+	for name, c := range map[string]struct {
+		progress Progress
+		members  string
+		change   func(*Rollout, *Cluster)
+		after    time.Duration
+		want     string
+	}{
+		"first wave":            {running(1), "", nil, 0, "running 1, admit a"},
+		"first member is down":  {running(1), "a=waiting,down", nil, 0, "running 1, admit b"},
+		"watch":                 {running(1, "a"), "a=updated", nil, 9 * time.Second, "running 1, waits watching wave 1 for 10s"},
+		"next wave":             {running(1), "a=updated", nil, 10 * time.Second, "running 2, admit bc"},
+		"limit":                 {running(3, "b"), "a=updated b=applying", nil, 0, "running 3, admit bc"},
+		"last serving member":   {running(3, "d"), "a=updated,critical b=updated,critical c=updated,critical d=applying", nil, 0, "running 3, admit d"},
+		"promotion":             {running(3), all, nil, 10 * time.Second, "running 3, promote"},
+		"earlier wave fails":    {running(3), all + " a=returning,error", nil, 0, "rolling-back 3, return b, cause a failed: 500"},
+		"silence holds":         {running(2), "a=updated,down", nil, 29 * time.Second, "running 2, waits waiting for a: no answer"},
+		"silence is failure":    {running(2), "a=updated,down", nil, 30 * time.Second, "rolled-back 2, cause a failed: no answer for 30s"},
+		"member leaves":         {running(2), "a=updated,left", nil, time.Minute, "running 2, admit bc"},
+		"member never finishes": {running(1, "a"), "a=applying", nil, time.Hour, "rolled-back 1, cause a failed: no result after 5m30s"},
+		"excused member":        {running(2), "a=applying,down", order(api.RolloutResume, "a"), time.Minute, "running 2, admit bc"},
+		"excused member is back": {Progress{State: api.RolloutRunning, Wave: 1, Seq: 1, Admit: []string{"a"}, Back: []string{"a"}}, "a=applying,down",
+			order(api.RolloutResume, "a"), time.Minute, "rolled-back 1, cause a failed: no answer for 30s"},
+		"excused member loses its admission": {running(2, "a"), "a=applying,down", order(api.RolloutResume, "a"), 0, "running 2, admit bc"},
+		"pause":                              {running(1), "a=updated", order(api.RolloutPause), time.Hour, "running 1"},
+		"abort":                              {running(3), all, order(api.RolloutAbort), 0, "rolling-back 3, return ab, cause aborted on b"},
+		"failed member first":                {back, all + " e=failed", nil, 0, "rolling-back 3, return ea"},
+		"stable value fails":                 {back, all + " a=return-failed,critical b=return-failed,critical", nil, 0, "rolling-back 3, halt the rollback has stopped, because the stable value fails on a, b; the cause was: "},
+		"isolated":                           {running(3), all, func(_ *Rollout, c *Cluster) { c.Distrust = "isolated" }, time.Hour, "running 3"},
+		"plain write":                        {running(3), all, func(r *Rollout, _ *Cluster) { r.Stable, r.Writer = 15, "x" }, 0, "superseded 3, cause a write of the key on x has ended the rollout; all members get that value"},
+		"earlier rival":                      {running(1), "", func(_ *Rollout, c *Cluster) { c.Rival = "r" }, 0, "rolled-back 1, cause rollout r of the same key was started earlier"},
+		"pause on failure": {running(1), "a=failed,error", func(r *Rollout, _ *Cluster) {
+			r.Plan.Options.OnFailure = api.OnFailurePause
+		}, 0, "running 1, halt a failed: 500"},
+		"takeover counts earlier admissions": {running(3, "b", "c"), "a=updated", func(r *Rollout, _ *Cluster) {
+			r.Order = Order{Seq: 1, Action: api.RolloutResume, Driver: "e"}
+		}, 0, "running 3, admit bc"},
+	} {
+		r, cluster := situation(c.progress, c.members)
+		if c.change != nil {
+			c.change(&r, &cluster)
+		}
+		var d Driver
+		d.Decide(r, cluster)
+		cluster.Now = start.Add(c.after)
+		if got := d.Decide(r, cluster).String(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestMember(t *testing.T) {
+	t.Parallel()
+	running, back := Progress{State: api.RolloutRunning}, Progress{State: api.RolloutRollingBack}
+	done, failed := Host{Done: true}, Host{Done: true, Error: "500"}
+	in := func(phase api.RolloutPhase) Report {
+		r := Report{Phase: phase, Touched: phase != api.PhaseWaiting && phase != api.PhaseDraining, Deadline: start}
+		r.Drain = r.Changing()
+		return r
+	}
+	critical := in(api.PhaseVerifying)
+	critical.Critical = true
+	for name, c := range map[string]struct {
+		report   Report
+		progress Progress
+		host     Host
+		want     string
+	}{
+		"not admitted":            {in(api.PhaseWaiting), running, Host{}, "waiting"},
+		"admitted":                {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{}, "draining drained"},
+		"admitted, but isolated":  {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{Isolated: start}, "waiting"},
+		"admitted too late":       {in(api.PhaseWaiting), Progress{State: api.RolloutRollingBack, Admit: []string{"c"}}, Host{}, "returned"},
+		"drained":                 {in(api.PhaseDraining), running, done, "applying drained candidate"},
+		"drain fails":             {in(api.PhaseDraining), running, failed, "returned"},
+		"handler fails":           {in(api.PhaseApplying), running, failed, "returning drained"},
+		"check fails":             {in(api.PhaseVerifying), running, failed, "returning drained"},
+		"still critical":          {critical, running, failed, "updated candidate"},
+		"critical and cut off":    {critical, running, Host{Done: true, Error: "x", Isolated: start}, "returning drained"},
+		"rollback in the middle":  {in(api.PhaseVerifying), back, Host{}, "returning drained"},
+		"rollback with traffic":   {in(api.PhaseUndraining), back, Host{}, "return-draining drained candidate"},
+		"serves again":            {in(api.PhaseUndraining), running, done, "updated candidate"},
+		"breaks":                  {in(api.PhaseUpdated), running, Host{Done: true, Error: "500", Critical: true}, "returning"},
+		"fails, but serves":       {in(api.PhaseUpdated), running, failed, "failed candidate"},
+		"waits for its turn":      {in(api.PhaseUpdated), back, Host{}, "updated candidate"},
+		"its turn":                {in(api.PhaseUpdated), Progress{State: api.RolloutRollingBack, Return: []string{"c"}}, Host{}, "return-draining drained candidate"},
+		"missed the rollback":     {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(name string) bool { return name == "a" }}, "return-draining drained candidate"},
+		"missed it with others":   {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(string) bool { return true }}, "updated candidate"},
+		"cut off after the start": {in(api.PhaseUpdated), running, Host{Isolated: start}, "returning"},
+		"partition much later":    {in(api.PhaseUpdated), running, Host{Isolated: start.Add(time.Minute)}, "updated candidate"},
+		"return fails":            {in(api.PhaseReturning), back, failed, "return-failed"},
+	} {
+		r, _ := situation(c.progress, "a=updated b=updated")
+		c.report.ID, c.host.Name, c.host.Now = "id", "c", start.Add(time.Hour)
+		next, _ := Next(c.report, r, c.host)
+		got := string(next.Phase)
+		if next.Drain {
+			got += " drained"
+		}
+		if next.HasCandidate() {
+			got += " candidate"
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
