@@ -82,13 +82,13 @@ func TestReceipts(t *testing.T) {
 	}
 }
 
-// If a member dies in the meantime, the command does not wait for it.
+// If a member dies in the meantime, the command fails without waiting for it.
 func TestReceiptsOfTheDead(t *testing.T) {
 	t.Parallel()
 	agents := agenttest.Cluster(t, "d", 3, nil)
 	agenttest.Stop(t, agents[2])
 	resp, err := agents[0].EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "x", Wait: 5 * time.Minute})
-	if got := receipts(resp); err != nil || !resp.OK || got["d-3"] != "gone" || got["d-2"] != "no-handler" {
+	if got := receipts(resp); err != nil || resp.OK || got["d-3"] != "died" || got["d-2"] != "no-handler" {
 		t.Errorf("got %+v, %v", resp, err)
 	}
 }

@@ -92,7 +92,9 @@ func (a *Agent) startEvents() error {
 		return err
 	}
 	a.events = event.NewLog(eventLog)
-	a.pipeline = event.StartPipeline(event.PipelineConfig{Out: a.events, Coalesce: event.DefaultCoalesceConfig()})
+	a.pipeline = event.StartPipeline(event.PipelineConfig{
+		Out: a.events, Coalesce: event.DefaultCoalesceConfig(), Superseded: a.receipts.Superseded,
+	})
 	a.handlers = handler.Start(handler.Config{
 		Events:  a.events,
 		Self:    a.handlerSelf,
@@ -101,6 +103,7 @@ func (a *Agent) startEvents() error {
 		Watch:   a.receipts,
 		Shell:   a.host.Shell,
 
+		BeforeUser:  a.cluster.SaveEvents,
 		Concurrency: a.cfg.HandlerConcurrency, //nolint:staticcheck // still supported
 		Ran: func(command string, took time.Duration, _ error) {
 			metrics.AddSample([]string{"agent", "invoke", cluster.MetricName(command)}, float32(took.Seconds()*1000))

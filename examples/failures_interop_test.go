@@ -204,3 +204,38 @@ func TestMixedConflict(t *testing.T) {
 		}
 	})
 }
+
+// TestMixedReusedAddress moves a Serf agent to another cluster while a gossip agent is down. The
+// gossip agent still has its name and address.
+func TestMixedReusedAddress(t *testing.T) {
+	t.Parallel()
+	m := newMix(t)
+	m.flags = append(m.flags, "-encrypt=MDEyMzQ1Njc4OWFiY2RlZg==")
+	snapshot := "-snapshot=" + m.stage.Path("snapshot")
+	stays := m.start("serf-stays")
+	moves, down := m.start("serf-moves", "-join="+stays.Gossip), m.start("gossip-down", snapshot, "-join="+stays.Gossip)
+	m.agree([]*harness.Agent{stays, moves, down}, "alive", stays.Name, moves.Name, down.Name)
+	eventually(m.ctx, t, func() error {
+		b, err := os.ReadFile(m.stage.Path("snapshot"))
+		if err == nil && strings.Count(string(b), "alive: serf-") != 2 {
+			err = fmt.Errorf("the snapshot lacks members: %q", b)
+		}
+		return err
+	})
+	down.Kill()
+	m.must(moves, "leave")
+	moves.Kill()
+	other := m.start("serf-other")
+	moves = m.again(moves, m.serf, "-join="+other.Gossip)
+	down = m.again(down, "gossip", snapshot)
+	m.agree([]*harness.Agent{stays, down}, "alive", stays.Name, down.Name)
+	eventually(m.ctx, t, func() error {
+		if log := down.Log(); !strings.Contains(log, "ignoring an agent of another cluster") {
+			return fmt.Errorf("the agent has not rejected the peer: %s", log)
+		}
+		return nil
+	})
+	if members := must(moves.Members(m.ctx))(t); len(members) != 2 {
+		t.Errorf("the other cluster has the members %v", members)
+	}
+}

@@ -52,11 +52,23 @@ const (
 // EventReceiptsResponse has the results of a user event.
 type EventReceiptsResponse struct {
 	LTime uint64 `json:"ltime"` // the event's Lamport time
-	// OK: all members that were alive when the event was sent, are still alive and can give receipts received the event,
+	// OK: all members that were alive when the event was sent, have not left and can give receipts received the event,
 	// and no handler failed.
 	OK       bool           `json:"ok"`
 	Took     Duration       `json:"seconds"`
 	Receipts []EventReceipt `json:"members"` // of the members that were alive when the event was sent, sorted by name
+	// Down are the members that had failed before the event was sent, sorted. They do not affect OK.
+	Down []string `json:"down,omitempty"`
+}
+
+// NoHandler reports whether the members have answered, and none of them has a handler for the event.
+func (r EventReceiptsResponse) NoHandler() bool {
+	for _, receipt := range r.Receipts {
+		if receipt.Status != ReceiptNoHandler && receipt.Status != ReceiptGone {
+			return false
+		}
+	}
+	return len(r.Receipts) > 0
 }
 
 // The values of EventReceipt.Status.
@@ -70,7 +82,8 @@ const (
 	ReceiptLost       = "lost"       // received, but dropped before handlers because there were too many events
 	ReceiptMissing    = "missing"    // not received before the time limit
 	ReceiptSilent     = "silent"     // the member did not answer, or its answer cannot be read
-	ReceiptGone       = "gone"       // the member left or failed in the meantime
+	ReceiptGone       = "gone"       // the member left in the meantime
+	ReceiptDied       = "died"       // the member failed before it reported a result
 	ReceiptUnknown    = "unknown"    // the member runs Serf or another version of gossip
 )
 

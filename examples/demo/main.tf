@@ -21,6 +21,7 @@ resource "gossip_join" "this" {
 resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = var.release
+  coalesce   = true # never run an older release after a newer one
   depends_on = [gossip_join.this]
 }
 

@@ -59,6 +59,7 @@ resource "gossip_barrier" "all" {
 resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = var.release
+  coalesce   = true # never run an older release after a newer one
   depends_on = [gossip_barrier.all]
 
   wait = {

@@ -22,8 +22,9 @@ func eventCommand() *command {
 event.
 
 With -wait, wait until all members have handled the event, and show the result of each member. If
-a live member did not receive the event, or a handler failed, the exit code is 1. Members that run
-Serf do not report results. They are listed as unknown.`,
+a live member did not receive the event, fails before it reports a result, or a handler failed, the
+exit code is 1. An isolated agent does not send the event. Members that run Serf do not report
+results. They are listed as unknown.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			coalesce := fs.Bool("coalesce", true, "if several events with this name arrive within a second, run handlers only for the last one (default true)")
@@ -43,6 +44,9 @@ Serf do not report results. They are listed as unknown.`,
 					}
 					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{Name: name, Payload: payload, Coalesce: *coalesce, Wait: *wait})
 					resp.OK = handled(resp)
+					if resp.NoHandler() {
+						fmt.Fprintf(c.stderr, "Warning: no live member has a handler for the event %q\n", name)
+					}
 					if err == nil && !resp.OK {
 						err = errSilent
 					}
@@ -117,7 +121,8 @@ var receiptWords = map[string]string{
 	api.ReceiptLost:       "received, but dropped: too many events",
 	api.ReceiptMissing:    "not received",
 	api.ReceiptSilent:     "does not answer, or its answer cannot be read",
-	api.ReceiptGone:       "left or failed in the meantime",
+	api.ReceiptGone:       "left in the meantime",
+	api.ReceiptDied:       "failed before it reported a result",
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
 
@@ -130,7 +135,7 @@ func receiptsText(resp api.EventReceiptsResponse) string {
 		case api.ReceiptUnknown:
 			unknown++
 		case api.ReceiptGone:
-		case api.ReceiptMissing, api.ReceiptSilent:
+		case api.ReceiptMissing, api.ReceiptSilent, api.ReceiptDied:
 			told++
 		default:
 			told++
@@ -141,6 +146,9 @@ func receiptsText(resp api.EventReceiptsResponse) string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", columns(rows))
+	if len(resp.Down) > 0 {
+		fmt.Fprintf(&b, "Down before the event, and not counted: %s\n", clean(strings.Join(resp.Down, ", ")))
+	}
 	fmt.Fprintf(&b, "%d of %d members received it", got, told)
 	if unknown > 0 {
 		fmt.Fprintf(&b, ", %d unknown", unknown)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -30,14 +31,21 @@ func (b *Backend) followEvent(
 	defer cancel()
 	defer context.AfterFunc(b.life, cancel)()
 
-	start, snap := time.Now(), b.cfg.View.Load()
+	snap, err := b.connectedView(ctx)
+	if err != nil {
+		return api.EventReceiptsResponse{}, err
+	}
+	start := time.Now()
 	e, err := b.cfg.Cluster.UserEvent(ctx, req.Name, req.Payload, req.Coalesce)
 	if err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
 	resp := api.EventReceiptsResponse{LTime: uint64(e.LTime), OK: true, Receipts: []api.EventReceipt{}}
 	for _, m := range snap.Members {
-		if m.Status == view.StatusAlive {
+		switch m.Status {
+		case view.StatusFailed:
+			resp.Down = append(resp.Down, m.Name)
+		case view.StatusAlive:
 			resp.Receipts = append(resp.Receipts, api.EventReceipt{Node: m.Name, Status: api.ReceiptSilent, Handlers: []api.HandlerRun{}})
 		}
 	}
@@ -66,9 +74,33 @@ func (b *Backend) followEvent(
 	return resp, nil
 }
 
+// connectedView waits until the agent knows its cluster. An isolated agent returns an error: the
+// results would cover few members, and the others would get the event late.
+func (b *Backend) connectedView(ctx context.Context) (*view.Snapshot, error) {
+	for {
+		snap, changed := b.cfg.View.Watch()
+		switch c := snap.Confidence; {
+		case c.Isolated:
+			return nil, fmt.Errorf("the event was not sent, because this agent is isolated (%s); "+
+				"use another agent, or remove members that no longer exist with 'gossip force-leave'", c.Evidence)
+		case c.Synced:
+			return snap, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, errors.New("the event was not sent, because this agent has not reached its cluster yet; see 'gossip info'")
+		}
+	}
+}
+
 // askReceipt fills in the receipt of one member. It reports whether the receipt is final.
 func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, out *api.EventReceipt) (final bool) {
-	if m, ok := b.cfg.View.Load().Member(out.Node); !ok || m.Status != view.StatusAlive {
+	switch m, ok := b.cfg.View.Load().Member(out.Node); {
+	case ok && m.Status == view.StatusFailed:
+		out.Status = api.ReceiptDied
+		return true
+	case !ok || m.Status != view.StatusAlive:
 		out.Status = api.ReceiptGone
 		return true
 	}

@@ -198,6 +198,7 @@ func TestOldEventsNeverRun(t *testing.T) {
 		},
 		"upgrade after a release that ignored the snapshot": func(h *hosts) {
 			h.up(x, 0)
+			time.Sleep(time.Second) // the join intent spreads
 			h.kill(x)
 			saved := h.dirs[x]
 			delete(h.dirs, x)

@@ -109,6 +109,16 @@ func (c *Cluster) recordSkipped(upTo lamport.Time) {
 	}
 }
 
+// saveWait is how long a handler waits for a slow disk.
+const saveWait = time.Second
+
+// SaveEvents waits until the snapshot has the emitted events, so that a crash repeats none.
+func (c *Cluster) SaveEvents() {
+	if c.snapshot != nil {
+		c.snapshot.Flush(saveWait)
+	}
+}
+
 // restore reads what the last run of this agent wrote, and keeps that file up to date from now on. A
 // snapshot_path must be usable. Without one the file is in data_dir, and the agent runs without it if need be.
 func (c *Cluster) restore() error {

@@ -14,9 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
-// eventTimes is the number of Lamport times by which a user event may come late: two seconds at the
-// maximum rate. On a busy host, packets can arrive this late.
-const eventTimes = 8192
+const eventTimes = event.Times
 
 // Check validates what Open and Listen would use, without writing or listening.
 func (c *Cluster) Check() error {
@@ -176,7 +174,7 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.ResolveConflicts = !c.cfg.DisableNameResolution
 	cfg.ProbeConflicts = true
 	cfg.Probation = probation
-	cfg.SkipOldEvents = true
+	cfg.SkipOldEvents, cfg.StampEvents = true, true
 	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
 	return cfg, cfg.Validate()
 }

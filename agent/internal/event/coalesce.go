@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
 // Periods are how long events are held so that several can be combined. The first held event starts
@@ -34,10 +33,6 @@ func DefaultCoalesceConfig() CoalesceConfig {
 // lost.
 const maxHeldUserEvents = 4096
 
-// supersedeTime is how long a user event that was passed on replaces older ones of its name. Missed
-// events are fetched sooner. Later, a lower Lamport time rather means that its sender was isolated.
-const supersedeTime = 10 * time.Second
-
 // Coalescer reduces the number of events: of several member events of one node, and of several user
 // events of one name, only the newest is passed on (Serf reference 2.11). It is pure: time is an
 // argument. It is not safe for concurrent use.
@@ -47,8 +42,8 @@ const supersedeTime = 10 * time.Second
 // Coalescer passes on a member-update instead if the address or the tags have changed. Otherwise
 // readers would miss the change.
 //
-// User events differ too, so that a member does not end with an old deployment: see supersedeTime and
-// Preceding.
+// User events differ too, so that a member does not end with an old deployment: see Preceding,
+// and order.go.
 type Coalescer struct {
 	member memberHold
 	user   userHold
@@ -62,7 +57,7 @@ func NewCoalescer(cfg CoalesceConfig) *Coalescer {
 			latest: make(map[string]heldMember),
 			sent:   make(map[string]heldMember),
 		},
-		user: userHold{timer: timer{periods: cfg.User}, latest: make(map[string]heldUser), sent: make(map[string]sentUser)},
+		user: userHold{timer: timer{periods: cfg.User}, latest: make(map[string]heldUser)},
 	}
 }
 
@@ -80,14 +75,14 @@ func (c *Coalescer) Add(now time.Time, e Event) (held bool) {
 }
 
 // Preceding removes and returns the held events that e must not overtake: older user events of its
-// name. Events from an exchange of state have lost the flag Coalesce, and are never held.
+// name. Events from an exchange of state are never held.
 func (c *Coalescer) Preceding(e Event) (out []Event) {
 	u, ok := e.(*User)
 	if !ok {
 		return nil
 	}
 	held := c.user.latest[u.Name].events
-	if len(held) == 0 || held[0].LTime >= u.LTime {
+	if len(held) == 0 || !held[0].stamp().before(u.stamp()) {
 		return nil
 	}
 	delete(c.user.latest, u.Name)
@@ -214,26 +209,17 @@ type heldUser struct {
 	events []*User
 }
 
-type sentUser struct {
-	ltime lamport.Time
-	until time.Time
-}
-
 // userHold holds, for each name, the events with the highest Lamport time.
 type userHold struct {
 	timer
 	latest map[string]heldUser
-	sent   map[string]sentUser // the newest event of each name that was passed on
 	held   int
 	seq    int
 }
 
 func (h *userHold) add(now time.Time, e *User) bool {
-	if h.periods.Quantum <= 0 || !e.Coalesce {
+	if h.periods.Quantum <= 0 || !e.Coalesce || e.Replayed {
 		return false
-	}
-	if sent := h.sent[e.Name]; e.LTime < sent.ltime && now.Before(sent.until) {
-		return true
 	}
 	h.touch(now)
 	old, ok := h.latest[e.Name]
@@ -247,7 +233,8 @@ func (h *userHold) add(now time.Time, e *User) bool {
 		old.events = []*User{e}
 	case e.LTime == old.events[0].LTime:
 		h.held++
-		old.events = append(old.events, e)
+		i := sort.Search(len(old.events), func(i int) bool { return old.events[i].Sent > e.Sent })
+		old.events = slices.Insert(old.events, i, e)
 	default: // older than the held events
 	}
 	h.latest[e.Name] = old
@@ -259,10 +246,6 @@ func (h *userHold) add(now time.Time, e *User) bool {
 
 // flush appends the events, in the order of the first event of each name.
 func (h *userHold) flush(out []Event) []Event {
-	maps.DeleteFunc(h.sent, func(_ string, s sentUser) bool { return s.until.Before(h.deadline) })
-	for name, held := range h.latest {
-		h.sent[name] = sentUser{held.events[0].LTime, h.deadline.Add(supersedeTime)}
-	}
 	h.stop()
 	held := slices.Collect(maps.Values(h.latest))
 	sort.Slice(held, func(i, j int) bool { return held[i].seq < held[j].seq })

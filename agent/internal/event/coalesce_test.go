@@ -39,7 +39,11 @@ func show(events []event.Event) string {
 			}
 			out = append(out, s)
 		case *event.User:
-			out = append(out, fmt.Sprintf("user %s@%d", e.Name, e.LTime))
+			s := fmt.Sprintf("user %s@%d%s", e.Name, e.LTime, e.Payload)
+			if e.Late {
+				s += " late"
+			}
+			out = append(out, s)
 		default:
 			out = append(out, e.String())
 		}
@@ -258,19 +262,31 @@ func TestPipelineCoalescesIntoTheLog(t *testing.T) {
 func TestPipelineOrderOfOneName(t *testing.T) {
 	t.Parallel()
 	held := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t, Coalesce: true} }
-	plain := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t} }
+	plain := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t, Sent: 1} }
+	stripped := func(t lamport.Time) *event.User { return &event.User{Name: "a", LTime: t} }
+	tie := func(sent uint64, coalesce bool) *event.User {
+		return &event.User{Name: "a", LTime: 2, Sent: sent, Coalesce: coalesce, Payload: fmt.Append(nil, "/", sent)}
+	}
 	for name, tt := range map[string]struct {
 		first, second *event.User
 		between       time.Duration
 		want          string
 	}{
-		"a newer one does not overtake": {held(1), plain(2), 0, "user a@1; user a@2"},
-		"an older one overtakes":        {held(2), plain(1), 0, "user a@1; user a@2"},
-		"another name overtakes":        {held(1), &event.User{Name: "b", LTime: 2}, 0, "user b@2; user a@1"},
-		"a late one is superseded":      {held(2), held(1), 10 * time.Second, "user a@2"},
-		"a very late one is not":        {held(2), held(1), 12 * time.Second, "user a@2; user a@1"},
-		"nor one of the same time":      {held(2), held(2), 2 * time.Second, "user a@2; user a@2"},
-		"nor one without coalescing":    {held(2), plain(1), 2 * time.Second, "user a@2; user a@1"},
+		"a newer one does not overtake":       {held(1), plain(2), 0, "user a@1; user a@2"},
+		"an older one overtakes":              {held(2), plain(1), 0, "user a@1; user a@2"},
+		"another name overtakes":              {held(1), &event.User{Name: "b", LTime: 2}, 0, "user b@2; user a@1"},
+		"a late one is superseded":            {held(2), held(1), 10 * time.Second, "user a@2"},
+		"so is a very late one":               {held(2), held(1), 48 * time.Hour, "user a@2"},
+		"so is one that Serf passed on":       {held(2), stripped(1), time.Hour, "user a@2"},
+		"so is a replayed one":                {held(2), &event.User{Name: "a", LTime: 1, Sent: 1, Coalesce: true, Replayed: true}, time.Hour, "user a@2"},
+		"a replay replaces none":              {held(1), &event.User{Name: "a", LTime: 2, Coalesce: true, Replayed: true}, 0, "user a@1; user a@2"},
+		"an older one of a tie is superseded": {tie(9, true), tie(8, true), time.Hour, "user a@2/9"},
+		"a newer one of a tie is not":         {tie(8, true), tie(9, true), time.Hour, "user a@2/8; user a@2/9"},
+		"a held tie is sorted":                {tie(9, true), tie(8, true), 0, "user a@2/8; user a@2/9"},
+		"a tie without coalescing is late":    {tie(9, false), tie(8, false), time.Hour, "user a@2/9; user a@2/8 late"},
+		"without any flag it is late":         {stripped(2), stripped(1), time.Hour, "user a@2; user a@1 late"},
+		"one of the same time is not":         {held(2), held(2), 2 * time.Second, "user a@2; user a@2"},
+		"one without coalescing is late":      {held(2), plain(1), 2 * time.Second, "user a@2; user a@1 late"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

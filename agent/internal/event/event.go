@@ -43,6 +43,10 @@ type User struct {
 	Name     string
 	Payload  []byte // nil if empty
 	Coalesce bool   // newer events of the same name may replace this one
+	Sent     uint64 // Unix milliseconds on the sender's clock; 0 if unknown
+	// Replayed means that it came with an exchange of state. As in Serf, such events are not held.
+	Replayed bool
+	Late     bool // a newer event of the same name was delivered before
 }
 
 // Query is a query that this agent may answer until Deadline.

@@ -8,10 +8,12 @@ import (
 // Pipeline passes events from the core through the coalescers to the log. Emit never waits for a
 // reader.
 type Pipeline struct {
-	out *Log
+	out        *Log
+	superseded func(*User)
 
 	mu      sync.Mutex
 	held    *Coalescer
+	order   order
 	flush   *time.Timer // runs while events are held
 	stopped bool
 }
@@ -20,11 +22,13 @@ type Pipeline struct {
 type PipelineConfig struct {
 	Out      *Log // receives the events
 	Coalesce CoalesceConfig
+	// Superseded, if set, receives user events that are dropped because a newer one was passed on.
+	Superseded func(*User)
 }
 
 // StartPipeline returns a pipeline. Stop ends it.
 func StartPipeline(cfg PipelineConfig) *Pipeline {
-	p := &Pipeline{out: cfg.Out, held: NewCoalescer(cfg.Coalesce)}
+	p := &Pipeline{out: cfg.Out, superseded: cfg.Superseded, held: NewCoalescer(cfg.Coalesce)}
 	p.flush = time.AfterFunc(time.Hour, p.due)
 	p.flush.Stop()
 	return p
@@ -42,7 +46,7 @@ func (p *Pipeline) Emit(e Event) bool {
 		p.arm()
 	} else {
 		p.append(p.held.Preceding(e))
-		p.out.Append(e)
+		p.pass(e)
 	}
 	return true
 }
@@ -65,7 +69,19 @@ func (p *Pipeline) arm() {
 // append adds events to the log. The caller holds mu.
 func (p *Pipeline) append(events []Event) {
 	for _, e := range events {
+		p.pass(e)
+	}
+}
+
+// pass adds an event to the log, unless it is superseded. The caller holds mu.
+func (p *Pipeline) pass(e Event) {
+	u, ok := e.(*User)
+	if !ok {
 		p.out.Append(e)
+	} else if next := p.order.pass(u); next != nil {
+		p.out.Append(next)
+	} else if p.superseded != nil {
+		p.superseded(u)
 	}
 }
 

@@ -64,6 +64,12 @@ func (s *EventSlot) fields(c *msgpack.Codec) {
 func (e *SlotEvent) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "Name", &e.Name, msgpack.Text)
 	msgpack.Field(c, "Payload", &e.Payload, msgpack.Blob)
+	if !c.Writing() || e.Sent != 0 {
+		msgpack.Field(c, "At", &e.Sent, msgpack.Number)
+	}
+	if !c.Writing() || e.Coalesce {
+		msgpack.Field(c, "CC", &e.Coalesce, msgpack.Flag)
+	}
 }
 
 func (m *UserEvent) fields(c *msgpack.Codec) {
@@ -71,6 +77,9 @@ func (m *UserEvent) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "LTime", &m.LTime, msgpack.Number)
 	msgpack.Field(c, "Name", &m.Name, msgpack.Text)
 	msgpack.Field(c, "Payload", &m.Payload, msgpack.Blob)
+	if !c.Writing() || m.Sent != 0 {
+		msgpack.Field(c, "At", &m.Sent, msgpack.Number)
+	}
 }
 
 func (m *Query) fields(c *msgpack.Codec) {

@@ -96,9 +96,11 @@ type EventSlot struct {
 
 // SlotEvent is a user event in a slot.
 type SlotEvent struct {
-	Name     string
-	Payload  []byte
-	Coalesce bool // not in a push/pull, and not in digests
+	Name    string
+	Payload []byte
+	// As in UserEvent. They are not in digests. Only gossip agents send them, if they are set.
+	Coalesce bool
+	Sent     uint64
 }
 
 // UserEvent is a user event.
@@ -107,6 +109,8 @@ type UserEvent struct {
 	Name     string
 	Payload  []byte
 	Coalesce bool // "CC" on the wire
+	// Sent is the sender's clock in Unix milliseconds, "At" on the wire. Only gossip agents send it.
+	Sent uint64
 }
 
 // Bits of Query.Flags and QueryResponse.Flags.

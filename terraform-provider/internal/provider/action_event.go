@@ -53,6 +53,7 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
 	node, receipts, err := sh.fire(ctx, objectDuration(m.Timeouts, "invoke", defaultEventTimeout), event, wait)
+	addFireWarnings(diags, event.Name, receipts)
 	if len(receipts.Receipts) > 0 || err == nil {
 		progress(fmt.Sprintf("fired %s at %s", event.Name, node))
 	}

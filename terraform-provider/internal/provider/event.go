@@ -27,8 +27,8 @@ const (
 	defaultReceiptWait  = 30 * time.Second
 )
 
-const descCoalesce = "Whether a member that receives several events of this name within a short time " +
-	"may handle only the last one. Defaults to `false`."
+const descCoalesce = "Whether a newer event of this name replaces this one. If true, a member never handles it after " +
+	"a newer one, and may handle only the last of several. Use it for deployments. Defaults to `false`."
 
 // eventAttributes returns the attributes that the resource and the action define in the same way.
 func eventAttributes() map[string]schema.Attribute {
@@ -122,6 +122,18 @@ func checkReceipts(response api.EventReceiptsResponse, accepted int64) error {
 	return nil
 }
 
+// addFireWarnings reports members that the result does not cover, and an event without handlers.
+func addFireWarnings(diags *diag.Diagnostics, event string, response api.EventReceiptsResponse) {
+	if len(response.Down) > 0 {
+		diags.AddWarning(fmt.Sprintf("Members were down when the event %q was fired", event),
+			"These members may handle it later, or never: "+strings.Join(response.Down, ", "))
+	}
+	if response.NoHandler() {
+		diags.AddWarning(fmt.Sprintf("No handler ran for the event %q", event),
+			"No live member has a handler for it. Check the name of the event, and `event_handlers` of the agents.")
+	}
+}
+
 // receiptsError reports that an event was fired, but that too many members did not handle it.
 type receiptsError struct {
 	members  int
@@ -164,6 +176,7 @@ func failures(response api.EventReceiptsResponse) []string {
 		api.ReceiptLost:    "the agent received the event, but was too slow to handle it",
 		api.ReceiptMissing: "did not receive the event in time",
 		api.ReceiptSilent:  "did not respond, or its response cannot be read",
+		api.ReceiptDied:    "failed before it reported a result",
 		api.ReceiptWaiting: "did not handle the event in time",
 		api.ReceiptRunning: "the handler was still running",
 	}

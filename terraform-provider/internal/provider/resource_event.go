@@ -72,7 +72,8 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 	}
 	attributes["triggers"] = optionalMap("Any values. If one changes, the event is fired again.")
 	attributes["wait"] = optionalObject("Waits for receipts: which members received the event, and whether "+
-		"their handlers succeeded. If a member did not receive it or its handler failed, the apply fails. "+
+		"their handlers succeeded. If a member did not receive it, fails in the meantime, or its handler failed, "+
+		"the apply fails. An isolated agent does not fire the event. "+
 		"Members that run Serf send no receipts and are ignored. If the provider is connected to a Serf "+
 		"agent, the apply fails and no event is fired.", map[string]schema.Attribute{
 		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `10m`.",
@@ -160,6 +161,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 
 	node, receipts, err := r.fire(ctx, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
+	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
 	if err != nil { // nothing is saved, so the next apply creates the resource again
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
 		return

@@ -60,6 +60,7 @@ type record struct {
 	name     string
 	coalesce bool
 	lost     bool             // it was dropped before it reached the handlers
+	outdated bool             // it arrived after a newer event of its name
 	handed   bool             // it reached the handlers
 	runs     []api.HandlerRun // in the order of the configuration
 }
@@ -109,6 +110,15 @@ func (t *Store) Gone(e *event.User) {
 	defer t.mu.Unlock()
 	if r := t.byID[IDOf(e)]; r != nil && !r.handed {
 		r.lost = true
+	}
+}
+
+// Superseded marks a waiting event as replaced by a newer one.
+func (t *Store) Superseded(e *event.User) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.byID[IDOf(e)]; r != nil {
+		r.outdated = true
 	}
 }
 
@@ -190,6 +200,8 @@ func (t *Store) Find(id ID) api.EventReceipt {
 	}
 	r := api.EventReceipt{Handlers: append([]api.HandlerRun{}, rec.runs...)}
 	switch {
+	case rec.outdated:
+		r.Status = api.ReceiptSuperseded
 	case rec.lost, !rec.handed && !rec.coalesce && rec.number < t.handed:
 		r.Status = api.ReceiptLost
 	case !rec.handed && rec.coalesce && rec.id.LTime < t.newest[rec.name]:

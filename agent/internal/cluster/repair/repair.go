@@ -139,7 +139,7 @@ collect:
 			if at == 0 && i < q.skip {
 				continue
 			}
-			raw := wire.Encode(&wire.UserEvent{LTime: slot.LTime, Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce})
+			raw := wire.Encode(&wire.UserEvent{LTime: slot.LTime, Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce, Sent: e.Sent})
 			if len(events) > 0 && len(answer)+placeSize+len(events)+binary.MaxVarintLen32+len(raw) > room {
 				offset, skip = uint64(at), i
 				break collect

@@ -45,13 +45,14 @@ type Writer struct {
 	journal journal
 	clock   func() lamport.Time
 
-	events  chan event.Event
-	leaving chan chan error
-	quit    chan struct{}
-	done    chan struct{}
-	dropped atomic.Uint64
-	once    sync.Once
-	err     error // of the last flush; valid after done is closed
+	events   chan event.Event
+	leaving  chan chan error
+	flushing chan chan struct{}
+	quit     chan struct{}
+	done     chan struct{}
+	dropped  atomic.Uint64
+	once     sync.Once
+	err      error // of the last flush; valid after done is closed
 }
 
 // Open reads the snapshot and starts a Writer. Call Close to end it.
@@ -75,12 +76,13 @@ func Open(cfg Config) (*Writer, Previous, error) {
 		cfg.Logger.Info("Ignoring previous leave in snapshot")
 	}
 	w := &Writer{
-		journal: journal{path: cfg.Path, files: cfg.Files, rejoin: cfg.Rejoin, log: cfg.Logger, observe: cfg.Observe},
-		clock:   cfg.Clock,
-		events:  make(chan event.Event, queueSize),
-		leaving: make(chan chan error),
-		quit:    make(chan struct{}),
-		done:    make(chan struct{}),
+		journal:  journal{path: cfg.Path, files: cfg.Files, rejoin: cfg.Rejoin, log: cfg.Logger, observe: cfg.Observe},
+		clock:    cfg.Clock,
+		events:   make(chan event.Event, queueSize),
+		leaving:  make(chan chan error),
+		flushing: make(chan chan struct{}),
+		quit:     make(chan struct{}),
+		done:     make(chan struct{}),
 	}
 	w.journal.restore(prev)
 	if err := w.journal.open(complete); err != nil {
@@ -118,6 +120,24 @@ func (w *Writer) RecordClock(t lamport.Time) { w.Record(memberTime{time: t}) }
 
 // Dropped returns the number of dropped events.
 func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
+
+// Flush waits until all earlier events are in the file, but no longer than limit.
+func (w *Writer) Flush(limit time.Duration) {
+	timeout := time.NewTimer(limit)
+	defer timeout.Stop()
+	flushed := make(chan struct{})
+	select {
+	case w.flushing <- flushed:
+	case <-w.done:
+		return
+	case <-timeout.C:
+		return
+	}
+	select {
+	case <-flushed:
+	case <-timeout.C:
+	}
+}
 
 // Leave records that the agent leaves its cluster, after all earlier events, and waits until this
 // is on the disk. Of later events, only the times of user events are recorded.
@@ -170,6 +190,10 @@ func (w *Writer) run() {
 			} else {
 				tick.Reset(tickInterval)
 			}
+		case flushed := <-w.flushing:
+			w.drain()
+			w.journal.flush(time.Now())
+			close(flushed)
 		case answer := <-w.leaving:
 			w.drain()
 			answer <- w.journal.leave(time.Now())

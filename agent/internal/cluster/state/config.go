@@ -68,6 +68,8 @@ type Config struct {
 	// SkipOldEvents makes the first exchange of state decide which user events are old, whichever
 	// side began it. Serf skips old events only in joins of its own.
 	SkipOldEvents bool
+	// StampEvents adds the time to user events of this agent, if the size limit leaves room.
+	StampEvents bool
 	// HasSeeds means that the settings name the cluster to join.
 	HasSeeds bool
 

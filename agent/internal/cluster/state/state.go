@@ -186,7 +186,7 @@ func (s *State) receive(m wire.Message, raw []byte) {
 			s.emit(Broadcast{Queue: QueueIntent, Msg: raw, Intent: m})
 		}
 	case *wire.UserEvent:
-		if !s.holdEarly(m, raw) && s.userEvent(m) {
+		if !s.holdEarly(m, raw) && s.userEvent(m, false) {
 			s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
 		}
 	case *wire.Query:

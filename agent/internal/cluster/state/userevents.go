@@ -51,7 +51,7 @@ func (r *EventRing) Add(m *wire.UserEvent) bool {
 			next.Events = slot.Events
 		}
 	}
-	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce})
+	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce, Sent: m.Sent})
 	*place = next
 	return true
 }
@@ -104,7 +104,7 @@ func tooOld(t, now lamport.Time, size int) bool {
 }
 
 // userEvent handles a user event and reports whether to pass it on.
-func (s *State) userEvent(m *wire.UserEvent) bool {
+func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	clock := &s.clocks.event
 	if !s.witness(clock, m.LTime) || m.LTime < s.events.min {
 		return false
@@ -118,7 +118,7 @@ func (s *State) userEvent(m *wire.UserEvent) bool {
 	}
 	s.count("serf.events", "")
 	s.count("serf.events", m.Name)
-	s.emitEvent(&event.User{LTime: m.LTime, Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce})
+	s.emitEvent(&event.User{LTime: m.LTime, Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce, Sent: m.Sent, Replayed: replayed})
 	return true
 }
 
@@ -130,7 +130,14 @@ func (s *State) sendUserEvent(in UserEvent) error {
 	} else if n > EventSizeMax {
 		return fmt.Errorf("user event exceeds sane limit of %d bytes before encoding", EventSizeMax)
 	}
+	if s.cfg.StampEvents {
+		m.Sent = uint64(max(s.now.UnixMilli(), 0))
+	}
 	raw := wire.Encode(m)
+	if len(raw) > s.cfg.EventSizeLimit {
+		m.Sent = 0
+		raw = wire.Encode(m)
+	}
 	switch {
 	case len(raw) > s.cfg.EventSizeLimit:
 		return fmt.Errorf("encoded user event exceeds configured limit of %d bytes after encoding", s.cfg.EventSizeLimit)
@@ -138,7 +145,7 @@ func (s *State) sendUserEvent(in UserEvent) error {
 		return fmt.Errorf("encoded user event exceeds reasonable limit of %d bytes after encoding", EventSizeMax)
 	}
 	s.clocks.event.Increment()
-	s.userEvent(m)
+	s.userEvent(m, false)
 	s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
 	return nil
 }

@@ -42,6 +42,8 @@ type Config struct {
 	Concurrency int
 	// Ran, if set, is called after each script, from any goroutine, for metrics.
 	Ran func(command string, took time.Duration, err error)
+	// BeforeUser, if set, is called before each script for a user event, and may wait.
+	BeforeUser func()
 	// Watch, if set, follows each event.
 	Watch Watch
 	Shell Shell
@@ -330,6 +332,9 @@ func (r *Runner) dropped(j job) {
 
 // execute runs a command for an event.
 func (r *Runner) execute(command string, e event.Event) {
+	if e.Type() == event.TypeUser && r.cfg.BeforeUser != nil {
+		r.cfg.BeforeUser()
+	}
 	r.cfg.Watch.Started(e, command)
 	start := time.Now()
 	said, err := r.invoke(command, e)

@@ -124,7 +124,7 @@ func TestScriptSeesTheEvent(t *testing.T) {
 	want := ""
 	for _, prefix := range []string{"GOSSIP", "SERF"} {
 		want += fmt.Sprintf("%[1]s_EVENT=user\n%[1]s_SELF_NAME=alpha\n%[1]s_SELF_ROLE=web\n%[1]s_TAG_ROLE=web\n"+
-			"%[1]s_USER_EVENT=deploy\n%[1]s_USER_LTIME=7\n", prefix)
+			"%[1]s_USER_EVENT=deploy\n%[1]s_USER_LATE=false\n%[1]s_USER_LTIME=7\n", prefix)
 	}
 	if got := r.read("out"); got != want+"v1\n" {
 		t.Errorf("the script saw\n%s\nwant\n%sv1", got, want)

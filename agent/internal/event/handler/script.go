@@ -38,6 +38,7 @@ func environ(self Self, e event.Event) []string {
 	case *event.User:
 		env = appendVariable(env, "USER_EVENT", e.Name)
 		env = appendVariable(env, "USER_LTIME", strconv.FormatUint(uint64(e.LTime), 10))
+		env = appendVariable(env, "USER_LATE", strconv.FormatBool(e.Late))
 	case *event.Query:
 		env = appendVariable(env, "QUERY_NAME", e.Name)
 		env = appendVariable(env, "QUERY_LTIME", strconv.FormatUint(uint64(e.LTime), 10))

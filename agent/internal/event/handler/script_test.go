@@ -20,7 +20,8 @@ func TestEnviron(t *testing.T) {
 		want []string
 	}{
 		{&event.Member{Kind: event.TypeMemberFailed}, []string{"EVENT=member-failed"}},
-		{&event.User{Name: "deploy", LTime: 7}, []string{"EVENT=user", "USER_EVENT=deploy", "USER_LTIME=7"}},
+		{&event.User{Name: "deploy", LTime: 7}, []string{"EVENT=user", "USER_EVENT=deploy", "USER_LATE=false", "USER_LTIME=7"}},
+		{&event.User{Name: "deploy", LTime: 7, Late: true}, []string{"EVENT=user", "USER_EVENT=deploy", "USER_LATE=true", "USER_LTIME=7"}},
 		{&event.Query{Name: "load", LTime: 9}, []string{"EVENT=query", "QUERY_NAME=load", "QUERY_LTIME=9"}},
 	} {
 		var want []string

@@ -2,6 +2,7 @@ action "gossip_event" "deploy" {
   config {
     name         = "deploy"
     payload      = "v42"
+    coalesce     = true # never run an older release after a newer one
     wait_timeout = "1m"
   }
 }

@@ -5,8 +5,9 @@ variable "release" {
 # Fires the event `deploy`. The apply succeeds when 90 % of the web servers respond to the query
 # `release` with the new release. After five minutes it fails and lists the other servers.
 resource "gossip_event" "deploy" {
-  name    = "deploy"
-  payload = var.release
+  name     = "deploy"
+  payload  = var.release
+  coalesce = true # never run an older release after a newer one
 
   gate = {
     query       = "release"

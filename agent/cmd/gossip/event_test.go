@@ -1,0 +1,21 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+func TestReceiptsTextCountsTheDead(t *testing.T) {
+	t.Parallel()
+	got := receiptsText(api.EventReceiptsResponse{
+		Receipts: []api.EventReceipt{{Node: "edge", Status: api.ReceiptNoHandler}, {Node: "web-1", Status: api.ReceiptDied}},
+		Down:     []string{"web-2", "web-3"},
+	})
+	for _, want := range []string{"failed before it reported a result", "not counted: web-2, web-3\n", "1 of 2 members received it; failure"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
