@@ -214,6 +214,9 @@ func (f *fleet) check(ctx context.Context, s *server, a *agent.Agent) {
 		if s.healthy() {
 			req.Status, req.Output = service.Passing, ""
 		}
+		if s.healthy() && strings.HasPrefix(s.release, "429") {
+			req.Status, req.Output = service.Warning, "429 Too Many Requests"
+		}
 		f.mu.Unlock()
 		_, _ = a.CheckUpdate(ctx, req) // fails while the agent stops
 		time.Sleep(time.Second)

@@ -122,6 +122,7 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 		h.Critical = slices.ContainsFunc(w.services(w.plan.Options.Service), func(s registry.Service) bool {
 			return s.Instance.Status == service.Critical
 		})
+		h.Warning = w.warning() != nil
 	}
 	return h
 }

@@ -33,6 +33,7 @@ func TestGoodRelease(t *testing.T) {
 func TestBadReleaseStopsAtTheFirstWave(t *testing.T) {
 	for release, cause := range map[string]string{
 		"500":        "500 Internal Server Error",
+		"429":        "warning: 429 Too Many Requests",
 		"no-package": `web0 failed: handler "./deploy" failed: no such package`,
 	} {
 		t.Run(release, func(t *testing.T) {
@@ -130,6 +131,26 @@ func TestFixReachesABrokenService(t *testing.T) {
 		f.result(0, api.RolloutPromoted, "")
 		f.settles("v2", 2)
 		f.ran("v2", "v2", "v2", "v2")
+	})
+}
+
+func TestEarlierWarningsDoNotBlock(t *testing.T) {
+	withFleet(t, 2, "429", func(_ *testing.T, f *fleet) {
+		f.start(0, "429.2")
+		f.result(0, api.RolloutPromoted, "")
+	})
+}
+
+// The network takes 1 ms. Polling anywhere between two members would show here.
+func TestNextWaveFollowsAtOnce(t *testing.T) {
+	withFleet(t, 6, "v1", func(t *testing.T, f *fleet) {
+		f.start(5, "v2", func(o *api.RolloutOptions) { o.Watch, o.Drain = seconds(0), seconds(0) })
+		f.await(0, inPhase(0, api.PhaseUpdated))
+		end := time.Now()
+		f.await(1, inPhase(1, api.PhaseApplying))
+		if took := time.Since(end); took > 25*time.Millisecond {
+			t.Errorf("the second wave began after %v", took)
+		}
 	})
 }
 

@@ -25,7 +25,7 @@ var errCutOff = errors.New("it cannot reach the cluster after the change")
 // work does what a phase requires. restored means that the agent was restarted in this phase.
 func (w *member) work(phase context.Context, r decide.Report, restored bool) error {
 	if r.Phase == api.PhaseUpdated {
-		return w.watch(phase, restored)
+		return w.watch(phase, r, restored)
 	}
 	ctx, cancel := context.WithTimeout(phase, r.Deadline.Sub(w.cfg.Now()))
 	defer cancel()
@@ -41,7 +41,7 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) err
 	case api.PhaseApplying:
 		return w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key)
 	case api.PhaseVerifying:
-		err := w.each(ctx, (*update.Update).Verify)
+		err := w.verify(ctx, r)
 		return cmp.Or(w.contact(phase, r.Deadline), err)
 	case api.PhaseUndraining:
 		return w.each(ctx, (*update.Update).Finish)
@@ -165,42 +165,6 @@ func (w *member) verifyReturn(ctx context.Context, r decide.Report) error {
 	defer cancel()
 	if err := w.each(ctx, (*update.Update).Finish); err != nil && w.life.Err() == nil {
 		w.cfg.Log.Warn("the stable value is healthy again, but not all load balancers confirm that", "key", w.plan.Key, "err", err)
-	}
-	return nil
-}
-
-// watch returns the first failed run of a check. After a restart, the checks have time to pass first.
-func (w *member) watch(ctx context.Context, restored bool) error {
-	var grace <-chan time.Time
-	if restored {
-		grace = time.After(w.plan.Patience())
-	}
-	for names := w.names(); ; {
-		_, next := w.cfg.Registry.Watch()
-		switch err := w.failure(names); {
-		case err == nil:
-			grace = nil
-		case grace == nil:
-			return err
-		}
-		select {
-		case <-next:
-		case <-grace:
-			grace = nil
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-func (w *member) failure(names []string) error {
-	for _, name := range names {
-		switch health, _ := w.cfg.Updater.Health(name); {
-		case health.Instances == 0:
-			return errors.New("service " + name + " was deregistered")
-		case health.Failure != nil:
-			return health.Failure
-		}
 	}
 	return nil
 }

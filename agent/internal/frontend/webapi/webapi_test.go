@@ -88,6 +88,9 @@ func TestRequests(t *testing.T) {
 		{"GET", "recent", 200, "[]", access.Read},
 		{"GET", "event", 405, "not allowed", access.Operate},
 		{"GET", "other", 404, "", access.Read},
+		{"GET", "rollouts/status?wait=soon", 400, "invalid wait", access.Read},
+		{"POST", "rollouts/start", 400, "invalid request", access.Write},
+		{"GET", "rollouts/abort", 405, "not allowed", access.Write},
 		{"GET", "level/write", 200, "{}", access.Write},
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), tc.method, Prefix+tc.path, http.NoBody)

@@ -18,6 +18,7 @@ type Host struct {
 	Error string
 	// Critical means that the checks keep an instance out of traffic.
 	Critical bool
+	Warning  bool // of a check
 	// Isolated is since when the agent has not reached its cluster; zero if it does.
 	Isolated time.Time
 	// Up reports whether another member is alive.
@@ -74,9 +75,12 @@ func (m *member) drainLimit() time.Duration { return duration(m.plan.Options.Dra
 
 func (m *member) begin() {
 	retry := m.HasCandidate()
+	if !retry {
+		m.Critical, m.Warning = m.host.Critical, m.host.Warning
+	}
 	m.Report = Report{
 		ID: m.ID, Attempt: m.progress.Attempt, Drain: !m.plan.Options.NoDrain, Touched: retry,
-		Critical: retry && m.Critical || !retry && m.host.Critical,
+		Critical: m.Critical, Warning: m.Warning,
 	}
 	m.enter(api.PhaseDraining, m.drainLimit())
 }

@@ -117,6 +117,8 @@ type Report struct {
 	// Critical means that the member was critical before, and Unhealthy that it still is.
 	Critical  bool `json:"critical,omitempty"`
 	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Warning means that a check had a warning before. Otherwise a warning is a failure.
+	Warning bool `json:"warning,omitempty"`
 
 	Error       string `json:"error,omitempty"`
 	ReturnError string `json:"return_error,omitempty"`
