@@ -14,11 +14,12 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 )
 
-// core replaces Terraform for the resource gossip_tags: it reads, plans, plans again during apply,
+// core replaces Terraform for one type of resource: it reads, plans, plans again during apply,
 // and destroys and creates in any order. It takes milliseconds, Terraform takes seconds.
 // endtoend_tags_test.go runs some of the same sequences with Terraform.
 type core struct {
 	t        *testing.T
+	kind     string
 	address  string
 	handover time.Duration
 	rand     *rand.Rand
@@ -33,6 +34,8 @@ type object struct {
 	value   tftypes.Value
 	private []byte
 	tainted bool
+	config  tftypes.Value // of a planned object
+	replace bool          // the provider requires that
 }
 
 // block is a resource in a configuration.
@@ -50,8 +53,6 @@ type step struct {
 	old             object
 }
 
-const tagsType = "gossip_tags"
-
 // configure starts a provider, as Terraform does for planning and again for applying.
 func (c *core) configure() served {
 	s := served{t: c.t, server: providerserver.NewProtocol6(&gossipProvider{version: "test", handover: c.handover})()}
@@ -63,7 +64,7 @@ func (c *core) configure() served {
 }
 
 func (c *core) block(s served) tftypes.Object {
-	object, ok := s.schemas.ResourceSchemas[tagsType].ValueType().(tftypes.Object)
+	object, ok := s.schemas.ResourceSchemas[c.kind].ValueType().(tftypes.Object)
 	if !ok {
 		c.t.Fatal("the schema is of no object")
 	}
@@ -102,7 +103,7 @@ func (c *core) failed(diagnostics []*tfprotov6.Diagnostic, errs *strings.Builder
 
 // plan plans a resource from its state, which may be null. It returns the arguments that Terraform
 // would send to apply it.
-func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs *strings.Builder) (planned tftypes.Value, plannedPrivate []byte, ok bool) {
+func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs *strings.Builder) (planned object, ok bool) {
 	kind := c.block(s)
 	config, proposed, old := map[string]tftypes.Value{}, map[string]tftypes.Value{}, map[string]tftypes.Value{}
 	if !prior.IsNull() {
@@ -110,7 +111,7 @@ func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs
 			c.t.Fatal(err)
 		}
 	}
-	for _, attribute := range s.schemas.ResourceSchemas[tagsType].Block.Attributes {
+	for _, attribute := range s.schemas.ResourceSchemas[c.kind].Block.Attributes {
 		value, set := b.arguments[attribute.Name]
 		if !set {
 			value = tftypes.NewValue(kind.AttributeTypes[attribute.Name], nil)
@@ -121,16 +122,18 @@ func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs
 		}
 	}
 	resp, err := s.server.PlanResourceChange(c.t.Context(), &tfprotov6.PlanResourceChangeRequest{
-		TypeName: tagsType, PriorState: c.dynamic(s, prior), PriorPrivate: private,
+		TypeName: c.kind, PriorState: c.dynamic(s, prior), PriorPrivate: private,
 		Config: c.dynamic(s, tftypes.NewValue(kind, config)), ProposedNewState: c.dynamic(s, tftypes.NewValue(kind, proposed)),
 	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	if c.failed(resp.Diagnostics, errs) {
-		return planned, nil, false
+		return planned, false
 	}
-	return c.decode(s, resp.PlannedState), resp.PlannedPrivate, true
+	return object{
+		value: c.decode(s, resp.PlannedState), private: resp.PlannedPrivate, config: tftypes.NewValue(kind, config), replace: len(resp.RequiresReplace) > 0,
+	}, true
 }
 
 // apply applies a configuration. It returns the errors, or "" after a success.
@@ -181,17 +184,17 @@ func (c *core) apply(blocks map[string]block) string {
 		if exists && !old.tainted {
 			prior = old
 		}
-		planned, private, ok := c.plan(s, prior.value, prior.private, b, &errs)
+		planned, ok := c.plan(s, prior.value, prior.private, b, &errs)
 		switch {
 		case !ok:
 		case !exists:
 			actions = append(actions, step{name: name, block: b, create: true})
-		case b.replace || old.tainted:
+		case b.replace || old.tainted || planned.replace:
 			if !old.tainted {
-				_, _, _ = c.plan(s, none, private, b, &errs)
+				_, _ = c.plan(s, none, planned.private, b, &errs)
 			}
 			actions = append(actions, step{name: name, block: b, create: true, destroy: true, old: old})
-		case !planned.Equal(prior.value):
+		case !planned.value.Equal(prior.value):
 			actions = append(actions, step{name: name, block: b, old: old})
 		}
 	}
@@ -230,7 +233,7 @@ func (c *core) apply(blocks map[string]block) string {
 
 func (c *core) read(s served, old object, errs *strings.Builder) (object, bool) {
 	resp, err := s.server.ReadResource(c.t.Context(), &tfprotov6.ReadResourceRequest{
-		TypeName: tagsType, CurrentState: c.dynamic(s, old.value), Private: old.private,
+		TypeName: c.kind, CurrentState: c.dynamic(s, old.value), Private: old.private,
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -253,9 +256,9 @@ func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder) {
 			prior = object{value: none}
 		}
 		mu.Lock()
-		planned, private, ok := c.plan(s, prior.value, prior.private, a.block, errs)
+		planned, ok := c.plan(s, prior.value, prior.private, a.block, errs)
 		mu.Unlock()
-		if !ok || !c.change(s, a.name, prior, object{value: planned, private: private}, mu, errs) {
+		if !ok || !c.change(s, a.name, prior, planned, mu, errs) {
 			mu.Lock()
 			defer mu.Unlock()
 			if depose && !c.state[a.name].value.Equal(a.old.value) { // otherwise the deposed object is the current one again
@@ -273,11 +276,11 @@ func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder) {
 func (c *core) change(s served, name string, prior, planned object, mu *sync.Mutex, errs *strings.Builder) bool {
 	private := planned.private
 	if planned.value.IsNull() {
-		private = prior.private
+		private, planned.config = prior.private, planned.value
 	}
 	resp, err := s.server.ApplyResourceChange(c.t.Context(), &tfprotov6.ApplyResourceChangeRequest{
-		TypeName: tagsType, PriorState: c.dynamic(s, prior.value), PlannedState: c.dynamic(s, planned.value), PlannedPrivate: private,
-		Config: c.dynamic(s, planned.value), // has no write-only arguments
+		TypeName: c.kind, PriorState: c.dynamic(s, prior.value), PlannedState: c.dynamic(s, planned.value), PlannedPrivate: private,
+		Config: c.dynamic(s, planned.config),
 	})
 	mu.Lock()
 	defer mu.Unlock()

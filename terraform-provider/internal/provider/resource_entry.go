@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -112,8 +114,12 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	if r.shared != nil && known(plan.Key) {
+		r.agent.EntryObject(plan.Key.ValueString()).Plan()
+	}
+	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 	plan.Version = state.Version
-	if state.Version.IsNull() || !plan.Key.Equal(state.Key) || !plan.Value.Equal(state.Value) ||
+	if renew || state.Version.IsNull() || !plan.Key.Equal(state.Key) || !plan.Value.Equal(state.Value) ||
 		!plan.ValueBase64.Equal(state.ValueBase64) || !plan.ValueWOVersion.Equal(state.ValueWOVersion) {
 		plan.Version = types.Int64Unknown()
 	}
@@ -135,6 +141,7 @@ func (r *entryResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 func (r *entryResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	r.apply(ctx, "update", req.Plan, req.Config, &resp.State, &resp.Diagnostics)
+	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
 // apply writes the entry if its value changes, waits for the members, and saves the state.
@@ -161,7 +168,7 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 			addError(diags, "The value is not valid", err)
 			return
 		}
-		written, err := r.agent.ChangeEntry(ctx, write)
+		written, err := r.agent.WriteEntry(ctx, write)
 		if err != nil {
 			addError(diags, "The entry could not be written", err)
 			return
@@ -173,9 +180,10 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 		plan.Version = types.Int64Value(int64(written.Entries[0].Version)) //nolint:gosec // below 2^53
 	}
 	if known(plan.Wait) {
-		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), limit)
+		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
+		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, limit)
 		if err == nil {
-			err = checkEntryStatus(status, uint64(plan.Version.ValueInt64())) //nolint:gosec // not negative
+			err = checkEntryStatus(status, version)
 		}
 		if plan.Complete = types.BoolValue(err == nil); err != nil {
 			diags.AddAttributeError(path.Root("wait"), "The entry was written, but not all members have applied it",
@@ -214,6 +222,9 @@ func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
 	if status.OK {
 		return nil
 	}
+	if status.Isolated != "" {
+		return fmt.Errorf("the agent may not reach all members: %s", status.Isolated)
+	}
 	reasons := map[string]string{
 		api.KVOther: "has another version", api.KVMissing: "does not have the entry", api.KVSilent: "did not respond",
 	}
@@ -251,6 +262,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		resp.State.RemoveResource(ctx)
 	default:
 		state.refresh(entry)
+		saveSharing(ctx, resp.Private, r.agent.EntryObject(entry.Key).Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	}
 }
@@ -258,13 +270,16 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 // refresh updates the state with the present entry. It never adds the value of value_wo.
 func (m *entryModel) refresh(entry api.Entry) {
 	version := types.Int64Value(int64(entry.Version)) //nolint:gosec // below 2^53
-	if m.Version.Equal(version) {
+	// Agents that write without contact can choose the same version.
+	value, _ := m.bytes()
+	writeOnly := m.Value.IsNull() && m.ValueBase64.IsNull()
+	if m.Version.Equal(version) && (writeOnly || bytes.Equal(value, entry.Value)) {
 		return
 	}
 	imported := m.Version.IsNull()
 	m.Version = version
 	switch {
-	case !imported && m.Value.IsNull() && m.ValueBase64.IsNull():
+	case !imported && writeOnly:
 		m.ValueWOVersion = types.StringNull() // differs from the configuration, so the next apply writes the value again
 	case m.ValueBase64.IsNull() && utf8.Valid(entry.Value):
 		m.Value = types.StringValue(string(entry.Value))
@@ -276,15 +291,17 @@ func (m *entryModel) refresh(entry api.Entry) {
 func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state entryModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() {
+	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEntryTimeout))
 	defer cancel()
-	write := state.write(&state)
-	write.Delete = true
-	if _, err := r.agent.ChangeEntry(ctx, write); err != nil {
+	deleted, err := r.agent.DeleteEntry(ctx, state.write(&state))
+	if err != nil {
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
+	} else if deleted.Unsaved != "" {
+		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
+			"deletion, but the agent has it only in memory: "+deleted.Unsaved)
 	}
 }
 

@@ -150,13 +150,16 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	if r.shared != nil {
+		r.agent.JoinObject().Plan()
+	}
 	plan.Joined = types.BoolValue(true)
 	plan.Node, plan.Contacted = types.StringUnknown(), types.Int64Unknown()
 	if !req.State.Raw.IsNull() {
 		var state joinModel
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		plan.Node = state.Node
-		if !plan.joinsAgain(&state) {
+		if !plan.joinsAgain(&state) && loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Renew {
 			plan.Contacted = state.Contacted
 		}
 	}
@@ -179,6 +182,7 @@ func (r *joinResource) Create(ctx context.Context, req resource.CreateRequest, r
 
 func (r *joinResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	r.apply(ctx, req.Plan, "update", &resp.State, resp.Identity, &resp.Diagnostics)
+	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
 // apply joins the agent if ModifyPlan has planned it, and saves the plan.
@@ -188,7 +192,10 @@ func (r *joinResource) apply(ctx context.Context, planned tfsdk.Plan, operationN
 	var plan joinModel
 	diags.Append(planned.Get(ctx, &plan)...)
 	if !diags.HasError() && plan.Contacted.IsUnknown() {
-		r.join(ctx, objectDuration(plan.Timeouts, operationName, defaultJoinTimeout), &plan, diags)
+		r.agent.JoinObject().Take(func() bool {
+			r.join(ctx, objectDuration(plan.Timeouts, operationName, defaultJoinTimeout), &plan, diags)
+			return !diags.HasError()
+		})
 	}
 	if diags.HasError() {
 		return
@@ -222,6 +229,7 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	case err == nil:
 		state.Joined = types.BoolValue(!view.Alone())
 		state.imported(view)
+		saveSharing(ctx, resp.Private, r.agent.JoinObject().Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	case ctx.Err() == nil && errors.As(err, &failure) && !failure.Refused():
 		resp.Diagnostics.AddWarning("The members could not be read", explain(err)+" Terraform "+
@@ -258,12 +266,13 @@ func (m *joinModel) imported(view membership.View) {
 func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state joinModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() || state.OnDestroy.ValueString() != destroyLeave {
+	if resp.Diagnostics.HasError() || state.OnDestroy.ValueString() != destroyLeave ||
+		loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultJoinTimeout))
 	defer cancel()
-	err := r.agent.Leave(ctx, state.Node.ValueString())
+	err := r.agent.JoinObject().Release(ctx, func() error { return r.agent.Leave(ctx, state.Node.ValueString()) })
 	if r.nodeGone(ctx, err) {
 		return // already left
 	}

@@ -124,6 +124,8 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		if config.hasDifferentKey(&state) {
 			resp.RequiresReplace.Append(path.Root("key_wo_version"), path.Root("generate"))
+		} else if r.shared != nil {
+			r.agent.KeyObject(state.KeyID.ValueString()).Plan()
 		}
 	}
 	// A configuration that Terraform generates for an imported key has neither attribute.
@@ -135,6 +137,8 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 		return
 	}
 	switch {
+	case loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew:
+		plan.Complete = types.BoolUnknown()
 	case plan.RequireAll.ValueBool():
 		plan.Complete = types.BoolValue(true)
 	case req.State.Raw.IsNull() || plan.KeyID.IsUnknown():
@@ -185,16 +189,18 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
-	before, err := r.agent.Keyring(ctx)
-	existed := err != nil || before.Keys[id] > 0
 	plan.KeyID, plan.Complete = types.StringValue(id), types.BoolValue(true)
-	plan.setComplete(r.agent.InstallKey(ctx, key), &resp.Diagnostics)
-	if resp.Diagnostics.HasError() {
-		// Nothing is saved: a tainted key would be removed before it is installed again.
-		if !existed {
+	r.agent.KeyObject(id).Take(func() bool {
+		before, err := r.agent.Keyring(ctx)
+		existed := err != nil || before.Keys[id] > 0
+		plan.setComplete(r.agent.InstallKey(ctx, key), &resp.Diagnostics)
+		if resp.Diagnostics.HasError() && !existed {
 			r.undoInstall(ctx, id, &resp.Diagnostics)
 		}
-		return
+		return !resp.Diagnostics.HasError()
+	})
+	if resp.Diagnostics.HasError() {
+		return // nothing is saved: a tainted key would be removed before it is installed again
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)
@@ -249,6 +255,7 @@ func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *
 		return
 	}
 	state.Complete = types.BoolValue(ring.Complete(id, state.Complete.ValueBool()))
+	saveSharing(ctx, resp.Private, r.agent.KeyObject(id).Read(ctx), &resp.Diagnostics)
 	if !known(state.RequireAll) { // imported
 		state.RequireAll = types.BoolValue(true)
 	}
@@ -271,14 +278,24 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 				". Apply again, with a value that does not change between plan and apply.")
 		return
 	}
-	if plan.Complete.ValueBool() && !state.Complete.ValueBool() {
+	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
+	if renew || plan.Complete.ValueBool() && !state.Complete.ValueBool() {
 		ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "update", defaultKeyTimeout))
 		defer cancel()
-		plan.setComplete(r.agent.Reinstall(ctx, plan.KeyID.ValueString()), &resp.Diagnostics)
+		plan.Complete = types.BoolValue(true)
+		r.agent.KeyObject(state.KeyID.ValueString()).Take(func() bool {
+			if renew && config.hasSameKey(&state) { // the other resource may have removed it
+				plan.setComplete(r.agent.InstallKey(ctx, config.KeyWO.ValueString()), &resp.Diagnostics)
+			} else {
+				plan.setComplete(r.agent.Reinstall(ctx, state.KeyID.ValueString()), &resp.Diagnostics)
+			}
+			return !resp.Diagnostics.HasError()
+		})
 	}
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)
 }
@@ -286,14 +303,17 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state keyModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() {
+	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultKeyTimeout))
 	defer cancel()
 	force := known(state.RequireAll) && !state.RequireAll.ValueBool()
-	risks, err := r.agent.RemoveKey(ctx, state.KeyID.ValueString(), force)
-	warnRisks(risks, &resp.Diagnostics)
+	err := r.agent.KeyObject(state.KeyID.ValueString()).Release(ctx, func() error {
+		risks, err := r.agent.RemoveKey(ctx, state.KeyID.ValueString(), force)
+		warnRisks(risks, &resp.Diagnostics)
+		return err
+	})
 	switch {
 	case err == nil, errors.Is(err, session.ErrNoSuchKey): // already removed
 	case errors.Is(err, session.ErrKeyInUse):

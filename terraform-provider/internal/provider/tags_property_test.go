@@ -79,7 +79,7 @@ func newSequence(t *testing.T, random *rand.Rand) *sequence {
 	s.cfg.StartJoin = []string{s.other.GossipAddr()}
 	s.start()
 	for range 2 {
-		s.configs = append(s.configs, &core{t: t, address: s.cfg.RPCAddr, handover: 100 * time.Millisecond, rand: random, state: map[string]object{}})
+		s.configs = append(s.configs, &core{t: t, kind: "gossip_tags", address: s.cfg.RPCAddr, handover: 100 * time.Millisecond, rand: random, state: map[string]object{}})
 	}
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -48,9 +48,47 @@ func (a *Agent) Entries(ctx context.Context, prefix string) (entries []api.Entry
 	return entries, err
 }
 
-// ChangeEntry writes or deletes an entry. If the entry does not have the version write.If, it
-// returns an [*EntryConflictError]. Deleting an entry that does not exist is not an error.
-func (a *Agent) ChangeEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
+// WriteEntry writes an entry. If the entry does not have the version write.If, it returns an
+// [*EntryConflictError]. An entry that another resource of this run releases is no conflict.
+func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
+	o, occupied := a.EntryObject(write.Key), false
+	if write.If != nil && *write.If == 0 {
+		if _, occupied, err = a.Entry(ctx, write.Key); err != nil {
+			return resp, err
+		}
+	}
+	if occupied {
+		o.released.await(ctx, o.handover)
+	}
+	o.Take(func() bool {
+		switch {
+		case o.removed && write.If != nil:
+			write.If = new(uint64)
+		case occupied && o.deletion != nil:
+			write.If = o.deletion.If
+		}
+		resp, err = a.changeEntry(ctx, write)
+		return err == nil
+	})
+	return resp, err
+}
+
+// DeleteEntry deletes an entry, unless another resource of this run writes it. The condition is that
+// of WriteEntry. Deleting an entry that does not exist is not an error.
+func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
+	write.Delete = true
+	o := a.EntryObject(write.Key)
+	o.mu.Lock()
+	o.deletion = &write
+	o.mu.Unlock()
+	err = o.Release(ctx, func() (err error) {
+		resp, err = a.changeEntry(ctx, write)
+		return err
+	})
+	return resp, err
+}
+
+func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
 	repeated := false
 	err = a.read(ctx, fmt.Sprintf("change the entry %q", write.Key), func(ctx context.Context, c *client.Client) (err error) {
 		resp, err = c.KVWrite(ctx, write)
@@ -74,11 +112,11 @@ func (a *Agent) ChangeEntry(ctx context.Context, write api.KVWrite) (resp api.KV
 	return resp, err
 }
 
-// EntryStatus waits until all members have an entry and their handlers have succeeded, at most for
+// EntryStatus waits until all members have a version of an entry and their handlers have succeeded, at most for
 // wait. It returns the state of all members.
-func (a *Agent) EntryStatus(ctx context.Context, key string, wait time.Duration) (status api.KVStatusResponse, err error) {
+func (a *Agent) EntryStatus(ctx context.Context, key string, version uint64, wait time.Duration) (status api.KVStatusResponse, err error) {
 	err = a.read(ctx, fmt.Sprintf("ask the members for the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
-		status, err = c.KVStatus(ctx, api.KVStatusRequest{Key: key, Wait: wait, Handled: true})
+		status, err = c.KVStatus(ctx, api.KVStatusRequest{Key: key, Wait: wait, Handled: true, Version: version})
 		return err
 	})
 	return status, err

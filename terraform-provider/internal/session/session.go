@@ -54,6 +54,7 @@ type Agent struct {
 	mu      sync.Mutex
 	current string // the address in use; "" before the first connection
 
+	objects  map[string]*Object // by name; guarded by mu
 	tags     *tagRun
 	changing sync.Mutex // held while tags or keys change; Terraform makes up to ten changes at a time
 }

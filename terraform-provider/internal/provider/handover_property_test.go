@@ -1,0 +1,176 @@
+package provider
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/terraform-provider/internal/keyid"
+)
+
+func numberedKey(i int) string {
+	return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{byte(i)}, 32))
+}
+
+// A resourceKind describes a resource type for TestHandoverSequences.
+type resourceKind struct {
+	objects int // how many different ones a configuration can have
+	// arguments returns a resource for an object.
+	arguments func(r *rand.Rand, peer *agent.Agent, object int) map[string]tftypes.Value
+	// check returns an error unless the cluster has the object as configured, or lacks it if arguments is nil.
+	check func(t *testing.T, c *client.Client, object int, arguments map[string]tftypes.Value) error
+	// refusals are true errors after which Terraform cannot continue by itself.
+	refusals []string
+}
+
+var resourceKinds = map[string]resourceKind{
+	"gossip_entry": {
+		objects: 2,
+		arguments: func(r *rand.Rand, _ *agent.Agent, object int) map[string]tftypes.Value {
+			return map[string]tftypes.Value{
+				"key": text(strconv.Itoa(object)), "value": text(strconv.Itoa(r.IntN(2))), "overwrite": tftypes.NewValue(tftypes.Bool, r.IntN(4) > 0),
+			}
+		},
+		check: func(t *testing.T, c *client.Client, object int, arguments map[string]tftypes.Value) error {
+			var want string
+			if arguments != nil {
+				_ = arguments["value"].As(&want)
+			}
+			return hasEntry(t, c, strconv.Itoa(object), want)(nil)
+		},
+		refusals: []string{"already exists"},
+	},
+	"gossip_key": {
+		objects: 2,
+		arguments: func(r *rand.Rand, _ *agent.Agent, object int) map[string]tftypes.Value {
+			return map[string]tftypes.Value{
+				"key_wo": text(numberedKey(object + 1)), "key_wo_version": text(strconv.Itoa(object)), "require_all": tftypes.NewValue(tftypes.Bool, r.IntN(2) > 0),
+			}
+		},
+		check: func(t *testing.T, c *client.Client, object int, arguments map[string]tftypes.Value) error {
+			resp, err := c.ListKeys(t.Context())
+			if n := resp.Keys[numberedKey(object+1)]; err != nil || n != map[bool]int{true: 2}[arguments != nil] {
+				return errorf("%d nodes have key %d (%v)", n, object, err)
+			}
+			return nil
+		},
+	},
+	"gossip_primary_key": {
+		objects: 1,
+		arguments: func(*rand.Rand, *agent.Agent, int) map[string]tftypes.Value {
+			id, _ := keyid.Of(numberedKey(0))
+			return map[string]tftypes.Value{"key_id": text(id)}
+		},
+		check: func(t *testing.T, c *client.Client, _ int, _ map[string]tftypes.Value) error {
+			if resp, err := c.ListKeys(t.Context()); err != nil || resp.Keys[numberedKey(0)] != 2 {
+				return errorf("the primary key is gone (%v)", err)
+			}
+			return nil
+		},
+	},
+	"gossip_join": {
+		objects: 1,
+		arguments: func(_ *rand.Rand, peer *agent.Agent, _ int) map[string]tftypes.Value {
+			peers := tftypes.NewValue(tftypes.Set{ElementType: tftypes.String}, []tftypes.Value{text(peer.GossipAddr())})
+			return map[string]tftypes.Value{"peers": peers, "on_destroy": text(destroyLeave)}
+		},
+		check: func(t *testing.T, c *client.Client, _ int, arguments map[string]tftypes.Value) error {
+			members, err := c.Members(t.Context())
+			for _, m := range members {
+				if arguments != nil && m.Status != "alive" {
+					return errorf("%s is %s", m.Name, m.Status)
+				}
+			}
+			return err
+		},
+		refusals: []string{"Not enough peers could be reached"}, // an agent that has left cannot join
+	},
+}
+
+// Random sequences of applies for all resources that leave something in the cluster, apart from tags:
+// resources are renamed, exchange their objects, and are replaced, with create_before_destroy or without,
+// and applies are interrupted. None ends with "Apply complete" while the cluster differs.
+func TestHandoverSequences(t *testing.T) {
+	t.Parallel()
+	seed := number(t, envSeed, 1)
+	for name, kind := range resourceKinds {
+		for i := range number(t, envSequences, defaultSequences) {
+			t.Run(fmt.Sprint(name, "/", seed+i), func(t *testing.T) {
+				t.Parallel()
+				kind.run(t, name, rand.New(rand.NewPCG(seed+i, 0))) //nolint:gosec // it has to be repeatable
+			})
+		}
+	}
+}
+
+func (k resourceKind) run(t *testing.T, name string, r *rand.Rand) {
+	agents := agenttest.Cluster(t, "node", 2, func(_ int, cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0)) })
+	observer := agenttest.Dial(t, agents[1])
+	c := &core{t: t, kind: name, address: agents[0].RPCAddr(), handover: 200 * time.Millisecond, rand: r, state: map[string]object{}}
+	for step := range steps + 1 {
+		blocks, arguments := map[string]block{}, make([]map[string]tftypes.Value, k.objects)
+		for object, n := range r.Perm(3)[:k.objects] {
+			if step < steps && (k.objects == 1 || r.IntN(4) > 0) {
+				arguments[object] = k.arguments(r, agents[1], object)
+				blocks[strconv.Itoa(n)] = block{arguments: arguments[object], replace: r.IntN(3) == 0, before: r.IntN(4) > 0}
+			}
+		}
+		c.interrupted = r.IntN(3) == 0
+		t.Logf("interrupted=%t, state %v: %v", c.interrupted, slices.Sorted(maps.Keys(c.state)), blocks)
+		errs := c.apply(blocks)
+		if strings.Contains(errs, "interrupted") {
+			errs = c.apply(blocks)
+		}
+		switch {
+		case errs == "":
+		case slices.ContainsFunc(k.refusals, func(text string) bool { return strings.Contains(errs, text) }):
+			t.Log(errs)
+			continue
+		default:
+			t.Fatal("the apply failed:", errs)
+		}
+		own := observer
+		if name == "gossip_entry" { // the other agent gets it later
+			own = agenttest.Dial(t, agents[0])
+		}
+		for object := range k.objects {
+			if err := k.check(t, own, object, arguments[object]); err != nil {
+				t.Fatal("apply complete, but", err)
+			}
+		}
+	}
+}
+
+// TestAccEntryHandover runs a replacement and a rename with Terraform itself.
+func TestAccEntryHandover(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "kv-1", nil)
+	c := agenttest.Dial(t, a)
+	before := entryConfig(a, "k", "value = \"v\"\n  overwrite = true\n  lifecycle { create_before_destroy = true }")
+	renamed := strings.Replace(entryConfig(a, "k", `value = "w"`), `"e"`, `"renamed"`, 1)
+	apply(t,
+		resource.TestStep{Config: before},
+		resource.TestStep{Config: before, Taint: []string{entryAddress}, Check: hasEntry(t, c, "k", "v")},
+		resource.TestStep{Config: entryConfig(a, "k", `value = "v"`)},
+		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},
+		// Two resources have the entry, as after an interrupted apply. Then one of them is destroyed.
+		resource.TestStep{Config: renamed + "resource \"gossip_entry\" \"twin\" {\n  key = \"k\"\n  value = \"w\"\n  overwrite = true\n}\n"},
+		resource.TestStep{Config: renamed, Check: hasEntry(t, c, "k", "w")},
+	)
+	if err := hasEntry(t, c, "k", "")(nil); err != nil {
+		t.Error("after destroy:", err)
+	}
+}

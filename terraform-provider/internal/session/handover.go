@@ -1,0 +1,126 @@
+package session
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Object is something in the cluster that a resource creates and destroys, such as an entry.
+//
+// When a resource is renamed, or replaced with create_before_destroy, two resources have the same
+// object, and Terraform may destroy the old one last. The object must then stay. Each phase of a run
+// has one Object for it, in which these resources meet.
+type Object struct {
+	handover time.Duration
+	planned  *signal // a resource of the configuration has the object
+	wanted   *signal // a resource has begun to take it
+	released *signal // a resource is being destroyed
+
+	mu       sync.Mutex // held while the object changes
+	read     bool
+	taken    bool
+	removed  bool
+	deletion *api.KVWrite // of an entry, by the resource that releases it
+}
+
+type signal struct {
+	once sync.Once
+	done chan struct{}
+}
+
+func newSignal() *signal { return &signal{done: make(chan struct{})} }
+
+func (s *signal) set() { s.once.Do(func() { close(s.done) }) }
+
+func (s *signal) await(ctx context.Context, limit time.Duration) bool {
+	select {
+	case <-s.done:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (a *Agent) object(name string) *Object {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.objects == nil {
+		a.objects = map[string]*Object{}
+	}
+	if a.objects[name] == nil {
+		a.objects[name] = &Object{handover: a.cfg.Handover, planned: newSignal(), wanted: newSignal(), released: newSignal()}
+	}
+	return a.objects[name]
+}
+
+// EntryObject returns the object of an entry.
+func (a *Agent) EntryObject(key string) *Object { return a.object("entry " + key) }
+
+// KeyObject returns the object of an encryption key.
+func (a *Agent) KeyObject(id string) *Object { return a.object("key " + id) }
+
+// JoinObject returns the object of the agent's membership.
+func (a *Agent) JoinObject() *Object { return a.object("join") }
+
+// Sharing is what a resource must do because another one in the state has the same object. That
+// happens if an apply ended between creating the new resource and destroying the old one.
+type Sharing string
+
+// The values of Sharing. They are saved in the state.
+const (
+	Alone Sharing = ""
+	// Keep means that the other resource stays, so destroying this one must not remove the object.
+	Keep Sharing = "keep"
+	// Renew means that the other resource is destroyed, so this one must take the object again.
+	Renew Sharing = "renew"
+)
+
+// Read registers a resource of the state. Terraform plans a resource right after reading it, unless
+// it is no longer configured.
+func (o *Object) Read(ctx context.Context) Sharing {
+	o.mu.Lock()
+	first := !o.read
+	o.read = true
+	o.mu.Unlock()
+	switch {
+	case first:
+		return Alone
+	case o.planned.await(ctx, o.handover/4):
+		return Keep
+	}
+	return Renew
+}
+
+// Plan registers a resource of the configuration.
+func (o *Object) Plan() { o.planned.set() }
+
+// Take calls create. After a success, no other resource of this run removes the object.
+func (o *Object) Take(create func() (ok bool)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.wanted.set()
+	o.taken = create() || o.taken
+}
+
+// Release calls remove, unless another resource of this run takes the object. It waits for that
+// briefly, so that the object usually exists all the time.
+func (o *Object) Release(ctx context.Context, remove func() error) error {
+	o.released.set()
+	o.wanted.await(ctx, o.handover/4)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.taken {
+		return nil
+	}
+	err := remove()
+	o.removed = o.removed || err == nil
+	return err
+}
