@@ -247,3 +247,26 @@ func FuzzServiceFromObject(f *testing.F) {
 		}
 	})
 }
+
+func FuzzCheckFromObject(f *testing.F) {
+	f.Add([]byte(`{"name": "disk", "args": ["df"], "interval": "1m", "timeout": "5s", "status": "passing"}`))
+	f.Add([]byte(`{"id": "api", "name": "a", "http": "http://localhost/", "header": {"A": ["b"]}, "interval": "1s", "service_id": "web"}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var o map[string]any
+		if json.Unmarshal(text, &o) != nil {
+			return
+		}
+		want, err := definition.CheckFromObject(o, false)
+		if err != nil {
+			return
+		}
+		encoded, err := json.Marshal(want)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got definition.Check
+		if err := json.Unmarshal(encoded, &got); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("got %+v, %v\nwant %+v", got, err, want)
+		}
+	})
+}
