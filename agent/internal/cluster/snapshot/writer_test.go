@@ -490,3 +490,15 @@ func TestRealFiles(t *testing.T) {
 		t.Errorf("dropped %d, appended %d, compacted %d times", w.Dropped(), appended, compacted)
 	}
 }
+
+func TestFlushWritesEarlierEvents(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, newDisk(), false)
+		defer b.closes()
+		b.RecordSkipped(6)
+		b.Record(&event.User{LTime: 7})
+		b.Flush(time.Second)
+		b.wantFile("event-clock: 6\n# gossip:joined\nevent-clock: 7\n")
+	})
+}
