@@ -92,8 +92,9 @@ func (w *world) fire(m *machine, s step) {
 		return
 	}
 	e := &event{index: len(w.model.events), sender: m.index, cluster: m.cluster, coalesce: s.has("deploy"), at: time.Now()}
+	ready, _ := m.process.readiness()
 	for _, old := range w.model.events {
-		if old.ran[m.index] || old.sender == m.index && old.at.After(m.changed) {
+		if old.ran[m.index] || ready && old.past[m.index] || old.sender == m.index && old.at.After(m.changed) {
 			e.follows = append(e.follows, old)
 		}
 	}
@@ -105,7 +106,8 @@ func (w *world) fire(m *machine, s step) {
 		return o.running && passed(o.settled) && o.links[h.index].horizon.After(h.changed)
 	}
 	for _, o := range w.model.members {
-		e.owed[o.index] = err == nil && o.cluster == m.cluster && met(o, m.member) && met(m.member, o)
+		steady := ready && o.running && passed(o.settled) && w.model.connected() && passed(w.model.calm) // the sender may be new
+		e.owed[o.index] = err == nil && o.cluster == m.cluster && (steady || met(o, m.member) && met(m.member, o))
 	}
 	if err != nil && w.model.healthy() {
 		w.report(violation{"events: refused without a reason", fmt.Sprint(s, ": ", err)})
