@@ -55,6 +55,7 @@ func (w *world) move(m *machine, s step) {
 	if s.has("stop") && w.guarded() {
 		end.verb = "stop"
 		w.model.abandoned[m.cluster]++
+		m.strayed = true
 	}
 	w.stop(m, end)
 	w.model.moved(m.member, target)

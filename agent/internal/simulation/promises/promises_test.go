@@ -41,9 +41,6 @@ func fixedSeeds() uint64 {
 
 func TestSeeds(t *testing.T) {
 	for seed := range fixedSeeds() {
-		if seed%2 == 1 {
-			continue // agents do not keep all promises about entries and events yet
-		}
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { verify(t, generate(seed)) }) {
 			return // shrinking takes long
 		}
