@@ -162,8 +162,9 @@ func (s *Store) admit(member string) error {
 	if err != nil {
 		return err
 	}
+	loading := s.awaitsOthers(member)
 	p.mu.Lock()
-	verdict := s.meet(member, s.claim(false), theirs, theirs.Related)
+	verdict := s.meet(member, s.claim(loading), theirs, theirs.Related)
 	outnumbered := p.guard.Outnumbered(s.clusterID())
 	p.mu.Unlock()
 	switch {

@@ -65,7 +65,7 @@ type Claim struct {
 	IDs    []string `json:",omitempty"` // the first MaxIDs; none if the store is blank
 	Doubt  Doubt    `json:",omitzero"`
 	Shared bool     `json:",omitzero"`
-	// Loading means that a blank store may soon get the entries of another member.
+	// Loading means that the store may soon get the entries of another member.
 	Loading bool `json:",omitzero"`
 	// Established means that the agent has had peers for EstablishedAfter.
 	Established bool `json:",omitzero"`
@@ -193,6 +193,13 @@ func (g *Guard) Inherit(settings Record, mine, theirs Claim) {
 // Meet records the claim of a member. After Yield, the caller replaces the store and calls End.
 func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, joined bool) Verdict {
 	verdict := meet(mine, theirs, related, joined)
+	if verdict == Yield && len(theirs.IDs) > 0 && !theirs.Shared { // one new host does not replace a cluster
+		if mine.Loading || theirs.Loading {
+			verdict = Later
+		} else if g.hasCompany(member) {
+			verdict = Home
+		}
+	}
 	switch {
 	case g.doubt == None, verdict == Later:
 	case verdict == Home:
@@ -207,6 +214,16 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 		g.record.Probation = true
 	}
 	return verdict
+}
+
+// hasCompany reports whether the agent shares its store with a member besides this one.
+func (g *Guard) hasCompany(besides string) bool {
+	for member, c := range g.met {
+		if member != besides && !c.stranger {
+			return true
+		}
+	}
+	return false
 }
 
 // Outnumbered reports whether the store of strangers is more likely that of the cluster. Of equal

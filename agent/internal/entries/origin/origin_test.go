@@ -69,6 +69,28 @@ func TestMeetIsConsistent(t *testing.T) {
 	}
 }
 
+func TestStoreThatWasNeverShared(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		company, loading, shared bool
+		want                     Verdict
+	}{
+		"this agent is alone, too": {want: Yield},
+		"others may be related":    {loading: true, want: Later},
+		"others are related":       {company: true, want: Home},
+		"it was shared":            {company: true, shared: true, want: Yield},
+	} {
+		g := Start(Record{Shared: true}, Record{}, false)
+		mine := Claim{IDs: []string{"1"}, Doubt: Restarted, Shared: true, Loading: tt.loading}
+		if tt.company {
+			g.Meet(time.Now(), "old", mine, mine, true, true)
+		}
+		if got := g.Meet(time.Now(), "new", mine, Claim{IDs: []string{"2"}, Shared: tt.shared}, false, true); got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
+	}
+}
+
 func TestEqualStrangers(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
