@@ -50,6 +50,8 @@ type KVWriteResponse struct {
 	// Unsaved is why this agent could not save the entries to its disk; "" if it has, or keeps no files. They are in memory and
 	// are sent to the other members in any case.
 	Unsaved string `json:"unsaved,omitempty"`
+	// Superseded has the keys whose rollouts this write has ended.
+	Superseded []string `json:"superseded_rollouts,omitempty"`
 }
 
 // KVRoomRequest asks how much room writes would take. It changes nothing, and fails like these writes

@@ -179,6 +179,7 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 		return nil, "", err
 	}
 	c.warnUnsaved(resp.Unsaved)
+	c.warnSuperseded(resp.Superseded)
 	switch {
 	case len(resp.Entries) == 0 && !write.Prefix:
 		return resp, "", fmt.Errorf("there is no key %q", write.Key)

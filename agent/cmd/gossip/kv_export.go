@@ -215,6 +215,7 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, entries []api.Ent
 		if err != nil {
 			return failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(entries), batch[0].Key), err)
 		}
+		c.warnSuperseded(resp.Superseded)
 		unsaved = resp.Unsaved // a save includes all earlier changes
 		if done += len(batch); done < len(entries) {
 			progress.printf("Wrote %d of %d entries\n", done, len(entries))

@@ -242,3 +242,9 @@ func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.
 	}
 	return err
 }
+
+func (c *cli) warnSuperseded(keys []string) {
+	for _, key := range keys {
+		fmt.Fprintf(c.stderr, "warning: this write has ended the rollout of %q; all members get the change at once\n", key)
+	}
+}

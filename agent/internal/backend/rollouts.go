@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -43,6 +44,18 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 		return api.Rollout{}, err
 	}
 	return s.b.cfg.Rollouts.Control(ctx, req)
+}
+
+// writeEntries is a plain write, which wins over rollouts.
+func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	running := b.cfg.Rollouts.ActiveKeys()
+	resp, err := b.cfg.Entries.Write(ctx, req)
+	for _, e := range resp.Entries {
+		if slices.Contains(running, e.Key) {
+			resp.Superseded = append(resp.Superseded, e.Key)
+		}
+	}
+	return resp, err
 }
 
 // collectRollouts adds the latest rollout of each key. Keys are no labels, so the series stay the same.

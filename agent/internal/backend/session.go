@@ -202,7 +202,7 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 	if err := s.allowForce(req.Force); err != nil {
 		return api.KVWriteResponse{}, err
 	}
-	return s.b.cfg.Entries.Write(ctx, req)
+	return s.b.writeEntries(ctx, req)
 }
 
 // allowForce checks that a caller who writes despite a freeze could also end it.

@@ -16,7 +16,8 @@ import (
 const (
 	// contactWait is the minimum time for a member to reach another agent after its change.
 	contactWait = 3 * time.Second
-	// forcedWait limits the wait for load balancers where the next step must follow in any case.
+	// forcedWait limits the wait for load balancers after the value has changed: the drain is
+	// renewed after a restart, or the member is broken.
 	forcedWait = 15 * time.Second
 )
 
@@ -83,10 +84,10 @@ func (w *member) begin(ctx context.Context, r decide.Report) error {
 		return nil
 	}
 	req := update.Request{NoDrain: !r.Drain, Wait: w.plan.Timeout(), BalancerTimeout: w.plan.Timeout()}
-	if r.Phase != api.PhaseDraining {
-		req.Force, req.BalancerTimeout = true, min(req.BalancerTimeout/4, forcedWait)
-	}
-	if drain := w.plan.Options.Drain; drain != nil && (r.Phase == api.PhaseDraining || r.Phase == api.PhaseReturnDraining) {
+	req.Force = r.Phase != api.PhaseDraining
+	if r.Phase != api.PhaseDraining && r.Phase != api.PhaseReturnDraining {
+		req.BalancerTimeout = min(req.BalancerTimeout/4, forcedWait)
+	} else if drain := w.plan.Options.Drain; drain != nil {
 		req.Drain = time.Duration(*drain)
 	}
 	names := w.names()
@@ -161,8 +162,6 @@ func (w *member) verifyReturn(ctx context.Context, r decide.Report) error {
 	if err := w.each(ctx, (*update.Update).Verify); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, forcedWait)
-	defer cancel()
 	if err := w.each(ctx, (*update.Update).Finish); err != nil && w.life.Err() == nil {
 		w.cfg.Log.Warn("the stable value is healthy again, but not all load balancers confirm that", "key", w.plan.Key, "err", err)
 	}

@@ -71,7 +71,12 @@ func (m *member) enter(phase api.RolloutPhase, limit time.Duration) {
 
 func (m *member) rest(phase api.RolloutPhase) { m.Phase, m.Drain = phase, false }
 
-func (m *member) drainLimit() time.Duration { return duration(m.plan.Options.Drain) + m.plan.Timeout() }
+// slack lets a wait for load balancers end before its phase does, so that the error names them.
+const slack = 2 * time.Second
+
+func (m *member) drainLimit() time.Duration {
+	return duration(m.plan.Options.Drain) + m.plan.Timeout() + slack
+}
 
 func (m *member) begin() {
 	retry := m.HasCandidate()
@@ -109,7 +114,7 @@ func (m *member) stepForward() {
 			m.enter(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
 		}
 	case m.Phase == api.PhaseVerifying:
-		m.enter(api.PhaseUndraining, m.plan.Timeout())
+		m.enter(api.PhaseUndraining, m.plan.Timeout()+slack)
 	default:
 		m.enter(api.PhaseUpdated, m.plan.Timeout()+m.plan.Watch())
 		m.Drain = false
