@@ -84,6 +84,8 @@ func (c *Cluster) advance(in joinInput) {
 				"members", len(c.last))
 		}
 		c.view.Reassess()
+	case in == joinEnded: // the replica may have waited for it
+		c.view.Reassess()
 	case !is.synced && is.met() != was.met():
 		c.advanceAfter(rejoinGrace)
 	}

@@ -13,6 +13,8 @@ import (
 const (
 	// lostWait is how long the store waits for a member that failed before it had sent its entries.
 	lostWait = time.Minute
+	// seedWait is how long the store waits for seeds if all members so far have partial stores.
+	seedWait = 2 * time.Second
 	// The store is stalled if no comparison succeeds for stallTime, with stallMembers live members or
 	// with all. So one broken member does not affect the others.
 	stallTime    = 30 * time.Second
@@ -35,6 +37,7 @@ type readiness struct {
 	fetched   map[string]bool      // until complete; false if the comparison has failed
 	storeless map[string]bool      // until complete: the member's release has no entries
 	seen      map[string]time.Time // until complete: when a member was last alive
+	onlySeeds time.Time            // since when only a join is missing
 	full      bool                 // entries of other members did not fit
 
 	failed  map[string]bool // the members that were tried since the last success
@@ -126,13 +129,16 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining bool, 
 		return
 	}
 	peers, missing := r.count(now, members)
+	if r.onlySeeds.IsZero() && missing == 0 && peers > 0 {
+		r.onlySeeds = now
+	}
 	switch {
 	case !c.Synced:
 	case missing == 0 && peers == 0:
 		r.founder = true
-	case missing == 0 && !joining:
+	case missing == 0 && (!joining || now.Sub(r.onlySeeds) >= seedWait):
 		r.finish()
-	case missing > 0 && (joining || !r.founder):
+	case missing > 0 && joining || !r.founder:
 		r.founder, c.Synced, c.Evidence = false, false, cmp.Or(c.Evidence, loadingEvidence)
 	}
 }

@@ -17,22 +17,25 @@ func TestReadiness(t *testing.T) {
 	t.Parallel()
 	// Each step is a word, followed by the name of a member where it needs one.
 	for steps, want := range map[string]string{
-		"wait":                                      "ready",
-		"serf:a":                                    "ready",
-		"alive:a":                                   "loading",
-		"alive:a alive:b complete:a":                "ready",
-		"alive:a alive:b partial:a":                 "loading",
-		"alive:a alive:b partial:a partial:b":       "ready",
-		"alive:a alive:b partial:a silent:b":        "loading",
-		"alive:a storeless:a":                       "ready",
-		"alive:a alive:b storeless:a":               "loading",
-		"alive:a failed:a":                          "loading",
-		"alive:a failed:a wait":                     "ready",
-		"wait alive:a":                              "ready",
-		"wait join:a wait":                          "loading",
-		"alive:a complete:a join:b":                 "ready",
-		"alive:a complete:a silent:a silent:a":      "ready",
-		"alive:a complete:a silent:a wait silent:a": "stalled",
+		"wait":                                                 "ready",
+		"serf:a":                                               "ready",
+		"alive:a":                                              "loading",
+		"alive:a alive:b complete:a":                           "ready",
+		"alive:a alive:b partial:a":                            "loading",
+		"alive:a alive:b partial:a partial:b":                  "ready",
+		"alive:a alive:b partial:a silent:b":                   "loading",
+		"alive:a partial:a":                                    "ready",
+		"join:a partial:a:joining":                             "loading",
+		"join:a partial:a:joining wait::joining":               "ready",
+		"alive:a storeless:a":                                  "ready",
+		"alive:a alive:b storeless:a":                          "loading",
+		"alive:a failed:a":                                     "loading",
+		"alive:a failed:a wait":                                "ready",
+		"wait alive:a":                                         "ready",
+		"wait join:a wait":                                     "loading",
+		"alive:a complete:a join:b":                            "ready",
+		"alive:a complete:a silent:a silent:a":                 "ready",
+		"alive:a complete:a silent:a wait silent:a":            "stalled",
 		"alive:a complete:a silent:a wait silent:a failed:a":   "ready",
 		"alive:a complete:a silent:a wait silent:a complete:a": "ready",
 		"alive:a alive:b complete:a silent:a wait silent:a":    "ready",
@@ -45,7 +48,7 @@ func TestReadiness(t *testing.T) {
 		r, now, members := newReadiness("self"), time.Now(), map[string]*view.Member{}
 		var c view.Confidence
 		for step := range strings.FieldsSeq(steps) {
-			switch what, name, _ := strings.Cut(step, ":"); what {
+			switch what, name, _ := strings.Cut(strings.TrimSuffix(step, ":joining"), ":"); what {
 			case "wait":
 				now = now.Add(time.Minute)
 			case "serf":
@@ -59,7 +62,7 @@ func TestReadiness(t *testing.T) {
 				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, err)
 			}
 			c = view.Confidence{Confidence: api.Confidence{Synced: true}}
-			r.review(now, slices.Collect(maps.Values(members)), strings.HasPrefix(step, "join"), &c)
+			r.review(now, slices.Collect(maps.Values(members)), strings.Contains(step, "join"), &c)
 		}
 		if c.Synced == (want == "loading") || c.Isolated != (want == "stalled") {
 			t.Errorf("%s: got %+v, want %s", steps, c.Confidence, want)

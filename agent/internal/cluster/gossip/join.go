@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-multierror"
 
@@ -59,7 +62,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 			g.ignoreOld.Add(1)
 			defer g.ignoreOld.Add(-1)
 		}
-		n, err := g.list.Join(addrs)
+		n, err := g.joinEach(addrs)
 		if n > 0 {
 			select {
 			case g.joined <- struct{}{}:
@@ -79,6 +82,35 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 	case <-g.stop:
 		return 0, fmt.Errorf("join: %w", ErrStopped)
 	}
+}
+
+// joinStagger is how long an address may be silent before the next one is tried, too.
+const joinStagger = 100 * time.Millisecond
+
+// joinEach is memberlist's Join, which would wait ten seconds for each silent address in turn.
+func (g *Gossip) joinEach(addrs []string) (int, error) {
+	var (
+		running  sync.WaitGroup
+		reached  atomic.Int32
+		failures = make([]error, len(addrs))
+	)
+	for i, addr := range addrs {
+		done := make(chan struct{})
+		running.Go(func() {
+			defer close(done)
+			n, err := g.list.Join([]string{addr})
+			reached.Add(int32(n)) //nolint:gosec // addresses of one name
+			failures[i] = err
+		})
+		select {
+		case <-done:
+		case <-time.After(joinStagger):
+		}
+	}
+	if running.Wait(); reached.Load() > 0 {
+		return int(reached.Load()), nil
+	}
+	return 0, multierror.Append(nil, failures...).ErrorOrNil()
 }
 
 // Rejoin exchanges state with a member whose name and address, ip:port, are known, after
