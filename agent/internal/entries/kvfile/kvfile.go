@@ -27,6 +27,9 @@ const (
 	lockWait = time.Second // for another agent to release the file
 	// batchDelay is how long changes are collected that no client waits for.
 	batchDelay = 200 * time.Millisecond
+	// The delay is repeated up to maxDelays times while it brings floodChanges changes.
+	maxDelays    = 15
+	floodChanges = 1000
 	// Time between attempts to write after a failure. It doubles with each.
 	firstRetry = time.Second
 	lastRetry  = 10 * time.Second
@@ -186,11 +189,7 @@ func (f *File) setAside(damage error) error {
 func (f *File) Run(ctx context.Context) {
 	retry := firstRetry
 	for ctx.Err() == nil && f.watcher.Wait(ctx) == nil { // Wait ignores ctx while changes are unsaved
-		select {
-		case <-time.After(batchDelay):
-		case <-f.hurry:
-		case <-ctx.Done():
-		}
+		f.collect(ctx)
 		if position, err := f.write(false); err == nil {
 			f.watcher.Continue(position)
 			retry = firstRetry
@@ -211,6 +210,24 @@ func (f *File) Run(ctx context.Context) {
 			f.cfg.Log.Warn("cannot close the file of entries", "err", err)
 		}
 		f.db = nil
+	}
+}
+
+// collect waits for more changes, unless a client waits. During a flood, as after a join, it waits
+// longer: keys in random order would rewrite each page with each batch.
+func (f *File) collect(ctx context.Context) {
+	for range maxDelays {
+		before := f.cfg.Store.Changes()
+		select {
+		case <-time.After(batchDelay):
+		case <-f.hurry:
+			return
+		case <-ctx.Done():
+			return
+		}
+		if f.cfg.Store.Changes()-before < floodChanges {
+			return
+		}
 	}
 }
 
