@@ -91,7 +91,7 @@ var settings = []setting{
 	{key: "kv_write_rate", flag: "kv-write-rate", arg: "N", initial: 200, min: 1, field: func(c *Config) any { return &c.KVWriteRate },
 		help: "maximum number of entries written per second through this agent; bursts can be five times as large"},
 	{key: "kv_tombstone_ttl", initial: 240 * time.Hour, min: int64(time.Hour), field: func(c *Config) any { return &c.KVTombstoneTTL },
-		help: "how long deletions are remembered, at least 1h; agents should not be down for longer"},
+		help: "minimum time for which deletions are remembered, at least 1h"},
 
 	{group: "Handlers, RPC and log", key: "handler_timeout", flag: "handler-timeout", arg: "TIME", zero: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
