@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
@@ -86,6 +87,12 @@ func TestIsolatedPart(t *testing.T) {
 					}
 				}
 				check(fmt.Sprintf("after %v", time.Since(start)), tt.isolated)
+				if tt.part == 1 {
+					time.Sleep(2 * time.Minute) // until it lists no other member as alive
+					if resp, err := b.agents[name(0)].KVStatus(t.Context(), api.KVStatusRequest{}); err != nil || resp.OK || resp.Isolated == "" {
+						t.Errorf("the isolated agent compares its entries: %+v, %v", resp, err)
+					}
+				}
 				b.net.Partition(func(netip.AddrPort) int { return 0 })
 				b.sees(n, everyone, 10*time.Minute)
 				time.Sleep(15 * time.Second)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,9 +106,9 @@ func TestKVFullDisk(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can mount a small disk")
 	}
-	rpc, disk := loopback.Addr(t), t.TempDir()
+	rpc, web, disk := loopback.Addr(t), loopback.Addr(t), t.TempDir()
 	a, err := startProcess(t.TempDir(), os.Environ(), "unshare", "--mount", "sh", "-c", `mount -t tmpfs -o size=2m tmpfs "$0" || exit 77; exec "$@"`, disk,
-		"gossip", "agent", "-node=full", "-bind="+loopback.Addr(t), "-dns-addr=", "-rpc-addr="+rpc, "-data-dir="+disk)
+		"gossip", "agent", "-node=full", "-bind="+loopback.Addr(t), "-dns-addr=", "-rpc-addr="+rpc, "-http-addr="+web, "-data-dir="+disk)
 	if err != nil {
 		t.Skip(err)
 	}
@@ -146,6 +147,17 @@ func TestKVFullDisk(t *testing.T) {
 	}
 	if r.code != 0 || !strings.Contains(r.stderr, "cannot save it on its disk") || !strings.Contains(r.stderr, "no space left") {
 		t.Errorf("without space: got %+v", r)
+	}
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+web+"/v1/kv/http", strings.NewReader("x"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _ = resp.Body.Close(); resp.StatusCode != http.StatusInternalServerError {
+		t.Errorf("HTTP without space: got %s", resp.Status)
 	}
 	put("more")
 	if r := runProgram(t, "gossip", "kv", "get", "-rpc-addr="+rpc, "more"); len(r.stdout) != 50_000 {

@@ -98,9 +98,9 @@ export function entry(key) {
     fill(replication, [], () => el('p.hint', null, 'Comparing the members …'));
     const status = await get('gossip/replication?' + new URLSearchParams({key}));
     const faulty = m => !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
-    fill(replication, [status.ok, countBy(status.members, m => m.status), status.members.length], ([ok, counts, n]) => [
+    fill(replication, [status.ok, countBy(status.members, m => m.status), status.members.length, status.isolated], ([ok, counts, n, isolated]) => [
       el('p', null, ok ? statusLabel('ok', `All ${plural(n, 'member')} have this version.`)
-        : statusLabel('warn', 'Some members differ.')),
+        : statusLabel('warn', isolated ? 'This agent is isolated, and cannot compare all members.' : 'Some members differ.')),
       !ok && countList(counts)]);
     members.update(status.members.filter(faulty).concat(status.members.filter(m => !faulty(m) && m.handlers?.length)));
   };
