@@ -3,7 +3,7 @@ locals {
   payloads = [for value in var.waves : "${var.release} ${var.wave_tag}=${value}"]
 
   # The gate of a wave asks only the members of that wave.
-  gates = [for value in var.waves : {
+  gates = [for i, value in var.waves : {
     query         = var.query
     payload       = var.release
     filter_tags   = merge(var.filter_tags, { (var.wave_tag) = value })
@@ -13,6 +13,11 @@ locals {
     timeout       = var.wave_timeout
     query_timeout = var.query_timeout
     interval      = var.interval
+
+    service        = var.service
+    healthy_for    = var.service == null ? null : var.healthy_for
+    check_handlers = var.check_handlers
+    covered_tags   = i == 0 ? { (var.wave_tag) = join("|", var.waves) } : null
   }]
 }
 

@@ -64,6 +64,24 @@ variable "expect_regex" {
   default     = null
 }
 
+variable "service" {
+  description = "Service that must be healthy on the members of a wave before the next wave starts."
+  type        = string
+  default     = null
+}
+
+variable "healthy_for" {
+  description = "How long the service must stay healthy, such as \"30s\"."
+  type        = string
+  default     = "0s"
+}
+
+variable "check_handlers" {
+  description = "Whether to wait for the handlers of a wave, and fail with their errors. Set false if the handler restarts the agent."
+  type        = bool
+  default     = true
+}
+
 variable "min_percent" {
   description = "Minimum percentage of the members of a wave that must respond as expected."
   type        = number

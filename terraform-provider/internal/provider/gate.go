@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/float64validator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
@@ -26,8 +29,8 @@ const (
 	defaultGateInterval = 2 * time.Second
 )
 
-// gateModel is the argument gate of gossip_event: a query that is repeated until enough members
-// respond as expected.
+// gateModel is the argument gate of gossip_event: it waits until enough members respond to a query as
+// expected, have a healthy service, or both.
 type gateModel struct {
 	Query        types.String  `tfsdk:"query"`
 	Payload      types.String  `tfsdk:"payload"`
@@ -39,21 +42,43 @@ type gateModel struct {
 	Timeout      types.String  `tfsdk:"timeout"`
 	QueryTimeout types.String  `tfsdk:"query_timeout"`
 	Interval     types.String  `tfsdk:"interval"`
+
+	Service       types.String `tfsdk:"service"`
+	HealthyFor    types.String `tfsdk:"healthy_for"`
+	CheckHandlers types.Bool   `tfsdk:"check_handlers"`
+	CoveredTags   types.Map    `tfsdk:"covered_tags"`
 }
 
 func gateAttribute() schema.Attribute {
 	query := queryAttributes()
-	return optionalObject("After the event, repeats a query until enough members respond as expected, for example with "+
-		"the new release. If too few do so in time, the apply fails and lists the other members. Changing only `gate` "+
+	sibling := func(name string) path.Expression { return path.MatchRelative().AtParent().AtName(name) }
+	healthyFor := optionalDuration("How long `service` must stay healthy. Unless the handler uses `gossip service update`, "+
+		"set more than the interval of the checks, so that results of the old release do not count. Defaults to `0s`.", 0)
+	healthyFor.Validators = append(healthyFor.Validators, stringvalidator.AlsoRequires(sibling("service")))
+	return optionalObject("After the event, waits until enough members respond to a query as expected, have a healthy "+
+		"service, or both. If too few do so in time, the apply fails and lists the other members. Changing only `gate` "+
 		"neither fires the event nor repeats the query.", map[string]schema.Attribute{
-		"query":       query["name"],
+		"query": optionalString("Name of the query. Handlers subscribe to it as `query:NAME`; their output is the response. "+
+			"Set `query`, `service` or both.", validate.QueryName(), stringvalidator.AtLeastOneOf(sibling("service"))),
+		"service": optionalString("Name of a service. A member counts only if all its instances of the service can take "+
+			"requests. Without `query`, the gate applies to the members that offer the service.", stringvalidator.LengthAtLeast(1)),
+		"healthy_for": healthyFor,
+		"covered_tags": optionalMap("For a deployment in waves: the tags that select a wave, each with a regular expression "+
+			"for the values of all waves. The apply warns about members that match `service` and the other `filter_tags`, but "+
+			"are in no wave.", mapvalidator.ValueStringsAre(validate.NameRegex())),
+		"check_handlers": schema.BoolAttribute{
+			Optional: true,
+			MarkdownDescription: "Whether to wait first, up to `timeout` and at most `10m`, until the handlers of the event have " +
+				"ended. A member whose handler failed does not count. If too few remain, the apply fails with the errors of " +
+				"the handlers. Serf agents report no results. Defaults to `false`; without `query`, the gate always does this.",
+		},
 		"payload":     query["payload"],
 		"filter_tags": query["filter_tags"],
 		"expect": optionalString("Expected response, compared as text. White space around responses is ignored. "+
 			"Defaults to `"+defaultGateExpect+"`.", expectWarning{}),
 		"expect_regex": optionalString("Regular expression (RE2) that must match the whole response. Use it instead of "+
 			"`expect`. White space around responses is ignored.",
-			validate.NameRegex(), stringvalidator.ConflictsWith(path.MatchRelative().AtParent().AtName("expect"))),
+			validate.NameRegex(), stringvalidator.ConflictsWith(sibling("expect"))),
 		"min_responses": optionalCount("Minimum number of members that must respond as expected. Without "+
 			"`min_responses` and `min_percent`, all members must.", 1),
 		"min_percent": schema.Float64Attribute{
@@ -87,26 +112,63 @@ func (m *gateModel) rule() (gateRule, error) {
 	}, err
 }
 
-// wait repeats the query until enough members respond as expected, and returns their names. It
+func (m *gateModel) query() api.QueryRequest {
+	return queryArguments{Name: m.Query, Payload: m.Payload, FilterTags: m.FilterTags, QueryTimeout: m.QueryTimeout}.query()
+}
+
+// evaluate checks all conditions once. failed are the members whose handlers failed.
+func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health healthWatch, failed map[string]string) (result gateResult, err error) {
+	if known(m.Query) {
+		queried, responses, err := sh.sendQuery(ctx, m.query(), nil)
+		if err != nil {
+			return result, err
+		}
+		result = rule.evaluate(queried, responses)
+	}
+	if known(m.Service) {
+		members, err := m.members(ctx, sh)
+		if err != nil {
+			return result, err
+		}
+		names := make([]string, len(members))
+		for i, member := range members {
+			names[i] = member.Name
+		}
+		if !known(m.Query) {
+			result = rule.admit(names)
+		}
+		faults := health.faults(time.Now(), members, m.Service.ValueString(), duration(m.HealthyFor, 0))
+		for _, node := range result.expected {
+			if !slices.Contains(names, node) {
+				faults[node] = "is no longer alive"
+			}
+		}
+		result = rule.reject(result, faults)
+	}
+	return rule.reject(result, failed), nil
+}
+
+// wait evaluates the gate until enough members meet its conditions, and returns their names. It
 // continues if the agent cannot be reached, since a deploy may restart it. At the timeout it
 // returns a [*gateError].
-func (m *gateModel) wait(ctx context.Context, sh *shared) ([]string, error) {
+func (m *gateModel) wait(ctx context.Context, sh *shared, failed map[string]string) ([]string, error) {
 	rule, err := m.rule()
 	if err != nil {
 		return nil, err
 	}
-	query := queryArguments{
-		Name: m.Query, Payload: m.Payload, FilterTags: m.FilterTags, QueryTimeout: m.QueryTimeout,
-	}.query()
+	what := fmt.Sprintf("the query %q", m.Query.ValueString())
+	if !known(m.Query) {
+		what = fmt.Sprintf("the check of the service %q", m.Service.ValueString())
+	}
 	ctx, cancel := context.WithTimeout(ctx, duration(m.Timeout, defaultGateTimeout))
 	defer cancel()
 	var result *gateResult
-	err = poll.Until(ctx, duration(m.Interval, defaultGateInterval), query.Timeout+poll.MinTry, func(ctx context.Context) (bool, error) {
-		queried, responses, err := sh.sendQuery(ctx, query, nil)
+	health := healthWatch{}
+	err = poll.Until(ctx, duration(m.Interval, defaultGateInterval), m.query().Timeout+poll.MinTry, func(ctx context.Context) (bool, error) {
+		latest, err := m.evaluate(ctx, sh, rule, health, failed)
 		if err != nil {
 			return false, err
 		}
-		latest := rule.evaluate(queried, responses)
 		result = &latest
 		return result.passed(), nil
 	})
@@ -115,7 +177,7 @@ func (m *gateModel) wait(ctx context.Context, sh *shared) ([]string, error) {
 	case err == nil:
 		return result.expected, nil
 	case errors.As(err, &end):
-		return nil, &gateError{query.Name, result, end}
+		return nil, &gateError{what, result, end}
 	default:
 		return nil, err
 	}
@@ -123,7 +185,7 @@ func (m *gateModel) wait(ctx context.Context, sh *shared) ([]string, error) {
 
 // gateError reports that too few members responded as expected in time.
 type gateError struct {
-	query  string
+	what   string      // was repeated
 	result *gateResult // of the last query that was completed, or nil
 	end    *poll.Error
 }
@@ -132,11 +194,11 @@ func (e *gateError) Error() string {
 	elapsed := e.end.Elapsed.Round(100 * time.Millisecond)
 	switch {
 	case errors.Is(e.end.Cause, context.Canceled):
-		return fmt.Sprintf("interrupted after %s while waiting for responses to the query %q", elapsed, e.query)
+		return fmt.Sprintf("interrupted after %s while waiting for the result of %s", elapsed, e.what)
 	case e.result == nil:
-		return fmt.Sprintf("the query %q failed for %s: %v", e.query, elapsed, e.end.Last)
+		return fmt.Sprintf("%s failed for %s: %v", e.what, elapsed, e.end.Last)
 	}
-	text := fmt.Sprintf("result of the query %q after %s: %s", e.query, elapsed, e.result)
+	text := fmt.Sprintf("result of %s after %s: %s", e.what, elapsed, e.result)
 	if e.end.Last != nil {
 		text += fmt.Sprintf("\nLater queries failed: %v", e.end.Last)
 	}

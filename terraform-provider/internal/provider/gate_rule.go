@@ -44,6 +44,39 @@ func (r gateRule) evaluate(queried []string, responses map[string][]byte) gateRe
 	return result
 }
 
+// admit returns the result of a gate without a query, before other conditions apply.
+func (r gateRule) admit(members []string) gateResult {
+	return gateResult{required: r.required(len(members)), queried: len(members), expected: slices.Sorted(slices.Values(members)), noQuery: true}
+}
+
+// reject takes members out of a result, each with its reason. They count as members of the gate,
+// also if they have failed since.
+func (r gateRule) reject(result gateResult, faults map[string]string) gateResult {
+	if result.rejected == nil {
+		result.rejected = map[string]string{}
+	}
+	for node, why := range faults {
+		others := len(result.expected) + len(result.silent)
+		is := func(name string) bool { return name == node }
+		result.expected, result.silent = slices.DeleteFunc(result.expected, is), slices.DeleteFunc(result.silent, is)
+		if _, responded := result.unexpected[node]; !responded && result.rejected[node] == "" && others == len(result.expected)+len(result.silent) {
+			result.queried++
+		}
+		delete(result.unexpected, node)
+		result.rejected[node] = why
+	}
+	result.required = r.required(result.queried)
+	return result
+}
+
+// faultLines returns a sorted line for each member.
+func faultLines(faults map[string]string) (lines []string) {
+	for _, node := range slices.Sorted(maps.Keys(faults)) {
+		lines = append(lines, "  - "+node+": "+faults[node])
+	}
+	return lines
+}
+
 // gateResult is the result of one query. Names are sorted.
 type gateResult struct {
 	required   int
@@ -51,6 +84,8 @@ type gateResult struct {
 	expected   []string          // members that responded as expected
 	unexpected map[string]string // other responses, by member
 	silent     []string          // members that did not respond
+	rejected   map[string]string // why other members do not count
+	noQuery    bool
 }
 
 func (r gateResult) passed() bool { return len(r.expected) >= r.required }
@@ -62,9 +97,20 @@ func (r gateResult) String() string {
 		maxResponse = 200 // bytes
 	)
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d of %d members responded as expected, %d required", len(r.expected), r.queried, r.required)
+	verb := "responded as expected"
+	if r.noQuery || len(r.rejected) > 0 {
+		verb = "passed"
+	}
+	fmt.Fprintf(&b, "%d of %d members %s, %d required", len(r.expected), r.queried, verb, r.required)
 	if r.queried == 0 {
 		b.WriteString("; no alive member matches the filters")
+	}
+	for i, line := range faultLines(r.rejected) {
+		if i == maxMembers {
+			fmt.Fprintf(&b, "\n  - %d more did not pass", len(r.rejected)-maxMembers)
+			break
+		}
+		b.WriteString("\n" + line)
 	}
 	for i, node := range slices.Sorted(maps.Keys(r.unexpected)) {
 		if i == maxMembers {

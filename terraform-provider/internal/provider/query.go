@@ -102,11 +102,9 @@ func (a queryArguments) checkResponses(queried []string, responses map[string][]
 func (sh *shared) sendQuery(ctx context.Context, query api.QueryRequest, onResponse func(node string, payload []byte)) (
 	queried []string, responses map[string][]byte, err error,
 ) {
-	filter := membership.Filter{Statuses: []string{membership.Alive}, TagRegex: map[string]*regexp.Regexp{}}
-	for key, expr := range query.FilterTags { // a missing tag is empty (Serf reference 2.9)
-		if filter.TagRegex[key], err = membership.CompileName(expr); err != nil {
-			return nil, nil, fmt.Errorf("filter of the tag %s: %w", key, err)
-		}
+	filter, err := aliveWithTags(query.FilterTags)
+	if err != nil {
+		return nil, nil, err
 	}
 	view, err := sh.agent.View(ctx)
 	if err != nil {
@@ -122,4 +120,15 @@ func (sh *shared) sendQuery(ctx context.Context, query api.QueryRequest, onRespo
 	}
 	responses, err = sh.agent.Query(ctx, query, queried, onResponse)
 	return queried, responses, err
+}
+
+// aliveWithTags returns the filter for the argument filter_tags.
+func aliveWithTags(tags map[string]string) (filter membership.Filter, err error) {
+	filter = membership.Filter{Statuses: []string{membership.Alive}, TagRegex: map[string]*regexp.Regexp{}}
+	for key, expr := range tags { // a missing tag is empty (Serf reference 2.9)
+		if filter.TagRegex[key], err = membership.CompileName(expr); err != nil {
+			return filter, fmt.Errorf("filter of the tag %s: %w", key, err)
+		}
+	}
+	return filter, nil
 }

@@ -315,3 +315,42 @@ func TestAccGateExpectsText(t *testing.T) {
 		})
 	}
 }
+
+func TestAccGateForHealthAndHandlers(t *testing.T) {
+	t.Parallel()
+	serf, agent := newFakeAgent(t, "s1", ""), newFakeAgent(t, "n1", "")
+	members := []api.Member{web(1), web(2), web(3)}
+	members[0].Tags["port"], members[2].Tags["port"], members[1].Tags["svc:web"] = "80", "80", "80,drain"
+	for _, a := range []*fakeAgent{serf, agent} {
+		a.SetMembers(members...)
+		answering(a, map[string]string{"web-1": "ok", "web-2": "ok", "web-3": "ok"})
+	}
+	failed := []api.HandlerRun{{Command: "deploy", State: "failed", Error: "exit status 3"}}
+	agent.BecomeOurs(api.EventReceipt{Node: "n1", Status: api.ReceiptFailed, Handlers: failed}, api.EventReceipt{Node: "web-1", Status: api.ReceiptOK},
+		api.EventReceipt{Node: "web-2", Status: api.ReceiptOK}, api.EventReceipt{Node: "web-3", Status: api.ReceiptFailed, Handlers: failed})
+	gate := func(to *fakeAgent, arguments string) string {
+		return provided(to, event("gate = { filter_tags = { role = \"web\" }, timeout = \"1ms\", "+arguments+" }"))
+	}
+	apply(t,
+		resource.TestStep{Config: gate(agent, `min_percent = 1`), ExpectError: saying("At least one attribute out of")},
+		resource.TestStep{
+			Config:      gate(agent, `query = "q", check_handlers = true`),
+			ExpectError: saying("1 of 3 members did not handle the event (accepted: 0): - web-3: the handler failed (deploy: exit status 3)"),
+		},
+		resource.TestStep{
+			Config:      gate(agent, `query = "q", service = "web"`),
+			ExpectError: saying("2 of 3 members passed, 3 required - web-2: web does not serve, because it is draining"),
+		},
+		resource.TestStep{Config: gate(agent, `query = "q", service = "db"`), ExpectError: saying(`web-1: has no service "db"`)},
+		resource.TestStep{Config: gate(agent, `service = "web", min_responses = 2`), ExpectError: saying("1 of 3 members passed, 2 required")},
+		resource.TestStep{
+			Config:      gate(agent, `service = "web", min_responses = 1, healthy_for = "1h"`),
+			ExpectError: saying("web-1: web has not been healthy for 1h0m0s yet"),
+		},
+		resource.TestStep{Config: gate(serf, `service = "web"`), ExpectError: saying("Serf agents and older gossip agents do not support this")},
+		resource.TestStep{
+			Config: gate(serf, `query = "q", service = "web", check_handlers = true, min_responses = 2`),
+			Check:  resource.ComposeAggregateTestCheckFunc(fired(serf, 1, ""), resource.TestCheckResourceAttr(deploy, "approved.#", "2")),
+		},
+	)
+}

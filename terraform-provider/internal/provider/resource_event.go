@@ -102,8 +102,8 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 	attributes["lamport_time"] = computedInt64("Lamport time of the event, as shown in the logs of the " +
 		"agents. Null without `wait`.")
 	attributes["receipts"] = computedMap(types.StringType, "Result on each member, by node name, such as "+
-		"`ok`, `no-handler`, `gone` or `unknown`. Empty without `wait`.")
-	attributes["approved"] = computedStrings("Names of the members that responded to `gate` as expected, " +
+		"`ok`, `no-handler`, `gone` or `unknown`. Empty unless `wait` or `gate` waits for handlers.")
+	attributes["approved"] = computedStrings("Names of the members that passed `gate`, " +
 		"sorted. Empty without `gate`.")
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Fires a user event when the resource is created. If the event or " +
@@ -156,11 +156,17 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		wait = &receiptsModel{}
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
+	var gate *gateModel
+	if known(plan.Gate) {
+		gate = &gateModel{}
+		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
+	}
 	if resp.Diagnostics.HasError() {
 		return
 	}
 
-	node, receipts, err := r.fire(ctx, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
+	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
+	node, receipts, failed, err := gate.fire(ctx, r.shared, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
 	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
 	if err != nil { // nothing is saved, so the next apply creates the resource again
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
@@ -181,10 +187,8 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	resp.Diagnostics.Append(diags...)
 
 	approved := []string{}
-	if known(plan.Gate) {
-		var gate gateModel
-		resp.Diagnostics.Append(plan.Gate.As(ctx, &gate, objectOptions)...)
-		if approved, err = gate.wait(ctx, r.shared); err != nil {
+	if gate != nil {
+		if approved, err = gate.wait(ctx, r.shared, failed); err != nil {
 			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
 				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
 			return

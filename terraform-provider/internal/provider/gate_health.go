@@ -1,0 +1,169 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+// This file has the conditions of a gate other than its query: the health of a service, and the
+// results of handlers.
+
+// members returns the members that the gate applies to. Without a query, they must offer the service.
+func (m *gateModel) members(ctx context.Context, sh *shared) ([]membership.Member, error) {
+	filter, err := aliveWithTags(m.query().FilterTags)
+	if err != nil {
+		return nil, err
+	}
+	view, err := sh.agent.View(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if view.Distrust != "" && known(m.Service) {
+		return nil, errors.New("the health of the service is unknown: " + view.Distrust)
+	}
+	return slices.DeleteFunc(filter.Select(view.Members), func(member membership.Member) bool {
+		return !known(m.Query) && !m.offeredBy(member)
+	}), nil
+}
+
+func (m *gateModel) offeredBy(member membership.Member) bool {
+	return slices.ContainsFunc(member.Services, func(i service.Instance) bool { return i.Name == m.Service.ValueString() })
+}
+
+// warnUncovered names the members that are in no wave; m may be nil.
+func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
+	if m == nil || !known(m.CoveredTags) {
+		return
+	}
+	covered, _ := mapElements(m.CoveredTags)
+	others := m.query().FilterTags
+	maps.DeleteFunc(others, func(tag, _ string) bool { _, ok := covered[tag]; return ok })
+	wanted, err1 := aliveWithTags(others)
+	inWave, err2 := aliveWithTags(covered)
+	ctx, cancel := operation(ctx, defaultRequestTimeout)
+	defer cancel()
+	view, err3 := sh.agent.View(ctx)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		diags.AddWarning("Cannot check whether all members are in a wave", explain(err))
+		return
+	}
+	var names []string
+	for _, member := range wanted.Select(view.Members) {
+		if len(inWave.Select([]membership.Member{member})) == 0 && (!known(m.Service) || m.offeredBy(member)) {
+			names = append(names, member.Name)
+		}
+	}
+	if len(names) > 0 {
+		diags.AddWarning("Members are in no wave", fmt.Sprintf("These members are in no wave, and do not get the release: %s. "+
+			"Set their tag %s, or exclude them with `filter_tags`.", strings.Join(names, ", "), strings.Join(slices.Sorted(maps.Keys(covered)), " and ")))
+	}
+}
+
+// unhealthy returns why not all instances of a service on a member can take requests, or "".
+func unhealthy(member membership.Member, name string) string {
+	why := fmt.Sprintf("has no service %q", name)
+	for _, i := range member.Services {
+		if i.Name != name {
+			continue
+		}
+		if state, reason := service.Classify(member.Node, i); !state.Usable() {
+			return strings.TrimSuffix(fmt.Sprintf("%s does not serve, because %s: %s", i.ID, reason, i.Output), ": ")
+		}
+		why = ""
+	}
+	return why
+}
+
+// healthWatch has since when each member is healthy.
+type healthWatch map[string]time.Time
+
+// faults returns why members have not been healthy for a time, by name.
+func (w healthWatch) faults(now time.Time, members []membership.Member, name string, least time.Duration) map[string]string {
+	faults, healthy := map[string]string{}, map[string]bool{}
+	for _, member := range members {
+		if why := unhealthy(member, name); why != "" {
+			faults[member.Name] = why
+			continue
+		}
+		if healthy[member.Name] = true; w[member.Name].IsZero() {
+			w[member.Name] = now
+		}
+		if now.Sub(w[member.Name]) < least {
+			faults[member.Name] = fmt.Sprintf("%s has not been healthy for %v yet", name, least)
+		}
+	}
+	for member := range w {
+		if !healthy[member] {
+			delete(w, member)
+		}
+	}
+	return faults
+}
+
+// fire is shared.fire; m may be nil. If the gate checks handlers, it also returns why those of its
+// members failed, and a [*receiptsError] if the gate cannot pass without these members.
+func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event api.EventReceiptsRequest, wait *receiptsModel) (
+	node string, receipts api.EventReceiptsResponse, failed map[string]string, err error,
+) {
+	if m == nil || known(m.Query) && !m.CheckHandlers.ValueBool() {
+		node, receipts, err = sh.fire(ctx, timeout, event, wait)
+		return node, receipts, nil, err
+	}
+	reading, cancel := operation(ctx, timeout)
+	defer cancel()
+	members, err := m.members(reading, sh)
+	if err != nil {
+		return "", receipts, nil, err
+	}
+	if wait != nil {
+		node, receipts, err = sh.fire(ctx, timeout, event, wait)
+	} else {
+		node, receipts, err = m.fireForReceipts(ctx, sh, timeout, event)
+	}
+	failed = map[string]string{}
+	for _, r := range receipts.Receipts {
+		selected := slices.ContainsFunc(members, func(member membership.Member) bool { return member.Name == r.Node })
+		// Without a query, only the receipt shows that the health is that of the new release.
+		if selected && (r.Status == api.ReceiptFailed || !known(m.Query) && !r.Acceptable()) {
+			line := failures(api.EventReceiptsResponse{Receipts: []api.EventReceipt{r}})[0]
+			failed[r.Node] = strings.TrimPrefix(line, "  - "+r.Node+": ")
+		}
+	}
+	if rule, _ := m.rule(); err == nil && len(failed) > 0 && len(members)-len(failed) < rule.required(len(members)) {
+		err = &receiptsError{members: len(members), accepted: int64(max(len(members)-rule.required(len(members)), 0)), failed: faultLines(failed)}
+	}
+	return node, receipts, failed, err
+}
+
+// fireForReceipts fires an event, and returns the receipts that it can get. A gate with a query also
+// works without them: with a Serf agent, or if the deployment restarts the agent.
+func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout time.Duration, event api.EventReceiptsRequest) (
+	string, api.EventReceiptsResponse, error,
+) {
+	waiting := event
+	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
+	limited, cancel := operation(ctx, timeout+waiting.Wait)
+	defer cancel()
+	node, receipts, err := sh.agent.Fire(limited, waiting)
+	failure, ok := errors.AsType[*session.Error](err)
+	switch {
+	case !known(m.Query):
+	case errors.Is(err, session.ErrUnsupported):
+		return sh.fire(ctx, timeout, event, nil)
+	case ok && !failure.NotSent() && !failure.Refused() && ctx.Err() == nil:
+		err = nil
+	}
+	return node, receipts, err
+}
