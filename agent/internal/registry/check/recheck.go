@@ -18,7 +18,7 @@ func (r *Runner) RunNow(id string) {
 // started after the call, or of a later report.
 func (r *Runner) Recheck(id string) { r.with(id, (*check).restart) }
 
-// Invalidate is Recheck, and makes the check critical until new results have passed its thresholds.
+// Invalidate is Recheck, and makes the check critical until its next result.
 func (r *Runner) Invalidate(id, why string) {
 	r.with(id, func(c *check) {
 		if c.result.Raw == service.Critical {
