@@ -15,7 +15,7 @@ func TestInterruptedIsExplained(t *testing.T) {
 	end := &poll.Error{Elapsed: 3 * time.Second, Cause: context.Canceled}
 	for err, want := range map[error]string{
 		&membership.WaitError{Elapsed: 3 * time.Second, Cause: context.Canceled}: "Interrupted after 3s while waiting for members.",
-		&gateError{what: `the query "release"`, end: end}:                        `Interrupted after 3s while waiting for responses to the query "release".`,
+		&gateError{what: `the query "release"`, end: end}:                        `Interrupted after 3s while waiting for the result of the query "release".`,
 	} {
 		if got := explain(err); got != want {
 			t.Errorf("%v is explained as %q, want %q", err, got, want)

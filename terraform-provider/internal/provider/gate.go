@@ -116,8 +116,8 @@ func (m *gateModel) query() api.QueryRequest {
 	return queryArguments{Name: m.Query, Payload: m.Payload, FilterTags: m.FilterTags, QueryTimeout: m.QueryTimeout}.query()
 }
 
-// evaluate checks all conditions once. failed are the members whose handlers failed.
-func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health healthWatch, failed map[string]string) (result gateResult, err error) {
+// evaluate checks all conditions once.
+func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health healthWatch, handlers handlerResults) (result gateResult, err error) {
 	if known(m.Query) {
 		queried, responses, err := sh.sendQuery(ctx, m.query(), nil)
 		if err != nil {
@@ -145,13 +145,13 @@ func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, hea
 		}
 		result = rule.reject(result, faults)
 	}
-	return rule.reject(result, failed), nil
+	return rule.reject(result, handlers.faults(result.expected)), nil
 }
 
 // wait evaluates the gate until enough members meet its conditions, and returns their names. It
 // continues if the agent cannot be reached, since a deploy may restart it. At the timeout it
 // returns a [*gateError].
-func (m *gateModel) wait(ctx context.Context, sh *shared, failed map[string]string) ([]string, error) {
+func (m *gateModel) wait(ctx context.Context, sh *shared, handlers handlerResults) ([]string, error) {
 	rule, err := m.rule()
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func (m *gateModel) wait(ctx context.Context, sh *shared, failed map[string]stri
 	var result *gateResult
 	health := healthWatch{}
 	err = poll.Until(ctx, duration(m.Interval, defaultGateInterval), m.query().Timeout+poll.MinTry, func(ctx context.Context) (bool, error) {
-		latest, err := m.evaluate(ctx, sh, rule, health, failed)
+		latest, err := m.evaluate(ctx, sh, rule, health, handlers)
 		if err != nil {
 			return false, err
 		}

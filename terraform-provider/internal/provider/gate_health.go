@@ -112,31 +112,54 @@ func (w healthWatch) faults(now time.Time, members []membership.Member, name str
 	return faults
 }
 
-// fire is shared.fire; m may be nil. If the gate checks handlers, it also returns why those of its
-// members failed, and a [*receiptsError] if the gate cannot pass without these members.
+// handlerResults are the members of a gate whose handlers did not succeed.
+type handlerResults struct {
+	failed map[string]string // why, by name
+	died   []string          // they count again if they return, as after a reboot
+}
+
+// faults returns why these members do not count, if the approved ones meet the other conditions.
+func (h handlerResults) faults(approved []string) map[string]string {
+	faults := map[string]string{}
+	for _, node := range h.died {
+		if !slices.Contains(approved, node) {
+			faults[node] = "failed while it handled the event"
+		}
+	}
+	maps.Copy(faults, h.failed)
+	return faults
+}
+
+// fire is shared.fire; m may be nil. If the gate checks handlers, it also returns their
+// results, and a [*receiptsError] if the gate cannot pass with them.
 func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event api.EventReceiptsRequest, wait *receiptsModel) (
-	node string, receipts api.EventReceiptsResponse, failed map[string]string, err error,
+	node string, receipts api.EventReceiptsResponse, handlers handlerResults, err error,
 ) {
 	if m == nil || known(m.Query) && !m.CheckHandlers.ValueBool() {
 		node, receipts, err = sh.fire(ctx, timeout, event, wait)
-		return node, receipts, nil, err
+		return node, receipts, handlers, err
 	}
 	reading, cancel := operation(ctx, timeout)
 	defer cancel()
 	members, err := m.members(reading, sh)
 	if err != nil {
-		return "", receipts, nil, err
+		return "", receipts, handlers, err
 	}
 	if wait != nil {
 		node, receipts, err = sh.fire(ctx, timeout, event, wait)
 	} else {
 		node, receipts, err = m.fireForReceipts(ctx, sh, timeout, event)
 	}
-	failed = map[string]string{}
+	failed := map[string]string{}
+	handlers.failed = failed
 	for _, r := range receipts.Receipts {
 		selected := slices.ContainsFunc(members, func(member membership.Member) bool { return member.Name == r.Node })
+		switch {
+		case !selected:
+		case r.Status == api.ReceiptDied && known(m.Query):
+			handlers.died = append(handlers.died, r.Node)
 		// Without a query, only the receipt shows that the health is that of the new release.
-		if selected && (r.Status == api.ReceiptFailed || !known(m.Query) && !r.Acceptable()) {
+		case r.Status == api.ReceiptFailed, !known(m.Query) && !r.Acceptable():
 			line := failures(api.EventReceiptsResponse{Receipts: []api.EventReceipt{r}})[0]
 			failed[r.Node] = strings.TrimPrefix(line, "  - "+r.Node+": ")
 		}
@@ -144,7 +167,7 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 	if rule, _ := m.rule(); err == nil && len(failed) > 0 && len(members)-len(failed) < rule.required(len(members)) {
 		err = &receiptsError{members: len(members), accepted: int64(max(len(members)-rule.required(len(members)), 0)), failed: faultLines(failed)}
 	}
-	return node, receipts, failed, err
+	return node, receipts, handlers, err
 }
 
 // fireForReceipts fires an event, and returns the receipts that it can get. A gate with a query also

@@ -51,3 +51,14 @@ func TestGateEvaluate(t *testing.T) {
 		t.Errorf("a query without recipients passed, or does not say why: %s", result)
 	}
 }
+
+func TestGateCountsMembersThatDied(t *testing.T) {
+	t.Parallel()
+	rule, handlers := gateRule{expect: regexp.MustCompile("^ok$")}, handlerResults{died: []string{"b"}}
+	for _, alive := range [][]string{{"a"}, {"a", "b"}} {
+		result := rule.evaluate(alive, map[string][]byte{"a": []byte("ok"), "b": []byte("ok")})
+		if result = rule.reject(result, handlers.faults(result.expected)); result.required != 2 || result.passed() != (len(alive) == 2) {
+			t.Errorf("%v are alive: %s", alive, result)
+		}
+	}
+}

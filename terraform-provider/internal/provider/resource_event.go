@@ -166,7 +166,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 
 	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
-	node, receipts, failed, err := gate.fire(ctx, r.shared, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
+	node, receipts, handlers, err := gate.fire(ctx, r.shared, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
 	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
 	if err != nil { // nothing is saved, so the next apply creates the resource again
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
@@ -188,7 +188,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 	approved := []string{}
 	if gate != nil {
-		if approved, err = gate.wait(ctx, r.shared, failed); err != nil {
+		if approved, err = gate.wait(ctx, r.shared, handlers); err != nil {
 			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
 				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
 			return
