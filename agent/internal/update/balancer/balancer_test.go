@@ -31,10 +31,10 @@ func (s store) Receive(message []byte) {
 	}
 }
 
-type synced struct{}
+type synced struct{ isolated bool }
 
-func (synced) Assess([]*view.Member) (a view.Assessment) {
-	a.Confidence.Synced = true
+func (s synced) Assess([]*view.Member) (a view.Assessment) {
+	a.Confidence.Synced, a.Confidence.Isolated = true, s.isolated
 	return a
 }
 
@@ -117,6 +117,11 @@ func TestConfirm(t *testing.T) {
 		"forgotten":       {goneFor(forgetTime), time.Second, "0 [] <nil>"},
 		"killed, forced":  {func(r *rig, c *Change) { r.detach(); c.SkipGone = true }, time.Second, "0s] <nil>"},
 		"silent agent":    {func(r *rig, _ *Change) { r.callErr = peer.ErrNoAnswer }, time.Minute, "0 [] lb: cannot ask its agent"},
+		"isolated, forced": {func(r *rig, c *Change) {
+			r.view.SetAssessor(synced{isolated: true})
+			r.setStatus(view.StatusFailed)
+			r.callErr, c.SkipGone = peer.ErrNoAnswer, true
+		}, 0, "no answer] <nil>"},
 		"earlier release": {func(r *rig, _ *Change) { r.callErr = peer.ErrUnknownKind }, 0, "earlier release] <nil>"},
 		"failed member":   {func(r *rig, _ *Change) { r.setStatus(view.StatusFailed) }, 0, "has failed] <nil>"},
 		"member has left": {func(r *rig, _ *Change) { r.setStatus(view.StatusLeft) }, 0, "0 [] <nil>"},

@@ -32,7 +32,8 @@ type Change struct {
 	Service   string   // name
 	Instances []string // IDs
 	Serving   bool     // the instances must be in use; otherwise they must get no traffic
-	// SkipGone turns load balancers whose process is gone into warnings.
+	// SkipGone turns load balancers into warnings whose process is gone, or that an isolated agent
+	// cannot reach.
 	SkipGone bool
 	// Waiting is called once for each member that takes long. Calls do not overlap.
 	Waiting func(text string)
@@ -142,7 +143,7 @@ func (b *Balancers) ask(ctx context.Context, member string, q question) (a answe
 		err = json.Unmarshal(reply.Body, &a)
 	}
 	if err != nil {
-		return answer{Waiting: "cannot ask its agent: " + err.Error()}
+		return answer{Waiting: "cannot ask its agent: " + err.Error(), Gone: snap.Confidence.Isolated}
 	}
 	return a
 }
