@@ -16,7 +16,7 @@ func (c *cluster) deploy() {
 	}
 	c.healthy()
 	c.shows(page, "Dry run", edge)
-	c.await(edge, "for i in 1 2 3 4; do curl -f http://10.0.0.13/; done", "v1 v1 v1 v1")
+	c.await(edge, "for i in 1 2 3 4; do curl -fsS http://10.0.0.13/; done", "v1 v1 v1 v1")
 	c.run(edge, `rm -f stop rounds; (n=0; set +e; until [ -e stop ]; do
 		n=$((n + 1)); curl -fsS http://10.0.0.13/ >/dev/null; sleep 0.02
 	done; echo $n >rounds) >errors 2>&1 </dev/null &`)
@@ -34,5 +34,5 @@ func (c *cluster) deploy() {
 		c.Errorf("failed requests: %s", errors)
 	}
 	c.Logf("%s requests during the rollouts", c.run(edge, "cat rounds"))
-	c.await(edge, "curl -f http://web-1:8080/; curl -f http://web-2:8080/", "v2 v2")
+	c.await(edge, "curl -fsS http://web-1:8080/; curl -fsS http://web-2:8080/", "v2 v2")
 }

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"context"
 	"errors"
 	"reflect"
 	"slices"
@@ -48,7 +47,8 @@ func (m *Manager) drive(id string) {
 		}
 		var retry time.Time
 		var err error
-		decision := d.timers.Decide(r, d.cluster(r, records, snap))
+		cluster := d.cluster(r, records, snap)
+		decision := d.timers.Decide(r, cluster)
 		if len(decision.Confirm) > 0 && !covers(confirmed, decision) {
 			if err = d.confirm(r, snap, decision); err == nil {
 				confirmed = &decision
@@ -57,8 +57,10 @@ func (m *Manager) drive(id string) {
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
 			decision.Progress.Waits = err.Error()
 		}
-		confirmed = nil
-		if err = errors.Join(err, d.apply(r, decision)); err != nil {
+		if confirmed = nil; decision.Promote {
+			decision.Progress = d.promote(r, cluster, decision.Progress)
+		}
+		if err = errors.Join(err, d.record(r, decision.Progress)); err != nil {
 			retry, changed = time.Now().Add(retryPause), nil
 		}
 		select {
@@ -147,18 +149,14 @@ func (d *driver) awaitAnswer(name string, q question) {
 	})
 }
 
-// apply carries out a decision.
-func (d *driver) apply(r decide.Rollout, decision decide.Decision) error {
+// record writes the progress if it has changed.
+func (d *driver) record(r decide.Rollout, p decide.Progress) error {
 	if d.life.Err() != nil {
 		return nil
 	}
-	p, old := decision.Progress, r.Progress[d.cfg.Self]
-	if decision.Promote {
-		err := d.promote(d.run, r.Plan)
-		if err == nil {
-			return nil
-		}
-		p.Halt = "cannot promote: " + err.Error()
+	old := r.Progress[d.cfg.Self]
+	if !p.Ended.IsZero() {
+		p.Ended = d.cfg.Now().UTC()
 	}
 	for _, list := range []*[]string{&p.Admit, &p.Return} {
 		if len(*list) == 0 {
@@ -187,14 +185,18 @@ func (d *driver) apply(r decide.Rollout, decision decide.Decision) error {
 	return nil
 }
 
-func (d *driver) promote(ctx context.Context, plan *decide.Plan) error {
-	e := candidate(plan, d.store)
-	if e == nil {
-		return errors.New("this agent does not have the candidate")
+// promote returns the progress after the promotion. Its results are the reports that led to it: the
+// next rollout of the key may replace them at once.
+func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) decide.Progress {
+	err := errors.New("this agent does not have the candidate")
+	if e := candidate(r.Plan, d.store); e != nil {
+		err = d.cfg.Entries.Promote(e)
 	}
-	if err := d.cfg.Entries.Promote(e); err != nil {
-		return err
+	if err != nil {
+		p.Halt = "cannot promote: " + err.Error()
+		return p
 	}
-	d.save(ctx)
-	return nil
+	d.save(d.run)
+	r.Stable = uint64(d.store.Get(r.Plan.Key).Stamp().Version) // a plain write may have won
+	return d.timers.Decide(r, c).Progress
 }

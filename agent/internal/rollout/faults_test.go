@@ -20,7 +20,7 @@ func inEachPhase(t *testing.T, driver int, test func(t *testing.T, f *fleet, bac
 	t.Parallel()
 	for i, phase := range moments {
 		t.Run(string(phase), func(t *testing.T) {
-			withFleet(t, 5, "v1", func(t *testing.T, f *fleet) {
+			withDisks(t, 5, "v1", []int{1}, func(t *testing.T, f *fleet) {
 				f.start(driver, "v2")
 				back := i >= 4
 				if back {
@@ -110,7 +110,7 @@ func TestChangeThatCutsTheNetworkUndoesItself(t *testing.T) {
 		restart       bool
 	}{{"member", 4, 3, false}, {"driver", 4, 0, false}, {"two hosts", 2, 1, false}, {"with a restart", 4, 3, true}} {
 		t.Run(c.name, func(t *testing.T) {
-			withFleet(t, c.hosts, "v1", func(t *testing.T, f *fleet) {
+			withDisks(t, c.hosts, "v1", []int{0}, func(t *testing.T, f *fleet) {
 				f.start(c.driver, "firewall")
 				if f.await(0, inPhase(0, api.PhaseVerifying)); c.restart {
 					f.kill(0)
@@ -151,7 +151,7 @@ func TestIsolatedAgentNeitherStartsNorPromotes(t *testing.T) {
 }
 
 func TestAbsentAndNewHostsEndWithTheFinalValue(t *testing.T) {
-	withFleet(t, 6, "v1", func(t *testing.T, f *fleet) {
+	withDisks(t, 6, "v1", []int{3, 4, 5}, func(t *testing.T, f *fleet) {
 		f.kill(4)
 		f.kill(5)
 		time.Sleep(10 * time.Second)
@@ -162,7 +162,7 @@ func TestAbsentAndNewHostsEndWithTheFinalValue(t *testing.T) {
 		f.await(0, inPhase(0, api.PhaseUpdated))
 		f.kill(3)
 		f.boot(4)
-		f.add()
+		f.add(false)
 		if r := f.result(0, api.RolloutPromoted, ""); r.Updated != 5 {
 			t.Errorf("got %+v", r)
 		}
@@ -175,11 +175,10 @@ func TestAbsentAndNewHostsEndWithTheFinalValue(t *testing.T) {
 }
 
 func TestMemberThatLosesItsDataIsUpdatedAgain(t *testing.T) {
-	withFleet(t, 3, "v1", func(t *testing.T, f *fleet) {
+	withFleet(t, 3, "v1", func(_ *testing.T, f *fleet) {
 		f.start(2, "v2", func(o *api.RolloutOptions) { o.Watch = seconds(10) })
 		f.await(2, inPhase(1, api.PhaseUpdated))
 		f.kill(1)
-		f.hosts[1].dir = t.TempDir()
 		f.boot(1)
 		f.result(2, api.RolloutPromoted, "")
 		f.undrained = nil // the first installation

@@ -66,6 +66,11 @@ func addr(i int) netip.AddrPort {
 
 // withFleet runs a test with hosts that run a release. With "", the key does not exist.
 func withFleet(t *testing.T, hosts int, release string, test func(*testing.T, *fleet)) {
+	withDisks(t, hosts, release, nil, test)
+}
+
+// withDisks is withFleet with a data directory on some hosts. Disks take real time.
+func withDisks(t *testing.T, hosts int, release string, disks []int, test func(*testing.T, *fleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})}
@@ -75,8 +80,8 @@ func withFleet(t *testing.T, hosts int, release string, test func(*testing.T, *f
 			}
 			time.Sleep(2 * time.Minute) // probes of memberlist end by themselves
 		}()
-		for range hosts {
-			f.add()
+		for i := range hosts {
+			f.add(slices.Contains(disks, i))
 		}
 		time.Sleep(3 * time.Second)
 		if release != "" {
@@ -104,12 +109,15 @@ func (f *fleet) must(err error) {
 	}
 }
 
-func (f *fleet) add() {
+func (f *fleet) add(disk bool) {
+	s := &server{index: len(f.hosts)}
+	if disk {
+		s.dir = f.t.TempDir()
+	}
 	f.mu.Lock()
-	i := len(f.hosts)
-	f.hosts = append(f.hosts, &server{index: i, dir: f.t.TempDir()})
+	f.hosts = append(f.hosts, s)
 	f.mu.Unlock()
-	f.boot(i)
+	f.boot(s.index)
 }
 
 func (f *fleet) boot(i int) {
