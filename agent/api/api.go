@@ -6,7 +6,10 @@
 package api
 
 import (
+	"maps"
 	"net"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/service"
@@ -83,12 +86,14 @@ type JoinRequest struct {
 // JoinResponse has the number of addresses that were reached. It follows the header even on error.
 type JoinResponse struct{ Num int32 }
 
-// MembersFilteredRequest selects members. Each field is a regular expression for the whole value;
+// MembersFilteredRequest selects members. Each text is a regular expression for the whole value;
 // an empty one selects all.
 type MembersFilteredRequest struct {
 	Tags   map[string]string
 	Status string
 	Name   string
+	// NoServices leaves out Member.Registered. Agents of earlier releases ignore it.
+	NoServices bool `codec:",omitempty"`
 }
 
 // MembersResponse lists members.
@@ -175,6 +180,24 @@ type Member struct {
 // read; the other instances are returned nevertheless.
 func (m *Member) Instances() ([]service.Instance, error) {
 	return service.Instances(m.Tags, m.Registered)
+}
+
+// Equal reports whether all fields are equal.
+func (m *Member) Equal(o *Member) bool {
+	return m.Name == o.Name && m.Addr.Equal(o.Addr) && m.Port == o.Port && m.Status == o.Status &&
+		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
+		m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
+		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
+		equalTags(m.Tags, o.Tags) && equalInstances(m.Registered, o.Registered)
+}
+
+// equalTags and equalInstances are quick for values that two views of a watch share.
+func equalTags(a, b map[string]string) bool {
+	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() || maps.Equal(a, b)
+}
+
+func equalInstances(a, b []service.Instance) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.EqualFunc(a, b, service.Instance.Equal))
 }
 
 // TagsRequest changes the agent's own tags. Deletions come first.

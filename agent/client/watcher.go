@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -22,9 +22,9 @@ const (
 	DefaultMaxBackoff = 10 * time.Second
 )
 
-// maxPause is the maximum pause of a Watcher between two lists of members. The pause is as long as
-// a list takes, or a multiple of it. So a large cluster with many changes costs the agent at most
-// half of the time of one connection.
+// maxPause is the maximum pause of a Watcher between two views. The pause is as long as a view
+// takes, or a multiple of it. So a large cluster with many changes costs at most half of the time of
+// one connection.
 const maxPause = time.Second
 
 // memberEvents is the filter for an agent that does not know api.FilterRevision.
@@ -33,13 +33,17 @@ const memberEvents = "member-join,member-leave,member-failed,member-update,membe
 // WatcherConfig configures a Watcher. The zero value follows the agent at api.DefaultAddr.
 type WatcherConfig struct {
 	Client Config
-	// Resync is how often the members are listed without an event; 0 means DefaultResync. An agent
-	// that does not answer is noticed within this time.
+	// Services are the exact names of the services whose instances Member.Registered has. nil means
+	// all, and an empty list none. Changes of other services cause no view. With a current agent,
+	// they cause no traffic either. All members are listed in any case.
+	Services []string
+	// Resync is how often the view is confirmed if nothing changes; 0 means DefaultResync. An agent
+	// that does not answer is noticed within this time plus Client.Timeout.
 	Resync time.Duration
 	// MinBackoff and MaxBackoff limit the pause before the next attempt to connect. It doubles with
 	// each failure, and up to half of it is left out at random. 0 means the defaults.
 	MinBackoff, MaxBackoff time.Duration
-	// Rest is the pause between two lists, as a multiple of the time that a list takes; 0 means 1.
+	// Rest is the pause between two views, as a multiple of the time that a view takes; 0 means 1.
 	// A higher value saves work if a large cluster changes often.
 	Rest int
 	// Logger receives a line for each connection that is opened or closed, and for each new error.
@@ -55,7 +59,7 @@ type View struct {
 	// Connected means that there is a connection, and that Members were listed on it.
 	Connected bool
 	Since     time.Time // start of the connection, or end of the last one
-	Updated   time.Time // when Members were listed; zero before the first list
+	Updated   time.Time // when the agent last confirmed Members; zero before the first list
 	Err       error     // why there is no connection, after an attempt
 	// Confidence is how reliable the list is; nil if the agent does not report it, as Serf. It
 	// applies to a Connected view only.
@@ -85,10 +89,12 @@ func (v View) Steady() []api.Member {
 	return members
 }
 
-// Watcher follows the members of one agent. It lists the members, waits for changes, and lists them
-// again. It reconnects after errors. Events only trigger a new list, so a lost or late event costs
-// time but causes no error. Changes of a gossip agent show at once, those of a Serf agent after a
-// second or more, because it coalesces member events.
+// Watcher follows the members of one agent, and reconnects after errors. It gets the full state
+// once for each connection, and then only changes. Each view is one revision of the agent.
+//
+// Serf agents and earlier releases do not send changes. There, the Watcher lists the members again
+// after each event. Changes of a Serf agent show after a second or more, because it coalesces
+// member events.
 type Watcher struct {
 	cfg WatcherConfig
 
@@ -110,6 +116,7 @@ func NewWatcher(cfg WatcherConfig) *Watcher {
 		cfg.MaxBackoff = DefaultMaxBackoff
 	}
 	cfg.MaxBackoff = max(cfg.MaxBackoff, cfg.MinBackoff)
+	cfg.Services = slices.Clone(cfg.Services)
 	cfg.Rest = max(cfg.Rest, 1)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -164,12 +171,51 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 		return false, err
 	}
 	defer func() { _ = c.Close() }() // it never fails
-	// Subscribe first, so that no change after the list is missed.
-	events, err := subscribeMembers(ctx, c)
-	if err != nil {
+	stats, err := c.Stats(ctx)
+	if refused := (*RemoteError)(nil); err != nil && !errors.As(err, &refused) {
 		return false, err
 	}
-	node, err := self(ctx, c)
+	node := stats["agent"]["name"]
+	if stats["gossip"][api.StatWatch] == "" {
+		return w.followLists(ctx, c, node)
+	}
+	return w.followChanges(ctx, c, node)
+}
+
+// followChanges is follow for an agent with api.CommandWatch.
+func (w *Watcher) followChanges(ctx context.Context, c *Client, node string) (listed bool, err error) {
+	state, since := newReplica(), time.Now()
+	heartbeat := max(w.cfg.Resync, api.MinHeartbeat)
+	req := api.WatchRequest{Services: w.cfg.Services, AllServices: w.cfg.Services == nil, Heartbeat: heartbeat}
+	if _, err := c.subscribe(ctx, api.CommandWatch, req, state); err != nil {
+		return false, err
+	}
+	for limit := c.timeout; ; {
+		select {
+		case <-state.heard:
+		case <-time.After(limit):
+			return listed, fmt.Errorf("%s: waiting for the agent at %s: %w", api.CommandWatch, c.addr, context.DeadlineExceeded)
+		case <-ctx.Done():
+			return listed, ctx.Err()
+		}
+		start := time.Now()
+		members, confidence, ok, err := state.take()
+		if ok {
+			listed, limit = true, heartbeat+c.timeout
+			w.publish(members, confidence, node, since)
+		}
+		if err != nil {
+			return listed, err
+		}
+		w.rest(ctx, start)
+	}
+}
+
+// followLists is follow for other agents. Events only trigger a new list, so a lost or late event
+// costs time but causes no error.
+func (w *Watcher) followLists(ctx context.Context, c *Client, node string) (listed bool, err error) {
+	// Subscribe first, so that no change after the list is missed.
+	events, err := subscribeMembers(ctx, c)
 	if err != nil {
 		return false, err
 	}
@@ -182,18 +228,13 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 		if err != nil {
 			return listed, err
 		}
-		if !listed {
-			w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(members))
-		}
+		sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
+		w.selectServices(members)
 		listed = true
 		w.publish(members, confidence, node, since)
 
 		resync.Reset(w.cfg.Resync)
-		select {
-		case <-time.After(min(time.Duration(w.cfg.Rest)*time.Since(start), maxPause)):
-		case <-ctx.Done():
-			return listed, ctx.Err()
-		}
+		w.rest(ctx, start)
 		select {
 		case _, ok := <-events.C():
 			if !ok {
@@ -209,13 +250,28 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 	}
 }
 
-// self returns the name of the agent's own member, or "" if the agent does not allow the request.
-func self(ctx context.Context, c *Client) (string, error) {
-	stats, err := c.Stats(ctx)
-	if refused := (*RemoteError)(nil); errors.As(err, &refused) {
-		return "", nil
+// rest pauses after a view whose work began at start.
+func (w *Watcher) rest(ctx context.Context, start time.Time) {
+	select {
+	case <-time.After(min(time.Duration(w.cfg.Rest)*time.Since(start), maxPause)):
+	case <-ctx.Done():
 	}
-	return stats["agent"]["name"], err
+}
+
+// selectServices removes the instances that WatcherConfig.Services does not select.
+func (w *Watcher) selectServices(members []api.Member) {
+	if w.cfg.Services == nil {
+		return
+	}
+	for n := range members {
+		var selected []service.Instance
+		for _, i := range members[n].Registered {
+			if slices.Contains(w.cfg.Services, i.Name) {
+				selected = append(selected, i)
+			}
+		}
+		members[n].Registered = selected
+	}
 }
 
 // subscribeMembers subscribes to revisions, or with a Serf agent to member events.
@@ -241,8 +297,11 @@ func drain(events *EventStream) error {
 	}
 }
 
+// publish replaces the view if it differs. members are sorted by name.
 func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, node string, since time.Time) {
-	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
+	if last, _ := w.Watch(); !last.Connected {
+		w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(members))
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := View{Members: members, Connected: true, Since: since, Updated: time.Now(), Confidence: confidence, Node: node, Rev: w.view.Rev}
@@ -259,14 +318,7 @@ func sameConfidence(a, b *api.Confidence) bool {
 	return a == b || a != nil && b != nil && *a == *b
 }
 
-// sameMember compares all fields.
-func sameMember(a, b api.Member) bool {
-	return a.Name == b.Name && a.Addr.Equal(b.Addr) && a.Port == b.Port && a.Status == b.Status &&
-		a.ProtocolMin == b.ProtocolMin && a.ProtocolMax == b.ProtocolMax && a.ProtocolCur == b.ProtocolCur &&
-		a.Damped == b.Damped && a.Held == b.Held && a.Note == b.Note && a.Since == b.Since && a.Until == b.Until &&
-		a.DelegateMin == b.DelegateMin && a.DelegateMax == b.DelegateMax && a.DelegateCur == b.DelegateCur &&
-		maps.Equal(a.Tags, b.Tags) && slices.EqualFunc(a.Registered, b.Registered, service.Instance.Equal)
-}
+func sameMember(a, b api.Member) bool { return a.Equal(&b) }
 
 // disconnected publishes why there is no connection, and keeps the members. It reports whether the
 // error is new.

@@ -36,6 +36,8 @@ func Append(b []byte, v any) ([]byte, error) {
 		return appendUserEvent(b, &v), nil
 	case api.MembersResponse:
 		return appendMembersResponse(b, &v), nil
+	case api.WatchRecord:
+		return appendWatchRecord(b, &v), nil
 	case api.MemberEventRecord:
 		return appendMemberEvent(b, &v), nil
 	}
@@ -49,6 +51,8 @@ func Decode(b []byte, v any) error {
 	switch v := v.(type) {
 	case *api.MembersResponse:
 		return decodeMembersResponse(b, v)
+	case *api.WatchRecord:
+		return decodeWatchRecord(b, v)
 	case *api.EventReceiptsResponse:
 		return decodeEither(b, v, "ok", "OK", fromOldReceipts)
 	case *api.DoctorResponse:

@@ -66,6 +66,41 @@ func membersResponse(c *msgpack.Codec, resp *api.MembersResponse) {
 	})
 }
 
+func appendWatchRecord(b []byte, r *api.WatchRecord) []byte {
+	c := msgpack.Encoder(slices.Grow(b, typical*len(r.Members)))
+	watchRecord(&c, r)
+	return c.Bytes()
+}
+
+func decodeWatchRecord(b []byte, r *api.WatchRecord) error {
+	c := msgpack.Decoder(b)
+	c.Share()
+	watchRecord(&c, r)
+	return c.Err()
+}
+
+func watchRecord(c *msgpack.Codec, r *api.WatchRecord) {
+	c.Object(func(c *msgpack.Codec) {
+		decoding := !c.Writing()
+		if decoding || r.Confidence != nil {
+			msgpack.Field(c, "Confidence", &r.Confidence, reflected)
+		}
+		if decoding || len(r.Deregistered) > 0 {
+			msgpack.Field(c, "Deregistered", &r.Deregistered, reflected)
+		}
+		if decoding || len(r.Members) > 0 {
+			msgpack.Field(c, "Members", &r.Members, members)
+		}
+		if decoding || r.More {
+			msgpack.Field(c, "More", &r.More, msgpack.Flag)
+		}
+		if decoding || len(r.Removed) > 0 {
+			msgpack.Field(c, "Removed", &r.Removed, reflected)
+		}
+		msgpack.Field(c, "Revision", &r.Revision, msgpack.Number)
+	})
+}
+
 func members(c *msgpack.Codec, list *[]api.Member) { msgpack.List(c, list, member) }
 
 // member lists the fields in alphabetical order (Serf reference 4.4).

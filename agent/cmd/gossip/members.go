@@ -38,7 +38,7 @@ Regular expressions must match the whole value.`,
 					tags["role"] = *role
 				}
 				return r.with(ctx, func(cl *client.Client) error {
-					members, err := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name})
+					members, err := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name, NoServices: !*detailed})
 					if err != nil {
 						return failed("Error retrieving members", err)
 					}
@@ -56,6 +56,11 @@ Regular expressions must match the whole value.`,
 			}
 		},
 	}
+}
+
+// listMembers returns all members without their registered services.
+func listMembers(ctx context.Context, cl *client.Client) ([]api.Member, error) {
+	return cl.MembersFiltered(ctx, api.MembersFilteredRequest{NoServices: true})
 }
 
 // selectMembers sorts members by name. If names are given, it returns those members only, and the names that none of them has.

@@ -67,7 +67,7 @@ seconds.`,
 					return usagef("a node name must be specified to force leave")
 				}
 				return r.run(ctx, "Error force leaving", func(cl *client.Client) (any, string, error) {
-					members, err := cl.Members(ctx)
+					members, err := listMembers(ctx, cl)
 					if err != nil {
 						return nil, "", err
 					}

@@ -72,7 +72,7 @@ type queryResult struct {
 }
 
 func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest, form format) error {
-	members, err := cl.Members(ctx)
+	members, err := listMembers(ctx, cl)
 	if err != nil {
 		return failed("Error sending query", err)
 	}

@@ -58,7 +58,7 @@ type reach struct {
 }
 
 func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, verbose bool) error {
-	members, err := cl.Members(ctx)
+	members, err := listMembers(ctx, cl)
 	if err != nil {
 		return failed("Error getting members", err)
 	}

@@ -88,6 +88,7 @@ var commands = map[string]command{
 	api.CommandStats:           plain(func(c *conn) answer { return result(c.backend.Stats()) }),
 	api.CommandGetCoordinate:   with((*conn).coordinate),
 
+	api.CommandWatch:         with((*conn).startWatch),
 	api.CommandEventReceipts: call(Backend.EventReceipts),
 	api.CommandCheckKey:      call(Backend.CheckKey),
 	api.CommandWhy:           call(Backend.Why),

@@ -35,11 +35,15 @@ func (m *memberCache) answer(snap *view.Snapshot) answer {
 
 // response converts some members of a snapshot.
 func response(snap *view.Snapshot, members []*view.Member) api.MembersResponse {
-	resp := api.MembersResponse{Members: convert(members, snap.Marks)}
+	return api.MembersResponse{Members: convert(members, snap.Marks), Confidence: confidence(snap)}
+}
+
+// confidence returns nil if the snapshot has no assessment.
+func confidence(snap *view.Snapshot) *api.Confidence {
 	if c := snap.Confidence; c != (view.Confidence{}) {
-		resp.Confidence = &c.Confidence
+		return &c.Confidence
 	}
-	return resp
+	return nil
 }
 
 func convert(members []*view.Member, marks view.Marks) []api.Member {
@@ -70,7 +74,7 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		c.srv.cfg.Logger.Warn(err.Error())
 		return answer{err: err, body: response(snap, nil)}
 	}
-	if f.all() {
+	if f.all() && !req.NoServices {
 		return c.srv.members.answer(snap)
 	}
 	var found []*view.Member
@@ -79,7 +83,13 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 			found = append(found, m)
 		}
 	}
-	return answer{body: response(snap, found)}
+	resp := response(snap, found)
+	if req.NoServices {
+		for i := range resp.Members {
+			resp.Members[i].Registered = nil
+		}
+	}
+	return answer{body: resp}
 }
 
 // memberFilter is a compiled api.MembersFilteredRequest.

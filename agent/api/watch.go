@@ -1,0 +1,44 @@
+package api
+
+import "time"
+
+// CommandWatch follows the members and their registered services. The answer has no body. A stream
+// of WatchRecord follows, until CommandStop or the end of the connection.
+const CommandWatch = "x-gossip-watch"
+
+// StatWatch is a key in the section "gossip" of the Stats of agents that have CommandWatch. Check
+// it first, because other agents close the connection on that command.
+const StatWatch = "watch"
+
+// WatchRequest selects the registered services of a watch. A watch always has all members, with
+// their tags.
+type WatchRequest struct {
+	Services    []string // exact names
+	AllServices bool
+	// Heartbeat is the time without a record after which the agent sends one without changes. 0
+	// means never. Values below MinHeartbeat count as that.
+	Heartbeat time.Duration
+}
+
+// MinHeartbeat is the minimum of WatchRequest.Heartbeat.
+const MinHeartbeat = 100 * time.Millisecond
+
+// WatchRecord has the changes since the previous record of a watch. The client starts with no
+// members, so the first changes are the full state. Revisions that change nothing for the client
+// are skipped. A slow client gets the difference to the newest revision.
+type WatchRecord struct {
+	// Revision is that of the agent's view after the changes.
+	Revision uint64
+	// More means that the next record has further changes of this revision. Do not use the state
+	// before a record without More.
+	More bool `codec:",omitempty"`
+	// Confidence is how reliable the revision is. Records with More do not have it.
+	Confidence *Confidence `codec:",omitempty"`
+	// Members are new, or their fields or instances have changed. Registered has only the new and
+	// changed instances, which replace those of the same ID. All other fields are complete.
+	Members []Member `codec:",omitempty"`
+	// Deregistered has the IDs of instances that are gone, by the name of one of Members.
+	Deregistered map[string][]string `codec:",omitempty"`
+	// Removed has the names of members that are gone, with their instances.
+	Removed []string `codec:",omitempty"`
+}

@@ -1,0 +1,134 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// replica is the sink of api.CommandWatch. It merges changes as they arrive, so its memory does not
+// depend on how often they are taken.
+type replica struct {
+	heard chan struct{} // capacity 1; signals each record, and the end
+
+	mu         sync.Mutex
+	members    []api.Member           // as last taken, sorted by name
+	changed    map[string]*api.Member // since then; nil for a member that is gone
+	confidence *api.Confidence
+	partial    []api.WatchRecord // of a revision that is not complete yet
+	fresh      bool              // a revision was completed since the last take
+	err        error
+}
+
+func newReplica() *replica {
+	return &replica{heard: make(chan struct{}, 1), members: []api.Member{}, changed: map[string]*api.Member{}}
+}
+
+func (r *replica) record(body []byte) (last bool) {
+	var record api.WatchRecord
+	if err := frame.Decode(body, &record); err != nil { // all later changes would depend on it
+		r.end(fmt.Errorf("%s: the agent sent an invalid record: %w", api.CommandWatch, err))
+		return true
+	}
+	defer r.signal()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.partial = append(r.partial, record); record.More {
+		return false
+	}
+	for _, part := range r.partial {
+		for _, name := range part.Removed {
+			if r.changed[name] = nil; r.taken(name) == nil {
+				delete(r.changed, name)
+			}
+		}
+		for _, m := range part.Members {
+			old, ok := r.changed[m.Name]
+			if !ok {
+				old = r.taken(m.Name)
+			}
+			if old != nil {
+				m.Registered = mergeInstances(old.Registered, m.Registered, part.Deregistered[m.Name])
+			}
+			r.changed[m.Name] = &m
+		}
+	}
+	r.partial, r.confidence, r.fresh = nil, record.Confidence, true
+	return false
+}
+
+func (r *replica) end(err error) {
+	defer r.signal()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.err = cmp.Or(r.err, err)
+}
+
+func (r *replica) signal() {
+	select {
+	case r.heard <- struct{}{}:
+	default:
+	}
+}
+
+// taken returns a member of the last take, or nil. The caller holds mu.
+func (r *replica) taken(name string) *api.Member {
+	if i, ok := findMember(r.members, name); ok {
+		return &r.members[i]
+	}
+	return nil
+}
+
+// take returns the newest complete revision; ok is false if there was none since the last call.
+// The list is a new one only if members have changed.
+func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.changed) > 0 {
+		next, rest := make([]api.Member, 0, len(r.members)+len(r.changed)), r.members
+		for _, name := range slices.Sorted(maps.Keys(r.changed)) {
+			i, known := findMember(rest, name)
+			if next, rest = append(next, rest[:i]...), rest[i:]; known {
+				rest = rest[1:]
+			}
+			if m := r.changed[name]; m != nil {
+				next = append(next, *m)
+			}
+		}
+		r.members, r.changed = slices.Clip(append(next, rest...)), map[string]*api.Member{}
+	}
+	ok, r.fresh = r.fresh, false
+	return r.members, r.confidence, ok, r.err
+}
+
+func findMember(sorted []api.Member, name string) (int, bool) {
+	return slices.BinarySearchFunc(sorted, name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
+}
+
+// mergeInstances applies changes to instances. All lists are sorted by ID. old is not modified.
+func mergeInstances(old, changed []service.Instance, gone []string) []service.Instance {
+	if len(changed)+len(gone) == 0 {
+		return old
+	}
+	merged := make([]service.Instance, 0, len(old)+len(changed))
+	for _, i := range old {
+		for len(changed) > 0 && changed[0].ID < i.ID {
+			merged, changed = append(merged, changed[0]), changed[1:]
+		}
+		_, deregistered := slices.BinarySearch(gone, i.ID)
+		if !deregistered && (len(changed) == 0 || changed[0].ID != i.ID) {
+			merged = append(merged, i)
+		}
+	}
+	if merged = append(merged, changed...); len(merged) == 0 {
+		return nil
+	}
+	return slices.Clip(merged)
+}
