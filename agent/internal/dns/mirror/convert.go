@@ -1,35 +1,49 @@
 package mirror
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// convert returns a list that is sorted by name as that of a view, with the marks of the members. A
-// member that has not changed keeps its pointer, so that readers find changes by comparing
-// pointers. If a list has a name twice, the first counts.
-func convert(list []api.Member, old []*view.Member) ([]*view.Member, view.Marks) {
-	members := make([]*view.Member, 0, len(list))
-	marks := map[string]view.Mark{}
+// converter converts successive lists. A member that has not changed keeps its pointer, so that
+// readers find changes by comparing pointers.
+type converter struct {
+	list    []api.Member   // the last one
+	members []*view.Member // for each element of list
+	marks   view.Marks
+}
+
+// convert returns a list that is sorted by name as that of a view, with the marks of the members.
+// If a list has a name twice, the first counts.
+func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
+	sameName := func(a, b api.Member) bool { return a.Name == b.Name }
+	for i := 1; i < len(list); i++ {
+		if list[i].Name == list[i-1].Name {
+			list = slices.CompactFunc(slices.Clone(list), sameName)
+		}
+	}
+	members, marks, old := make([]*view.Member, len(list)), map[string]view.Mark{}, 0
 	for i := range list {
-		if i > 0 && list[i].Name == list[i-1].Name {
-			continue
+		m := &list[i]
+		for old < len(c.list) && c.list[old].Name < m.Name {
+			old++
 		}
-		m, mark := view.FromAPI(&list[i])
-		for len(old) > 0 && old[0].Name < m.Name {
-			old = old[1:]
+		known := old < len(c.list) && c.list[old].Name == m.Name
+		var mark view.Mark
+		if known && m.Equal(&c.list[old]) {
+			members[i], mark = c.members[old], c.marks.Of(m.Name)
+		} else if members[i], mark = view.FromAPI(m); known && members[i].Equal(c.members[old]) {
+			members[i] = c.members[old] // only the mark has changed
 		}
-		if len(old) > 0 && old[0].Equal(m) {
-			m = old[0]
-		}
-		members = append(members, m)
 		if mark != (view.Mark{}) {
 			marks[m.Name] = mark
 		}
 	}
-	return members, view.NewMarks(marks)
+	c.list, c.members, c.marks = list, members, view.NewMarks(marks)
+	return c.members, c.marks
 }
 
 func sortMembers(list []api.Member) {

@@ -86,7 +86,7 @@ func (m *Mirror) Show(list []api.Member) {
 	sortMembers(list)
 	m.now = time.Now()
 	m.source = client.View{Members: list, Connected: true, Confidence: &api.Confidence{Synced: true, VisibleShare: 1}}
-	m.publish(convert(list, m.store.Load().Members))
+	m.publish(m.converter.convert(list))
 	m.ready.Store(true)
 }
 

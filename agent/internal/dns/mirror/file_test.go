@@ -59,7 +59,7 @@ func FuzzParse(f *testing.F) {
 			t.Error("an empty list passed")
 		}
 		sortMembers(list)
-		if members, _ := convert(list, nil); len(members) != len(list) {
+		if members, _ := new(converter).convert(list); len(members) != len(list) {
 			t.Errorf("%d members of %d", len(members), len(list))
 		}
 	})

@@ -50,6 +50,7 @@ type Mirror struct {
 	// Only the following goroutine uses these.
 	now        time.Time
 	source     client.View
+	converter  converter
 	marks      view.Marks // that the source reports
 	first      time.Time  // when the first connection was made
 	tracker    *trust.Tracker
@@ -128,7 +129,7 @@ func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	if !was.Connected {
 		m.log.Info("following the agent", "members", len(v.Members))
 	}
-	m.publish(convert(m.withMissing(v.Members), m.store.Load().Members))
+	m.publish(m.converter.convert(m.withMissing(v.Members)))
 	m.ready.Store(true)
 	m.ended = false
 	if end := v.Since.Add(settle); m.settling() && (v.Confidence != nil || end.Before(now.Add(reassessInterval))) {
