@@ -91,8 +91,9 @@ type KVListRequest struct {
 type KVListResponse struct {
 	Entries []Entry `json:"entries"`
 	More    bool    `json:"more,omitempty"`
-	// Index is the newest version among the entries that were asked for, deleted ones included. It is the same on all agents. Only the
-	// first response of a list has it.
+	// Index is the newest version among the entries that were asked for, deleted ones included, and so
+	// the same on all agents. After a change that brings no newer version, it rises by one on this
+	// agent. Only the first response of a list has it.
 	Index uint64 `json:"index"`
 }
 

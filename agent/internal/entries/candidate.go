@@ -13,20 +13,7 @@ func (s *Store) Stable() kv.Reader { return s.kv }
 
 // SetCandidate lets the readers and handlers of this agent see e in place of the stable entry of a
 // key; nil ends that. Config.Candidates restores it after a restart.
-func (s *Store) SetCandidate(key string, e *kv.Entry) {
-	if seen := s.Get(key).Stamp().Version; e == nil && seen > s.kv.Get(key).Stamp().Version {
-		s.floors.Store(key, max(uint64(seen), s.floor(key))+1)
-	}
-	s.kv.Override(key, e)
-}
-
-// floor is the minimum index of a key. Blocking queries wait for a higher index, also when the key
-// returns from a candidate to its older stable version.
-func (s *Store) floor(key string) uint64 {
-	stored, _ := s.floors.Load(key)
-	floor, _ := stored.(uint64)
-	return max(floor, 1)
-}
+func (s *Store) SetCandidate(key string, e *kv.Entry) { s.kv.Override(key, e) }
 
 func (s *Store) restoreCandidates() {
 	if s.cfg.Candidates != nil {

@@ -72,8 +72,8 @@ type Store struct {
 	file      *kvfile.File // nil without a directory
 	handlers  *kvhandler.Runner
 	repairer  *antientropy.Repairer[string]
-	prefixes  prefixes
-	floors    sync.Map // of the indexes of keys that had a candidate
+	keys      indexes
+	prefixes  indexes
 	probation probation
 	restored  atomic.Bool // the file had entries of this cluster
 	run       uint64      // identifies this run of the agent for clients that watch
@@ -172,7 +172,8 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 	s.mu.Unlock()
 	catchUp()
 	s.life.Go(func() {
-		for w := s.Watch(prefix); s.life.Err() == nil && w.Wait(s.life) == nil; {
+		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
+		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
 			w.Continue(s.Changes())
 			catchUp()
 		}

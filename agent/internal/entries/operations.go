@@ -203,7 +203,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 		return list(s.kv, req), nil // without the overrides of this agent
 	}
 	unready := s.Ready() // before reading, because entries arrive in the meantime
-	resp := list(s.reader(req.Stable), req)
+	resp := s.list(req)
 	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored.Load()) {
 		return api.KVListResponse{}, unready
 	}
@@ -213,11 +213,13 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	return resp, nil
 }
 
-func list(s kv.Reader, req api.KVListRequest) api.KVListResponse {
+func (s *Store) list(req api.KVListRequest) api.KVListResponse {
+	entries := s.reader(req.Stable)
 	resp := api.KVListResponse{Entries: []api.Entry{}}
 	if !req.Prefix {
-		if e := s.Get(req.Key); e != nil {
-			resp.Index = uint64(e.Version)
+		index := s.listIndex(req)
+		if e := entries.Get(req.Key); e != nil {
+			resp.Index = index
 			if !e.Deleted {
 				resp.Entries = append(resp.Entries, ToAPI(e, !req.NoData))
 			}
@@ -225,10 +227,10 @@ func list(s kv.Reader, req api.KVListRequest) api.KVListResponse {
 		return resp
 	}
 	if req.After == "" { // before reading, so that a client that waits for a newer index misses nothing
-		resp.Index = uint64(s.Index(req.Key))
+		resp.Index = s.listIndex(req)
 	}
 	size := 0
-	s.Each(req.Key, req.After, func(e *kv.Entry) bool {
+	entries.Each(req.Key, req.After, func(e *kv.Entry) bool {
 		if e.Deleted || kv.Hidden(req.Key, e.Key) {
 			return true
 		}
@@ -242,6 +244,13 @@ func list(s kv.Reader, req api.KVListRequest) api.KVListResponse {
 		return true
 	})
 	return resp
+}
+
+func (s *Store) listIndex(req api.KVListRequest) uint64 {
+	if req.Stable {
+		return uint64(s.kv.Index(new(kv.Index), req.Key, req.Prefix))
+	}
+	return s.IndexOf(req.Key, req.Prefix).Value()
 }
 
 // Await waits for changes.

@@ -48,8 +48,8 @@ func TestReservedBudget(t *testing.T) {
 	if _, err := s.WriteReserved(now, Write{Key: last, Value: make([]byte, MaxValue)}); err != nil {
 		t.Errorf("a change in a full store: %v", err)
 	}
-	if stats := s.Stats(); stats.Entries+stats.Size != 0 || s.Index("") != 1 || len(s.History(last)) != 1 {
-		t.Errorf("reserved keys are counted: %+v, index %d", stats, s.Index(""))
+	if stats := s.Stats(); stats.Entries+stats.Size != 0 || s.Index(new(Index), "", true) != 1 || len(s.History(last)) != 1 {
+		t.Errorf("reserved keys are counted: %+v, index %d", stats, s.Index(new(Index), "", true))
 	}
 	if _, err := s.Write(now, Write{Key: "user"}); err != nil {
 		t.Error(err)

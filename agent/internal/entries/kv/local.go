@@ -43,7 +43,7 @@ func (l local) Each(prefix, after string, f func(*Entry) bool) {
 	l.eachVisible(prefix, after, f)
 }
 
-func (l local) Index(prefix string) Version { return l.index(prefix, l.eachVisible) }
+func (l local) Index(i *Index, key string, prefix bool) Version { return l.Watch(key).index(i, prefix) }
 
 func (l local) Watch(prefix string) *Watcher {
 	w := l.Store.Watch(prefix)

@@ -31,8 +31,8 @@ func TestOverride(t *testing.T) {
 		s.Override(key, &Entry{Key: key, Value: []byte("new"), Version: newest.Version + 5})
 	}
 	check("a=new b=new d=stored e=new ", "a=new b=new e=new ")
-	if s.Local().Index("") != newest.Version+5 || s.Index("") != newest.Version {
-		t.Errorf("indexes: got %d and %d", s.Local().Index(""), s.Index(""))
+	if s.Local().Index(new(Index), "", true) != newest.Version+5 || s.Index(new(Index), "", true) != newest.Version {
+		t.Errorf("indexes: got %d and %d", s.Local().Index(new(Index), "", true), s.Index(new(Index), "", true))
 	}
 	s.Override("a", nil)
 	s.Override("b", nil)

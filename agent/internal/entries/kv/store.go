@@ -51,7 +51,7 @@ type Store struct {
 type Reader interface {
 	Get(key string) *Entry
 	Each(prefix, after string, f func(*Entry) bool)
-	Index(prefix string) Version
+	Index(i *Index, key string, prefix bool) Version
 	Watch(prefix string) *Watcher
 	Changes() uint64
 	Digest() Digest
@@ -316,23 +316,6 @@ func (s *Store) each(prefix, after string, f func(*Entry) bool) {
 	s.tree.AscendGreaterOrEqual(&Entry{Key: max(prefix, after)}, func(e *Entry) bool {
 		return strings.HasPrefix(e.Key, prefix) && (e.Key == after && after != "" || f(e))
 	})
-}
-
-// Index returns the newest version among the entries whose keys begin with prefix, tombstones included. It is the same on all
-// agents with equal stores, changes with each of these entries, and never falls. It is at least 1.
-func (s *Store) Index(prefix string) Version { return s.index(prefix, s.each) }
-
-func (s *Store) index(prefix string, each func(prefix, after string, f func(*Entry) bool)) Version {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	index := Version(1)
-	each(prefix, "", func(e *Entry) bool {
-		if !Hidden(prefix, e.Key) {
-			index = max(index, e.Version)
-		}
-		return true
-	})
-	return max(index, s.expired, s.presence.Forgot)
 }
 
 // Stats are sizes of a store.

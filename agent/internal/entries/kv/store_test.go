@@ -69,12 +69,12 @@ func TestSameTime(t *testing.T) {
 	a, b := newStore("web-1"), newStore("web-2")
 	put(t, a, start, "x", "1")
 	put(t, b, start, "x", "2")
-	before := [2]Version{a.Index(""), b.Index("")}
+	before := [2]Version{a.Index(new(Index), "", true), b.Index(new(Index), "", true)}
 	compare(t, start, a, b)
 	compare(t, start, b, a)
 	after := max(before[0], before[1])
-	if before[0] == before[1] || a.Index("") != after || b.Index("") != after {
-		t.Errorf("index: got %d before, %d and %d afterwards; want two, and then the newer one", before, a.Index(""), b.Index(""))
+	if before[0] == before[1] || a.Index(new(Index), "", true) != after || b.Index(new(Index), "", true) != after {
+		t.Errorf("index: got %d before, %d and %d afterwards; want two, and then the newer one", before, a.Index(new(Index), "", true), b.Index(new(Index), "", true))
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 
 // A changeLog is a ring of the latest changes for watchers. A slow watcher delays neither the store nor others.
 type changeLog struct {
-	ring  []change      // grows up to logSize
-	next  uint64        // number of the next change
-	first uint64        // watchers before this number get all entries again
-	wake  chan struct{} // closed on the next change; nil if no watcher waits
+	ring    []change // grows up to logSize
+	next    uint64   // number of the next change
+	first   uint64   // watchers before this number get all entries again
+	waiters waiters
 }
 
 // A change does not refer to the entry, which would keep overwritten values in memory.
@@ -28,15 +28,13 @@ func (l *changeLog) add(e *Entry) {
 	} else {
 		l.ring[l.next%logSize] = change{e.Key, e.Version}
 	}
+	l.waiters.wake(e.Key, l.next)
 	l.next++
-	if l.wake != nil {
-		close(l.wake)
-		l.wake = nil
-	}
 }
 
 // skip reports that any entry may have changed.
 func (l *changeLog) skip() {
+	l.waiters.wakeAll(l.next)
 	l.add(absent(""))
 	l.first = l.next
 }
@@ -88,25 +86,42 @@ func (w *Watcher) Next(ctx context.Context) (changes []*Entry, all bool, err err
 	}
 }
 
-// Wait waits until there are changes that Poll has not read, of any key. The error is that of ctx.
+// Wait waits until there may be changes that Poll has not read. It skips those of other prefixes, so
+// they neither wake the watcher nor let it fall behind. The error is that of ctx.
 func (w *Watcher) Wait(ctx context.Context) error {
-	log := &w.store.changes
-	w.store.mu.Lock()
-	if w.behind || w.next < log.next {
-		w.store.mu.Unlock()
+	waiter := w.enlist()
+	if waiter == nil {
 		return nil
 	}
-	if log.wake == nil {
-		log.wake = make(chan struct{})
-	}
-	wake := log.wake
-	w.store.mu.Unlock()
 	select {
-	case <-wake:
+	case <-waiter.woken:
+		w.next = waiter.position
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	log := &w.store.changes
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	if w.next = log.next; log.waiters.leave(w.prefix, waiter) {
+		w.next = waiter.position
+	}
+	return ctx.Err()
+}
+
+// enlist returns what to wait for, or nil if there are changes already.
+func (w *Watcher) enlist() *waiter {
+	log := &w.store.changes
+	w.store.mu.Lock()
+	defer w.store.mu.Unlock()
+	if w.lost() {
+		return nil
+	}
+	for ; w.next < log.next; w.next++ {
+		if strings.HasPrefix(log.ring[w.next%logSize].key, w.prefix) {
+			return nil
+		}
+	}
+	return log.waiters.join(w.prefix)
 }
 
 // Poll is Next without waiting.
@@ -114,16 +129,36 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	log := &s.changes
-	if w.behind || w.next < log.first || log.next-w.next > uint64(len(log.ring)) {
-		w.behind, w.next = false, log.next
+	if w.lost() {
+		w.behind, w.next = false, s.changes.next
 		w.each(w.prefix, "", func(e *Entry) bool {
 			changes = append(changes, e)
 			return true
 		})
 		return changes, true
 	}
-	for size := 0; w.next < log.next; w.next++ {
+	size := 0
+	w.read(func(e *Entry) bool {
+		if size += e.size(); w.MaxBytes > 0 && size > w.MaxBytes && len(changes) > 0 {
+			return false
+		}
+		changes = append(changes, e)
+		return true
+	})
+	return changes, false
+}
+
+// lost reports whether the log lacks changes that the watcher has not read. The caller holds the
+// store's mu.
+func (w *Watcher) lost() bool {
+	log := &w.store.changes
+	return w.behind || w.next < log.first || log.next-w.next > uint64(len(log.ring))
+}
+
+// read passes the unread changes to f. It stops before the first one that f rejects. The caller
+// holds the store's mu.
+func (w *Watcher) read(f func(*Entry) bool) {
+	for log := &w.store.changes; w.next < log.next; w.next++ {
 		c := log.ring[w.next%logSize]
 		if !strings.HasPrefix(c.key, w.prefix) {
 			continue
@@ -132,12 +167,8 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 		if e == nil {
 			e = absent(c.key)
 		}
-		if e.Version == c.version { // else a newer change follows
-			if size += e.size(); w.MaxBytes > 0 && size > w.MaxBytes && len(changes) > 0 {
-				break
-			}
-			changes = append(changes, e)
+		if e.Version == c.version && !f(e) { // with another version, a newer change follows
+			return
 		}
 	}
-	return changes, false
 }

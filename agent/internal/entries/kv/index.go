@@ -1,0 +1,58 @@
+package kv
+
+// An Index is a number for a key or a prefix that rises with each change of its entries. The zero
+// value is ready for Reader.Index. It is not safe for concurrent use.
+//
+// Normally it is the newest version, tombstones included, which is the same on all agents. But an
+// entry can arrive after a newer one, an override can end, and a store can be reset. Then the number
+// rises by one, or clients would ignore the change.
+type Index struct {
+	value Version // 0 before the first use
+	sum   uint64  // of the versions of the entries that exist
+	next  uint64  // position in the change log
+}
+
+// Index updates and returns the index of a key, or of all keys below a prefix. It is at least 1. The
+// entries are read only if one of them may have changed since the last call.
+func (s *Store) Index(i *Index, key string, prefix bool) Version {
+	return s.Watch(key).index(i, prefix)
+}
+
+func (w *Watcher) index(i *Index, prefix bool) Version {
+	s := w.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	selected := func(key string) bool { return key == w.prefix || prefix && !Hidden(w.prefix, key) }
+	w.next, w.behind = i.next, i.value == 0
+	lost, changed := w.lost(), false
+	if !lost {
+		w.read(func(e *Entry) bool {
+			changed = selected(e.Key)
+			return !changed
+		})
+	}
+	if lost || changed {
+		newest, sum := Version(1), uint64(0)
+		count := func(e *Entry) bool {
+			if selected(e.Key) {
+				if newest = max(newest, e.Version); !e.Deleted {
+					sum += uint64(e.Version)
+				}
+			}
+			return true
+		}
+		if prefix {
+			w.each(w.prefix, "", count)
+		} else if e := w.get(w.prefix); e != nil {
+			count(e)
+		}
+		if sum != i.sum {
+			i.value++
+		}
+		i.value, i.sum = max(i.value, newest), sum
+	}
+	if i.next = s.changes.next; prefix { // a forgotten tombstone may have been below the prefix
+		i.value = max(i.value, s.expired, s.presence.Forgot)
+	}
+	return i.value
+}
