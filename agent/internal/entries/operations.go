@@ -200,7 +200,8 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 		if err := s.whole(); err != nil {
 			return api.KVListResponse{}, err
 		}
-		return list(s.kv, req), nil // without the overrides of this agent
+		req.Stable = true // without the overrides of this agent
+		return s.list(req), nil
 	}
 	unready := s.Ready() // before reading, because entries arrive in the meantime
 	resp := s.list(req)

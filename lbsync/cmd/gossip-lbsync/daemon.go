@@ -165,8 +165,11 @@ func (d *daemon) take(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 	old := d.watch
-	if cfg.Source != d.cfg.Source || !slices.Equal(groups(cfg), groups(d.cfg)) {
+	if cfg.Source != d.cfg.Source || !slices.Equal(groups(cfg), groups(d.cfg)) || !slices.Equal(source.Services(cfg), source.Services(d.cfg)) {
 		d.watch = follow(ctx, cfg, d.log)
+		if cfg.Source == d.cfg.Source {
+			d.watch.watcher.Continue(ctx, old.watcher)
+		}
 	}
 	loop, err := d.build(cfg, targets)
 	if err != nil {
@@ -230,7 +233,7 @@ func (d *daemon) notifyManager(ctx context.Context) {
 
 // following holds the connections to the agent.
 type following struct {
-	watcher reconcile.Source
+	watcher *source.Watcher
 	permits reconcile.Permits // nil if no target is in a group
 	stop    func()
 }
@@ -238,7 +241,7 @@ type following struct {
 // follow connects to the agent. The logger is optional.
 func follow(ctx context.Context, cfg *config.Config, log *slog.Logger) *following {
 	ctx, cancel := context.WithCancel(ctx)
-	watcher := source.New(cfg.Source, log)
+	watcher := source.New(cfg, log)
 	f := &following{watcher: watcher}
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = watcher.Run(ctx) })

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
 // This file tells updates of services whether the load balancers have followed their drain, or its end.
@@ -41,14 +42,12 @@ func (v *verdict) add(other verdict) {
 	v.waits, v.warning = cmp.Or(v.waits, other.waits), cmp.Or(v.warning, other.warning)
 }
 
-func published(s config.Service) string { return cmp.Or(s.Spec.Published, s.Name) }
-
 // announcement returns the services of the targets. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
 	req := api.BalancerRequest{Name: l.cfg.StateDir}
 	for _, s := range l.cfg.Services {
 		if len(l.workersOf(s.Name)) > 0 {
-			req.Services = append(req.Services, published(s))
+			req.Services = append(req.Services, source.Published(s))
 		}
 	}
 	return req
@@ -72,7 +71,7 @@ func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 	open.last = now
 	var all verdict
 	for _, s := range l.cfg.Services {
-		if published(s) != q.Service || len(l.workersOf(s.Name)) == 0 {
+		if source.Published(s) != q.Service || len(l.workersOf(s.Name)) == 0 {
 			continue
 		}
 		if l.shared.hurry(s.Name, now.Add(questionLife)) {

@@ -113,9 +113,7 @@ func New(o Options) (*Loop, error) {
 		return nil, err
 	}
 	initial := map[string]decide.Initial{}
-	var names []string
 	for _, s := range l.cfg.Services {
-		names = append(names, published(s))
 		var in decide.Initial
 		var err error
 		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
@@ -139,7 +137,7 @@ func New(o Options) (*Loop, error) {
 		l.workers = append(l.workers, l.newWorker(t))
 	}
 	l.entries = source.NewEntries(prefixes)
-	l.hosts = source.NewHosts(names, net.DefaultResolver.LookupNetIP)
+	l.hosts = source.NewHosts(source.Services(l.cfg), net.DefaultResolver.LookupNetIP)
 	l.decider = decide.New(l.cfg.Services, initial)
 	return l, nil
 }

@@ -4,26 +4,12 @@ package source
 
 import (
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/guard"
 	"github.com/gossip/gossip/lbsync/internal/config"
 )
-
-// rest limits listing members to a fifth of the time while they change constantly.
-const rest = 4
-
-// New returns a watcher for the configured agent. Call Run to start it.
-func New(cfg config.Source, log *slog.Logger) *client.Watcher {
-	return client.NewWatcher(client.WatcherConfig{
-		Client: clientConfig(cfg),
-		Resync: cfg.Resync,
-		Rest:   rest,
-		Logger: log,
-	})
-}
 
 func clientConfig(cfg config.Source) client.Config {
 	return client.Config{

@@ -1,0 +1,73 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/lbsync/internal/config"
+)
+
+// rest limits the work for views to a fifth of the time while the members change constantly.
+const rest = 4
+
+// Published returns the name under which members publish a service.
+func Published(s config.Service) string { return cmp.Or(s.Spec.Published, s.Name) }
+
+// Services returns the published names of the configured services, sorted. Targets and templates can
+// use no others.
+func Services(cfg *config.Config) []string {
+	names := []string{}
+	for _, s := range cfg.Services {
+		names = append(names, Published(s))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Watcher follows the members, and the instances of the configured services.
+type Watcher struct {
+	*client.Watcher
+	// The connection that began at opened continues one that began at since.
+	opened, since time.Time
+}
+
+// New returns a watcher for the configured agent. Call Run to start it.
+func New(cfg *config.Config, log *slog.Logger) *Watcher {
+	return &Watcher{Watcher: client.NewWatcher(client.WatcherConfig{
+		Client:   clientConfig(cfg.Source),
+		Services: Services(cfg),
+		Resync:   cfg.Source.Resync,
+		Rest:     rest,
+		Logger:   log,
+	})}
+}
+
+// Watch is [client.Watcher.Watch].
+func (w *Watcher) Watch() (client.View, <-chan struct{}) {
+	view, changed := w.Watcher.Watch()
+	if view.Connected && view.Since.Equal(w.opened) {
+		view.Since = w.since
+	}
+	return view, changed
+}
+
+// Continue waits for the first attempt to connect. If another watcher of the same agent was
+// connected all the time, the agent has not restarted, and its view need not settle again. Both
+// watchers must be running, and no other goroutine may call Watch of w.
+func (w *Watcher) Continue(ctx context.Context, old *Watcher) {
+	view, changed := w.Watch()
+	if view.Rev == 0 {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		view, _ = w.Watch()
+	}
+	if before, _ := old.Watch(); view.Connected && before.Connected && before.Since.Before(view.Since) {
+		w.opened, w.since = view.Since, before.Since
+	}
+}
