@@ -97,6 +97,21 @@ func (m *model) runningIn(cluster int) []*member {
 	return slices.DeleteFunc(slices.Clone(m.members[:]), func(h *member) bool { return !h.running || h.cluster != cluster })
 }
 
+// deserted reports whether h had other members, and all of them have left.
+func (m *model) deserted(h *member) bool {
+	left := 0
+	for _, o := range m.members {
+		if o == h || o.starts == 0 || o.cluster != h.cluster {
+			continue
+		}
+		if o.left.IsZero() {
+			return false
+		}
+		left++
+	}
+	return left > 0
+}
+
 func (m *model) twoClusters() bool {
 	return slices.ContainsFunc(m.members[:], func(h *member) bool { return h.cluster != 0 })
 }

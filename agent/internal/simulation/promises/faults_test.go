@@ -140,7 +140,7 @@ func (w *world) stop(m *machine, s step) {
 	} else {
 		w.observeScripts(m, p)
 	}
-	if s.verb == "leave" {
+	if s.verb == "leave" || w.model.deserted(m.member) {
 		m.left = time.Now()
 	}
 	w.freeDisk(m, s)
