@@ -223,7 +223,7 @@ func TestNarrowScreen(t *testing.T) {
 	agents[0].put(t, "kv/a/rather/long/key/for/a/narrow/screen/of/a/phone", strings.Repeat("value ", 50))
 	p := open(t, agents[0].url()+"ui/", chromedp.EmulateViewport(360, 740, chromedp.EmulateMobile))
 	for _, view := range []string{
-		"", "members", "members/a-member-with-a-rather-long-name.example.com", "services", "services/web", "map", "events", "entries",
+		"", "members", "members/a-member-with-a-rather-long-name.example.com", "services", "services/web", "map", "events", "entries", "rollouts",
 		"entries/a%2Frather%2Flong%2Fkey%2Ffor%2Fa%2Fnarrow%2Fscreen%2Fof%2Fa%2Fphone",
 	} {
 		p.visit("#/" + view)

@@ -38,6 +38,23 @@ func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api
 	return api.RolloutListResponse{Rollouts: list}, err
 }
 
+// FollowRollouts passes all rollouts to report, or why this agent cannot list them: at once, and
+// whenever they may have changed. It returns when ctx ends, or when report returns false.
+func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutListResponse, error) bool) {
+	for {
+		records, members := s.b.cfg.Rollouts.Changes()
+		if !report(s.RolloutList(ctx, api.RolloutListRequest{})) {
+			return
+		}
+		select {
+		case <-records:
+		case <-members:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // RolloutControl pauses, resumes or aborts a rollout.
 func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
 	if err := access.Allow(s.caller, access.Change, access.Entries, req.Key); err != nil {

@@ -112,6 +112,13 @@ func (m *Manager) List(key string) ([]api.Rollout, error) {
 	return list, nil
 }
 
+// Changes returns channels that are closed when the result of List may have changed.
+func (m *Manager) Changes() (records, members <-chan struct{}) {
+	_, records = m.load()
+	_, members = m.cfg.View.Watch()
+	return records, members
+}
+
 // Control pauses, resumes or aborts a rollout. If the driver does not answer, this agent takes over.
 func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
 	if !slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutAbort}, req.Action) {

@@ -1,13 +1,16 @@
 package webapi
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/diff"
 )
 
 // maxRolloutRequest has room for the largest value in base64, and for many names of members.
@@ -29,6 +32,48 @@ func (s *session) rolloutStatus(r *http.Request) (any, error) {
 		req.Wait = time.Duration(seconds) * time.Second
 	}
 	return s.backend.RolloutStatus(r.Context(), req)
+}
+
+// rolloutDiff returns the change as a unified diff, or null if the values are no longer kept.
+func (s *session) rolloutDiff(r *http.Request) (any, error) {
+	found, err := s.backend.RolloutStatus(r.Context(), api.RolloutStatusRequest{Key: r.FormValue("key"), ID: r.FormValue("id"), Values: true})
+	var text *string
+	if v := found.Values; v != nil {
+		text = new(diff.Text("stable", v.Stable, "candidate", v.Candidate))
+	}
+	return map[string]*string{"diff": text}, err
+}
+
+// rolloutInterval is the least time between two lists, whose cost grows with the cluster.
+const rolloutInterval = 200 * time.Millisecond
+
+// rolloutList has all rollouts without their members, or why the agent cannot list them.
+type rolloutList struct {
+	Rollouts []api.Rollout `json:"rollouts"`
+	Error    string        `json:"error,omitempty"`
+}
+
+// rollouts sends "rollouts" at once, and after each change.
+func (s *session) rollouts(ctx context.Context, send func(message) bool) {
+	var shown *rolloutList
+	same := func(a, b api.Rollout) bool { return a.Revision == b.Revision }
+	s.backend.FollowRollouts(ctx, func(resp api.RolloutListResponse, err error) bool {
+		next := &rolloutList{Rollouts: resp.Rollouts}
+		if err != nil {
+			next = &rolloutList{[]api.Rollout{}, err.Error()}
+		}
+		if shown == nil || shown.Error != next.Error || !slices.EqualFunc(shown.Rollouts, next.Rollouts, same) {
+			if shown = next; !send(message{kind: "rollouts", data: next}) {
+				return false
+			}
+		}
+		select {
+		case <-time.After(rolloutInterval):
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	})
 }
 
 func (s *session) startRollout(r *http.Request) (any, error) {

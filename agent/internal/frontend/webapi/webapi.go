@@ -35,6 +35,7 @@ type Backend interface {
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
+	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool)
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	Subscribe() (*event.Cursor, error)
@@ -93,6 +94,7 @@ var endpoints = map[string]endpoint{
 
 	"rollouts":        {http.MethodGet, (*session).listRollouts},
 	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
+	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
 	"rollouts/start":  {http.MethodPost, (*session).startRollout},
 	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
 	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
@@ -157,7 +159,11 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	e, ok := endpoints[path]
 	switch {
 	case path == "events" && r.Method == http.MethodGet:
-		stream(w, r, s.members, s.entries, s.events)
+		sources := []source{s.members, s.entries, s.events}
+		if r.URL.Query().Has("rollouts") {
+			sources = append(sources, s.rollouts)
+		}
+		stream(w, r, sources...)
 		return
 	case !ok:
 		http.NotFound(w, r)

@@ -9,6 +9,7 @@ import {service, servicesView} from './services.js';
 import {map} from './map.js';
 import {events} from './events.js';
 import {entries, entry} from './entries.js';
+import {rollout, rollouts} from './rollouts.js';
 
 // Each view returns its title, its node, and a function that updates the node.
 const views = [
@@ -18,6 +19,7 @@ const views = [
   {path: 'map', title: 'Map', list: map},
   {path: 'events', title: 'Events', list: events},
   {path: 'entries', title: 'Entries', list: entries, item: entry},
+  {path: 'rollouts', title: 'Rollouts', list: rollouts, item: rollout},
 ];
 
 const part = id => document.getElementById(id);

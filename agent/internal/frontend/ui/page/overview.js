@@ -22,7 +22,8 @@ export function overview() {
     refreshStores();
     const stores = state.stores.filter(s => state.members.get(s.name)?.status === 'alive');
     const failing = stores.filter(s => s.failing).length, troubled = stores.filter(s => storeProblems(s).length).length;
-    const list = attention(members, found, stores);
+    const paused = (state.rollouts?.rollouts ?? []).filter(r => r.state === 'paused' || r.state === 'rolling-back');
+    const list = attention(members, found, stores, paused);
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
     fill(head, {status, down, instances, common, failing, troubled, doubt: state.doubt, services: found.length}, headline);
@@ -83,7 +84,7 @@ function summary({status, instances, services, node, doubt}) {
 }
 
 /** Returns what an engineer should look at, the most important first. */
-function attention(members, found, stores) {
+function attention(members, found, stores, rollouts) {
   const list = [];
   const ranks = {failed: 1, critical: 2, flapping: 3, warning: 4, maintenance: 5};
   const add = (status, problem) => list.push({rank: ranks[status], status, ...problem});
@@ -111,6 +112,10 @@ function attention(members, found, stores) {
     }
     const text = storeProblems(s).join('. '), href = link('members', s.name);
     if (text) add('warning', {rank: 3.5, key: 'e/' + s.name, name: `Entries of ${s.name}`, href, all: link('members'), text});
+  }
+  for (const r of rollouts) {
+    const href = link('rollouts', r.id), all = link('rollouts');
+    add(r.state, {rank: 2.7, key: 'r/' + r.id, name: `Rollout of ${r.key}`, href, all, text: r.reason});
   }
   list.sort((a, b) => a.rank - b.rank || compare(a.name, b.name));
   return [...Map.groupBy(list, p => p.rank).values()].flatMap(shorten);

@@ -22,6 +22,8 @@ export const state = {
   coordinates: new Map(),
   /** @type {import('./model.js').Store[]} */
   stores: [],         // of the live members, once refreshStores was called
+  /** @type {{rollouts: import('./rollouts.js').Rollout[], error?: string} | null} */
+  rollouts: null,     // newest first, without their members
 };
 
 const listeners = [];
@@ -125,6 +127,7 @@ const receive = {
       else state.entries.set(entry.key, entry);
     }
   },
+  rollouts(data) { state.rollouts = data; },
   event(data) { state.events = [data, ...state.events.slice(0, maxEvents - 1)]; },
   lost(data) { state.events = [{lost: data.events, time: new Date().toISOString()}, ...state.events]; },
 };
@@ -166,7 +169,8 @@ async function connect() {
   };
   try {
     const [response, recent, info, level] = await Promise.all([
-      send('gossip/events', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'), findLevel()]);
+      send('gossip/events?rollouts', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
+      findLevel()]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds
     alive();
@@ -174,7 +178,7 @@ async function connect() {
     Object.assign(state, {changes, info, level, entries: null});
     for await (const {kind, data} of messages(response, alive)) {
       receive[kind]?.(data);
-      if (state.link !== 'denied') state.link = 'live'; // else the user is signing in
+      if (kind === 'view' && state.link !== 'denied') state.link = 'live'; // else the user is signing in
       notify();
     }
   } finally {

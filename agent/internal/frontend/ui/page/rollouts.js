@@ -1,0 +1,202 @@
+// Running and past rollouts, and the page of a rollout with its members, its diff and its controls.
+
+import {action, ago, el, fill, link, List, statusLabel} from './dom.js';
+import {number, plural, tone, words} from './model.js';
+import {get, may, notify, send, state} from './state.js';
+import {filterField, tableHead} from './members.js';
+
+/**
+ * @typedef {{name: string, wave: number, phase: string, note?: string, error?: string}} Member
+ * @typedef {{
+ *   service?: string, service_tags?: string[], tags?: Object<string, string>, members?: string[],
+ *   by?: string, watch_seconds?: number, no_drain?: boolean, on_failure: string,
+ * }} Options
+ * @typedef {{
+ *   id: string, key: string, state: string, reason?: string, revision: string, driver: string,
+ *   stable_version?: number, options: Options, max_unavailable: number, wave: number, waves: number,
+ *   updated: number, total: number, started: string, ended?: string, members?: Member[],
+ * }} Rollout
+ * @typedef {{title: string, node: HTMLElement, update: (restart?: boolean) => void}} View
+ */
+
+/** @type {(r: Rollout) => boolean} */
+const ended = r => ['promoted', 'rolled-back', 'superseded'].includes(r.state);
+
+/** @type {(r: Rollout) => string} */
+const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave ${r.wave} of ${r.waves}`
+  : `wave ${r.wave} of ${r.waves}, ${number(r.updated)} of ${number(r.total)} updated`;
+
+/**
+ * Returns the list of rollouts. Those that have not ended come first.
+ * @param {URLSearchParams} params
+ * @returns {View}
+ */
+export function rollouts(params) {
+  const input = filterField('rollouts', params.get('q') ?? '', 'Part of a key, or a state', () => update(true));
+  const notice = el('p.error', {role: 'alert'});
+  const list = new List({
+    key: r => r.id, row,
+    empty: 'No rollouts. To change an entry in waves, run: gossip rollout start KEY VALUE -service NAME',
+  });
+  const update = restart => {
+    if (!state.rollouts) return;
+    const filter = words(input.value), {rollouts: all, error} = state.rollouts;
+    fill(notice, error ?? '', text => text);
+    list.node.hidden = Boolean(error);
+    list.update(all.filter(r => filter.every(w => `${r.key} ${r.state}`.toLowerCase().includes(w)))
+      .sort((a, b) => ended(a) - ended(b)), restart);
+  };
+  return {title: 'Rollouts', update, node: el('section', null,
+    el('h1', null, 'Rollouts'), el('div.toolbar', null, input), notice,
+    el('div.card.table', null, tableHead('rollout', ['Key', 'State', 'Progress', 'Started']), list.node))};
+}
+
+/** @type {(r: Rollout) => HTMLElement} */
+const row = r => el('li', null, el('a.row.rollout', {href: link('rollouts', r.id)},
+  el('span.name.mono', null, r.key), el('span', null, statusLabel(r.state)), el('span', null, progress(r)),
+  el('span', null, ago(r.started)), r.reason && el('span.detail', null, r.reason)));
+
+/**
+ * Returns the page of a rollout. The stream announces each revision, and the page then reads the members.
+ * @param {string} id
+ * @returns {View}
+ */
+export function rollout(id) {
+  const query = '?' + new URLSearchParams({id});
+  const head = el('div'), summary = el('div'), change = el('div'), notice = el('p.error', {role: 'alert'});
+  const members = new List({key: item => item.key, row: item => item.member ? step(item.member) : wave(item)});
+  /** @type {Rollout | undefined} */
+  let shown;
+  let requested = '', loading = false, compared = false, problem = '';
+
+  /** @type {(verb: string) => Promise<Response>} */
+  const control = verb => send(`gossip/rollouts/${verb}${query}`, {method: 'POST'});
+  const pause = action('Pause', () => control('pause'));
+  const resume = action('Resume', () => control('resume'), {class: 'primary'});
+  const abort = action('Abort', async () => {
+    const question = `Abort the rollout of ${shown.key}? All members return to the stable value.`;
+    if (confirm(question)) await control('abort');
+  }, {class: 'danger'});
+  const denied = el('p.hint', null,
+    'This session may not pause, resume or abort rollouts. Sign in with a token of the level write.');
+  const body = el('div', {hidden: true},
+    el('section.card', null, summary, el('div.buttons', null, pause, resume, abort, denied)),
+    el('div.columns', null,
+      el('section.card', null, el('h2', null, 'Members'), members.node),
+      el('section.card', null, el('h2', null, 'Change'), change)));
+
+  /** @type {(revision: string) => Promise<void>} */
+  const load = async revision => {
+    loading = true;
+    try {
+      shown = await get('gossip/rollouts/status' + query);
+      if (!compared) { // the values never change, but a large one can arrive late
+        const {diff} = await get('gossip/rollouts/diff' + query);
+        compared = diff !== null;
+        fill(change, diff, text => difference(text, shown));
+      }
+      requested = revision;
+      problem = '';
+      notify();
+    } catch (error) { // the next update tries again
+      problem = error.message;
+      fill(notice, problem, text => text);
+    }
+    loading = false;
+  };
+
+  const view = {title: 'Rollout', node: el('section', null,
+    el('p.crumbs', null, el('a', {href: link('rollouts')}, 'Rollouts')), head, notice, body), update() {
+    if (!state.rollouts) return;
+    const listed = state.rollouts.rollouts.find(r => r.id === id);
+    if (listed && listed.revision !== requested && !loading && state.link === 'live') load(listed.revision);
+    const missing = 'This agent has no rollout with this ID. Agents keep only the latest rollouts.';
+    fill(notice, state.rollouts.error ?? (listed ? problem : missing), text => text);
+    body.hidden = !listed || !shown;
+    fill(head, body.hidden ? null : {...shown, members: null}, r => r ? heading(r) : el('h1', null, 'Rollout'));
+    if (body.hidden) return;
+    view.title = `Rollout of ${shown.key}`;
+    fill(summary, {...shown, members: null}, facts);
+    members.update(byWave(shown));
+    const allowed = may('write') && !ended(shown);
+    pause.hidden = !allowed || shown.state !== 'running';
+    resume.hidden = !allowed || shown.state !== 'paused';
+    abort.hidden = !allowed || shown.state === 'rolling-back';
+    denied.hidden = may('write');
+    denied.parentNode.hidden = ended(shown);
+  }};
+  return view;
+}
+
+/** @type {(r: Rollout) => HTMLElement[]} */
+const heading = r => [
+  el('h1', null, r.key, ' ', el('span.pill.' + tone(r.state), null, r.state)),
+  el('p.lead', null, `Rollout ${r.id}, started `, ago(r.started), r.ended && [', ended ', ago(r.ended)], '. ',
+    el('a', {href: link('entries', r.key)}, 'Show the entry')),
+];
+
+/** @type {(r: Rollout) => (HTMLElement | false | undefined)[]} */
+function facts(r) {
+  const o = r.options;
+  const selection = [o.service && `service ${o.service}`, ...(o.service_tags ?? []).map(tag => `service tag ${tag}`),
+    ...Object.entries(o.tags ?? {}).map(([name, value]) => `${name}=${value}`),
+    o.members && plural(o.members.length, 'named member'), o.by && `one ${o.by} at a time`];
+  const list = {
+    Progress: progress(r),
+    'At once': plural(r.max_unavailable, 'member') + (o.no_drain ? ', without a drain' : ''),
+    'Watch after each wave': `${o.watch_seconds ?? 0} s`,
+    'On failure': o.on_failure,
+    Driver: el('a', {href: link('members', r.driver)}, r.driver),
+    Selection: selection.filter(Boolean).join(', '),
+  };
+  return [
+    r.reason && el('p.reason.' + tone(r.state), {role: 'status'}, r.reason),
+    !ended(r) && el('progress', {max: r.total, value: r.updated, 'aria-label': 'Updated members'}),
+    el('dl.facts', null, Object.entries(list).map(([name, value]) =>
+      el('div', null, el('dt', null, name), el('dd', null, value)))),
+  ];
+}
+
+/**
+ * Returns the rows of the members, with a heading before each wave.
+ * @param {Rollout} r
+ * @returns {({key: string, member: Member} | {key: string, wave: number, size: number, present: boolean})[]}
+ */
+function byWave(r) {
+  return [...Map.groupBy(r.members ?? [], m => m.wave)].flatMap(([n, list]) => [
+    {key: `wave/${n}`, wave: n, size: list.length, present: n === r.wave && !ended(r)},
+    ...list.map(member => ({key: 'member/' + member.name, member}))]);
+}
+
+/** @type {(w: {wave: number, size: number, present: boolean}) => HTMLElement} */
+const wave = w => el('li.wave', null, w.wave ? `Wave ${w.wave}` : 'In no wave',
+  el('span.hint', null, plural(w.size, 'member'), w.present && ', current wave'));
+
+/** The tones of the phases in which a member rests. In all others, it is busy. */
+const resting = {skipped: 'off', waiting: 'off', updated: 'ok', failed: 'bad', returned: 'off', 'return-failed': 'bad'};
+
+/** @type {(m: Member) => HTMLElement} */
+const step = m => el('li.instance.step', null,
+  el('span.status.' + (m.error ? 'bad' : resting[m.phase] ?? 'busy'), null, m.phase),
+  el('div', null, el('a', {href: link('members', m.name)}, m.name),
+    m.note && el('span.detail', null, m.note), m.error && el('pre', null, m.error)));
+
+/** Limits the elements for a large value. */
+const maxLines = 2000;
+
+/**
+ * Shows a unified diff.
+ * @param {string | null} text null if the agent does not have the values
+ * @param {Rollout} r
+ * @returns {HTMLElement | (HTMLElement | false)[]}
+ */
+function difference(text, r) {
+  if (text === null) return el('p.empty', null, 'This agent does not have the values. Agents keep only the latest ones.');
+  const created = !r.stable_version && el('p.hint', null, 'The key did not exist before.');
+  if (text === '') return created || el('p.empty', null, 'The candidate equals the stable value.');
+  const lines = text.replace(/\n$/, '').split('\n');
+  return [created,
+    el('pre.diff', {tabindex: 0}, lines.slice(0, maxLines).map(line =>
+      el('span' + ({'+': '.ok', '-': '.bad'}[line[0]] ?? ''), null, line))),
+    lines.length > maxLines && el('p.hint', null, `${plural(lines.length - maxLines, 'more line')} not shown.`)];
+}
