@@ -57,6 +57,8 @@ type RolloutStartRequest struct {
 	Value   []byte         `json:"value"` // the candidate; in JSON as base64
 	Flags   uint64         `json:"flags,omitempty"`
 	Options RolloutOptions `json:"options"`
+	// If is the version that the stable value must have; 0 means that the key must not exist.
+	If *uint64 `json:"if,omitempty"`
 	// DryRun changes nothing. The response has the state RolloutPlanned, and no ID.
 	DryRun bool `json:"dry_run,omitempty"`
 }

@@ -56,8 +56,17 @@ func (c *Client) kvGet(ctx context.Context, req api.KVListRequest) (e api.Entry,
 
 // KVList returns all entries whose keys begin with prefix, sorted by key. Without data, it leaves out the values.
 func (c *Client) KVList(ctx context.Context, prefix string, data bool) ([]api.Entry, error) {
+	return c.kvList(ctx, api.KVListRequest{Key: prefix, Prefix: true, NoData: !data})
+}
+
+// KVListStable is KVList with the values that KVGetStable returns.
+func (c *Client) KVListStable(ctx context.Context, prefix string) ([]api.Entry, error) {
+	return c.kvList(ctx, api.KVListRequest{Key: prefix, Prefix: true, Stable: true})
+}
+
+func (c *Client) kvList(ctx context.Context, req api.KVListRequest) ([]api.Entry, error) {
 	var entries []api.Entry
-	for page, err := range c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, NoData: !data}) {
+	for page, err := range c.kvPages(ctx, req) {
 		if entries = append(entries, page...); err != nil {
 			return entries, err
 		}

@@ -24,7 +24,7 @@ const (
 
 // Begin plans a rollout, and starts it unless the request is a dry run.
 func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
-	options, err := decide.Complete(req.Options)
+	options, err := req.Options.Complete()
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -62,6 +62,9 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 		}
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
+	if req.If != nil && *req.If != status.StableVersion {
+		return api.Rollout{}, fmt.Errorf("%q has version %d, not %d; nothing was changed", req.Key, status.StableVersion, *req.If)
+	}
 	if req.DryRun {
 		status.State, status.Wave = api.RolloutPlanned, 0
 		return status, nil

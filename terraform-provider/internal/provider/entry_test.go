@@ -40,7 +40,7 @@ func writeEntry(t *testing.T, c *client.Client, key, value string) func() {
 // hasEntry checks the value on the agent; "" means that the entry must not exist.
 func hasEntry(t *testing.T, c *client.Client, key, want string) resource.TestCheckFunc {
 	return func(*terraform.State) error {
-		e, ok, err := c.KVGet(t.Context(), key)
+		e, ok, err := c.KVGetStable(t.Context(), key)
 		if err != nil || ok != (want != "") || string(e.Value) != want {
 			return errorf("entry %s is %q (exists: %v, %v), want %q", key, e.Value, ok, err, want)
 		}

@@ -274,6 +274,8 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		api.CommandRemoveKey:     &api.KeyRequest{},
 		api.CommandCheckKey:      &api.CheckKeyRequest{},
 		api.CommandGetCoordinate: &api.CoordinateRequest{},
+		api.CommandKVList:        &api.KVListRequest{},
+		api.CommandRolloutList:   &api.RolloutListRequest{},
 		api.CommandListKeys:      nil,
 		api.CommandMembers:       nil,
 		api.CommandStats:         nil,
@@ -313,6 +315,10 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
+	case *api.KVListRequest:
+		body = api.KVListResponse{}
+	case *api.RolloutListRequest:
+		text = string(api.ErrUnsupportedCommand)
 	case *api.ForceLeaveRequest:
 		a.requests.Forced = append(a.requests.Forced, *r)
 	case *api.JoinRequest:

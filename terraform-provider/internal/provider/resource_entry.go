@@ -44,6 +44,7 @@ type entryModel struct {
 	ValueWO        types.String `tfsdk:"value_wo"`
 	ValueWOVersion types.String `tfsdk:"value_wo_version"`
 	Overwrite      types.Bool   `tfsdk:"overwrite"`
+	Rollout        types.Object `tfsdk:"rollout"`
 	Wait           types.Object `tfsdk:"wait"`
 	Timeouts       types.Object `tfsdk:"timeouts"`
 	Version        types.Int64  `tfsdk:"version"`
@@ -78,14 +79,15 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),
 			"overwrite": optionalBool("Whether to overwrite or delete the entry even if it existed before " +
 				"the resource or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
+			"rollout": rolloutAttribute(),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
 				"are ignored.", map[string]schema.Attribute{
 				"timeout": optionalDuration("Maximum time to wait. Defaults to `30s`; at most `10m`.", time.Millisecond),
 			}),
 			"timeouts": timeoutsAttribute(map[string]string{
-				"create": "Timeout for writing the entry. The timeout of wait is added. Defaults to 30s.",
-				"update": "Timeout for changing the entry. The timeout of wait is added. Defaults to 30s.",
+				"create": "Timeout for writing the entry. The timeout of wait is added. Defaults to 30s, or 1h for a rollout.",
+				"update": "Timeout for changing the entry. The timeout of wait is added. Defaults to 30s, or 1h for a rollout.",
 				"delete": "Timeout for deleting the entry. Defaults to 30s.",
 			}),
 
@@ -159,8 +161,7 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 	if known(plan.Wait) {
 		limit = min(objectDuration(plan.Wait, "timeout", defaultEntryWait), api.MaxReceiptWait)
 	}
-	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultEntryTimeout)+limit)
-	defer cancel()
+	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + limit
 	if plan.Version.IsUnknown() {
 		write := plan.write(&state)
 		var err error
@@ -168,18 +169,20 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 			addError(diags, "The value is not valid", err)
 			return
 		}
-		written, err := r.agent.WriteEntry(ctx, write)
-		if err != nil {
-			addError(diags, "The entry could not be written", err)
-			return
+		var version uint64
+		if known(plan.Rollout) {
+			version = r.rollOut(ctx, write, plan.Rollout, timeout, objectDuration(plan.Timeouts, operationName, defaultRolloutWait), diags)
+		} else {
+			version = r.put(ctx, write, timeout, diags)
 		}
-		if written.Unsaved != "" {
-			diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
-				"the agent has it only in memory: "+written.Unsaved)
+		if diags.HasError() {
+			return // the state keeps the earlier value
 		}
-		plan.Version = types.Int64Value(int64(written.Entries[0].Version)) //nolint:gosec // below 2^53
+		plan.Version = types.Int64Value(int64(version)) //nolint:gosec // below 2^53
 	}
 	if known(plan.Wait) {
+		ctx, cancel := operation(ctx, timeout)
+		defer cancel()
 		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
 		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, limit)
 		if err == nil {
@@ -192,6 +195,23 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 		}
 	}
 	diags.Append(saved.Set(ctx, &plan)...)
+}
+
+// put writes the entry on all members at once, and returns its version.
+func (r *entryResource) put(ctx context.Context, write api.KVWrite, timeout time.Duration, diags *diag.Diagnostics) uint64 {
+	ctx, cancel := operation(ctx, timeout)
+	defer cancel()
+	written, err := r.agent.WriteEntry(ctx, write)
+	if err != nil {
+		addError(diags, "The entry could not be written", err)
+		return 0
+	}
+	if written.Unsaved != "" {
+		diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
+			"the agent has it only in memory: "+written.Unsaved)
+	}
+	warnSuperseded(written, diags)
+	return written.Entries[0].Version
 }
 
 // write returns a change of the entry without its value. The entry must have the version of the
@@ -262,6 +282,9 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		resp.State.RemoveResource(ctx)
 	default:
 		state.refresh(entry)
+		if known(state.Rollout) {
+			r.warnUnfinished(ctx, entry.Key, &resp.Diagnostics)
+		}
 		saveSharing(ctx, resp.Private, r.agent.EntryObject(entry.Key).Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	}
@@ -303,6 +326,7 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
 			"deletion, but the agent has it only in memory: "+deleted.Unsaved)
 	}
+	warnSuperseded(deleted, &resp.Diagnostics)
 }
 
 // ImportState imports an entry by its key.

@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,19 +31,20 @@ func (e *EntryConflictError) Error() string {
 		e.Key, present, e.Want)
 }
 
-// Entry reads an entry of the key-value store. ok is false if it does not exist.
+// Entry reads an entry of the key-value store. ok is false if it does not exist. During a rollout,
+// it returns the stable value, so that a plan does not depend on the agent that is asked.
 func (a *Agent) Entry(ctx context.Context, key string) (entry api.Entry, ok bool, err error) {
 	err = a.read(ctx, fmt.Sprintf("read the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
-		entry, ok, err = c.KVGet(ctx, key)
+		entry, ok, err = c.KVGetStable(ctx, key)
 		return err
 	})
 	return entry, ok, err
 }
 
-// Entries reads the entries whose keys begin with prefix, sorted by key.
+// Entries is like Entry, for all entries whose keys begin with prefix, sorted by key.
 func (a *Agent) Entries(ctx context.Context, prefix string) (entries []api.Entry, err error) {
 	err = a.read(ctx, "read the entries", func(ctx context.Context, c *client.Client) (err error) {
-		entries, err = c.KVList(ctx, prefix, true)
+		entries, err = c.KVListStable(ctx, prefix)
 		return err
 	})
 	return entries, err
@@ -51,10 +53,20 @@ func (a *Agent) Entries(ctx context.Context, prefix string) (entries []api.Entry
 // WriteEntry writes an entry. If the entry does not have the version write.If, it returns an
 // [*EntryConflictError]. An entry that another resource of this run releases is no conflict.
 func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
+	readErr := a.takeEntry(ctx, write, func(write api.KVWrite) bool {
+		resp, err = a.changeEntry(ctx, write)
+		return err == nil
+	})
+	return resp, cmp.Or(readErr, err)
+}
+
+// takeEntry calls change as in [Object.Take]. If another resource of this run releases the entry,
+// the write gets the condition that this leaves.
+func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) (err error) {
 	o, occupied := a.EntryObject(write.Key), false
 	if write.If != nil && *write.If == 0 {
 		if _, occupied, err = a.Entry(ctx, write.Key); err != nil {
-			return resp, err
+			return err
 		}
 	}
 	if occupied {
@@ -67,10 +79,9 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 		case occupied && o.deletion != nil:
 			write.If = o.deletion.If
 		}
-		resp, err = a.changeEntry(ctx, write)
-		return err == nil
+		return change(write)
 	})
-	return resp, err
+	return nil
 }
 
 // DeleteEntry deletes an entry, unless another resource of this run writes it. The condition is that
@@ -97,7 +108,7 @@ func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KV
 			repeated = true
 			return err
 		}
-		now, exists, readErr := c.KVGet(ctx, write.Key)
+		now, exists, readErr := c.KVGetStable(ctx, write.Key)
 		switch {
 		case readErr != nil, now.Version == *write.If: // rejected for another reason
 			return err

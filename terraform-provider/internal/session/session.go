@@ -251,8 +251,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 	addrs, chosen := a.addrs()
 	var errs []error
 	for _, addr := range addrs {
-		endpoint, dialer := a.cfg.endpoint(addr)
-		c, err := client.Dial(ctx, client.Config{Addr: endpoint, AuthKey: a.cfg.Token, Timeout: a.cfg.Timeout, Dialer: dialer})
+		c, err := client.Dial(ctx, a.clientConfig(addr))
 		if err != nil {
 			if (&Error{Err: err}).Permanent() {
 				return addr, notSentError{err}
@@ -271,6 +270,11 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 		return addr, err
 	}
 	return strings.Join(addrs, ", "), notSentError{unreachableError{errors.Join(errs...)}}
+}
+
+func (a *Agent) clientConfig(addr string) client.Config {
+	endpoint, dialer := a.cfg.endpoint(addr)
+	return client.Config{Addr: endpoint, AuthKey: a.cfg.Token, Timeout: a.cfg.Timeout, Dialer: dialer}
 }
 
 // checkCluster checks the expected cluster name before the first request.

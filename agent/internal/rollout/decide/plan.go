@@ -2,88 +2,12 @@ package decide
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/api"
 )
-
-// maxDuration limits the times in the options.
-const maxDuration = 24 * time.Hour
-
-// Complete checks the options of a request, and fills in the defaults.
-func Complete(o api.RolloutOptions) (api.RolloutOptions, error) {
-	o.Waves = cmp.Or(o.Waves, api.DefaultRolloutWaves)
-	o.MaxUnavailable = cmp.Or(o.MaxUnavailable, api.DefaultRolloutMaxUnavailable)
-	o.OnFailure = cmp.Or(o.OnFailure, api.OnFailureRollback)
-	o.Timeout = cmp.Or(o.Timeout, api.Duration(api.DefaultRolloutTimeout))
-	o.Watch = cmp.Or(o.Watch, new(api.Duration(api.DefaultRolloutWatch)))
-	if o.Drain == nil && !o.NoDrain {
-		o.Drain = new(api.Duration(api.DefaultRolloutDrain))
-	}
-	switch {
-	case o.Service == "" && len(o.ServiceTags) > 0:
-		return o, errors.New("tags of a service require the name of the service")
-	case o.Service == "" && len(o.Tags) == 0 && len(o.Members) == 0:
-		return o, errors.New("no member is selected: name a service, tags or members")
-	case o.OnFailure != api.OnFailureRollback && o.OnFailure != api.OnFailurePause:
-		return o, fmt.Errorf("invalid on-failure %q: use rollback or pause", o.OnFailure)
-	case o.NoDrain && duration(o.Drain) != 0:
-		return o, errors.New("drain and no-drain exclude each other")
-	}
-	for i, d := range []time.Duration{duration(o.Watch), duration(o.Drain), time.Duration(o.Timeout)} {
-		if d < 0 || d > maxDuration {
-			return o, fmt.Errorf("invalid %s %v: use a time between 0s and 24h", []string{"watch", "drain", "timeout"}[i], d)
-		}
-	}
-	if _, err := parseAmount(o.MaxUnavailable); err != nil {
-		return o, fmt.Errorf("invalid max-unavailable: %w", err)
-	}
-	_, err := parseWaves(o.Waves)
-	return o, err
-}
-
-// amount is a number or a percentage of members.
-type amount struct {
-	n       int
-	percent bool
-}
-
-func parseAmount(text string) (amount, error) {
-	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
-	n, err := strconv.Atoi(digits)
-	if err != nil || n < 1 || percent && n > 100 {
-		return amount{}, fmt.Errorf("%q is neither a number from 1 nor a percentage from 1%% to 100%%", text)
-	}
-	return amount{n, percent}, nil
-}
-
-// of returns the number of members, at least one. A percentage is rounded up with round 99, and down with 0.
-func (a amount) of(total, round int) int {
-	if a.percent {
-		return max(1, (a.n*total+round)/100)
-	}
-	return min(a.n, total)
-}
-
-func parseWaves(text string) (waves []amount, err error) {
-	last := map[bool]int{}
-	for part := range strings.SplitSeq(text, ",") {
-		a, err := parseAmount(part)
-		if err != nil {
-			return nil, fmt.Errorf("invalid waves: %w", err)
-		}
-		if a.n <= last[a.percent] || last[true] == 100 {
-			return nil, fmt.Errorf("the waves %q do not grow; each includes those before it, as in %s", text, api.DefaultRolloutWaves)
-		}
-		last[a.percent], waves = a.n, append(waves, a)
-	}
-	return waves, nil
-}
 
 // Selected is a member that the options select.
 type Selected struct {
@@ -116,15 +40,11 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	if o.By != "" && !slices.ContainsFunc(members, func(m Selected) bool { return m.Group != "" }) {
 		return nil, fmt.Errorf("no selected member has the tag %q", o.By)
 	}
-	ends, err := waveEnds(o.Waves, len(members))
+	ends, limit, err := o.Sizes(len(members))
 	if err != nil {
 		return nil, err
 	}
-	limit, err := parseAmount(o.MaxUnavailable)
-	if err != nil {
-		return nil, err
-	}
-	p.Limit = limit.of(len(members), 0)
+	p.Limit = limit
 	sortMembers(members)
 	for i, m := range members {
 		if i == 0 || slices.Contains(ends, i) || m.Group != members[i-1].Group {
@@ -133,19 +53,6 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 		p.Members = append(p.Members, Planned{Name: m.Name, Wave: p.Waves, Note: strings.Join(m.Notes, "; ")})
 	}
 	return p, nil
-}
-
-// waveEnds returns the number of members up to the end of each wave.
-func waveEnds(text string, total int) ([]int, error) {
-	waves, err := parseWaves(text)
-	var ends []int
-	for i, a := range waves {
-		if ends = append(ends, a.of(total, 99)); i > 0 && ends[i] < ends[i-1] {
-			return nil, fmt.Errorf("the waves %q do not grow: with %d members, wave %d has %d and wave %d has %d",
-				text, total, i, ends[i-1], i+1, ends[i])
-		}
-	}
-	return ends, err
 }
 
 // sortMembers puts a serving member first, because only that can show that a candidate is bad. Members

@@ -55,7 +55,7 @@ func TestArrange(t *testing.T) {
 }
 
 func arranged(o api.RolloutOptions, selected []Selected) (string, error) {
-	o, err := Complete(o)
+	o, err := o.Complete()
 	if err != nil {
 		return "", err
 	}

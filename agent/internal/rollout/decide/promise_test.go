@@ -69,10 +69,10 @@ func newWorld(seed uint64) *world {
 		n := &node{name: string(rune('a' + i)), store: map[string]record{"key": {10, nil}}, report: Report{ID: "id", Phase: api.PhaseWaiting}}
 		w.nodes, selected = append(w.nodes, n), append(selected, Selected{Name: n.name, Serving: true})
 	}
-	options, _ := Complete(api.RolloutOptions{
+	options, _ := api.RolloutOptions{
 		Service: "web", MaxUnavailable: fmt.Sprint(1 + w.IntN(3)), Watch: new(api.Duration(3 * time.Second)),
 		Timeout: api.Duration(20 * time.Second), OnFailure: []string{api.OnFailureRollback, api.OnFailurePause}[w.IntN(4)/3],
-	})
+	}.Complete()
 	w.plan, _ = Arrange(options, selected)
 	w.plan.ID, w.plan.Starter, w.plan.Base, w.plan.Version = "id", w.pick().name, 10, 20
 	return w

@@ -17,3 +17,15 @@ resource "gossip_entry" "password" {
   value_wo         = var.password
   value_wo_version = 1 # change this together with the password
 }
+
+# A release that reaches one web server first. If a handler or a check fails, all return to the
+# earlier release and the apply fails.
+resource "gossip_entry" "release" {
+  key   = "release/web"
+  value = "v42"
+  rollout = {
+    service = "web"
+    waves   = [1, "25%", "100%"]
+    watch   = "30s"
+  }
+}

@@ -1,0 +1,101 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// maxRolloutDuration limits the times in the options.
+const maxRolloutDuration = 24 * time.Hour
+
+// Complete checks the options of a request, and fills in the defaults.
+func (o RolloutOptions) Complete() (RolloutOptions, error) {
+	o.Waves = cmp.Or(o.Waves, DefaultRolloutWaves)
+	o.MaxUnavailable = cmp.Or(o.MaxUnavailable, DefaultRolloutMaxUnavailable)
+	o.OnFailure = cmp.Or(o.OnFailure, OnFailureRollback)
+	o.Timeout = cmp.Or(o.Timeout, Duration(DefaultRolloutTimeout))
+	o.Watch = cmp.Or(o.Watch, new(Duration(DefaultRolloutWatch)))
+	if o.Drain == nil && !o.NoDrain {
+		o.Drain = new(Duration(DefaultRolloutDrain))
+	}
+	drain := *cmp.Or(o.Drain, new(Duration))
+	switch {
+	case o.Service == "" && len(o.ServiceTags) > 0:
+		return o, errors.New("tags of a service require the name of the service")
+	case o.Service == "" && len(o.Tags) == 0 && len(o.Members) == 0:
+		return o, errors.New("no member is selected: name a service, tags or members")
+	case o.OnFailure != OnFailureRollback && o.OnFailure != OnFailurePause:
+		return o, fmt.Errorf("invalid on-failure %q: use rollback or pause", o.OnFailure)
+	case o.NoDrain && drain != 0:
+		return o, errors.New("drain and no-drain exclude each other")
+	}
+	for i, d := range []time.Duration{time.Duration(*o.Watch), time.Duration(drain), time.Duration(o.Timeout)} {
+		if d < 0 || d > maxRolloutDuration {
+			return o, fmt.Errorf("invalid %s %v: use a time between 0s and 24h", []string{"watch", "drain", "timeout"}[i], d)
+		}
+	}
+	if _, err := parseAmount(o.MaxUnavailable); err != nil {
+		return o, fmt.Errorf("invalid max-unavailable: %w", err)
+	}
+	_, err := parseWaves(o.Waves)
+	return o, err
+}
+
+// Sizes applies complete options to a number of members. It returns how many are updated at the end
+// of each wave, and how many may change at once.
+func (o RolloutOptions) Sizes(total int) (waveEnds []int, maxUnavailable int, err error) {
+	waves, err := parseWaves(o.Waves)
+	if err != nil {
+		return nil, 0, err
+	}
+	for i, a := range waves {
+		if waveEnds = append(waveEnds, a.of(total, 99)); i > 0 && waveEnds[i] < waveEnds[i-1] {
+			return nil, 0, fmt.Errorf("the waves %q do not grow: with %d members, wave %d has %d and wave %d has %d",
+				o.Waves, total, i, waveEnds[i-1], i+1, waveEnds[i])
+		}
+	}
+	limit, err := parseAmount(o.MaxUnavailable)
+	return waveEnds, limit.of(total, 0), err
+}
+
+// amount is a number or a percentage of members.
+type amount struct {
+	n       int
+	percent bool
+}
+
+func parseAmount(text string) (amount, error) {
+	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
+	n, err := strconv.Atoi(digits)
+	if err != nil || n < 1 || percent && n > 100 {
+		return amount{}, fmt.Errorf("%q is neither a number from 1 nor a percentage from 1%% to 100%%", text)
+	}
+	return amount{n, percent}, nil
+}
+
+// of returns the number of members, at least one. A percentage is rounded up with round 99, and down with 0.
+func (a amount) of(total, round int) int {
+	if a.percent {
+		return max(1, (a.n*total+round)/100)
+	}
+	return min(a.n, total)
+}
+
+func parseWaves(text string) (waves []amount, err error) {
+	last := map[bool]int{}
+	for part := range strings.SplitSeq(text, ",") {
+		a, err := parseAmount(part)
+		if err != nil {
+			return nil, fmt.Errorf("invalid waves: %w", err)
+		}
+		if a.n <= last[a.percent] || last[true] == 100 {
+			return nil, fmt.Errorf("the waves %q do not grow; each includes those before it, as in %s", text, DefaultRolloutWaves)
+		}
+		last[a.percent], waves = a.n, append(waves, a)
+	}
+	return waves, nil
+}

@@ -1,0 +1,206 @@
+//go:build unix
+
+package provider
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// release is a workspace that rolls the entry release out to two members, through the first. Their
+// handler fails for the value bad, and waits while the file hold exists.
+type release struct {
+	*workspace
+	t      *testing.T
+	addr   string
+	client *client.Client
+}
+
+func newRelease(t *testing.T) release {
+	w := newWorkspace(t)
+	w.UseDevOverrides(t)
+	agents := agenttest.Cluster(t, "web", 2, func(_ int, cfg *agent.Config) {
+		cfg.Tags = map[string]string{"role": "web"}
+		cfg.EventHandlers = []string{fmt.Sprintf(`entry:release=cd %s; v=$(cat); echo "$v" >>runs; `+
+			`while [ -e hold ]; do sleep 0.05; done; [ "$v" != bad ] || { echo cannot unpack; exit 1; }`, w.Dir)}
+	})
+	return release{w, t, agents[0].RPCAddr(), agenttest.Dial(t, agents[0])}
+}
+
+func (r release) configure(name, value, rollout string) {
+	r.Write(r.t, "main.tf", source+fmt.Sprintf(`
+provider "gossip" { address = %q }
+resource "gossip_entry" %q {
+  key     = "release"
+  value   = %q
+  rollout = { tags = { role = "web" }, watch = "0s", no_drain = true, %s }
+  wait    = {}
+}
+`, r.addr, name, value, rollout))
+}
+
+// expect runs a command. It must fail if the first text begins with "Error".
+func (r release) expect(command string, texts ...string) {
+	r.t.Helper()
+	out, err := r.Try(r.t, strings.Fields(command)...)
+	r.check(out, err, texts...)
+}
+
+func (r release) check(out string, err error, texts ...string) {
+	r.t.Helper()
+	for _, want := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) || (err != nil) != strings.HasPrefix(texts[0], "Error") {
+			r.t.Fatalf("want %q, got %v:\n%s", want, err, out)
+		}
+	}
+}
+
+// has checks the stable value, and all runs of handlers so far.
+func (r release) has(stable, runs string) {
+	r.t.Helper()
+	if err := hasEntry(r.t, r.client, "release", stable)(nil); err != nil {
+		r.t.Fatal(err)
+	}
+	if got := r.runs(); got != runs {
+		r.t.Fatalf("the handlers ran with %q, want %q", got, runs)
+	}
+}
+
+func (r release) runs() string {
+	text, _ := os.ReadFile(filepath.Join(r.Dir, "runs"))
+	return strings.Join(strings.Fields(string(text)), " ")
+}
+
+// interrupt interrupts an apply while the first member runs its handler.
+func (r release) interrupt() (proceed func()) {
+	r.Write(r.t, "hold", "")
+	var out bytes.Buffer
+	before, cmd := r.runs(), r.command(r.t, "apply", "-auto-approve")
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	agenttest.Poll(r.t, "the handler runs", func() bool { return r.runs() != before }, r.runs)
+	_ = cmd.Process.Signal(os.Interrupt)
+	err := cmd.Wait()
+	r.check(out.String(), err, "Error: The result of the rollout is not known", "gossip rollout abort release")
+	return func() { _ = os.Remove(filepath.Join(r.Dir, "hold")) }
+}
+
+const applyNow = "apply -auto-approve"
+
+func TestEntryRolloutFails(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "v1", "")
+	r.expect(applyNow, "1 added", "web-2 (updated): has no check")
+	r.configure("e", "bad", "")
+	r.expect(applyNow, "Error: The rollout was rolled back", "Cause: web-1 failed: handler", "cannot unpack")
+	r.has("v1", "v1 v1 bad v1")
+	r.expect("plan -refresh=false -out=plan", `"v1" -> "bad"`)
+
+	writeEntry(t, r.client, "release", "theirs")()
+	r.expect("apply plan", "Error: The rollout could not be started", "has changed since the plan")
+	_, err := r.client.RolloutStart(t.Context(), api.RolloutStartRequest{
+		Key: "release", Options: api.RolloutOptions{Members: []string{"web-1"}}, If: new(uint64),
+	})
+	r.check(fmt.Sprint("Error: ", err), err, "Error", "not 0; nothing was changed")
+
+	r.expect(applyNow+" -refresh-only", `"v1" -> "theirs"`)
+	r.configure("renamed", "bad", "")
+	r.expect(applyNow, "Error: The rollout was rolled back")
+	r.has("theirs", "v1 v1 bad v1 theirs theirs bad theirs")
+}
+
+func TestEntryRolloutPaused(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	writeEntry(t, r.client, "release", "v1")()
+	r.configure("e", "bad", `on_failure = "pause"`)
+	r.Write(t, "more.tf", "import {\n  to = gossip_entry.e\n  id = \"release\"\n}\n")
+	r.expect(applyNow, "Error: The rollout is paused", "cannot unpack")
+	if e, _, err := r.client.KVGet(t.Context(), "release"); err != nil || string(e.Value) != "bad" {
+		t.Fatalf("the agent of the provider has %q (%v), want the candidate", e.Value, err)
+	}
+
+	r.Write(t, "more.tf", `data "gossip_entries" "all" {}
+output "read" { value = data.gossip_entries.all.values.release }
+resource "gossip_entry" "copy" {
+  key   = "release"
+  value = "v1"
+}
+import {
+  to = gossip_entry.copy
+  id = "release"
+}`)
+	r.expect("plan", `"v1" -> "bad"`, `read = "v1"`, "1 to import, 0 to add, 1 to change")
+	r.Write(t, "more.tf", "")
+	r.configure("e", "v2", "")
+	r.expect(applyNow, "Error: The rollout could not be started", "has not ended")
+	r.expect("destroy -auto-approve", "1 destroyed", "A rollout was ended")
+}
+
+func TestEntryRolloutInterrupted(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "v1", "")
+	r.interrupt()()
+	agenttest.Poll(t, "the promotion", func() bool { return hasEntry(t, r.client, "release", "v1")(nil) == nil }, r.runs)
+	r.expect(applyNow, "1 added, 0 changed, 0 destroyed")
+	r.has("v1", "v1 v1")
+
+	r.configure("e", "v2", `watch = "2s"`)
+	proceed := r.interrupt()
+	r.expect("plan -out=plan", `"v1" -> "v2"`, "A rollout of the entry has not ended")
+	proceed()
+	r.expect("apply plan", "1 changed")
+	r.has("v2", "v1 v1 v2 v2")
+	r.configure("e", "v2", `watch = "2s", waves = [2]`)
+	r.expect(applyNow, "1 changed")
+	r.has("v2", "v1 v1 v2 v2")
+}
+
+func TestEntryRolloutArguments(t *testing.T) {
+	t.Parallel()
+	r := release{workspace: newWorkspace(t), t: t}
+	r.UseDevOverrides(t)
+	config, want := source+`resource "terraform_data" "later" {}`, []string{"Error"}
+	for i, c := range []struct{ rollout, want string }{
+		{``, "No member is selected"},
+		{`service_tags = ["a"], names = ["a"]`, "require the name of the service"},
+		{`service = "web", waves = [2, 1]`, `"2,1" do not grow`},
+		{`names = [terraform_data.later.id], waves = ["0%"]`, `Invalid waves: "0%"`},
+		{`service = "web", max_unavailable = "half"`, `"half" is neither`},
+		{`service = "web", no_drain = true, drain = "1s"`, "exclude each other"},
+		{`service = "web", watch = "25h"`, "Invalid watch 25h"},
+		{`service = "web", on_failure = "ignore"`, `Invalid on-failure "ignore"`},
+		{`service = "web", names = []`, "The value is empty"},
+		{`service = "web", waves = [1, null]`, "null value"},
+		{`service = terraform_data.later.id, service_tags = ["a"], waves = [1, terraform_data.later.id]`, ""},
+	} {
+		config += fmt.Sprintf("\nresource \"gossip_entry\" \"e%d\" {\n  key = \"k\"\n  value = \"v\"\n  rollout = { %s }\n}", i, c.rollout)
+		want = append(want, c.want)
+	}
+	r.Write(t, "main.tf", config)
+	out, err := r.Try(t, "validate")
+	if r.check(out, err, want...); strings.Contains(out, "e10") {
+		t.Errorf("unknown values are rejected:\n%s", out)
+	}
+}
+
+func TestEntryRolloutWithEarlierAgent(t *testing.T) {
+	t.Parallel()
+	r := release{workspace: newWorkspace(t), t: t, addr: newFakeAgent(t, "earlier", "").Addr()}
+	r.UseDevOverrides(t)
+	r.configure("e", "v1", "")
+	r.expect(applyNow, "Error: The rollout could not be started", "older gossip agents do not support this")
+}

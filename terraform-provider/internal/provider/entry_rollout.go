@@ -1,0 +1,213 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/terraform-provider/internal/validate"
+)
+
+// This file has the argument rollout of gossip_entry.
+
+const defaultRolloutWait = time.Hour
+
+type rolloutModel struct {
+	Service        types.String      `tfsdk:"service"`
+	ServiceTags    []string          `tfsdk:"service_tags"`
+	Tags           map[string]string `tfsdk:"tags"`
+	Names          []string          `tfsdk:"names"`
+	Waves          []string          `tfsdk:"waves"`
+	MaxUnavailable types.String      `tfsdk:"max_unavailable"`
+	By             types.String      `tfsdk:"by"`
+	Watch          types.String      `tfsdk:"watch"`
+	Timeout        types.String      `tfsdk:"timeout"`
+	Drain          types.String      `tfsdk:"drain"`
+	NoDrain        types.Bool        `tfsdk:"no_drain"`
+	OnFailure      types.String      `tfsdk:"on_failure"`
+}
+
+func rolloutAttribute() schema.Attribute {
+	// An empty set is an error: it would select all members, not none.
+	set := func(description string) schema.Attribute {
+		return schema.SetAttribute{
+			ElementType: types.StringType, Optional: true, MarkdownDescription: description,
+			Validators: []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
+		}
+	}
+	return optionalObject("Changes the value in waves. Each selected member is drained, runs its handlers, and "+
+		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state "+
+		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. "+
+		"Changing only this argument starts no rollout. Destroying the resource deletes the entry on all members "+
+		"at once.", map[string]schema.Attribute{
+		"service": optionalString("Selects the members with this service. Without it, all services of a member "+
+			"are drained and checked.", stringvalidator.LengthAtLeast(1)),
+		"service_tags": set("Selects the instances of `service` with all these tags."),
+		"tags":         optionalMap("Selects the members with these tags and exact values.", mapvalidator.NoNullValues()),
+		"names":        set("Selects members by node name."),
+		"waves": schema.ListAttribute{
+			ElementType: types.StringType, Optional: true,
+			Validators: []validator.List{validate.NotEmpty(), listvalidator.NoNullValues()},
+			MarkdownDescription: "Cumulative numbers or percentages of the members. The remaining members form a " +
+				"last wave. Defaults to `[1, \"25%\", \"100%\"]`.",
+		},
+		"max_unavailable": optionalString("Number or percentage of the members that change at once; at least one. " +
+			"Defaults to `25%`."),
+		"by": optionalString("Member tag, such as `zone`. The rollout finishes one of its values before the next."),
+		"watch": optionalDuration("Time after each wave in which all updated members must stay healthy. Defaults "+
+			"to `10s`.", 0),
+		"timeout":  optionalDuration("Time for the handlers and checks of one member. Defaults to `2m`.", time.Millisecond),
+		"drain":    optionalDuration("Minimum time of each drain, for clients of DNS and HTTP. Defaults to `1s`.", 0),
+		"no_drain": optionalBool("Whether members stay in traffic, as for a graceful reload. Defaults to `false`."),
+		"on_failure": optionalString("What follows a failure: `rollback`, or `pause`, which leaves the new value on "+
+			"the failed member for inspection. Both fail the apply. Defaults to `rollback`."),
+	})
+}
+
+// rolloutOptions returns the options of an argument whose values are all known.
+func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOptions, diag.Diagnostics) {
+	var m rolloutModel
+	diags := argument.As(ctx, &m, objectOptions)
+	optional := func(v types.String) *api.Duration {
+		if v.IsNull() {
+			return nil
+		}
+		return new(api.Duration(duration(v, 0)))
+	}
+	return api.RolloutOptions{
+		Service: m.Service.ValueString(), ServiceTags: m.ServiceTags, Tags: m.Tags, Members: m.Names,
+		Waves: strings.Join(m.Waves, ","), MaxUnavailable: m.MaxUnavailable.ValueString(), By: m.By.ValueString(),
+		Watch: optional(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)), Drain: optional(m.Drain),
+		NoDrain: m.NoDrain.ValueBool(), OnFailure: m.OnFailure.ValueString(),
+	}, diags
+}
+
+// ValidateConfig checks the argument rollout by the rules of the agent. Unknown values count as not
+// set; Terraform validates again when they are known.
+func (r *entryResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+	var argument types.Object
+	if resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("rollout"), &argument)...); !known(argument) {
+		return
+	}
+	values, mayBeSelected := argument.Attributes(), false
+	for name, v := range values {
+		raw, err := v.ToTerraformValue(ctx)
+		if err == nil && !raw.IsFullyKnown() {
+			mayBeSelected = mayBeSelected || name == "service" || name == "tags" || name == "names"
+			values[name], err = v.Type(ctx).ValueFromTerraform(ctx, tftypes.NewValue(raw.Type(), nil))
+		}
+		if err != nil {
+			addError(&resp.Diagnostics, "The argument rollout could not be read", err)
+			return
+		}
+	}
+	options, diags := rolloutOptions(ctx, types.ObjectValueMust(argument.AttributeTypes(ctx), values))
+	if diags.HasError() {
+		return // a null element, which the validator of its attribute reports
+	}
+	if mayBeSelected {
+		options.Service = "unknown"
+	}
+	if _, err := options.Complete(); err != nil {
+		resp.Diagnostics.AddAttributeError(path.Root("rollout"), "The rollout is not valid", explain(err))
+	}
+}
+
+// rollOut changes the entry by a rollout, and returns its version after the promotion. The start
+// may take timeout, and the rollout limit.
+func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument types.Object, timeout, limit time.Duration, diags *diag.Diagnostics) uint64 {
+	options, problems := rolloutOptions(ctx, argument)
+	if diags.Append(problems...); diags.HasError() {
+		return 0
+	}
+	starting, cancel := operation(ctx, timeout)
+	defer cancel()
+	rollout, err := r.agent.StartRollout(starting, write, options)
+	if err != nil && ctx.Err() == nil {
+		addError(diags, "The rollout could not be started", err)
+		return 0
+	}
+	if err == nil {
+		following, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		rollout, err = r.agent.FollowRollout(following, rollout)
+	}
+	switch {
+	case ctx.Err() != nil && err != nil:
+		err = errors.New("the run was interrupted")
+	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
+		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
+	}
+	notes, failed := rolloutMembers(rollout), rolloutFailures[rollout.State]
+	switch {
+	case err != nil:
+		diags.AddError("The result of the rollout is not known", explain(err)+"\n\nThe agent continues the rollout, and "+
+			"the state keeps the earlier value. Apply again to wait for the result, or run `gossip rollout abort "+write.Key+"`.")
+	case rollout.State != api.RolloutPromoted:
+		diags.AddError(failed.summary, explain(errors.New("cause: "+rollout.Reason+notes))+"\n\n"+failed.advice+
+			" For details, run `gossip rollout status "+write.Key+"`.")
+	case notes != "":
+		diags.AddWarning("The rollout could not verify all members", explain(errors.New("the value was promoted:"+notes)))
+	}
+	return rollout.Version
+}
+
+// rolloutFailures describes the states in which a rollout stops without a promotion.
+var rolloutFailures = map[api.RolloutState]struct{ summary, advice string }{
+	api.RolloutRolledBack: {"The rollout was rolled back", "The entry keeps its stable value, so the next plan shows the change again."},
+	api.RolloutSuperseded: {"The rollout was ended by another write", "All members get the value of that write. Plan again and check the difference."},
+	api.RolloutPaused: {"The rollout is paused", "The entry keeps its stable value, but some members may run the new one. " +
+		"Run `gossip rollout resume` or `gossip rollout abort` with the key, and apply again."},
+}
+
+// rolloutMembers returns a line for each member with a note, or with an error other than the cause.
+func rolloutMembers(r api.Rollout) string {
+	const shown = 20
+	var lines []string
+	for _, m := range r.Members {
+		if strings.Contains(r.Reason, m.Name+" failed: "+m.Error) {
+			m.Error = ""
+		}
+		if text := strings.Trim(m.Note+"; "+m.Error, "; "); text != "" {
+			lines = append(lines, fmt.Sprintf("\n  - %s (%s): %s", m.Name, m.Phase, text))
+		}
+	}
+	if len(lines) > shown {
+		lines = append(lines[:shown], fmt.Sprintf("\n  - and %d more", len(lines)-shown))
+	}
+	return strings.Join(lines, "")
+}
+
+// warnUnfinished warns of a rollout that may still change the entry. The plan cannot show that.
+func (r *entryResource) warnUnfinished(ctx context.Context, key string, diags *diag.Diagnostics) {
+	list, err := r.agent.UnfinishedRollouts(ctx, key)
+	if readFailed(diags, "The rollouts of the entry could not be read", err) {
+		return
+	}
+	for _, rollout := range list {
+		diags.AddWarning("A rollout of the entry has not ended", fmt.Sprintf("Rollout %s is %s, and %d of %d members are "+
+			"updated. The plan compares with the stable value. For details, run `gossip rollout status %s`.",
+			rollout.ID, rollout.State, rollout.Updated, rollout.Total, key))
+	}
+}
+
+func warnSuperseded(written api.KVWriteResponse, diags *diag.Diagnostics) {
+	for _, key := range written.Superseded {
+		diags.AddWarning("A rollout was ended", fmt.Sprintf("This change has ended the rollout of %q. All members get it at once.", key))
+	}
+}

@@ -1,0 +1,83 @@
+package session
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-log/tflog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// StartRollout is like WriteEntry, but changes the entry by a rollout, which it returns. If a
+// rollout of this value runs or was promoted, it returns that one: an earlier run may have ended
+// before its rollout. If the entry already has the value, the result is promoted and has no ID.
+func (a *Agent) StartRollout(ctx context.Context, write api.KVWrite, options api.RolloutOptions) (r api.Rollout, err error) {
+	readErr := a.takeEntry(ctx, write, func(write api.KVWrite) bool {
+		err = a.read(ctx, fmt.Sprintf("start a rollout of the entry %q", write.Key), func(ctx context.Context, c *client.Client) (err error) {
+			r, err = startRollout(ctx, c, write, options)
+			return err
+		})
+		return true // after a failure, the members still need the stable value
+	})
+	return r, cmp.Or(readErr, err)
+}
+
+// startRollout may be repeated.
+func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, options api.RolloutOptions) (api.Rollout, error) {
+	list, err := c.RolloutList(ctx, write.Key)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	if i := slices.IndexFunc(list, unfinished); i >= 0 {
+		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: list[i].ID, Values: true})
+		if err != nil || r.Values != nil && bytes.Equal(r.Values.Candidate, write.Value) {
+			return r, err
+		}
+	}
+	stable, exists, err := c.KVGetStable(ctx, write.Key)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	same := exists && bytes.Equal(stable.Value, write.Value)
+	promoted := slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Version == stable.Version })
+	switch {
+	case write.If != nil && *write.If != stable.Version && (!same || !promoted):
+		return api.Rollout{}, finalError{&EntryConflictError{Key: write.Key, Want: *write.If, Have: stable}}
+	case same && !slices.ContainsFunc(list, unfinished):
+		return api.Rollout{Key: write.Key, State: api.RolloutPromoted, Version: stable.Version}, nil
+	}
+	return c.RolloutStart(ctx, api.RolloutStartRequest{Key: write.Key, Value: write.Value, Options: options, If: write.If})
+}
+
+func unfinished(r api.Rollout) bool { return !r.State.Ended() }
+
+// FollowRollout waits until a result of StartRollout has ended or is paused, and returns its last
+// state. The rollout continues when ctx ends.
+func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, error) {
+	if r.ID == "" {
+		return r, nil
+	}
+	addrs, _ := a.addrs()
+	return client.FollowRollout(ctx, a.clientConfig(addrs[0]), r.ID, func(r api.Rollout) {
+		tflog.Info(ctx, "rollout", map[string]any{
+			"key": r.Key, "id": r.ID, "state": r.State, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
+		})
+	})
+}
+
+// UnfinishedRollouts returns the rollouts of a key that have not ended.
+func (a *Agent) UnfinishedRollouts(ctx context.Context, key string) (list []api.Rollout, err error) {
+	err = a.read(ctx, fmt.Sprintf("list the rollouts of the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
+		if list, err = c.RolloutList(ctx, key); errors.Is(err, ErrUnsupported) {
+			return nil
+		}
+		return err
+	})
+	return slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() }), err
+}
