@@ -78,6 +78,8 @@ type ServiceUpdateFinishRequest struct{ ID uint64 }
 type BalancerRequest struct {
 	Name     string   // identifies it on this agent, also after a restart
 	Services []string // names
+	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
+	Entries []string
 }
 
 // BalancerQuestion asks whether a load balancer has followed a change of instances. The agent lists
@@ -88,6 +90,11 @@ type BalancerQuestion struct {
 	Service   string   // name
 	Instances []string // IDs
 	Serving   bool     // whether the instances must be in use; otherwise they must get no traffic
+
+	// With a Key, the question is instead whether the templates were applied with this Version of the
+	// entry. 0 means that the key does not exist.
+	Key     string
+	Version uint64
 }
 
 // BalancerAnswer answers a BalancerQuestion.
@@ -95,6 +102,7 @@ type BalancerAnswer struct {
 	Name string // of the BalancerRequest
 	ID   uint64 // of the question
 	Done bool
-	// Text is what the load balancer still waits for. With Done, it is a warning or "".
+	// Text is what the load balancer still waits for. With Done, it is a warning or "". For a
+	// question with a Key, it is then why a template has failed.
 	Text string
 }

@@ -32,6 +32,8 @@ type Config struct {
 	View     *view.Store
 	Registry *registry.Registry
 	Updater  *update.Updater
+	// Templates waits until the templates of this host have applied what the agent sees of a key.
+	Templates func(ctx context.Context, key string) error
 	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindEntry.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 	Now  func() time.Time // the wall clock

@@ -40,7 +40,7 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) err
 	}
 	switch r.Phase {
 	case api.PhaseApplying:
-		return w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key)
+		return w.awaitApplied(ctx)
 	case api.PhaseVerifying:
 		err := w.verify(ctx, r)
 		return cmp.Or(w.contact(phase, r.Deadline), err)
@@ -51,6 +51,14 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) err
 	default:
 		return nil
 	}
+}
+
+// awaitApplied waits for the handlers and templates of the key.
+func (w *member) awaitApplied(ctx context.Context) error {
+	if err := w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key); err != nil {
+		return err
+	}
+	return w.cfg.Templates(ctx, w.plan.Key)
 }
 
 // awaitCandidate waits for a large value, which may arrive after the admission.
@@ -151,7 +159,7 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 
 // verifyReturn waits for the handlers and checks with the stable value.
 func (w *member) verifyReturn(ctx context.Context, r decide.Report) error {
-	if err := w.cfg.Entries.AwaitHandlers(ctx, w.plan.Key); err != nil {
+	if err := w.awaitApplied(ctx); err != nil {
 		return err
 	}
 	if r.Critical {

@@ -42,13 +42,16 @@ func (v *verdict) add(other verdict) {
 	v.waits, v.warning = cmp.Or(v.waits, other.waits), cmp.Or(v.warning, other.warning)
 }
 
-// announcement returns the services of the targets. The state directory identifies the process.
+// announcement returns the services and keys of the targets. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
 	req := api.BalancerRequest{Name: l.cfg.StateDir}
 	for _, s := range l.cfg.Services {
 		if len(l.workersOf(s.Name)) > 0 {
 			req.Services = append(req.Services, source.Published(s))
 		}
+	}
+	for _, w := range l.workers {
+		req.Entries = append(req.Entries, w.Traits().Entries...)
 	}
 	return req
 }
@@ -68,7 +71,9 @@ func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 		open = &question{first: now, gens: map[string]uint64{}}
 		l.questions[q.ID] = open
 	}
-	open.last = now
+	if open.last = now; q.Key != "" {
+		return l.confirmEntry(q, open)
+	}
 	var all verdict
 	for _, s := range l.cfg.Services {
 		if source.Published(s) != q.Service || len(l.workersOf(s.Name)) == 0 {

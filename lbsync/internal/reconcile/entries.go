@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
 // common is the input of templates that is the same for all targets.
@@ -26,7 +27,8 @@ func (c common) equal(o common) bool {
 
 // updateEntries takes the newest entries from the agent. An agent that has just started may not have
 // received them from the others. So the first entries wait until the view of the agent is trusted.
-// Later, while it is not trusted, no key disappears and no value is replaced by an older one.
+// Later, while it is not trusted, no key disappears and no value is replaced by an older one,
+// unless the agent reports that as a change. An isolated member does so when it undoes a rollout.
 func (l *Loop) updateEntries(distrust string) {
 	now, _ := l.entries.Watch()
 	switch {
@@ -37,8 +39,48 @@ func (l *Loop) updateEntries(distrust string) {
 	case l.common.waits != "":
 		l.common.waits = "the entries of the agent may be incomplete: " + distrust
 	default:
-		l.common.entries = newest(l.common.entries, now.Entries)
+		l.common.entries = newest(unconfirmed(l.common.entries, l.lastEntries, now), now.Entries)
 	}
+	l.lastEntries = now
+}
+
+// unconfirmed returns the entries that the agent has not had during its present connection.
+func unconfirmed(entries []api.Entry, last, now source.EntryList) []api.Entry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e api.Entry) bool {
+		return last.Connection == now.Connection && versionOf(last.Entries, e.Key) == e.Version
+	})
+}
+
+// versionOf returns the version of a key in a sorted list, or 0.
+func versionOf(entries []api.Entry, key string) uint64 {
+	if i, ok := slices.BinarySearchFunc(entries, key, func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }); ok {
+		return entries[i].Version
+	}
+	return 0
+}
+
+// confirmEntry answers the question of a rollout about a key. With done, text is why a template has
+// failed. The caller holds mu.
+func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, text string) {
+	for _, w := range l.workers {
+		if !slices.ContainsFunc(w.Traits().Entries, func(prefix string) bool { return strings.HasPrefix(q.Key, prefix) }) {
+			continue
+		}
+		input, _ := l.shared.watch(w.Updater)
+		if input.waits != "" || versionOf(input.common.entries, q.Key) != q.Version {
+			return false, cmp.Or(input.waits, "gossip-lbsync has not received the change")
+		}
+		open.gens[""] = cmp.Or(open.gens[""], input.commonGen)
+		s, tried := w.lastPass()
+		switch {
+		case l.shared.observedOf(w.ID()).gens[""] >= open.gens[""]:
+		case tried >= open.gens[""] && (s.State == BadTmpl || s.State == Rejected):
+			return true, s.Error
+		default:
+			text = s.Target + ": " + cmp.Or(s.Error, s.Waits, "it has not applied the change")
+		}
+	}
+	return text == "", text
 }
 
 // newest returns the newest version of each entry in two sorted lists.

@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -28,7 +29,12 @@ func TestEntriesOfARestartedAgent(t *testing.T) {
 		{"the agent has restarted without entries", " ", " ", "settling", "a:2 d:1"},
 		{"it has an old and a new value", "a:1 c:3", "d:4", "settling", "a:2 c:3 d:4"},
 		{"it has all", "a:2 c:3", " ", "", "a:2 c:3"},
+		{"it is isolated, and undoes two rollouts", "a:1", " ", "isolated", "a:1"},
 	} {
+		if strings.Contains(step.what, "restarted") {
+			l.entries.Fail(io.EOF)
+			l.updateEntries(step.distrust)
+		}
 		for prefix, text := range map[string]string{"app/": step.app, "db/": step.db} {
 			if text == "" {
 				continue

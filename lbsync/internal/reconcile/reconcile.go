@@ -66,18 +66,19 @@ type Options struct {
 // Loop keeps targets in sync with the members. Call Run or Once, and only once. The
 // other methods may be called from any goroutine.
 type Loop struct {
-	cfg     *config.Config
-	source  Source
-	entries *source.Entries
-	hosts   *source.Hosts
-	store   *record.Store
-	workers []*worker
-	log     *slog.Logger
-	metrics *Metrics
-	permits Permits
-	dryRun  bool
-	shared  *sharedState
-	woken   chan struct{} // capacity 1; wakes Run for other reasons than a new view
+	cfg         *config.Config
+	source      Source
+	entries     *source.Entries
+	lastEntries source.EntryList // guarded by mu
+	hosts       *source.Hosts
+	store       *record.Store
+	workers     []*worker
+	log         *slog.Logger
+	metrics     *Metrics
+	permits     Permits
+	dryRun      bool
+	shared      *sharedState
+	woken       chan struct{} // capacity 1; wakes Run for other reasons than a new view
 
 	mu        sync.Mutex
 	decider   *decide.Decider

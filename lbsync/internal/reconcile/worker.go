@@ -65,6 +65,7 @@ type worker struct {
 
 	mu     sync.Mutex
 	status TargetStatus
+	tried  uint64 // the generation of the common input in the last pass
 
 	// Only for the goroutine of follow.
 	retry    time.Duration // pause after a failure; 0 after a success
@@ -294,7 +295,10 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 		w.done = found.gens
 	}
 	w.loop.shared.report(w.ID(), found)
-	w.set(func(s *TargetStatus) { s.take(res, err) })
+	w.set(func(s *TargetStatus) {
+		s.take(res, err)
+		w.tried = o.commonGen
+	})
 	w.empty = emptyOf(o, w.Config(), w.loop.cfg.Services)
 	if res.Seen || err == nil {
 		w.updateOutage(res.Actual)
@@ -311,6 +315,13 @@ func (w *worker) snapshot() TargetStatus {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.status
+}
+
+// lastPass returns the status, and the generation of the common input that it is about.
+func (w *worker) lastPass() (TargetStatus, uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.status, w.tried
 }
 
 // logResult logs a successful pass.

@@ -17,22 +17,26 @@ import (
 type Entries struct {
 	prefixes []string
 
-	mu      sync.Mutex
-	lists   map[string][]api.Entry // by prefix; a list is missing until the agent has sent it
-	err     error                  // of the last attempt to connect
-	now     EntryList
-	changed chan struct{} // closed at the next change
+	mu          sync.Mutex
+	lists       map[string][]api.Entry // by prefix; a list is missing until the agent has sent it
+	err         error                  // of the last attempt to connect
+	connected   map[string]bool        // by prefix: its list is from the present connection
+	connections int
+	now         EntryList
+	changed     chan struct{} // closed at the next change
 }
 
 // EntryList is what Entries knows at one moment.
 type EntryList struct {
 	Entries []api.Entry // sorted by key
 	Unknown string      // why they are not known yet, as a clause; empty if they are
+	// Connection differs between two lists if the agent may have restarted.
+	Connection int
 }
 
 // NewEntries returns Entries for the keys that begin with one of the prefixes.
 func NewEntries(prefixes []string) *Entries {
-	e := &Entries{lists: map[string][]api.Entry{}, changed: make(chan struct{})}
+	e := &Entries{lists: map[string][]api.Entry{}, connected: map[string]bool{}, changed: make(chan struct{})}
 	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		if n := len(e.prefixes); n == 0 || !strings.HasPrefix(p, e.prefixes[n-1]) {
 			e.prefixes = append(e.prefixes, p)
@@ -49,7 +53,7 @@ func (e *Entries) Run(ctx context.Context, cfg config.Source) {
 	for _, prefix := range e.prefixes {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				e.fail(client.FollowEntries(ctx, clientConfig(cfg), prefix, func(list []api.Entry) { e.Set(prefix, list) }, e.fail))
+				e.Fail(client.FollowEntries(ctx, clientConfig(cfg), prefix, func(list []api.Entry) { e.Set(prefix, list) }, e.Fail))
 				select { // the agent may be replaced by one that has entries
 				case <-time.After(cfg.Resync):
 				case <-ctx.Done():
@@ -63,20 +67,25 @@ func (e *Entries) Run(ctx context.Context, cfg config.Source) {
 func (e *Entries) Set(prefix string, list []api.Entry) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.lists[prefix] = list
+	if !e.connected[prefix] {
+		e.connections++
+	}
+	e.lists[prefix], e.connected[prefix] = list, true
 	e.update()
 }
 
-func (e *Entries) fail(err error) {
+// Fail notes the end of a connection.
+func (e *Entries) Fail(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.err = err
+	clear(e.connected)
 	e.update()
 }
 
 // update wakes the readers. The caller holds mu.
 func (e *Entries) update() {
-	e.now = EntryList{}
+	e.now = EntryList{Connection: e.connections}
 	for _, prefix := range e.prefixes {
 		list, ok := e.lists[prefix]
 		switch {

@@ -18,7 +18,7 @@ const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 // ends.
 func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) (bool, string), log *slog.Logger) {
 	pause, logged := minAnnounce, false
-	for len(req.Services) > 0 && ctx.Err() == nil {
+	for len(req.Services)+len(req.Entries) > 0 && ctx.Err() == nil {
 		start := time.Now()
 		c, err := client.Dial(ctx, clientConfig(cfg))
 		if err == nil {

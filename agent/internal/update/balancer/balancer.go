@@ -81,6 +81,15 @@ type local struct {
 // announcement is the value of an entry.
 type announcement struct {
 	Services []string `json:"services"`
+	Entries  []string `json:"entries,omitempty"`
+}
+
+// concerns reports whether a question is for this load balancer. The zero question is for all.
+func (a announcement) concerns(q api.BalancerQuestion) bool {
+	if q.Key != "" {
+		return slices.ContainsFunc(a.Entries, func(prefix string) bool { return strings.HasPrefix(q.Key, prefix) })
+	}
+	return q.Service == "" || slices.Contains(a.Services, q.Service)
 }
 
 // New returns Balancers. They restore the entries of this agent that another agent has buried.
@@ -111,11 +120,11 @@ func (b *Balancers) write(key string, value []byte) error {
 	return b.cfg.Store.WriteReserved(kv.Write{Key: key, Value: value})
 }
 
-// keys returns the entries below a prefix that use a service, or with an empty service all.
-func (b *Balancers) keys(prefix, service string) (keys []string) {
+// keys returns the entries below a prefix that a question concerns.
+func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) {
 	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
 		var a announcement
-		if !e.Deleted && (service == "" || json.Unmarshal(e.Value, &a) == nil && slices.Contains(a.Services, service)) {
+		if _ = json.Unmarshal(e.Value, &a); !e.Deleted && a.concerns(q) { // one that cannot be read uses nothing
 			keys = append(keys, e.Key)
 		}
 		return true
@@ -125,9 +134,9 @@ func (b *Balancers) keys(prefix, service string) (keys []string) {
 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
-	value, _ := json.Marshal(announcement{slices.Compact(slices.Sorted(slices.Values(req.Services)))})
+	value, _ := json.Marshal(announcement{set(req.Services), set(req.Entries)})
 	if req.Name == "" || len(value) > maxEntry {
-		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services are limited to %d KiB", maxEntry>>10)
+		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
 	b.buryOrphans()
 	b.mu.Lock()
@@ -136,7 +145,7 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	if l := b.local[own]; l != nil && l.questions != nil {
 		return nil, nil, fmt.Errorf("a load balancer with the name %q is already connected to this agent", req.Name)
 	}
-	if known := b.remembered(""); len(known) >= maxBalancers && !slices.Contains(known, own) {
+	if known := b.remembered(api.BalancerQuestion{}); len(known) >= maxBalancers && !slices.Contains(known, own) {
 		return nil, nil, fmt.Errorf("an agent has at most %d load balancers", maxBalancers)
 	}
 	if err := b.write(own, value); err != nil {
@@ -151,6 +160,8 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	}, nil
 }
 
+func set(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
 // absence returns how long the process of a load balancer is gone. The caller holds mu.
 func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 	switch l := b.local[key]; {
@@ -164,8 +175,8 @@ func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 
 // remembered is keys for this agent. It deletes the entries that are older than forgetTime. The
 // caller holds mu.
-func (b *Balancers) remembered(service string) []string {
-	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), service), func(key string) bool {
+func (b *Balancers) remembered(q api.BalancerQuestion) []string {
+	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), q), func(key string) bool {
 		if d, _ := b.absence(key); d < forgetTime {
 			return false
 		}
@@ -180,7 +191,7 @@ func (b *Balancers) buryOrphans() {
 	if snap.Confidence.Distrust() != "" {
 		return
 	}
-	for _, entry := range b.keys(prefix, "") {
+	for _, entry := range b.keys(prefix, api.BalancerQuestion{}) {
 		node, _ := splitKey(entry)
 		_, listed := snap.Member(node)
 		if e := b.cfg.Store.Get(entry); !listed && e != nil && time.Since(e.Version.Time()) > forgetTime {
@@ -222,6 +233,8 @@ type answer struct {
 	Warning   string `json:"warning,omitempty"`
 	Behind    bool   `json:"behind,omitempty"` // the agent lacks a version
 	Gone      bool   `json:"gone,omitempty"`   // it only waits for processes that are gone
+
+	remark string // of a load balancer that is done
 }
 
 // Answer is the handler of peer.KindBalancer.
@@ -249,7 +262,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	blocked := ""
-	for _, key := range b.remembered(q.Service) {
+	for _, key := range b.remembered(q) {
 		if d, gone := b.absence(key); gone {
 			_, name := splitKey(key)
 			text := fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
@@ -264,7 +277,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
 		latest := l.answers[q.ID]
 		if latest.Done {
 			if a.Confirmed++; latest.Text != "" {
-				a.Warning = latest.Text
+				a.Warning, a.remark = latest.Text, latest.Text
 			}
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -49,7 +50,7 @@ type Result struct {
 // before, the error names those that have not. Load balancers on failed members are warnings.
 func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 	members := map[string]bool{}
-	for _, key := range b.keys(prefix, c.Service) {
+	for _, key := range b.keys(prefix, api.BalancerQuestion{Service: c.Service}) {
 		node, _ := splitKey(key)
 		members[node] = true
 	}
@@ -119,9 +120,40 @@ func (b *Balancers) await(ctx context.Context, member string, q question, entrie
 			report(printable(last.Waiting))
 		}
 		select {
-		case <-time.After(min(max(time.Since(start)/40, minPause), maxPause)):
+		case <-pause(start):
 		case <-ctx.Done():
 			return last
+		}
+	}
+}
+
+func pause(start time.Time) <-chan time.Time {
+	return time.After(min(max(time.Since(start)/40, minPause), maxPause))
+}
+
+// AwaitTemplates waits until each gossip-lbsync of this agent that reads a key has applied what the
+// agent sees of it. It returns why a template has failed, or what is missing when ctx ends.
+func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
+	var q api.BalancerQuestion
+	for start := time.Now(); ; {
+		var version uint64
+		if e := b.cfg.Store.Get(key); e != nil && !e.Deleted {
+			version = uint64(e.Version)
+		}
+		if q.Key == "" || q.Version != version {
+			q = api.BalancerQuestion{ID: rand.Uint64(), Key: key, Version: version}
+		}
+		a := b.askLocal(q)
+		switch {
+		case a.remark != "":
+			return errors.New("a template has failed: " + a.remark)
+		case a.Waiting == "":
+			return nil
+		}
+		select {
+		case <-pause(start):
+		case <-ctx.Done():
+			return errors.New("a template was not applied in time: " + a.Waiting)
 		}
 	}
 }
