@@ -63,6 +63,7 @@ var sections = []section{
 		{"read", (*bench).testRead},
 	}},
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
+	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"dns", []test{
 		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},
@@ -166,7 +167,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the agent to measure")
 	f.StringVar(&s.page, "page", defaultPage, "the page for the results of whole sections; empty: only print them")
-	f.BoolVar(&s.peers, "peers", true, "also measure Serf and etcd")
+	f.BoolVar(&s.peers, "peers", true, "also measure Serf, etcd and Consul")
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
 	f.IntVar(&s.events, "events", 50, "number of events")
