@@ -7,16 +7,33 @@ const (
 	udpLabel = "_udp"
 )
 
-// instanceSets holds the records at NODE._SERVICE._tcp.
-type instanceSets struct{ srv, txt *RRset }
+// instanceSets has the records at NODE._SERVICE._tcp. They are built at their first use.
+type instanceSets struct {
+	policy   *policy
+	entry    *entry
+	tags     *RRset
+	srv, txt lazySet
+}
 
-func newInstanceSets(policy *policy, p *entry, tags *RRset) *instanceSets {
-	txt := newSet(TypeTXT, policy)
-	txt.markStale(p)
-	// One record with a string for each tag. It has an empty string if there are no tags (RFC 6763
-	// section 6.1). Tags that exceed one string are left out.
+func (b *instanceSets) set(t Type) *RRset {
+	switch t {
+	case TypeSRV:
+		return b.srv.get(func() *RRset {
+			return srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) })
+		})
+	case TypeTXT:
+		return b.txt.get(b.txtSet)
+	}
+	return nil
+}
+
+// txtSet returns one record with a string for each tag. It has an empty string if there are no tags
+// (RFC 6763 section 6.1). Tags that exceed one string are left out.
+func (b *instanceSets) txtSet() *RRset {
+	txt := newSet(TypeTXT, b.policy)
+	txt.markStale(b.entry)
 	var strings []string
-	for _, record := range tags.TXT {
+	for _, record := range b.tags.TXT {
 		if len(record) == 1 {
 			strings = append(strings, record[0])
 		}
@@ -25,18 +42,7 @@ func newInstanceSets(policy *policy, p *entry, tags *RRset) *instanceSets {
 		strings = []string{""}
 	}
 	txt.TXT = [][]string{strings}
-	one := func(yield func(*entry) bool) { yield(p) }
-	return &instanceSets{srv: srvSet(policy, upTo(rankKept), one), txt: txt}
-}
-
-func (b *instanceSets) set(t Type) *RRset {
-	switch t {
-	case TypeSRV:
-		return b.srv
-	case TypeTXT:
-		return b.txt
-	}
-	return nil
+	return txt
 }
 
 // serviceList holds the records at _services._dns-sd._udp: the services that clients can connect

@@ -32,6 +32,9 @@ func label(name string, exact bool) (string, bool) {
 	if name == "" || len(name) > maxLabel {
 		return "", false
 	}
+	if isLabel(name) {
+		return name, true
+	}
 	var b strings.Builder
 	for i := range len(name) {
 		c := name[i]
@@ -50,6 +53,16 @@ func label(name string, exact bool) (string, bool) {
 		return "", false
 	}
 	return b.String(), true
+}
+
+// isLabel reports whether a name is its own label.
+func isLabel(name string) bool {
+	for i := range len(name) {
+		if mustEscape(name, i) {
+			return false
+		}
+	}
+	return name != "" && len(name) <= maxLabel
 }
 
 func mustEscape(name string, i int) bool {

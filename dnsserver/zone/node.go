@@ -19,12 +19,13 @@ type node struct {
 	down       bool
 	flapping   bool
 	stale      bool
+	plain      bool // the name of each service is its label
 
 	host      *Host      // LABEL.node; never nil
 	nsHost    *Host      // ns-LABEL; nil if the label is too long
 	txt       *RRset     // TXT record set with the tags
 	tagLabels []labelTag // tags that have DNS labels, ordered by key
-	offers    []offer    // services that have a DNS label
+	offers    []offer    // services that have a DNS label, ordered by it
 	targets   []*entry   // hosts of services that have an address or host name of their own
 	tagEntry  *entry     // for groups by tag
 }
@@ -96,14 +97,15 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		itself.rank = rankExcluded
 	}
 	n.tagEntry = n.newEntry([]instance{itself}, old.tagEntry)
-	n.offers = n.newOffers(cfg, old)
+	n.offers = n.newOffers(cfg, n.services, old)
+	n.plain = !slices.ContainsFunc(n.services, func(s Service) bool { return !isLabel(s.Name) })
 	return n
 }
 
 // newOffers groups the services by label: names that differ only in case share one.
-func (n *node) newOffers(cfg *settings, old *node) []offer {
+func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 	byLabel := map[string][]*Service{}
-	services := normalServices(n.services, n.live)
+	services = normalServices(services, n.live)
 	for i := range services {
 		if l, ok := Label(services[i].Name); ok {
 			byLabel[l] = append(byLabel[l], &services[i])
@@ -112,7 +114,7 @@ func (n *node) newOffers(cfg *settings, old *node) []offer {
 	offers := make([]offer, 0, len(byLabel))
 	for _, l := range sortedKeys(byLabel) {
 		var was offer
-		if i := slices.IndexFunc(old.offers, func(o offer) bool { return o.label == l }); i >= 0 {
+		if i, ok := old.findOffer(l); ok {
 			was = old.offers[i]
 		}
 		instances := make([]instance, len(byLabel[l]))
@@ -123,7 +125,7 @@ func (n *node) newOffers(cfg *settings, old *node) []offer {
 		o.tagged = n.newTagged(byLabel[l], o.entry, was.tagged)
 		if o.entry.connectable(upTo(rankKept)) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
 			if o.browse = was.browse; was.entry != o.entry || old.txt != n.txt {
-				o.browse = newInstanceSets(cfg.policyFor(l), o.entry, n.txt)
+				o.browse = &instanceSets{policy: cfg.policyFor(l), entry: o.entry, tags: n.txt}
 			}
 		}
 		offers = append(offers, o)
@@ -131,14 +133,23 @@ func (n *node) newOffers(cfg *settings, old *node) []offer {
 	return offers
 }
 
+func (n *node) findOffer(label string) (int, bool) {
+	return slices.BinarySearchFunc(n.offers, label, func(o offer, label string) int { return cmp.Compare(o.label, label) })
+}
+
 // matches reports whether newNode would return an equal node for the member.
 func (n *node) matches(m *Member) bool {
+	return n.sameHost(m) && len(n.services) == len(m.Services) &&
+		slices.EqualFunc(normalServices(n.services, n.live), normalServices(m.Services, n.live), func(a, b Service) bool { return a.equal(&b) })
+}
+
+// sameHost is matches without the services.
+func (n *node) sameHost(m *Member) bool {
 	a, aaaa := normalAddrs(m)
 	return n.nameserver == m.Nameserver && n.live == (m.Live && !m.Down) && n.down == m.Down && n.flapping == m.Flapping &&
 		n.stale == (m.Stale && !m.Down) &&
 		slices.Equal(n.host.A.Addrs, a) && slices.Equal(n.host.AAAA.Addrs, aaaa) &&
-		maps.Equal(n.tags, m.Tags) &&
-		slices.EqualFunc(normalServices(n.services, n.live), normalServices(m.Services, n.live), func(a, b Service) bool { return a.equal(&b) })
+		maps.Equal(n.tags, m.Tags)
 }
 
 func (n *node) hasKey(key string) bool {

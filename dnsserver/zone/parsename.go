@@ -43,7 +43,12 @@ func ParseName(text string) ([]byte, error) {
 // octet. So string order is the canonical order of names, and the key of a name is a prefix of the
 // keys of all names below it. Labels in the zone contain no zero octets.
 func key(labels ...string) string {
+	size := len(labels)
+	for _, l := range labels {
+		size += len(l)
+	}
 	var b strings.Builder
+	b.Grow(size)
 	for i := len(labels) - 1; i >= 0; i-- {
 		b.WriteString(labels[i])
 		b.WriteByte(0)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 )
 
 // Problem describes a name that could not be published unchanged.
@@ -13,9 +14,23 @@ type Problem struct {
 	Text   string // the problem and its effect
 }
 
+// problemCache is shared by the generations that have the same names of members and services.
+type problemCache struct {
+	once sync.Once
+	list []Problem
+}
+
 // Problems returns the names that could not be published unchanged, ordered by member. It visits
-// all members.
+// all members, unless only the states of instances have changed since the last call.
 func (z *Zone) Problems() []Problem {
+	if z.problems == nil {
+		return nil
+	}
+	z.problems.once.Do(func() { z.problems.list = z.findProblems() })
+	return slices.Clone(z.problems.list)
+}
+
+func (z *Zone) findProblems() []Problem {
 	var found []Problem
 	add := func(member, format string, args ...any) {
 		found = append(found, Problem{member, fmt.Sprintf(format, args...)})
@@ -24,6 +39,9 @@ func (z *Zone) Problems() []Problem {
 	for _, n := range z.members.all() {
 		if n.label != n.name {
 			z.checkLabel(n, add)
+		}
+		if n.plain {
+			continue
 		}
 		published := 0
 		for _, o := range n.offers {

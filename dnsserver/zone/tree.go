@@ -2,8 +2,8 @@ package zone
 
 import (
 	"iter"
-	"maps"
 	"slices"
+	"strings"
 )
 
 // tree is an immutable sorted map for small changes. It is a list of leaves; a change copies the
@@ -254,8 +254,9 @@ func (e *treeEdit[V]) done() (tree[V], bool) { return e.base.with(sortedItems(e.
 
 func sortedItems[V comparable](m map[string]V) []item[V] {
 	items := make([]item[V], 0, len(m))
-	for _, k := range slices.Sorted(maps.Keys(m)) {
-		items = append(items, item[V]{k, m[k]})
+	for k, v := range m {
+		items = append(items, item[V]{k, v})
 	}
+	slices.SortFunc(items, func(a, b item[V]) int { return strings.Compare(a.key, b.key) })
 	return items
 }

@@ -35,6 +35,10 @@ func (z *Zone) Update(changes []Change) *Zone {
 		ns:             z.ns,
 		trust:          z.trust,
 		labelConflicts: u.labelConflicts,
+		problems:       z.problems,
+	}
+	if u.renamed {
+		next.problems = new(problemCache)
 	}
 	next.members, _ = u.members.done()
 	next.names, _ = u.names.done()
@@ -58,14 +62,15 @@ type update struct {
 	groups            map[string]map[string]*entry  // by key and member; nil removes the member
 	pointers          map[pointer]map[string]*entry // the same for PTR records
 	changed           bool
+	renamed           bool // names of members or services may have changed
 }
 
 func (u *update) change(c Change) {
 	old, _ := u.members.get(c.Name)
-	if c.Member == nil && old == nil || c.Member != nil && old != nil && old.matches(c.Member) {
+	if c.Member == nil && old == nil || c.Member != nil && old != nil && (u.restate(old, c.Member) || old.matches(c.Member)) {
 		return
 	}
-	u.changed = true
+	u.changed, u.renamed = true, true
 	label, ok := Label(c.Name)
 	if !ok {
 		u.replace(old, u.make(c, "", old))
@@ -237,19 +242,8 @@ func (o offer) instanceKey() string { return key(o.entry.host.label(), "_"+o.lab
 func (u *update) groupsOf(n *node) func(yield func(string, *entry) bool) {
 	return func(yield func(string, *entry) bool) {
 		for _, o := range n.offers {
-			service := key(o.label, serviceLabel)
-			if !yield(service, o.entry) {
+			if !u.offerGroups(n, o, yield) {
 				return
-			}
-			for _, t := range o.tagged {
-				if k := service + key(t.label); u.cfg.origin.fits(k) && !yield(k, t.entry) {
-					return
-				}
-			}
-			for _, p := range n.tagLabels {
-				if k := service + key(p.value, p.key); u.cfg.origin.fits(k) && !yield(k, o.entry) {
-					return
-				}
 			}
 		}
 		for _, p := range n.tagLabels {
@@ -264,6 +258,25 @@ func (u *update) groupsOf(n *node) func(yield func(string, *entry) bool) {
 			}
 		}
 	}
+}
+
+// offerGroups is groupsOf for one service. It reports false if yield does.
+func (u *update) offerGroups(n *node, o offer, yield func(string, *entry) bool) bool {
+	service := key(o.label, serviceLabel)
+	if !yield(service, o.entry) {
+		return false
+	}
+	for _, t := range o.tagged {
+		if k := service + key(t.label); u.cfg.origin.fits(k) && !yield(k, t.entry) {
+			return false
+		}
+	}
+	for _, p := range n.tagLabels {
+		if k := service + key(p.value, p.key); u.cfg.origin.fits(k) && !yield(k, o.entry) {
+			return false
+		}
+	}
+	return true
 }
 
 // changesOf returns the changes of a group, which may be extended.

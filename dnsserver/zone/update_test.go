@@ -129,13 +129,25 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	restated := func(old *zone.Member) *zone.Member {
+		m := *old
+		m.Services = slices.Clone(m.Services)
+		for range len(m.Services) {
+			s := &m.Services[rng.IntN(len(m.Services))]
+			flag := []*bool{&s.Critical, &s.Drain, &s.Flapping, &s.KeepCritical}[rng.IntN(4)]
+			*flag, s.Priority, s.Port = !*flag, uint16(rng.IntN(2)), s.Port+uint16(rng.IntN(5)/4)
+		}
+		return &m
+	}
 	z, state := empty, map[string]*zone.Member{}
-	for range 300 {
+	for range 400 {
 		before, want := z, dump(z)
 		var changes []zone.Change
 		for range 1 + rng.IntN(3) {
 			c := zone.Change{Name: names[rng.IntN(len(names))]}
-			if rng.IntN(3) > 0 {
+			if old := state[c.Name]; old != nil && rng.IntN(2) == 0 {
+				c.Member = restated(old)
+			} else if rng.IntN(3) > 0 {
 				c.Member = random(c.Name)
 			}
 			changes = append(changes, c)

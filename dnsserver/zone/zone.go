@@ -53,6 +53,7 @@ type Zone struct {
 	members        tree[*node]        // by member name
 	servers        tree[*Host]        // the name servers, by member name
 	labelConflicts map[string][]*node // by label: other members whose names differ only in case
+	problems       *problemCache      // nil without members
 	reverse        []*Zone            // by key of the origin
 	alt            []*Zone            // see newAltZones
 }

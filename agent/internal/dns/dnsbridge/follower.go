@@ -30,7 +30,12 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Status != view.StatusAlive && m.Status != view.StatusLeaving && m.Status != view.StatusFailed {
 		return nil, nil
 	}
-	services, err := m.Instances()
+	services, err := service.FromTags(m.Tags)
+	if len(services) == 0 {
+		services = m.Registered // without the copy of Instances; the zone needs no order
+	} else {
+		services, err = m.Instances()
+	}
 	held := m.Status == view.StatusFailed && mark.Held
 	out := &zone.Member{
 		Name:       m.Name,
@@ -43,8 +48,10 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Addr.IsValid() {
 		out.Addrs = []netip.Addr{m.Addr.Unmap()}
 	}
+	node := m.Node(mark)
+	out.Services = slices.Grow(out.Services, len(services))
 	for _, s := range services {
-		out.Services = append(out.Services, convertInstance(m.Node(mark), s))
+		out.Services = append(out.Services, convertInstance(node, s))
 	}
 	return out, err
 }
