@@ -8,8 +8,8 @@ package catalog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -45,19 +45,21 @@ type Catalog struct {
 	cfg     Config
 	catchUp func()
 
-	mu       sync.Mutex
-	members  map[string]map[string]service.Instance // by name and ID
-	disputed map[string]time.Time                   // by key: until when a buried instance is kept
-	orphans  map[string]time.Time                   // by owner: when to bury its entries
-	own      map[string][]byte                      // by key; nil until the first Publish
-	unsent   bool                                   // the store has refused some of own
+	mu        sync.Mutex
+	parser    parser
+	members   map[string][]service.Instance // by name; sorted by ID, and shared with the view
+	disputed  map[string]time.Time          // by key: until when a buried instance is kept
+	orphans   map[string]time.Time          // by owner: when to bury its entries
+	own       map[string][]byte             // by key; nil until the first Publish
+	published []service.Instance            // what own was made from, sorted by ID
+	unsent    bool                          // the store has refused some of own
 }
 
 // New adds the services of the store to the view, and follows the store until that stops. Call Sweep
 // every SweepInterval.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
-		cfg: cfg, members: map[string]map[string]service.Instance{},
+		cfg: cfg, members: map[string][]service.Instance{},
 		disputed: map[string]time.Time{}, orphans: map[string]time.Time{},
 	}
 	c.catchUp = cfg.Store.Follow(Prefix, c.apply)
@@ -68,72 +70,106 @@ func New(cfg Config) *Catalog {
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed, corrected := map[string]bool{}, false
+	changed, corrected := edits{}, false
 	if all {
 		c.dropExpired(changed)
 	}
 	for _, e := range changes {
 		node, id, ok := serviceOwner(e.Key)
-		if node == c.cfg.Self { // the entry may be from an earlier run, or from another member
+		if node == c.cfg.Self && !c.isOwn(e) { // it is from an earlier run, or from another member
 			if !corrected {
 				corrected = true
 				c.writeOwn()
 			}
 			e = cmp.Or(c.cfg.Store.Get(e.Key), e)
 		}
-		if ok && e.Writer == node && !c.dispute(node, id, e) && c.set(node, id, e) {
-			changed[node] = true
+		if ok && e.Writer == node && !c.dispute(node, id, e) {
+			c.set(changed, node, id, e)
 		}
 	}
 	c.register(changed)
 }
 
-// dropExpired removes the instances whose tombstones have expired unseen. The caller holds mu, as
-// for all unexported methods but apply.
-func (c *Catalog) dropExpired(changed map[string]bool) {
+// edits has changed instances by member. One without a name is removed.
+type edits map[string][]service.Instance
+
+func (e edits) remove(node, id string) { e[node] = append(e[node], service.Instance{ID: id}) }
+
+// find returns an instance, or nil. The caller holds mu, as for all unexported methods but apply.
+func (c *Catalog) find(node, id string) *service.Instance {
+	list := c.members[node]
+	if at, found := search(list, id); found {
+		return &list[at]
+	}
+	return nil
+}
+
+func search(list []service.Instance, id string) (at int, found bool) {
+	at = sort.Search(len(list), func(i int) bool { return list[i].ID >= id })
+	return at, at < len(list) && list[at].ID == id
+}
+
+// dropExpired removes the instances whose tombstones have expired unseen.
+func (c *Catalog) dropExpired(changed edits) {
 	for node, instances := range c.members {
-		for id := range instances {
-			if key := serviceKey(node, id); c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
-				delete(instances, id)
-				changed[node] = true
+		for i := range instances {
+			if key := serviceKey(node, instances[i].ID); c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
+				changed.remove(node, instances[i].ID)
 			}
 		}
 	}
 }
 
-// set applies an entry of its owner, and reports whether it concerns an instance.
-func (c *Catalog) set(node, id string, e *kv.Entry) bool {
-	_, had := c.members[node][id]
-	delete(c.members[node], id)
+// set applies an entry of its owner.
+func (c *Catalog) set(changed edits, node, id string, e *kv.Entry) {
 	delete(c.disputed, e.Key)
-	if e.Deleted {
-		return had
-	}
-	instance, err := parseInstance(id, e.Value)
-	if err != nil {
+	old := c.find(node, id)
+	if !e.Deleted {
+		instance, err := c.parser.parse(id, e.Value)
+		if err == nil {
+			if old == nil || !old.Equal(instance) {
+				changed[node] = append(changed[node], instance)
+			}
+			return
+		}
 		c.cfg.Log.Warn("ignoring a service of a member", "member", node, "id", id, "err", err)
-		return had
 	}
-	if c.members[node] == nil {
-		c.members[node] = map[string]service.Instance{}
+	if old != nil {
+		changed.remove(node, id)
 	}
-	c.members[node][id] = instance
-	return true
 }
 
-// register publishes the instances of members in one revision of the view.
-func (c *Catalog) register(nodes map[string]bool) {
-	lists := make(map[string][]service.Instance, len(nodes))
-	for node := range nodes {
-		if lists[node] = c.instances(node); len(lists[node]) == 0 {
+// register publishes changes in one revision of the view.
+func (c *Catalog) register(changed edits) {
+	for node, changes := range changed {
+		list := edited(c.members[node], changes)
+		if changed[node], c.members[node] = list, list; len(list) == 0 {
 			delete(c.members, node)
 		}
 	}
-	c.cfg.View.Register(lists)
+	c.cfg.View.Register(changed)
 }
 
-func (c *Catalog) instances(node string) []service.Instance {
-	return slices.SortedFunc(maps.Values(c.members[node]), func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
+// edited returns a new list with changes, which it sorts. Of two changes of an instance, the later one counts.
+func edited(list, changes []service.Instance) []service.Instance {
+	slices.SortStableFunc(changes, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
+	size := len(list)
+	for i := range changes {
+		if _, found := search(list, changes[i].ID); !found {
+			size++
+		}
+	}
+	next := make([]service.Instance, 0, size)
+	for i, change := range changes {
+		at, found := search(list, change.ID)
+		if next, list = append(next, list[:at]...), list[at:]; found {
+			list = list[1:]
+		}
+		if last := i+1 == len(changes) || changes[i+1].ID != change.ID; last && change.Name != "" {
+			next = append(next, change)
+		}
+	}
+	return append(next, list...)
 }
 
 // Entry returns the entry of an instance, or nil. When it returns, the view has at least that version.

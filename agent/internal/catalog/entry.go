@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -36,9 +37,84 @@ func checkInstanceFormat(value []byte) error {
 	return format.CheckJSON("the entry of the service", value, 1)
 }
 
+// parser reads the entries of services. An entry is a JSON object with the definition first, and then
+// the state. Many entries have the same definition, as does the next version of an entry, and many
+// have the same state. So each half is decoded once, and instances share their texts, tags and meta.
+type parser struct{ definitions, states halves }
+
+// halves has decoded halves of entries by their text.
+type halves struct {
+	known map[string]*service.Instance
+	bytes int
+}
+
+// maxHalves limits the memory of halves, in bytes.
+const maxHalves = 1 << 20
+
+// stateStart begins the first field of the state.
+const stateStart = `,"weight":`
+
+// parse is parseInstance.
+func (p *parser) parse(id string, value []byte) (service.Instance, error) {
+	at := bytes.LastIndex(value, []byte(stateStart))
+	if at < 0 {
+		return parseInstance(id, value)
+	}
+	defined := p.definitions.get(value[:at], func() (service.Instance, bool) {
+		i, err := parseInstance(id, slices.Concat(value[:at], []byte("}")))
+		return i, err == nil && stateOf(i).Equal(service.Instance{Status: service.Critical})
+	})
+	state := p.states.get(value[at:], func() (service.Instance, bool) {
+		i, err := decode(slices.Concat([]byte("{"), value[at+1:]))
+		return i, err == nil && stateOf(i).Equal(i)
+	})
+	if defined == nil || state == nil || defined.ID != id { // not in the usual form, or not valid
+		return parseInstance(id, value)
+	}
+	i := *state
+	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = defined.ID, defined.Name, defined.Address, defined.Port, defined.Tags, defined.Meta
+	return i, nil
+}
+
+// stateOf returns an instance without its definition.
+func stateOf(i service.Instance) service.Instance {
+	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = "", "", "", 0, nil, nil
+	return i
+}
+
+// get returns a half, or nil if it is not valid.
+func (h *halves) get(text []byte, decode func() (service.Instance, bool)) *service.Instance {
+	if i := h.known[string(text)]; i != nil {
+		return i
+	}
+	i, ok := decode()
+	if !ok {
+		return nil
+	}
+	const overhead = 256
+	size := 2*len(text) + overhead
+	if h.bytes += size; h.known == nil || h.bytes > maxHalves {
+		h.known, h.bytes = map[string]*service.Instance{}, size
+	}
+	h.known[string(text)] = &i
+	return &i
+}
+
 // parseInstance reads the entry of a service. It comes from another member, and its texts get into DNS, the configuration of load
 // balancers and terminals.
 func parseInstance(id string, value []byte) (service.Instance, error) {
+	i, err := decode(value)
+	if err != nil {
+		return i, err
+	}
+	i.ID = id
+	return i, definition.Service{
+		ID: i.ID, Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},
+	}.Validate()
+}
+
+// decode reads an entry, and checks its state.
+func decode(value []byte) (service.Instance, error) {
 	var i service.Instance
 	if err := checkInstanceFormat(value); err != nil {
 		return i, err
@@ -46,7 +122,6 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 	if err := json.Unmarshal(value, &i); err != nil {
 		return i, err
 	}
-	i.ID = id
 	i.Output = definition.Printable(check.Shorten(i.Output, maxPublished))
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}, i.Status) {
 		i.Status = service.Critical
@@ -56,7 +131,5 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 			return i, fmt.Errorf("resolved address %q is not an IP address", text)
 		}
 	}
-	return i, definition.Service{
-		ID: i.ID, Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},
-	}.Validate()
+	return i, nil
 }

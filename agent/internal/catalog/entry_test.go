@@ -56,3 +56,27 @@ func TestParseInstance(t *testing.T) {
 		t.Error("damaged JSON is accepted")
 	}
 }
+
+// TestParserEqualsParseInstance: sharing halves changes no result, also of entries in unusual forms.
+func TestParserEqualsParseInstance(t *testing.T) {
+	t.Parallel()
+	definitions := []string{
+		`{"id":"a","name":"web","port":80`, `{"id":"a","name":"web","tags":["x,"],"meta":{"k":"v","weight":"1"}`, `{"name":"no good\n"`,
+		`{"format":2,"name":"web"`, `{"name":"web","drain":true`, `{"name":"web","status":"passing"`, `{"name":"web","meta":{"k":"v"`, `{`,
+	}
+	states := []string{
+		`}`, `,"weight":100,"status":"passing"}`, `,"weight":0,"status":"odd","output":"\u001b,\"weight\":"}`, `,"weight":1,"name":"db"}`,
+		`,"weight":1,"format":2}`, `,"weight":1,"resolved":["x"]}`, `,"weight":"1"}}`, `,"weight":1`, `,"weight":1,"weights":{"passing":2}}`,
+	}
+	var p parser
+	for _, id := range []string{"a", "a", "b", "bad\n"} {
+		for _, defined := range definitions {
+			for _, state := range states {
+				want, wantErr := parseInstance(id, []byte(defined+state))
+				if got, err := p.parse(id, []byte(defined+state)); (err == nil) != (wantErr == nil) || err == nil && !got.Equal(want) {
+					t.Errorf("%q, %s%s: got %+v, %v; want %+v, %v", id, defined, state, got, err, want, wantErr)
+				}
+			}
+		}
+	}
+}

@@ -25,7 +25,7 @@ func (c *Catalog) Forget(node string) {
 
 // dispute reports whether an entry is the burial of an instance whose owner this agent still lists.
 func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
-	if _, known := c.members[node][id]; !known || !e.Buried() {
+	if !e.Buried() || c.find(node, id) == nil {
 		return false
 	}
 	m, listed := c.cfg.View.Load().Member(node)
@@ -54,7 +54,7 @@ func (c *Catalog) Sweep(now time.Time) {
 }
 
 func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
-	changed := map[string]bool{}
+	changed := edits{}
 	for key, until := range c.disputed {
 		node, id, _ := serviceOwner(key)
 		switch m, listed := snap.Member(node); {
@@ -62,8 +62,7 @@ func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 			c.disputed[key] = now.Add(disputeTime)
 		case !listed || now.After(until):
 			delete(c.disputed, key)
-			delete(c.members[node], id)
-			changed[node] = true
+			changed.remove(node, id)
 		}
 	}
 	c.register(changed)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -25,17 +24,17 @@ const (
 func (c *Catalog) Own() []service.Instance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.instances(c.cfg.Self)
+	return slices.Clone(c.members[c.cfg.Self])
 }
 
 // Admit returns an error unless all members have space for these instances of this agent.
 func (c *Catalog) Admit(instances []service.Instance) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	values, err := c.encode(instances)
 	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for key, value := range values {
 		if err := kv.CheckKey(key); err != nil {
 			return fmt.Errorf("shorten the ID of the service or the name of the node: %w", err)
@@ -65,28 +64,38 @@ func size(values map[string][]byte) (n int) {
 func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte, failed error) {
 	values = make(map[string][]byte, len(instances))
 	for _, i := range instances {
+		key := serviceKey(c.cfg.Self, i.ID)
+		if at, found := search(c.published, i.ID); found && c.own[key] != nil && c.published[at].Equal(i) {
+			values[key] = c.own[key]
+			continue
+		}
 		value, err := json.Marshal(i)
 		if err != nil {
 			failed = fmt.Errorf("service %q: %w", i.ID, err)
 			continue
 		}
-		values[serviceKey(c.cfg.Self, i.ID)] = value
+		values[key] = value
 	}
 	return values, failed
 }
 
 // Publish replaces the instances of this agent on all members. When it returns, they are in the
-// view of this agent.
+// view of this agent. They should be sorted by ID, and must not be modified later.
 func (c *Catalog) Publish(instances []service.Instance) {
+	c.mu.Lock()
 	values, err := c.encode(instances)
 	if err != nil {
 		c.cfg.Log.Error("cannot publish a service", "err", err)
 	}
-	c.mu.Lock()
-	c.own = values
+	c.own, c.published = values, instances
 	c.writeOwn()
 	c.mu.Unlock()
 	c.catchUp()
+}
+
+// isOwn reports whether an entry of this agent is what it wants to publish.
+func (c *Catalog) isOwn(e *kv.Entry) bool {
+	return e.Writer == c.cfg.Self && len(e.Value) > 0 && bytes.Equal(e.Value, c.own[e.Key])
 }
 
 // Announce pushes the entries of this agent whenever it stops being alone, until ctx ends. What it
@@ -131,18 +140,23 @@ func (c *Catalog) writeOwn() {
 	if c.own == nil {
 		return
 	}
-	var writes []kv.Write
-	for _, key := range slices.Sorted(maps.Keys(c.own)) {
-		if e := c.cfg.Store.Get(key); e == nil || e.Writer != c.cfg.Self || !bytes.Equal(e.Value, c.own[key]) {
-			writes = append(writes, kv.Write{Key: key, Value: c.own[key]})
-		}
-	}
+	var writes, deletes []kv.Write
+	present := make(map[string]bool, len(c.own))
 	c.cfg.Store.Each(serviceKey(c.cfg.Self, ""), "", func(e *kv.Entry) bool {
-		if c.own[e.Key] == nil && (!e.Deleted || e.Buried()) { // others wait for a burial to be confirmed
-			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+		if c.own[e.Key] != nil {
+			present[e.Key] = c.isOwn(e)
+		} else if !e.Deleted || e.Buried() { // others wait for a burial to be confirmed
+			deletes = append(deletes, kv.Write{Key: e.Key, Delete: true})
 		}
 		return true
 	})
+	for key, value := range c.own {
+		if !present[key] {
+			writes = append(writes, kv.Write{Key: key, Value: value})
+		}
+	}
+	slices.SortFunc(writes, func(a, b kv.Write) int { return cmp.Compare(a.Key, b.Key) })
+	writes = append(writes, deletes...)
 	logged := c.unsent
 	c.unsent = false
 	if c.cfg.Store.WriteReserved(writes...) == nil {

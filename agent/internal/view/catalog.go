@@ -1,6 +1,10 @@
 package view
 
-import "github.com/gossip/gossip/agent/service"
+import (
+	"slices"
+
+	"github.com/gossip/gossip/agent/service"
+)
 
 // catalog adds the registered services to members. A member whose record and services have not changed keeps its pointer, so that
 // readers find changes by comparing pointers.
@@ -27,7 +31,7 @@ func (st *Store) SetUnmaintained(member string, unmaintained bool) {
 	}
 	if snap := st.Load(); len(c.services[member]) > 0 {
 		c.changed[member] = true
-		st.publish(c.join(c.base), Assessment{snap.Confidence, snap.Marks})
+		st.publish(c.rejoin(), Assessment{snap.Confidence, snap.Marks})
 	}
 }
 
@@ -67,15 +71,32 @@ func (c *catalog) join(members []*Member) []*Member {
 		switch {
 		case old < len(c.base) && c.base[old] == m && !c.changed[m.Name]:
 			joined[i] = c.joined[old]
-		case len(c.services[m.Name]) == 0 || !c.maintained(m):
-			joined[i] = m
 		default:
-			with := *m
-			with.Registered = c.services[m.Name]
-			joined[i] = &with
+			joined[i] = c.withServices(m)
 		}
 	}
 	c.base, c.joined = members, joined
 	clear(c.changed)
 	return joined
+}
+
+// rejoin is join for the same members as before. It visits only those with new services.
+func (c *catalog) rejoin() []*Member {
+	c.joined = slices.Clone(c.joined)
+	for name := range c.changed {
+		if i, found := search(c.base, name); found {
+			c.joined[i] = c.withServices(c.base[i])
+		}
+	}
+	c.changed = map[string]bool{} // clear takes as long as the map was large
+	return c.joined
+}
+
+func (c *catalog) withServices(m *Member) *Member {
+	if len(c.services[m.Name]) == 0 || !c.maintained(m) {
+		return m
+	}
+	with := *m
+	with.Registered = c.services[m.Name]
+	return &with
 }

@@ -31,13 +31,15 @@ func (s *Snapshot) Suppressed(name string) bool { return s.Marks.Of(name).Suppre
 
 // Member returns a member by its exact name.
 func (s *Snapshot) Member(name string) (*Member, bool) {
-	i, ok := slices.BinarySearchFunc(s.Members, name, func(m *Member, name string) int {
-		return strings.Compare(m.Name, name)
-	})
+	i, ok := search(s.Members, name)
 	if !ok {
 		return nil, false
 	}
 	return s.Members[i], true
+}
+
+func search(members []*Member, name string) (int, bool) {
+	return slices.BinarySearchFunc(members, name, func(m *Member, name string) int { return strings.Compare(m.Name, name) })
 }
 
 // RandomPeers returns up to n random members that are alive and that ok accepts, but not this agent.
@@ -115,7 +117,7 @@ func (st *Store) Register(services map[string][]service.Instance) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if snap := st.cur.Load().snap; st.catalog.register(services) && len(snap.Members) > 0 {
-		st.publish(st.catalog.join(st.catalog.base), Assessment{snap.Confidence, snap.Marks})
+		st.publish(st.catalog.rejoin(), Assessment{snap.Confidence, snap.Marks})
 	}
 }
 
