@@ -52,5 +52,8 @@ func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []by
 // PushEntry sends a message to the Replica of a few random members.
 func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
 
+// PushEntries is PushEntry for many messages, which all go to the same members.
+func (c *Cluster) PushEntries(msgs [][]byte) { c.gossip.PushEntries(msgs) }
+
 // EntryRoom is the maximum size of a message for PushEntry, in bytes.
 func (c *Cluster) EntryRoom() int { return c.gossip.EntryRoom() }

@@ -15,7 +15,10 @@ const (
 	// idleInterval only keeps kv.Presence current: digests find differences sooner, see Differs.
 	idleInterval = time.Minute
 	busyInterval = 700 * time.Millisecond // after a change
-	firstDelay   = 20 * time.Millisecond  // lets a member learn of this agent
+	// stormInterval applies while changes are collected. Stores then always differ by the entries that
+	// are on their way, so more comparisons would only add to the load.
+	stormInterval = 3 * time.Second
+	firstDelay    = 20 * time.Millisecond // lets a member learn of this agent
 )
 
 // equalRounds is the number of consecutive comparisons of equal stores after which the store is idle
@@ -40,6 +43,8 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	switch {
 	case untried:
 		return firstDelay
+	case !urgent && c.store.collector.isBusy():
+		return stormInterval
 	case urgent || c.equal < equalRounds && c.futile < futileRounds:
 		return busyInterval
 	}
@@ -57,11 +62,17 @@ func (c *comparisons) Round() {
 		member = picked[0].Name
 	}
 	for untried := true; untried && c.store.life.Err() == nil; member, untried, _ = c.store.wanted() {
-		c.Repair(member)
+		c.compare(member)
 	}
 }
 
 func (c *comparisons) Repair(member string) {
+	if s := c.store; !s.collector.isBusy() || s.partial() || !s.atHome() {
+		c.compare(member)
+	}
+}
+
+func (c *comparisons) compare(member string) {
 	result, noUDP := c.store.compare(member)
 	switch {
 	case result.Rejected > 0:
@@ -81,7 +92,10 @@ func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 	if err == nil {
 		c, err = s.kv.Compare(s.cfg.Now(), s.askEntries(member, &noUDP))
 	}
-	s.merged(member, c.Merged)
+	if gained := s.merged(member, c.Merged); len(gained) <= roundSize && s.collector.isBusy() {
+		// They have overtaken their messages, which this agent will no longer forward.
+		s.collect(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !s.ofMember(e) }))
+	}
 	if err == nil {
 		s.hasPeer()
 	}

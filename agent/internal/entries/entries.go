@@ -3,7 +3,8 @@
 // members.
 //
 // An agent sends a new entry to a few random members, which forward it if they did not have it
-// (eager push). Lost messages are repaired by comparing stores, more often after a change.
+// (eager push). Lost messages are repaired by comparing stores, more often after a change. Under
+// load, the entries of members are sent in rounds; see collect.go.
 package entries
 
 import (
@@ -33,6 +34,8 @@ import (
 type Network interface {
 	// PushEntry sends a message to a few random members. It does not wait, and messages may get lost.
 	PushEntry(msg []byte)
+	// PushEntries is PushEntry for many messages, which all go to the same members.
+	PushEntries(msgs [][]byte)
 	// EntryRoom is the maximum size of such a message in bytes.
 	EntryRoom() int
 	// Call is peer.Peer.Call.
@@ -75,6 +78,7 @@ type Store struct {
 	keys      indexes
 	prefixes  indexes
 	probation probation
+	collector collector
 	restored  atomic.Bool // the file had entries of this cluster
 	run       uint64      // identifies this run of the agent for clients that watch
 	volatile  sync.Once   // for the warning that entries are only in memory

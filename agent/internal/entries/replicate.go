@@ -10,19 +10,26 @@ import (
 // maxPushes limits the burst of packets for one request. Comparisons bring the other entries.
 const maxPushes = 256
 
-// spread sends new entries to a few random members. On probation it only announces them, so that
-// only members of the same cluster can fetch them.
+// spread sends new entries to a few random members: at once, or under load in the next round.
 func (s *Store) spread(entries ...*kv.Entry) {
+	entries = s.collect(entries)
 	for _, e := range entries[:min(len(entries), maxPushes)] {
-		room := s.cfg.Network.EntryRoom()
-		if s.onProbation(e.Key) {
-			room = 0
-		}
-		s.cfg.Network.PushEntry(e.AppendMessage(nil, s.cfg.Self, room))
+		s.cfg.Network.PushEntry(s.message(e))
 	}
 	if len(entries) > 0 {
 		s.Wake()
 	}
+}
+
+// message returns the message for an entry. On probation it only announces the entry, so that only
+// members of the same cluster can fetch it.
+func (s *Store) message(e *kv.Entry) []byte {
+	room := s.cfg.Network.EntryRoom()
+	if s.onProbation(e.Key) {
+		room = 0
+	}
+	const head = 64 // usually enough for the versions and the writer
+	return e.AppendMessage(make([]byte, 0, head+min(len(e.Key)+len(e.Value), room)), s.cfg.Self, room)
 }
 
 // Wake shortens the time between comparisons. Call it when changes may be missing.
@@ -40,6 +47,7 @@ func (s *Store) Receive(raw []byte) {
 		s.fetch(e, from)
 	case s.onProbation(e.Key): // the sender is unknown
 		s.Wake()
+	case s.ofMember(e) && s.collector.receive(e):
 	default:
 		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
 	}

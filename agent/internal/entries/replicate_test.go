@@ -27,6 +27,7 @@ type cluster struct {
 	random *rand.Rand
 	cut    bool // between the first half of the agents and the others
 	asked  int
+	pushes int
 	bytes  int
 }
 
@@ -54,7 +55,7 @@ func (c *cluster) add(ctx context.Context) *agent {
 	var err error
 	a.sync, err = Open(ctx, Config{
 		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: view.NewStore(a.name()), Network: a,
-		Now: time.Now, Log: hclog.NewNullLogger(),
+		MemberPrefix: "_member/", Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		panic(err)
@@ -93,10 +94,20 @@ func (a *agent) pick() *agent {
 
 func (a *agent) EntryRoom() int { return 1300 }
 
-func (a *agent) PushEntry(msg []byte) {
-	for range 3 {
-		if to := a.pick(); a.arrives(to) {
-			time.AfterFunc(latency, func() { to.sync.Receive(msg) })
+func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}) }
+
+func (a *agent) PushEntries(msgs [][]byte) {
+	a.mu.Lock()
+	a.pushes++
+	next := a.agents[(a.index+1)%len(a.agents)]
+	a.mu.Unlock()
+	for _, to := range []*agent{next, a.pick(), a.pick()} {
+		if a.arrives(to) {
+			time.AfterFunc(latency, func() {
+				for _, msg := range msgs {
+					to.sync.Receive(msg)
+				}
+			})
 		}
 	}
 }
@@ -247,4 +258,45 @@ func TestIdle(t *testing.T) {
 			t.Errorf("%d questions and %d bytes, want about %d of at most 40 bytes", c.asked, c.bytes, want)
 		}
 	})
+}
+
+func (a *agent) report(t *testing.T, check, status int) {
+	t.Helper()
+	key := fmt.Sprintf("_member/%d/%d", a.index, check)
+	if err := a.sync.WriteReserved(kv.Write{Key: key, Value: fmt.Append(nil, status)}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestStorm: the pushes and comparisons of an agent do not grow with the number of changes. Before and
+// after, a single change is sent at once.
+func TestStorm(t *testing.T) {
+	const agents, seconds = 30, 10
+	for loss, limit := range map[float64]time.Duration{0: 2 * time.Second, 0.1: 10 * time.Second} {
+		t.Run(fmt.Sprint("loss ", loss), func(t *testing.T) {
+			test(t, agents, loss, func(t *testing.T, c *cluster) {
+				single := func(status int) {
+					time.Sleep(30 * time.Second)
+					if c.agents[3].report(t, 0, status); loss == 0 {
+						c.converge(t, 20*latency)
+					}
+				}
+				single(-1)
+				c.mu.Lock()
+				c.asked, c.pushes = 0, 0
+				c.mu.Unlock()
+				for i := range seconds * 200 {
+					c.agents[i%agents].report(t, i/agents%10, i)
+					time.Sleep(5 * time.Millisecond)
+				}
+				c.mu.Lock()
+				if pushes, asked := c.pushes/agents/seconds, c.asked/agents/seconds; pushes > 15 || asked > 2 {
+					t.Errorf("for 200 changes a second, an agent pushes %d times and asks %d questions", pushes, asked)
+				}
+				c.mu.Unlock()
+				c.converge(t, limit)
+				single(-2)
+			})
+		})
+	}
 }

@@ -193,10 +193,7 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 		p.stock.PerSecond = stockRate * float64(stock) / float64(extended+1)
 	}
 	for _, group := range pack(toFew, p.limit) {
-		batch := group[0]
-		if len(group) > 1 {
-			batch = wire.Batch(wire.TypeBatch, group)
-		}
+		batch := join(group)
 		for _, to := range p.peerList.choose(fanout(p.fanout, others), p.intn) {
 			if to.extended {
 				p.send(to, batch)
@@ -217,6 +214,32 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 	if dropped > 0 {
 		p.metric("dropped", dropped)
 	}
+}
+
+// pushAll sends messages at once to the same few gossip agents. The caller limits their rate.
+func (p *eagerPush) pushAll(msgs [][]byte) {
+	var batches [][]byte
+	for _, group := range pack(msgs, p.limit) {
+		batches = append(batches, join(group))
+	}
+	others, _ := p.peerList.size()
+	for _, to := range p.peerList.choose(fanout(p.fanout, others), p.intn) {
+		if !to.extended {
+			continue
+		}
+		for _, batch := range batches {
+			p.send(to, batch)
+		}
+		p.metric("packets", len(batches))
+	}
+}
+
+// join returns a group of messages as one.
+func join(group [][]byte) []byte {
+	if len(group) == 1 {
+		return group[0]
+	}
+	return wire.Batch(wire.TypeBatch, group)
 }
 
 // sendDirect sends messages that reach all members from their first sender to n members.

@@ -160,7 +160,8 @@ func Start(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// New returns a Gossip. Until Listen has returned, only PushEntry, EntryRoom and Stop may be called.
+// New returns a Gossip. Until Listen has returned, only PushEntry, PushEntries, EntryRoom and Stop
+// may be called.
 func New(cfg Config) (*Gossip, error) {
 	if err := checkPrivateFields(reflect.TypeFor[memberlist.Memberlist]()); err != nil {
 		return nil, err

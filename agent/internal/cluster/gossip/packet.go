@@ -81,6 +81,16 @@ func (g *Gossip) PushEntry(msg []byte) {
 	g.eagerPush.push(msg, g.seen.forward(msg))
 }
 
+// PushEntries is PushEntry for many messages. They go to the same members, so that each wakes once.
+func (g *Gossip) PushEntries(msgs [][]byte) {
+	typed := make([][]byte, len(msgs))
+	for i, msg := range msgs {
+		typed[i] = append(append(make([]byte, 0, 1+len(msg)), byte(wire.TypeEntry)), msg...)
+		g.seen.forward(typed[i])
+	}
+	g.eagerPush.pushAll(typed)
+}
+
 // EntryRoom is the maximum size of a message for PushEntry, in bytes.
 func (g *Gossip) EntryRoom() int { return g.pushRoom() - 1 }
 

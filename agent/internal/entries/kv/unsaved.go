@@ -20,6 +20,16 @@ type Unsaved struct {
 	bytes int // of the earlier values
 }
 
+// OnlyReserved reports whether no entry of a user has changed.
+func (u *Unsaved) OnlyReserved() bool {
+	for key := range u.Keys {
+		if !Reserved(key) {
+			return false
+		}
+	}
+	return true
+}
+
 // touch does nothing in a store without a file.
 func (u *Unsaved) touch(key string) {
 	if _, known := u.Keys[key]; !known && u.Keys != nil {

@@ -30,6 +30,9 @@ const (
 	// The delay is repeated up to maxDelays times while it brings floodChanges changes.
 	maxDelays    = 15
 	floodChanges = 1000
+	// stormPause follows a save of at least stormKeys entries, all of them of agents. These change
+	// often, and their writers have them, too.
+	stormPause, stormKeys = 3 * time.Second, 16
 	// Time between attempts to write after a failure. It doubles with each.
 	firstRetry = time.Second
 	lastRetry  = 10 * time.Second
@@ -50,8 +53,9 @@ type File struct {
 	watcher  *kv.Watcher // of Run
 	complete atomic.Bool // all entries in the file have checksums
 
-	writing sync.Mutex
-	meta    meta // as saved
+	writing  sync.Mutex
+	meta     meta      // as saved
+	pauseEnd time.Time // see stormPause
 
 	mu      sync.Mutex
 	db      *bbolt.DB     // nil until there is an entry, and after damage
@@ -216,10 +220,13 @@ func (f *File) Run(ctx context.Context) {
 // collect waits for more changes, unless a client waits. During a flood, as after a join, it waits
 // longer: keys in random order would rewrite each page with each batch.
 func (f *File) collect(ctx context.Context) {
+	f.writing.Lock()
+	pauseEnd := f.pauseEnd
+	f.writing.Unlock()
 	for range maxDelays {
 		before := f.cfg.Store.Changes()
 		select {
-		case <-time.After(batchDelay):
+		case <-time.After(max(batchDelay, time.Until(pauseEnd))):
 		case <-f.hurry:
 			return
 		case <-ctx.Done():
@@ -250,6 +257,9 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 		store.ReturnUnsaved(store.TakeUnsaved(), true)
 	}
 	u := store.TakeUnsaved()
+	if len(u.Keys) >= stormKeys && u.OnlyReserved() {
+		f.pauseEnd = time.Now().Add(stormPause)
+	}
 	if len(u.Keys) == 0 && !u.Reset && !failed && !final && !f.meta.outdated(m) {
 		return u.Position, nil
 	}

@@ -51,6 +51,8 @@ func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Re
 }
 
 func (alone) PushEntry([]byte) {}
+
+func (alone) PushEntries([][]byte) {}
 func (alone) EntryRoom() int   { return 1000 }
 
 func (session) UserEvent(name string, _ []byte, _ bool) error {

@@ -1,0 +1,162 @@
+package entries
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Waking a process for a packet costs more than handling dozens of entries. So while many entries of
+// members change, as in a bad deploy, they are merged and forwarded in rounds, and only the newest
+// version of each. All that follows the store then works at that pace, too.
+const (
+	// busyRate is the number of changes, at once or in a second, above which they are collected.
+	busyRate = 50
+	// roundPause is the time between two rounds. A change is late by half of it for each hop.
+	roundPause = 200 * time.Millisecond
+	// roundSize limits the burst of packets. Further entries wait for the next round.
+	roundSize = 1024
+	// maxCollected limits the entries that wait, in each direction. Comparisons bring the others.
+	maxCollected = 16384
+)
+
+// collector has the entries that wait for the next round. Safe for concurrent use.
+type collector struct {
+	mu               sync.Mutex
+	load             float64 // recent changes; it decays by a factor of e each second
+	measured         time.Time
+	busy             bool // rounds are running
+	received, unsent batch
+}
+
+// batch has the newest version of entries, by key.
+type batch map[string]*kv.Entry
+
+func (b batch) add(e *kv.Entry) {
+	if old, known := b[e.Key]; known && old.Version < e.Version || !known && len(b) < maxCollected {
+		b[e.Key] = e
+	}
+}
+
+// take removes and returns up to n entries.
+func (b batch) take(n int) []*kv.Entry {
+	taken := make([]*kv.Entry, 0, min(n, len(b)))
+	for e := range maps.Values(b) {
+		if len(taken) == n {
+			break
+		}
+		taken = append(taken, e)
+		delete(b, e.Key)
+	}
+	return taken
+}
+
+// count adds changes to the load, and reports whether that is high. The limit lets rounds end soon
+// after a storm. The caller holds mu.
+func (c *collector) count(changes int) bool {
+	now := time.Now()
+	c.load = min(c.load*math.Exp(-now.Sub(c.measured).Seconds())+float64(changes), 2*busyRate)
+	c.measured = now
+	return c.load > busyRate
+}
+
+// send reports whether new entries wait for a round, and whether the caller must start the rounds.
+func (c *collector) send(entries []*kv.Entry) (kept, start bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if start = c.count(len(entries)) && !c.busy; start {
+		c.busy, c.received, c.unsent = true, batch{}, batch{}
+	}
+	if c.busy {
+		for _, e := range entries {
+			c.unsent.add(e)
+		}
+	}
+	return c.busy, start
+}
+
+// receive reports whether the entry of another agent waits for a round.
+func (c *collector) receive(e *kv.Entry) (kept bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy {
+		c.received.add(e)
+	}
+	return c.busy
+}
+
+func (c *collector) take(from *batch, n int) []*kv.Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return from.take(n)
+}
+
+// end reports whether the rounds are over, because the load is low and nothing waits.
+func (c *collector) end() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.count(0) && len(c.received)+len(c.unsent) == 0 {
+		c.busy, c.received, c.unsent = false, nil, nil
+	}
+	return !c.busy
+}
+
+func (c *collector) isBusy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.busy
+}
+
+// ofMember reports whether an entry describes its writer. Entries of users are never collected: their
+// rate is limited where they are written.
+func (s *Store) ofMember(e *kv.Entry) bool {
+	return s.cfg.MemberPrefix != "" && strings.HasPrefix(e.Key, s.cfg.MemberPrefix)
+}
+
+// collect keeps new entries for the next round if the load is high. It returns those to send at once.
+func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
+	if len(entries) == 0 || slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !s.ofMember(e) }) {
+		return entries
+	}
+	kept, start := s.collector.send(entries)
+	if start {
+		s.life.Go(s.rounds)
+	}
+	if kept {
+		return nil
+	}
+	return entries
+}
+
+// rounds merges and sends collected entries until the load is low.
+func (s *Store) rounds() {
+	c := &s.collector
+	s.Wake()
+	defer s.Wake()
+	pause := time.NewTicker(roundPause)
+	defer pause.Stop()
+	for {
+		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), c.take(&c.received, maxCollected)...))...)
+		if entries := c.take(&c.unsent, roundSize); len(entries) > 0 {
+			msgs := make([][]byte, len(entries))
+			for i, e := range entries {
+				msgs[i] = s.message(e)
+			}
+			s.cfg.Network.PushEntries(msgs)
+			count("rounds", 1)
+		}
+		if c.end() {
+			return
+		}
+		select {
+		case <-pause.C:
+		case <-s.life.Done():
+			return
+		}
+	}
+}
