@@ -32,9 +32,9 @@ func (a *Agent) startServices() {
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
 		Log: cfg.Log,
-		Changed: func(string, check.Result) {
+		Changed: func(id string, result check.Result) {
 			metrics.IncrCounter([]string{"gossip", "checks", "changed"}, 1)
-			a.services.Refresh()
+			a.services.Changed(id, result)
 		},
 		Alias:    func(id string) service.Status { return a.services.Status(id) },
 		NodeName: a.cfg.NodeName,

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -16,18 +17,23 @@ func (r *Registry) Checks() []Check {
 	return r.results()
 }
 
-// results is Checks for callers that hold mu. An unknown status is critical.
+// results is Checks for callers that hold mu.
 func (r *Registry) results() []Check {
 	results := r.checks.Results()
-	var list []Check
-	for _, c := range r.allChecks() {
-		result := results[c.ID]
-		if !healthy(result.Status) {
-			result.Status = service.Critical
-		}
-		list = append(list, Check{c, result})
+	all := r.allChecks()
+	list := slices.Grow([]Check(nil), len(all))
+	for _, c := range all {
+		list = append(list, withResult(c, results[c.ID]))
 	}
 	return list
+}
+
+// withResult returns a check with its result. An unknown status is critical.
+func withResult(c definition.Check, result check.Result) Check {
+	if !healthy(result.Status) {
+		result.Status = service.Critical
+	}
+	return Check{c, result}
 }
 
 func healthy(s service.Status) bool { return s == service.Passing || s == service.Warning }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/check"
@@ -36,17 +37,28 @@ func (r *Registry) Services() []Service {
 	return r.services()
 }
 
-func (r *Registry) services() []Service {
-	checks, all := r.results(), r.all()
-	list := make([]Service, 0, len(all))
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		s := all[id]
+func (r *Registry) services() []Service { return r.servicesWith(r.results()) }
+
+// servicesWith is services with the results of all checks.
+func (r *Registry) servicesWith(checks []Check) []Service {
+	of := make(map[string][]Check, len(checks))
+	for i := range checks {
+		if id := checks[i].ServiceID; of[id] == nil {
+			of[id] = checks[i : i+1 : i+1]
+		} else {
+			of[id] = append(of[id], checks[i])
+		}
+	}
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(r.configured)), maps.Keys(r.registered))
+	slices.Sort(ids)
+	list := make([]Service, 0, len(ids))
+	for _, id := range slices.Compact(ids) {
+		s, _ := r.service(id)
 		_, configured := r.configured[id]
-		one := Service{Service: s, Configured: configured, Leased: r.leases[id] != nil}
-		for _, c := range checks {
-			if c.ServiceID == id || c.ServiceID == "" {
-				one.Checks = append(one.Checks, c)
-			}
+		one := Service{Service: s, Configured: configured, Leased: r.leases[id] != nil, Checks: of[id]}
+		if len(of[""]) > 0 {
+			one.Checks = slices.Concat(of[id], of[""])
+			slices.SortFunc(one.Checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
 		}
 		one.Instance = r.instance(s, one.Checks)
 		list = append(list, one)
@@ -56,15 +68,42 @@ func (r *Registry) services() []Service {
 
 // Status returns the state of a service, or "" if there is none with the ID.
 func (r *Registry) Status(id string) service.Status {
-	for _, s := range r.Services() {
-		if s.ID == id {
-			return s.Instance.Status
-		}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s, ok := r.service(id)
+	if !ok {
+		return ""
 	}
-	return ""
+	var checks []Check
+	for _, c := range slices.Concat(s.Checks, r.allNodeChecks()) {
+		checks = append(checks, withResult(c, r.checks.Result(c.ID)))
+	}
+	return r.instance(s, checks).Status
 }
 
-// Refresh publishes the instances if they have changed. Call it when the status of a check changes.
+// A refresh visits all services. So after one, further results are collected for pausePerService
+// times their number, which keeps the cost of many results proportional to their number.
+const pausePerService, maxPause = 100 * time.Microsecond, 100 * time.Millisecond
+
+// reported is the part of a result that instances show.
+type reported struct {
+	status service.Status
+	output string
+	since  time.Time
+}
+
+// Changed is check.Config.Changed. It publishes a single result at once.
+func (r *Registry) Changed(id string, result check.Result) {
+	r.publishing.Lock()
+	known, pause := r.reported[id] == reported{result.Status, result.Output, result.Since}, time.Until(r.pauseEnd)
+	r.publishing.Unlock()
+	if !known {
+		time.Sleep(pause)
+		r.Refresh()
+	}
+}
+
+// Refresh publishes the instances if they have changed.
 func (r *Registry) Refresh() {
 	r.publishing.Lock()
 	defer r.publishing.Unlock()
@@ -74,9 +113,18 @@ func (r *Registry) Refresh() {
 
 // refresh is Refresh for callers that hold publishing.
 func (r *Registry) refresh() {
-	var instances []service.Instance
-	last := map[string]service.Instance{}
-	services := r.Services()
+	r.mu.Lock()
+	checks := r.results()
+	services := r.servicesWith(checks)
+	r.mu.Unlock()
+	r.reported = make(map[string]reported, len(checks))
+	for i := range checks {
+		c := &checks[i]
+		r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since}
+	}
+	r.pauseEnd = time.Now().Add(min(time.Duration(len(services))*pausePerService, maxPause))
+	instances := slices.Grow([]service.Instance(nil), len(services))
+	last := make(map[string]service.Instance, len(services))
 	r.refreshAt(r.damp(time.Now(), services))
 	r.trackHosts(services)
 	for _, s := range services {

@@ -26,6 +26,7 @@ import (
 type Checks interface {
 	Set(checks []definition.Check)
 	Results() map[string]check.Result
+	Result(id string) check.Result
 	Update(id string, status service.Status, output string) error
 	Renew(id string)
 	Restore(id string, last check.Result)
@@ -64,6 +65,7 @@ type Registry struct {
 
 	mu sync.Mutex
 	settings
+	sortedChecks []definition.Check // allChecks, except during a change of the settings
 	// resumed has the checks of the last run that still lack a result. Until they have one, their
 	// instances keep the status of Config.Before.
 	resumed map[string]bool
@@ -75,6 +77,8 @@ type Registry struct {
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
 	published       []service.Instance
 	started, closed bool
+	reported        map[string]reported // the results of the last refresh, by check
+	pauseEnd        time.Time           // see pausePerService
 
 	files files
 }
@@ -136,18 +140,20 @@ func (r *Registry) Configure(services []definition.Service, checks []definition.
 	err := r.apply(func() error {
 		before := r.all()
 		r.configured = make(map[string]definition.Service, len(services))
-		r.nodeChecks = checks
+		r.nodeChecks, checks = checks, slices.Clone(checks)
 		for _, s := range services {
 			r.configured[s.ID] = s
 			delete(r.registered, s.ID)
-			checks = append(checks[:len(checks):len(checks)], s.Checks...)
+			checks = append(checks, s.Checks...)
 		}
+		taken := make(map[string]bool, len(checks))
 		for _, c := range checks {
 			delete(r.runtimeChecks, c.ID)
-			for id, s := range r.registered {
-				s.Checks = without(s.Checks, c.ID)
-				r.registered[id] = s
-			}
+			taken[c.ID] = true
+		}
+		for id, s := range r.registered {
+			s.Checks = slices.DeleteFunc(slices.Clone(s.Checks), func(c definition.Check) bool { return taken[c.ID] })
+			r.registered[id] = s
 		}
 		return r.admit(before)
 	})
@@ -175,11 +181,13 @@ func (r *Registry) commit(change func() error) error {
 	defer r.publishing.Unlock()
 	r.mu.Lock()
 	before := r.clone()
+	sorted := r.sortedChecks
+	r.sortedChecks = nil
 	err := change()
 	if err != nil {
-		r.settings = before
-	} else if r.checks != nil {
-		r.checks.Set(r.allChecks())
+		r.settings, r.sortedChecks = before, sorted
+	} else if r.sortedChecks = r.allChecks(); r.checks != nil {
+		r.checks.Set(r.sortedChecks)
 	}
 	r.mu.Unlock()
 	if err == nil && r.checks != nil {
@@ -288,7 +296,9 @@ func (r *Registry) UpdateCheck(id string, status service.Status, output string) 
 		r.saveHeartbeat()
 		return nil
 	}
-	r.Refresh()
+	r.publishing.Lock()
+	r.refresh()
+	r.publishing.Unlock()
 	return r.save()
 }
 
@@ -308,8 +318,11 @@ func (r *Registry) all() map[string]definition.Service {
 	return all
 }
 
-// allChecks returns the checks of the node and of all services.
+// allChecks returns the checks of the node and of all services, sorted by ID. Do not modify them.
 func (r *Registry) allChecks() []definition.Check {
+	if r.sortedChecks != nil {
+		return r.sortedChecks
+	}
 	checks := r.allNodeChecks()
 	for _, s := range r.all() {
 		checks = append(checks, s.Checks...)

@@ -32,6 +32,7 @@ func (f *fakeChecks) Set(checks []definition.Check) {
 }
 
 func (f *fakeChecks) Results() map[string]check.Result { return f.results }
+func (f *fakeChecks) Result(id string) check.Result    { return f.results[id] }
 
 func (f *fakeChecks) Update(id string, status service.Status, output string) error {
 	f.results[id] = check.Result{Status: status, Output: output, Since: time.Now()}

@@ -73,7 +73,7 @@ func (n *node) start() {
 		}
 	}})
 	runner := check.New(check.Config{
-		Log: log, Changed: func(string, check.Result) { r.Refresh() },
+		Log: log, Changed: func(id string, result check.Result) { r.Changed(id, result) },
 		Alias: func(string) service.Status { return service.Passing },
 	})
 	n.must(r.Configure(nil, nil))

@@ -55,7 +55,7 @@ type Result struct {
 	// one, and after Recheck.
 	Raw service.Status
 
-	// Only Results sets these fields, for Restore.
+	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
 	Successes, Failures int       // consecutive
 }
@@ -177,11 +177,25 @@ func (r *Runner) Results() map[string]Result {
 	defer r.mu.Unlock()
 	results := make(map[string]Result, len(r.checks))
 	for id, c := range r.checks {
-		result := c.result
-		result.Expires, result.Successes, result.Failures = c.expires, c.tracker.successes, c.tracker.failures
-		results[id] = result
+		results[id] = c.full()
 	}
 	return results
+}
+
+// Result returns one of Results, or the zero value.
+func (r *Runner) Result(id string) Result {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.checks[id]; c != nil {
+		return c.full()
+	}
+	return Result{}
+}
+
+func (c *check) full() Result {
+	result := c.result
+	result.Expires, result.Successes, result.Failures = c.expires, c.tracker.successes, c.tracker.failures
+	return result
 }
 
 // Update sets the result of a ttl check. The error is ErrUnknown, ErrNotTTL, or that of an invalid
