@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -16,15 +17,20 @@ import (
 // catalog has the nodes and services of the latest view. Each has the index of its last change, so that an answer gets a new
 // index only if its content has changed. Indexes are times in microseconds: they grow, also over a restart of the agent, and
 // fit into the numbers of JavaScript. Safe for concurrent use.
+//
+// Most clients follow a few services. So it has only the services that were asked for, until a client
+// asks for all, or for more than maxFollowed.
 type catalog struct {
 	mu       sync.Mutex
 	snap     *view.Snapshot
-	index    uint64 // of the last change
-	removed  uint64 // of the last removal of a node or service
-	sources  map[string]source
+	index    uint64          // of the last change
+	removed  uint64          // of the last removal of a node or service
+	followed map[string]bool // by name; nil means all
 	nodes    map[string]*node
 	services map[string]serviceNodes
 }
+
+const maxFollowed = 64
 
 // serviceNodes has the instances of a service, sorted by node and ID. The list is immutable.
 type serviceNodes struct {
@@ -32,20 +38,33 @@ type serviceNodes struct {
 	list  []*instance
 }
 
-// node is a member as clients see it. It is immutable.
+// host is a member as clients see it. It is immutable.
+type host struct {
+	member service.Node
+	addr   netip.Addr
+	shape  nodeShape
+	check  checkShape // serfHealth
+}
+
+// node is a member with its instances, sorted by service and ID. It is immutable.
 type node struct {
-	member    service.Node
-	addr      netip.Addr
+	*host
 	index     uint64 // of the last change of the node or its instances
-	shape     nodeShape
-	check     checkShape // serfHealth
 	instances []*instance
 }
 
-// source is what a node was made from.
-type source struct {
-	member *view.Member
-	mark   view.Mark
+// find returns an instance, or nil. n may be nil.
+func (n *node) find(name, id string) *instance {
+	if n == nil {
+		return nil
+	}
+	at, found := sort.Find(len(n.instances), func(i int) int {
+		return cmp.Or(strings.Compare(name, n.instances[i].Name), strings.Compare(id, n.instances[i].ID))
+	})
+	if !found {
+		return nil
+	}
+	return n.instances[at]
 }
 
 // instance is an instance of a service. It is immutable, except for the cache.
@@ -54,7 +73,7 @@ type instance struct {
 	standing
 	state  service.State
 	reason string // of the state
-	node   *node
+	node   *host  // not the node, which would keep old versions of its other instances
 	index  uint64
 	create uint64
 
@@ -66,7 +85,7 @@ func newCatalog() *catalog {
 	now := newIndex(0)
 	return &catalog{
 		index: now, removed: now,
-		sources: map[string]source{}, nodes: map[string]*node{}, services: map[string]serviceNodes{},
+		snap: &view.Snapshot{}, followed: map[string]bool{}, nodes: map[string]*node{}, services: map[string]serviceNodes{},
 	}
 }
 
@@ -78,40 +97,56 @@ func newIndex(last uint64) uint64 {
 func (c *catalog) update(snap *view.Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.snap != nil && snap.Rev <= c.snap.Rev {
+	if snap.Rev <= c.snap.Rev {
 		return
+	}
+	names := snap.Marks.Changed(c.snap.Marks)
+	for was, is := range view.Changes(c.snap.Members, snap.Members) {
+		names = append(names, cmp.Or(is, was).Name)
 	}
 	c.snap = snap
-	nodes, services := map[string]bool{}, map[string]bool{} // that change
-	defer c.rebuild(nodes, services)
-	present := 0
-	for _, m := range snap.Members {
-		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
-			continue
-		}
-		present++
-		now := source{m, snap.Marks.Of(m.Name)}
-		if c.sources[m.Name] != now {
-			c.sources[m.Name] = now
-			c.replace(m.Name, now, nodes, services)
-		}
-	}
-	if present == len(c.sources) {
-		return
-	}
-	for name := range c.sources {
-		if m, ok := snap.Member(name); !ok || m.Status == view.StatusLeft || m.Status == view.StatusNone {
-			delete(c.sources, name)
-			c.replace(name, source{}, nodes, services)
-		}
-	}
+	c.refresh(names)
 }
 
-// replace updates a node, and adds it and its services to those that change. Without a member, the node is removed.
-func (c *catalog) replace(name string, from source, nodes, services map[string]bool) {
+// follow adds a service to the catalog, or with "" all services.
+func (c *catalog) follow(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.follows(name):
+		return
+	case name == "" || len(c.followed) == maxFollowed:
+		c.followed = nil
+	default:
+		c.followed[name] = true
+	}
+	var names []string
+	for _, m := range c.snap.Members {
+		if c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return i.Name == name }) {
+			names = append(names, m.Name)
+		}
+	}
+	c.refresh(names)
+}
+
+func (c *catalog) follows(name string) bool { return c.followed == nil || c.followed[name] }
+
+// refresh updates the nodes of members.
+func (c *catalog) refresh(names []string) {
+	nodes, services := map[string]bool{}, map[string]bool{} // that change
+	for _, name := range names {
+		c.replace(name, nodes, services)
+	}
+	c.rebuild(nodes, services)
+}
+
+// replace updates or removes a node, and adds it and its services to those that change.
+func (c *catalog) replace(name string, nodes, services map[string]bool) {
 	old, next, index := c.nodes[name], (*node)(nil), newIndex(c.index)
-	if from.member != nil {
-		next = c.newNode(from, old, index)
+	if m, ok := c.snap.Member(name); ok && m.Status != view.StatusLeft && m.Status != view.StatusNone {
+		next = c.newNode(m, old, index)
+	} else if old == nil {
+		return
 	}
 	changed := old == nil || next == nil || next.shape.ModifyIndex == index
 	for _, pair := range [][2]*node{{old, next}, {next, old}} {
@@ -119,7 +154,7 @@ func (c *catalog) replace(name string, from source, nodes, services map[string]b
 			continue
 		}
 		for _, i := range pair[0].instances {
-			if pair[1] == nil || !slices.Contains(pair[1].instances, i) {
+			if pair[1].find(i.Name, i.ID) != i {
 				services[i.Name], changed = true, true
 			}
 		}
@@ -165,50 +200,67 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 }
 
 // newNode returns the node of a member. What has not changed since old keeps its index and its instances.
-func (c *catalog) newNode(from source, old *node, index uint64) *node {
-	m := from.member
-	address := m.Addr.Unmap().String()
-	n := &node{member: m.Node(from.mark), addr: m.Addr.Unmap(), shape: nodeShape{
-		ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: Datacenter,
-		TaggedAddresses: map[string]string{"lan": address, "wan": address}, Meta: m.Tags, CreateIndex: index, ModifyIndex: index,
-	}}
-	n.check = checkShape{
-		Node: m.Name, CheckID: "serfHealth", Name: "Serf Health Status", Status: service.Passing, Output: "Agent alive and reachable",
-		ServiceTags: []string{},
-	}
-	switch {
-	case from.mark.Held:
-		n.check.Output = "not reachable, but probably because this agent is isolated"
-	case m.Status == view.StatusFailed:
-		n.check.Status, n.check.Output = service.Critical, "Agent not live or unreachable"
-	case m.Status == view.StatusLeaving:
-		n.check.Status, n.check.Output = service.Critical, "the agent is leaving the cluster"
-	}
-	sameNode := false
+func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
+	var was *host
 	if old != nil {
-		n.shape.CreateIndex = old.shape.CreateIndex
-		sameNode = n.check.Output == old.check.Output && n.member.Flapping == old.member.Flapping &&
-			address == old.shape.Address && maps.Equal(n.shape.Meta, old.shape.Meta)
-		if sameNode {
-			n.shape.ModifyIndex = old.shape.ModifyIndex
+		was = old.host
+	}
+	n := &node{host: newHost(m, c.snap.Marks.Of(m.Name), was, index)}
+	var registered []service.Instance
+	for i := range m.Registered {
+		if c.follows(m.Registered[i].Name) {
+			registered = append(registered, m.Registered[i])
 		}
 	}
-	n.check.CreateIndex, n.check.ModifyIndex = n.shape.CreateIndex, n.shape.ModifyIndex
-	services, _ := m.Instances() // the DNS server logs tags that cannot be read
+	services, _ := service.Instances(m.Tags, registered) // the DNS server logs tags that cannot be read
 	for _, s := range services {
-		i := &instance{Instance: s, node: n, index: index, create: index, standing: standing{unit: service.DefaultWeight}}
-		i.state, i.reason = service.Classify(n.member, s)
-		if old != nil {
-			at := slices.IndexFunc(old.instances, func(o *instance) bool { return o.ID == s.ID && o.Name == s.Name })
-			if at >= 0 && sameNode && old.instances[at].Equal(s) {
-				i = old.instances[at]
-			} else if at >= 0 {
-				i.create = old.instances[at].create
+		if !c.follows(s.Name) {
+			continue
+		}
+		i := old.find(s.Name, s.ID)
+		if i == nil || n.host != was || !i.Equal(s) {
+			create := index
+			if i != nil {
+				create = i.create
 			}
+			i = &instance{Instance: s, node: n.host, index: index, create: create, standing: standing{unit: service.DefaultWeight}}
+			i.state, i.reason = service.Classify(n.member, s)
 		}
 		n.instances = append(n.instances, i)
 	}
 	return n
+}
+
+// newHost returns old, which may be nil, if clients would see no difference.
+func newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
+	status, output := service.Passing, "Agent alive and reachable"
+	switch {
+	case mark.Held:
+		output = "not reachable, but probably because this agent is isolated"
+	case m.Status == view.StatusFailed:
+		status, output = service.Critical, "Agent not live or unreachable"
+	case m.Status == view.StatusLeaving:
+		status, output = service.Critical, "the agent is leaving the cluster"
+	}
+	member, addr, create := m.Node(mark), m.Addr.Unmap(), index
+	if old != nil {
+		if output == old.check.Output && member.Flapping == old.member.Flapping && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) {
+			return old
+		}
+		create = old.shape.CreateIndex
+	}
+	address := addr.String()
+	return &host{
+		member: member, addr: addr,
+		shape: nodeShape{
+			ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: Datacenter,
+			TaggedAddresses: map[string]string{"lan": address, "wan": address}, Meta: m.Tags, CreateIndex: create, ModifyIndex: index,
+		},
+		check: checkShape{
+			Node: m.Name, CheckID: "serfHealth", Name: "Serf Health Status", Status: status, Output: output,
+			ServiceTags: []string{}, CreateIndex: create, ModifyIndex: index,
+		},
+	}
 }
 
 // service returns the instances of a service. Without any, the index is that of the last removal.

@@ -35,11 +35,13 @@ func (q *query) joined() error {
 	return nil
 }
 
-// view waits until the index of a part of the catalog is above that of the query.
-func (s *Server) view(q *query, index func() uint64) (uint64, error) {
+// view waits until the index of a part of the catalog is above that of the query. name is the
+// service of that part, or "" if it needs all.
+func (s *Server) view(q *query, name string, index func() uint64) (uint64, error) {
 	if err := q.joined(); err != nil {
 		return 0, err
 	}
+	s.catalog.follow(name)
 	return q.block(subject{
 		index: func() uint64 {
 			s.catalog.update(q.view.Load())
@@ -66,11 +68,11 @@ func (q *query) address() string {
 }
 
 func (s *Server) nodes(q *query) (answer, error) {
-	index, err := s.view(q, s.catalog.lastChange)
+	index, err := s.view(q, "", s.catalog.lastChange)
 	nodes, _ := s.catalog.all()
 	list := make([]nodeShape, 0, len(nodes))
 	for _, n := range nodes {
-		if q.allows(n) {
+		if q.allows(n.host) {
 			list = append(list, n.shape)
 		}
 	}
@@ -79,11 +81,11 @@ func (s *Server) nodes(q *query) (answer, error) {
 
 // services returns the names of all services with the tags of all their instances.
 func (s *Server) services(q *query) (answer, error) {
-	index, err := s.view(q, s.catalog.lastChange)
+	index, err := s.view(q, "", s.catalog.lastChange)
 	names := map[string][]string{}
 	nodes, _ := s.catalog.all()
 	for _, n := range nodes {
-		if !q.allows(n) {
+		if !q.allows(n.host) {
 			continue
 		}
 		for _, i := range n.instances {
@@ -99,7 +101,7 @@ func (s *Server) services(q *query) (answer, error) {
 
 // instances returns the instances of a service that the query selects.
 func (s *Server) instances(q *query) ([]*instance, uint64, error) {
-	index, err := s.view(q, func() uint64 { return s.catalog.service(q.arg).index })
+	index, err := s.view(q, q.arg, func() uint64 { return s.catalog.service(q.arg).index })
 	list := s.catalog.service(q.arg).list
 	tags := q.values["tag"]
 	if len(tags) > 0 || q.has("node-meta") {
@@ -173,7 +175,7 @@ func (i *instance) healthText() []byte {
 }
 
 func (s *Server) catalogNode(q *query) (answer, error) {
-	index, err := s.view(q, func() uint64 { _, index := s.catalog.node(q.arg); return index })
+	index, err := s.view(q, "", func() uint64 { _, index := s.catalog.node(q.arg); return index })
 	n, _ := s.catalog.node(q.arg)
 	if n == nil {
 		return answer{body: json.RawMessage("null"), index: index}, err
@@ -198,7 +200,7 @@ func (s *Server) healthChecks(q *query) (answer, error) {
 }
 
 func (s *Server) healthNode(q *query) (answer, error) {
-	index, err := s.view(q, func() uint64 { _, index := s.catalog.node(q.arg); return index })
+	index, err := s.view(q, "", func() uint64 { _, index := s.catalog.node(q.arg); return index })
 	n, _ := s.catalog.node(q.arg)
 	return answer{body: n.checks(), index: index}, err
 }
@@ -220,11 +222,11 @@ func (s *Server) healthState(q *query) (answer, error) {
 	if !slices.Contains([]service.Status{"any", service.Passing, service.Warning, service.Critical}, state) {
 		return answer{}, &statusError{http.StatusBadRequest, "Invalid state " + strings.ToValidUTF8(q.arg, "?") + ": use any, passing, warning or critical"}
 	}
-	index, err := s.view(q, s.catalog.lastChange)
+	index, err := s.view(q, "", s.catalog.lastChange)
 	list := []checkShape{}
 	nodes, _ := s.catalog.all()
 	for _, n := range nodes {
-		if !q.allows(n) {
+		if !q.allows(n.host) {
 			continue
 		}
 		for _, c := range n.checks() {

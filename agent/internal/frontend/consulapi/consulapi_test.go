@@ -53,7 +53,7 @@ func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Re
 func (alone) PushEntry([]byte) {}
 
 func (alone) PushEntries([][]byte) {}
-func (alone) EntryRoom() int   { return 1000 }
+func (alone) EntryRoom() int       { return 1000 }
 
 func (session) UserEvent(name string, _ []byte, _ bool) error {
 	if name == "" {
@@ -210,6 +210,27 @@ func TestIndexFollowsContent(t *testing.T) {
 	f.member("n3", view.StatusAlive, map[string]string{"role": "db"})
 	if r := f.get("health/service/web"); r.index <= web || r.body != "[]" {
 		t.Errorf("after the removal: got index %d, %s; want more than %d and []", r.index, r.body, web)
+	}
+}
+
+// The first request for a service, or for all, finds what changed while no client asked.
+func TestServicesAreAddedOnRequest(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	tags := map[string]string{}
+	for i := range maxFollowed + 2 {
+		tags[fmt.Sprint("svc:s", i)] = "80"
+	}
+	f.get("health/service/s0")
+	f.member("n2", view.StatusAlive, tags)
+	first := f.get("health/service/s0")
+	for i := range maxFollowed + 2 {
+		if r := f.get(fmt.Sprint("health/service/s", i)); strings.Count(r.body, `"Service":{`) != 1 {
+			t.Fatalf("s%d: got %s, want one instance", i, r.body)
+		}
+	}
+	if r := f.get("health/service/s0"); r.index != first.index || r.body != first.body {
+		t.Errorf("other requests changed the answer from %v to %v", first, r)
 	}
 }
 
@@ -393,6 +414,7 @@ func TestIsolated(t *testing.T) {
 		}
 	}))
 	c := newCatalog()
+	c.follow("web")
 	members := []*view.Member{
 		{Name: "new", Status: view.StatusFailed, Tags: map[string]string{"role": "web"}},
 		{Name: "old", Status: view.StatusFailed, Tags: map[string]string{"role": "web"}},
@@ -451,6 +473,8 @@ func BenchmarkCatalog10000(b *testing.B) {
 	}
 	snap := store.Publish(members)
 	for b.Loop() {
-		newCatalog().update(snap)
+		c := newCatalog()
+		c.follow("web")
+		c.update(snap)
 	}
 }

@@ -109,7 +109,7 @@ func (q *query) is(name string) (bool, error) {
 }
 
 // allows reports whether a node has all the tags of the parameter node-meta.
-func (q *query) allows(n *node) bool {
+func (q *query) allows(n *host) bool {
 	return !slices.ContainsFunc(q.values["node-meta"], func(pair string) bool {
 		key, value, _ := strings.Cut(pair, ":")
 		return n.shape.Meta[key] != value
