@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -279,5 +281,42 @@ func TestAdmit(t *testing.T) {
 		n.is(service.Warning)
 		n.restartAfter(0)
 		n.is(service.Warning)
+	})
+}
+
+// TestManyResults: results that arrive together are published together, and a single one at once.
+func TestManyResults(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n = 200
+		var publications, passing atomic.Int64
+		r := New(Config{Log: hclog.NewNullLogger(), Publish: func(list []service.Instance) {
+			publications.Add(1)
+			passing.Store(int64(len(slices.DeleteFunc(slices.Clone(list), func(i service.Instance) bool { return !i.Available() }))))
+		}})
+		var services []definition.Service
+		for i := range n {
+			id := fmt.Sprint("s", i)
+			services = append(services, definition.Service{
+				ID: id, Name: id, Checks: []definition.Check{{ID: id, ServiceID: id, Type: definition.TypeTTL, TTL: time.Hour}},
+			})
+		}
+		runner := check.New(check.Config{Log: hclog.NewNullLogger(), Changed: r.Changed})
+		must := (&node{t: t}).must
+		must(r.Configure(services, nil))
+		r.Start(runner)
+		for _, s := range services {
+			must(runner.Update(s.ID, service.Passing, ""))
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(maxPause)
+		if publications.Load() > n/10 || passing.Load() != n {
+			t.Errorf("%d publications, with %d of %d passing", publications.Load(), passing.Load(), n)
+		}
+		must(runner.Update("s7", service.Critical, ""))
+		if synctest.Wait(); passing.Load() != n-1 || r.Status("s7") != service.Critical {
+			t.Errorf("after a single failure, %d pass, and its service is %s", passing.Load(), r.Status("s7"))
+		}
+		must(runner.Stop(t.Context()))
 	})
 }
