@@ -64,7 +64,7 @@ var sections = []section{
 	}},
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
 	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
-	{"growth", []test{{"host", (*bench).testHost}}},
+	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"dns", []test{
 		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},

@@ -3,15 +3,22 @@
 package bench
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/catalog"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
 // testHost compares the processor time for 500 checked services on one host with that for 50.
@@ -83,4 +90,133 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 		return web.Close()
 	})
 	return costs, errors.Join(err, expect(n))
+}
+
+// perMember is the number of instances on each member of a crowd, and perService that of a service.
+const perMember, perService = 17, 170
+
+// testCatalog lets one agent join 10,000 members with 170,000 instances, and compares the cost of a
+// change with that among 1,000 instances.
+func (b *bench) testCatalog() error {
+	const few, many = 59, 10_000
+	what := fmt.Sprintf("%d instances on %d members: ", many*perMember, many)
+	var costs []float64
+	err := inTurn([]int{few, many}, func(members int) error {
+		l := &largeCatalog{crowd: crowd{subnet: byte(b.subnet), members: members}} //nolint:gosec // below 200
+		if err := l.start(b); err != nil {
+			return err
+		}
+		defer l.stop()
+		ready, err := l.join()
+		if err != nil {
+			return err
+		}
+		cost, err := l.changeCost()
+		costs = append(costs, cost.Seconds()*1e6)
+		if err != nil || members == few {
+			return err
+		}
+		b.add(what+"a new agent is ready, from its join", "s", atMost(10), ready.Seconds())
+		memory, err := l.web.agents[0].memory("RssAnon")
+		b.add("its memory, without mapped files", "MiB", atMost(250), memory/(1<<20))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	b.add("a change: processor time", "µs", noTarget, costs[1])
+	b.add(fmt.Sprintf("relative to %d instances", few*perMember), "", atMost(2), costs[1]/costs[0])
+	return nil
+}
+
+// largeCatalog is an agent with default settings in a crowd.
+type largeCatalog struct {
+	crowd
+	web *webCluster
+}
+
+// instance returns instance k of a member.
+func (l *largeCatalog) instance(member, k int, status service.Status) kv.Write {
+	name := fmt.Sprint("app-", (member*perMember+k)%max(perMember, l.members*perMember/perService))
+	value, _ := json.Marshal(service.Instance{ //nolint:errchkjson // a valid time
+		ID: name, Name: name, Port: 8080, Tags: []string{"v1"}, Weight: service.DefaultWeight, Status: status,
+		Since: time.Now().UTC().Truncate(time.Second).Add(-time.Duration(member) * time.Second),
+	})
+	return kv.Write{Key: catalog.Prefix + crowdName(member) + "/" + name, Value: value}
+}
+
+func (l *largeCatalog) start(b *bench) (err error) {
+	l.store = kv.New(kv.Config{Writer: crowdName(0), TombstoneTTL: time.Hour})
+	for member := range l.members {
+		var writes []kv.Write
+		for k := range perMember {
+			writes = append(writes, l.instance(member, k, service.Passing))
+		}
+		if _, err := l.write(member, writes...); err != nil {
+			return err
+		}
+	}
+	if l.web, err = b.startWeb(b.gossip(agentKind{data: true, dns: true, http: true}), 1); err != nil {
+		return err
+	}
+	l.agent = netip.AddrPortFrom(l.web.addr(0), l.web.port())
+	if err = l.listen(b.ctx); err != nil {
+		l.web.stop()
+	}
+	return err
+}
+
+func (l *largeCatalog) stop() {
+	l.web.client.CloseIdleConnections()
+	l.web.stop()
+	l.crowd.stop()
+}
+
+// join returns the time until HTTP and DNS have the instances.
+func (l *largeCatalog) join() (time.Duration, error) {
+	began := time.Now()
+	if _, err := l.web.agents[0].rpc.Join(l.web.ctx, []string{l.addr(0).String()}, false); err != nil {
+		return 0, err
+	}
+	if err := l.web.await("app-0", min(l.members, perService)); err != nil {
+		return 0, err
+	}
+	question := dnsclient.Question{Server: netip.AddrPortFrom(l.agent.Addr(), dnsPort).String(), Name: "app-0.service.gossip."}
+	for ; l.web.ctx.Err() == nil; l.web.sleep(pollEvery) {
+		if answer, err := dnsclient.Ask(l.web.ctx, question); err == nil && len(answer.Records) > 0 {
+			break
+		}
+	}
+	return time.Since(began), l.web.ctx.Err()
+}
+
+// changeCost returns the processor time for a single change, beyond that of the agent at rest.
+func (l *largeCatalog) changeCost() (time.Duration, error) {
+	const changes, pause = 300, 50 * time.Millisecond
+	w := l.web
+	err := l.drain(w.ctx)
+	w.sleep(10 * time.Second)
+	idle, err1 := w.used(func() error {
+		w.sleep(changes * pause)
+		return nil
+	})
+	busy, err2 := w.used(func() error {
+		for n := range changes {
+			status := []service.Status{service.Critical, service.Passing}[n%2]
+			if n == changes-1 {
+				status = service.Critical
+			}
+			member := (changes/2 - 1 - n/2) * 61 % l.members // ends with the first instance of app-0
+			entries, err := l.write(member, l.instance(member, 0, status))
+			if err == nil {
+				err = l.push(entries[0])
+			}
+			if err != nil {
+				return err
+			}
+			w.sleep(pause)
+		}
+		return nil
+	})
+	return (busy - idle) / changes, errors.Join(err, err1, err2, w.await("app-0", min(l.members, perService)-1))
 }
