@@ -9,10 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
-	"runtime/metrics"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 	"unicode"
@@ -32,18 +29,6 @@ const (
 	// leaveSpare is how long a leave on a signal may take beside the two broadcast timeouts in it. Serf gives up after 3 s
 	// (Serf reference 3.5), so that a busy host's agent seems to have failed.
 	leaveSpare = 5 * time.Second
-	// gcPercent is how much the heap may grow between two collections, instead of Go's 100. Small
-	// agents have less than 1 MiB of live data, but Go lets any heap grow to 4 MiB, scaled by this
-	// value. In a cluster of 30, it saves 2 of 16 MiB, without measurable processor time.
-	gcPercent = 50
-	// startGCPercent replaces it for startGCTime. An agent that joins receives much data at once,
-	// and would collect garbage all the time while others wait for it.
-	startGCPercent = 400
-	startGCTime    = 10 * time.Second
-	// startGCHeap is the size of the heap that ends startGCTime early: an agent that receives a large key-value store would take
-	// five times its size.
-	startGCHeap  = 20 << 20
-	startGCCheck = 200 * time.Millisecond
 	// stopTimeout is the time limit for stopping the agent after a leave, or without one.
 	stopTimeout = 5 * time.Second
 	// logWait is the time limit for writing the last lines of the log.
@@ -112,29 +97,6 @@ func loadConfig(src *config.Source) (cfg config.Config, warnings []string, err e
 	}
 	warnings, err = cfg.Complete()
 	return cfg, warnings, err
-}
-
-// collectGarbage sets the garbage collector for the start, and later for normal operation. Call
-// stop at the end.
-func collectGarbage() (stop func()) {
-	debug.SetGCPercent(startGCPercent)
-	ctx, cancel := context.WithTimeout(context.Background(), startGCTime)
-	var running sync.WaitGroup
-	running.Go(func() {
-		heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-		for metrics.Read(heap); ctx.Err() == nil && heap[0].Value.Uint64() < startGCHeap; metrics.Read(heap) {
-			select {
-			case <-time.After(startGCCheck):
-			case <-ctx.Done():
-			}
-		}
-		debug.SetGCPercent(gcPercent)
-		debug.FreeOSMemory()
-	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) error {

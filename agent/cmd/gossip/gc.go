@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+)
+
+const (
+	// gcPercent is how much the heap may grow between two collections, instead of Go's 100. Small
+	// agents have less than 1 MiB of live data, but Go lets any heap grow to 4 MiB, scaled by this
+	// value. In a cluster of 30, it saves 2 of 16 MiB, without measurable processor time.
+	gcPercent = 50
+	// An agent is busy from a collection within busyGC of the last one, until one takes longer than
+	// calmGC to come. A small heap may then grow by busyRoom, but by at most maxGCPercent.
+	busyGC, calmGC = time.Second, 20 * time.Second
+	busyRoom       = 6 << 20
+	maxGCPercent   = 250
+	// A large heap may grow by largeRoom, but by at least minGCPercent.
+	largeRoom    = 40 << 20
+	minGCPercent = 25
+	// startGCPercent applies for startGCTime. An agent that joins receives much data at once,
+	// and would collect garbage all the time while others wait for it.
+	startGCPercent = 400
+	startGCTime    = 10 * time.Second
+	// startGCHeap is the size of the heap that ends startGCTime early: an agent that receives a large key-value store would take
+	// five times its size.
+	startGCHeap  = 20 << 20
+	startGCCheck = 200 * time.Millisecond
+)
+
+// collectGarbage sets the garbage collector for the start, and later for normal operation. Call
+// stop at the end.
+func collectGarbage() (stop func()) {
+	debug.SetGCPercent(startGCPercent)
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for began := time.Now(); time.Since(began) < startGCTime && heapBytes("/memory/classes/heap/objects:bytes") < startGCHeap; {
+			select {
+			case <-time.After(startGCCheck):
+			case <-ctx.Done():
+				return
+			}
+		}
+		debug.SetGCPercent(gcPercent)
+		debug.FreeOSMemory()
+		followHeap(ctx)
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func heapBytes(metric string) uint64 {
+	sample := []metrics.Sample{{Name: metric}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// followHeap adjusts the garbage collector after each collection, until ctx ends.
+func followHeap(ctx context.Context) {
+	for percent, busy := gcPercent, false; ; {
+		began, collected := time.Now(), make(chan struct{})
+		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
+		select {
+		case <-collected:
+		case <-ctx.Done():
+			return
+		}
+		busy = time.Since(began) < busyGC || busy && time.Since(began) < calmGC
+		if next := heapGrowth(heapBytes("/gc/heap/live:bytes"), busy); next != percent {
+			percent = next
+			debug.SetGCPercent(percent)
+		}
+	}
+}
+
+// heapGrowth returns by how many percent a heap with so many live bytes may grow.
+func heapGrowth(live uint64, busy bool) int {
+	share := func(room uint64) int { return int(100 * room / max(live, 1<<20)) } //nolint:gosec // at most 4000
+	if busy && share(busyRoom) > gcPercent {
+		return min(share(busyRoom), maxGCPercent)
+	}
+	return max(min(share(largeRoom), gcPercent), minGCPercent)
+}
