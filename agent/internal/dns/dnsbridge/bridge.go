@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,12 +60,16 @@ type Bridge struct {
 	writing sync.Mutex // held while zone changes
 	zone    atomic.Pointer[zone.Zone]
 
+	applying sync.Mutex // guards follower
 	follower follower
-	unsynced atomic.Bool  // AwaitSync is set, and the view is not synced
-	stale    atomic.Int64 // members that are shown as stale
-	lapsed   atomic.Bool  // members that may be alive are missing in the zone
-	problems atomic.Int64 // names that cannot be published unchanged
-	changed  atomic.Int64 // time of the last change, in ns since 1970
+	asked    atomic.Bool   // the zone was used since follow last looked
+	behind   atomic.Bool   // follow has put off an update, so the next use must make it
+	wanted   chan struct{} // capacity 1; ends putOff
+	unsynced atomic.Bool   // AwaitSync is set, and the view is not synced
+	stale    atomic.Int64  // members that are shown as stale
+	lapsed   atomic.Bool   // members that may be alive are missing in the zone
+	problems atomic.Int64  // names that cannot be published unchanged
+	changed  atomic.Int64  // time of the last change, in ns since 1970
 	cancel   context.CancelFunc
 	ctx      context.Context
 	wg       sync.WaitGroup
@@ -72,7 +77,7 @@ type Bridge struct {
 
 // New validates the settings. The bridge does nothing before Start.
 func New(cfg Config, store *view.Store) (*Bridge, error) {
-	b := &Bridge{cfg: cfg, log: cfg.Log, store: store}
+	b := &Bridge{cfg: cfg, log: cfg.Log, store: store, wanted: make(chan struct{}, 1)}
 	if b.log == nil {
 		b.log = hclog.NewNullLogger()
 	}
@@ -112,14 +117,18 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 
 // source returns the zone for queries. It contains its level of trust.
 func (b *Bridge) source() *zone.Zone {
-	if !b.ready() {
-		return b.empty
+	if z := b.settled(); z != nil {
+		return z
 	}
-	return b.zone.Load()
+	return b.empty
 }
 
 // settled returns the zone for other DNS servers, or nil until the view is reliable.
 func (b *Bridge) settled() *zone.Zone {
+	if !b.asked.Load() {
+		b.asked.Store(true)
+	}
+	b.catchUp()
 	if !b.ready() {
 		return nil
 	}
@@ -129,10 +138,11 @@ func (b *Bridge) settled() *zone.Zone {
 // copied returns the zone for secondaries. It is nil if members may be missing in it: secondaries
 // answer NXDOMAIN for names that they do not have, so they should keep their older copy.
 func (b *Bridge) copied() *zone.Zone {
+	z := b.settled()
 	if b.lapsed.Load() {
 		return nil
 	}
-	return b.settled()
+	return z
 }
 
 // ready reports whether the view can be used for answers.
@@ -190,13 +200,27 @@ const (
 	maxRest    = 50 * time.Millisecond
 )
 
+// On many agents, the zone is seldom used. After unusedTime without a query, changes are collected
+// for unusedDelay, or until the next query, which waits for them.
+const (
+	unusedTime  = 10 * time.Second
+	unusedDelay = 2 * time.Second
+)
+
 // follow applies each new view.
 func (b *Bridge) follow(newer <-chan struct{}) {
-	for {
+	for used := time.Now(); ; {
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-newer:
+		}
+		if b.asked.Swap(false) {
+			used = time.Now()
+		}
+		if time.Since(used) > unusedTime && !b.unsynced.Load() && !b.replication.active() {
+			newer = b.putOff()
+			continue
 		}
 		var snap *view.Snapshot
 		start := time.Now()
@@ -204,6 +228,33 @@ func (b *Bridge) follow(newer <-chan struct{}) {
 		b.apply(snap)
 		if rest := min(restFactor*time.Since(start), maxRest); rest > 0 && !b.sleep(rest) {
 			return
+		}
+	}
+}
+
+// putOff updates the zone after unusedDelay, or at its next use.
+func (b *Bridge) putOff() <-chan struct{} {
+	b.behind.Store(true)
+	defer b.behind.Store(false)
+	timer := time.NewTimer(unusedDelay)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-b.wanted:
+	case <-b.ctx.Done():
+	}
+	snap, newer := b.store.Watch()
+	b.apply(snap)
+	return newer
+}
+
+// catchUp makes an update that was put off.
+func (b *Bridge) catchUp() {
+	if b.behind.Load() {
+		b.apply(b.store.Load())
+		select {
+		case b.wanted <- struct{}{}:
+		default:
 		}
 	}
 }
@@ -236,8 +287,16 @@ func (b *Bridge) advance(origin string, past uint32) {
 	}
 }
 
-// apply updates the zone from a view.
+// updateSize is the number of members in one update of the zone. It limits the memory of a join.
+const updateSize = 512
+
+// apply updates the zone from a view, unless it has a newer one.
 func (b *Bridge) apply(snap *view.Snapshot) {
+	b.applying.Lock()
+	defer b.applying.Unlock()
+	if last := b.follower.last.Rev; last > 0 && snap.Rev <= last {
+		return
+	}
 	changes := b.follower.changes(snap)
 	b.stale.Store(int64(snap.Marks.Held()))
 	trust := zone.Trusted
@@ -248,7 +307,12 @@ func (b *Bridge) apply(snap *view.Snapshot) {
 	if lapsed {
 		b.lapsed.Store(true) // before a secondary can get this zone
 	}
-	next, changed := b.edit(func(z *zone.Zone) *zone.Zone { return z.Update(changes).WithTrust(trust) })
+	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
+		for part := range slices.Chunk(changes, updateSize) {
+			z = z.Update(part)
+		}
+		return z.WithTrust(trust)
+	})
 	b.lapsed.Store(lapsed)
 	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
 	if was := b.unsynced.Swap(unsynced); !changed && was == unsynced {

@@ -76,3 +76,34 @@ func TestADayOfChurn(t *testing.T) {
 		}
 	})
 }
+
+// TestUnusedZone: changes wait while no client asks, but no answer is older for it.
+func TestUnusedZone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store := view.NewStore("a")
+		b := newBridge(t, store, nil)
+		_, newer := store.Watch()
+		b.wg.Go(func() { b.follow(newer) })
+		var members []*view.Member
+		add := func() (inZone int) {
+			members = append(slices.Clip(members), member(fmt.Sprint("m", len(members)), "10.0.0.1", view.StatusAlive))
+			store.Publish(members)
+			time.Sleep(time.Millisecond)
+			return b.zone.Load().Members()
+		}
+		time.Sleep(2 * unusedTime)
+		if add(); add() != 0 {
+			t.Error("a zone without queries was updated at once")
+		}
+		if time.Sleep(unusedDelay); add() != 2 {
+			t.Error("a zone without queries was not updated after the delay")
+		}
+		if got := b.source().Members(); got != 3 {
+			t.Errorf("a query finds %d members, want 3", got)
+		}
+		if synctest.Wait(); add() != 4 {
+			t.Error("after a query, the zone was not updated at once")
+		}
+	})
+}

@@ -76,8 +76,8 @@ func isPort(text string) bool {
 	return err == nil && n > 0
 }
 
-// follower turns snapshots into changes of the zone. It is pure except for its log, and used by one
-// goroutine.
+// follower turns snapshots into changes of the zone. It is pure except for its log, and not safe for
+// concurrent use.
 type follower struct {
 	log      hclog.Logger
 	last     view.Snapshot

@@ -130,6 +130,11 @@ func hostPort(text string) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(int(port))), nil
 }
 
+// active reports whether other servers may have a copy of the zone.
+func (r *replication) active() bool {
+	return r.updater != nil || r.offered.Load() || len(*r.secondaries.Load()) > 0
+}
+
 // setPeers replaces keys and access rules. Transfers in progress are not interrupted.
 func (r *replication) setPeers(p peers) {
 	r.keys.Store(p.keys)

@@ -34,6 +34,7 @@ func (b *Bridge) read() reading {
 
 // Stats returns the statistics for gossip info.
 func (b *Bridge) Stats() map[string]string {
+	b.catchUp()
 	r := b.read()
 	stats := map[string]string{
 		"addr":   b.Addr(),
