@@ -70,9 +70,12 @@ func New(cfg Config) *Catalog {
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed, corrected := edits{}, false
+	changed, corrected := c.edit(), false
 	if all {
 		c.dropExpired(changed)
+		changed.flush()
+	} else {
+		slices.SortStableFunc(changes, func(a, b *kv.Entry) int { return strings.Compare(a.Key, b.Key) })
 	}
 	for _, e := range changes {
 		node, id, ok := serviceOwner(e.Key)
@@ -90,10 +93,36 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.register(changed)
 }
 
-// edits has changed instances by member. One without a name is removed.
-type edits map[string][]service.Instance
+// edits collects changes of instances. Those of one member should follow each other.
+type edits struct {
+	members map[string][]service.Instance // Catalog.members
+	lists   map[string][]service.Instance // those that have changed
+	node    string
+	pending []service.Instance // of node; one without a name is removed
+}
 
-func (e edits) remove(node, id string) { e[node] = append(e[node], service.Instance{ID: id}) }
+func (c *Catalog) edit() *edits {
+	return &edits{members: c.members, lists: map[string][]service.Instance{}}
+}
+
+func (e *edits) set(node string, i service.Instance) {
+	if node != e.node {
+		e.flush()
+	}
+	e.node, e.pending = node, append(e.pending, i)
+}
+
+func (e *edits) remove(node, id string) { e.set(node, service.Instance{ID: id}) }
+
+func (e *edits) flush() {
+	if len(e.pending) == 0 {
+		return
+	}
+	list := edited(e.members[e.node], e.pending)
+	if e.lists[e.node], e.members[e.node], e.pending = list, list, e.pending[:0]; len(list) == 0 {
+		delete(e.members, e.node)
+	}
+}
 
 // find returns an instance, or nil. The caller holds mu, as for all unexported methods but apply.
 func (c *Catalog) find(node, id string) *service.Instance {
@@ -110,7 +139,7 @@ func search(list []service.Instance, id string) (at int, found bool) {
 }
 
 // dropExpired removes the instances whose tombstones have expired unseen.
-func (c *Catalog) dropExpired(changed edits) {
+func (c *Catalog) dropExpired(changed *edits) {
 	for node, instances := range c.members {
 		for i := range instances {
 			if key := serviceKey(node, instances[i].ID); c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
@@ -121,14 +150,14 @@ func (c *Catalog) dropExpired(changed edits) {
 }
 
 // set applies an entry of its owner.
-func (c *Catalog) set(changed edits, node, id string, e *kv.Entry) {
+func (c *Catalog) set(changed *edits, node, id string, e *kv.Entry) {
 	delete(c.disputed, e.Key)
 	old := c.find(node, id)
 	if !e.Deleted {
 		instance, err := c.parser.parse(id, e.Value)
 		if err == nil {
 			if old == nil || !old.Equal(instance) {
-				changed[node] = append(changed[node], instance)
+				changed.set(node, instance)
 			}
 			return
 		}
@@ -140,14 +169,9 @@ func (c *Catalog) set(changed edits, node, id string, e *kv.Entry) {
 }
 
 // register publishes changes in one revision of the view.
-func (c *Catalog) register(changed edits) {
-	for node, changes := range changed {
-		list := edited(c.members[node], changes)
-		if changed[node], c.members[node] = list, list; len(list) == 0 {
-			delete(c.members, node)
-		}
-	}
-	c.cfg.View.Register(changed)
+func (c *Catalog) register(changed *edits) {
+	changed.flush()
+	c.cfg.View.Register(changed.lists)
 }
 
 // edited returns a new list with changes, which it sorts. Of two changes of an instance, the later one counts.

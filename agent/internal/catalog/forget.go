@@ -54,7 +54,7 @@ func (c *Catalog) Sweep(now time.Time) {
 }
 
 func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
-	changed := edits{}
+	changed := c.edit()
 	for key, until := range c.disputed {
 		node, id, _ := serviceOwner(key)
 		switch m, listed := snap.Member(node); {

@@ -86,11 +86,21 @@ func (c *comparisons) compare(member string) {
 	}
 }
 
+// longComparison is the number of questions that only a large difference needs.
+const longComparison = 4
+
 // compare copies the entries of a member that are missing or older in this store.
 func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 	err := s.admit(member)
 	if err == nil {
-		c, err = s.kv.Compare(s.cfg.Now(), s.askEntries(member, &noUDP))
+		ask, questions := s.askEntries(member, &noUDP), 0
+		c, err = s.kv.Compare(s.cfg.Now(), func(question []byte) ([]byte, error) {
+			if questions++; questions == longComparison && s.Ready() != nil {
+				s.loading.Store(true)
+			}
+			return ask(question)
+		})
+		s.loading.Store(false)
 	}
 	if gained := s.merged(member, c.Merged); len(gained) <= roundSize && s.collector.isBusy() {
 		// They have overtaken their messages, which this agent will no longer forward.

@@ -80,6 +80,7 @@ type Store struct {
 	probation probation
 	collector collector
 	restored  atomic.Bool // the file had entries of this cluster
+	loading   atomic.Bool // the first entries are being fetched; followers get them together afterwards
 	run       uint64      // identifies this run of the agent for clients that watch
 	volatile  sync.Once   // for the warning that entries are only in memory
 
@@ -178,8 +179,9 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 	s.life.Go(func() {
 		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
 		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
-			w.Continue(s.Changes())
-			catchUp()
+			if w.Continue(s.Changes()); !s.loading.Load() {
+				catchUp()
+			}
 		}
 	})
 	return catchUp
