@@ -80,8 +80,12 @@ func Start(ctx context.Context, cfg Config) *Manager {
 // Stop ends the drains of this member. Its rollouts continue after the next start.
 func (m *Manager) Stop(ctx context.Context) error { return m.life.Stop(ctx) }
 
-// ActiveKeys returns the keys of the rollouts that have not ended. The list is read-only.
+// ActiveKeys returns the keys of the rollouts that have not ended. The list is read-only. A nil
+// Manager has none.
 func (m *Manager) ActiveKeys() []string {
+	if m == nil {
+		return nil
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.keys
