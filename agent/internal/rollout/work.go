@@ -91,10 +91,10 @@ func (w *member) begin(ctx context.Context, r decide.Report) error {
 	if w.updates != nil {
 		return nil
 	}
-	req := update.Request{NoDrain: !r.Drain, Wait: w.plan.Timeout(), BalancerTimeout: w.plan.Timeout()}
+	req := update.Request{NoDrain: !r.Drain, Wait: w.plan.Timeout(), BalancerTimeout: w.plan.BalancerWait()}
 	req.Force = r.Phase != api.PhaseDraining
 	if r.Phase != api.PhaseDraining && r.Phase != api.PhaseReturnDraining {
-		req.BalancerTimeout = min(req.BalancerTimeout/4, forcedWait)
+		req.BalancerTimeout = min(w.plan.Timeout()/4, forcedWait)
 	} else if drain := w.plan.Options.Drain; drain != nil {
 		req.Drain = time.Duration(*drain)
 	}

@@ -148,7 +148,7 @@ func (s *step) passed(start time.Time, d time.Duration) bool {
 // lost returns why the driver no longer waits for a member, or "".
 func (s *step) lost(m Member) string {
 	// A member ends each of its steps by itself. This limit is for one that does not.
-	limit := 2*duration(s.Plan.Options.Drain) + 5*s.Plan.Timeout() + maxPatience
+	limit := 2*duration(s.Plan.Options.Drain) + 2*s.Plan.Timeout() + 3*s.Plan.BalancerWait() + maxPatience
 	switch {
 	case s.passed(s.timers.silent[m.Name], s.Plan.Patience()):
 		return fmt.Sprintf("no answer for %v", s.Plan.Patience())

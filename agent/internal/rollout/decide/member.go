@@ -75,7 +75,7 @@ func (m *member) rest(phase api.RolloutPhase) { m.Phase, m.Drain = phase, false 
 const slack = 2 * time.Second
 
 func (m *member) drainLimit() time.Duration {
-	return duration(m.plan.Options.Drain) + m.plan.Timeout() + slack
+	return duration(m.plan.Options.Drain) + m.plan.BalancerWait() + slack
 }
 
 func (m *member) begin() {
@@ -114,7 +114,7 @@ func (m *member) stepForward() {
 			m.enter(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
 		}
 	case m.Phase == api.PhaseVerifying:
-		m.enter(api.PhaseUndraining, m.plan.Timeout()+slack)
+		m.enter(api.PhaseUndraining, m.plan.BalancerWait()+slack)
 	default:
 		m.enter(api.PhaseUpdated, m.plan.Timeout()+m.plan.Watch())
 		m.Drain = false

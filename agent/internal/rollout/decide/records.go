@@ -46,6 +46,10 @@ type Planned struct {
 // Timeout is how long one step of a member may take.
 func (p *Plan) Timeout() time.Duration { return time.Duration(p.Options.Timeout) }
 
+// BalancerWait is how long a member waits for its load balancers. A short Timeout does not shorten
+// it: their reloads and open connections do not depend on the release.
+func (p *Plan) BalancerWait() time.Duration { return max(p.Timeout(), api.DefaultStepTimeout) }
+
 // Watch is the time between the end of a wave and the next step.
 func (p *Plan) Watch() time.Duration { return duration(p.Options.Watch) }
 

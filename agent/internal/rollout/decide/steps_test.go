@@ -172,3 +172,17 @@ func TestMember(t *testing.T) {
 		}
 	}
 }
+
+// A short timeout finds a bad release sooner. It must not fail a good one while nginx reloads.
+func TestShortTimeoutLeavesTimeForLoadBalancers(t *testing.T) {
+	t.Parallel()
+	r, _ := situation(Progress{State: api.RolloutRunning, Admit: []string{"c"}}, "")
+	r.Plan.Options.Timeout = api.Duration(3 * time.Second)
+	report, host := Report{ID: "id", Phase: api.PhaseWaiting}, Host{Name: "c", Now: start}
+	for _, want := range []time.Duration{time.Minute + slack, 3 * time.Second, 3 * time.Second, time.Minute + slack} {
+		if report, _ = Next(report, r, host); report.Deadline.Sub(start) != want {
+			t.Errorf("%s may take %v, want %v", report.Phase, report.Deadline.Sub(start), want)
+		}
+		host.Done = true
+	}
+}
