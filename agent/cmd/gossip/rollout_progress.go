@@ -63,6 +63,9 @@ func (p *progress) show(r api.Rollout) {
 	var live []string
 	var changes strings.Builder
 	for _, m := range r.Members {
+		if r.Reason == m.Name+" failed: "+m.Error {
+			m.Error = "" // the headline and the result have it
+		}
 		old, known := p.phases[m.Name]
 		switch p.phases[m.Name] = m.Phase; {
 		case p.terminal && inProgress(m.Phase) && !over:
@@ -123,7 +126,7 @@ func (p *progress) memberLine(m api.RolloutMember, width int) string {
 
 func phaseColor(m api.RolloutMember) string {
 	switch {
-	case m.Error != "":
+	case m.Error != "", m.Phase == api.PhaseFailed:
 		return ansiRed
 	case m.Phase == api.PhaseUpdated:
 		return ansiGreen

@@ -50,3 +50,17 @@ func TestRolloutProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestRolloutProgressPrintsTheCauseOnce(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	p := newProgress(&out, func(string) string { return "" })
+	for _, phase := range []api.RolloutPhase{api.PhaseReturning, api.PhaseReturned} {
+		p.show(api.Rollout{State: api.RolloutRollingBack, Reason: "a failed: timeout", Members: []api.RolloutMember{
+			{Name: "a", Wave: 1, Phase: phase, Error: "timeout"},
+		}})
+	}
+	if strings.Count(out.String(), "timeout") != 1 || !strings.Contains(out.String(), "a  returned\n") {
+		t.Errorf("got:\n%s", &out)
+	}
+}
