@@ -19,7 +19,8 @@ type Balancer struct {
 	stage *harness.Stage
 }
 
-// In these files, DIR, NAME, LISTEN and AGENT are replaced.
+// In these files, DIR, NAME, LISTEN and AGENT are replaced. The load balancers accept all waiting
+// connections at once: on a busy machine, they run too rarely to accept a few at a time.
 const (
 	syncConfig = `state_dir = "NAME-state"
 source "gossip" {
@@ -45,6 +46,7 @@ service "web" {
     stats socket DIR/haproxy.sock mode 600 level admin expose-fd listeners
     nbthread 1
     maxconn 400
+    tune.maxaccept -1
 defaults
     mode http
     timeout connect 5s
@@ -65,7 +67,7 @@ frontend edge
 	nginxConfig = `daemon off;
 pid nginx.pid;
 error_log nginx-error.log notice;
-events {}
+events { multi_accept on; }
 http {
     access_log off;
     client_body_temp_path body;

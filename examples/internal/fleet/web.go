@@ -15,7 +15,7 @@ const (
 	Answers500   = "broken"  // answers each request with status 500
 	DoesNotStart = "crashes" // exits instead of listening
 	InstallFails = "corrupt" // the script exits with 1, and the old release keeps running
-	BreaksLater  = "decays"  // answers with status 500 from BreakTime after its start
+	BreaksLater  = "decays"  // answers with status 500 from BreakTime after its start, or from Host.Break
 )
 
 // BreakTime is how long the release BreaksLater works.
@@ -47,7 +47,7 @@ func RunWebServer() {
 	}
 	addr, release, start := os.Args[2], os.Args[3], time.Now()
 	go func() { // the server is in no process group of the stage
-		for _, err := os.Stat("address"); err == nil && time.Since(start) < lifeTime; _, err = os.Stat("address") {
+		for exists("address") && time.Since(start) < lifeTime {
 			time.Sleep(time.Second)
 		}
 		os.Exit(0)
@@ -62,11 +62,19 @@ func RunWebServer() {
 		if !strings.HasSuffix(r.URL.Path, "/health") {
 			time.Sleep(requestTime)
 		}
-		if release == Answers500 || release == BreaksLater && time.Since(start) > BreakTime {
+		if release == Answers500 || release == BreaksLater && (time.Since(start) > BreakTime || exists("break")) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprintln(w, release)
 	})}
 	_ = server.Serve(l)
 	os.Exit(1)
+}
+
+// Break makes the release BreaksLater fail before its time.
+func (h *Host) Break() error { return os.WriteFile(h.path("break"), nil, 0o600) }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
