@@ -16,7 +16,7 @@ build: ## Build gossip, gossip-lbsync and terraform-provider-gossip into bin/ (t
 	$(GOBUILD) -o bin/ ./agent/cmd/gossip ./lbsync/cmd/gossip-lbsync ./terraform-provider/cmd/terraform-provider-gossip
 
 .PHONY: demo
-demo: build ## Show agents, DNS, HAProxy, Terraform and a failure, in under a minute (KEEP=1 leaves it running)
+demo: build ## Show agents, DNS, HAProxy, Terraform, a rollback and a failure, in under a minute (KEEP=1 leaves it running)
 	@.ci/deps demo
 	@go build -trimpath -o bin/.demo ./examples/demo && exec bin/.demo -bin bin $(if $(filter 1 y yes true,$(KEEP)),-keep)
 

@@ -32,10 +32,17 @@ func (d *demo) cluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	install, err := d.Write("install", fmt.Sprintf(installScript, d.Dir))
+	if err != nil {
+		return err
+	}
 	for i, name := range []string{"web-1", "web-2", "db-1"} {
 		host := harness.Loopback(i + 1)
 		role, _, _ := strings.Cut(name, "-")
 		args := []string{"-event-handler=user:deploy=sh " + handler, "-tag=role=" + role}
+		if role == "web" {
+			args = append(args, "-event-handler=entry:"+releaseKey+"=sh "+install)
+		}
 		if first := d.Agents["web-1"]; name == "web-2" {
 			args = append(args, "-join="+first.Gossip)
 		}
