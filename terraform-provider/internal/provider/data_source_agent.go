@@ -52,8 +52,8 @@ func newAgentDataSource() datasource.DataSource {
 		ElementType: types.StringType,
 		Computed:    true,
 		MarkdownDescription: "Features that Serf agents do not have: `receipts` (for `wait` of " +
-			"`gossip_event`), `confidence` (for all checks of `guard`), `entries` (for `gossip_entry`) " +
-			"and `primary_keys` (for `primary_id` of `gossip_keyring`). Empty for Serf agents.",
+			"`gossip_event`), `confidence` (for all checks of `guard`), `entries` (for `gossip_entry`), " +
+			"`rollouts` (for its `rollout`) and `primary_keys` (for `primary_id` of `gossip_keyring`). Empty for Serf agents.",
 	}
 	attributes["counts"] = computedMap(types.Int64Type, "Number of members by status: `alive`, "+
 		"`leaving`, `left` and `failed`.")
@@ -82,7 +82,14 @@ func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnost
 				membership.Summary(view.Members)+". It may be starting or leaving. Try again.")
 		return
 	}
-	m.setResults(stats, view, self)
+	if m.setResults(stats, view, self); len(m.Features) == 0 {
+		return
+	}
+	if ok, err := sh.agent.HasRollouts(ctx); err != nil {
+		addError(diags, "The agent could not be read", err)
+	} else if ok {
+		m.Features = append(m.Features, "rollouts")
+	}
 }
 
 // setResults sets the computed attributes.

@@ -81,3 +81,16 @@ func (a *Agent) UnfinishedRollouts(ctx context.Context, key string) (list []api.
 	})
 	return slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() }), err
 }
+
+// HasRollouts reports whether the agent knows rollouts, also if it refuses to list them.
+func (a *Agent) HasRollouts(ctx context.Context) (ok bool, err error) {
+	err = a.read(ctx, "list the rollouts", func(ctx context.Context, c *client.Client) error {
+		_, err := c.RolloutList(ctx, "")
+		if _, refused := errors.AsType[*client.RemoteError](err); err != nil && !refused {
+			return err
+		}
+		ok = !errors.Is(err, ErrUnsupported)
+		return nil
+	})
+	return ok, err
+}
