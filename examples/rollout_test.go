@@ -143,9 +143,18 @@ func TestRolloutOfGoodRelease(t *testing.T) {
 	d := startDeploys(ctx, t, 12, 50)
 	d.withoutFailure(ctx, d.command(ctx, "-watch=0s", "-drain=0s"), "v2", "")
 
-	// The release breaks as soon as it has passed. Requests fail until a check notices that.
+	// The command is killed, and the release breaks as soon as it has passed. Requests fail until a
+	// check notices that.
 	d.run(ctx, func(release string) (harness.Result, error) {
-		must(d.command(ctx, "-watch=2m", "-drain=0s", "-detach")(release))(t)
+		cli := must(d.stage.Start("rollout", "gossip", "rollout", "start", "-rpc-addr="+d.LB.RPC,
+			releaseKey, release, "-service=web", "-watch=2m", "-drain=0s"))(t)
+		eventually(ctx, t, func() error {
+			if cli.Running() && !strings.Contains(cli.Log(), "wave 1 of") {
+				return fmt.Errorf("the rollout has not started: %s", cli.Log())
+			}
+			return nil
+		})
+		cli.Kill()
 		eventually(ctx, t, func() error {
 			status, err := d.LB.Must(ctx, "rollout", "status", "-format=json", releaseKey)
 			if err == nil && !strings.Contains(status, `"phase": "updated"`) && strings.Contains(status, `"state": "running"`) {
