@@ -58,6 +58,7 @@ type model struct {
 	retention time.Duration   // reconnect_timeout
 	abandoned [2]int          // by cluster: members that moved away without a leave
 	writeLog
+	rolloutLog
 	events []*event
 }
 

@@ -24,6 +24,7 @@ type machine struct {
 	spare    bool     // it never is
 	silent   bool     // it has no power
 	process  *process // nil: no agent runs
+	site     site
 	serf     *memberlist.Memberlist
 }
 
@@ -41,6 +42,9 @@ func (w *world) create(s step) {
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
 	cfg.EnableCompression = false // it would take a large part of the time
 	cfg.EventHandlers = handlers(s)
+	if w.model.unavailable = s.number("unavailable"); w.model.unavailable > 0 {
+		cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+releaseKey+"=install")
+	}
 	for h := range w.machines {
 		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))
 		w.machines[h] = &machine{member: w.model.members[h], settings: cfg, addr: address(h + 1), seed: h < s.number("size")}
@@ -65,6 +69,7 @@ func (w *world) start(m *machine, s step) {
 	}
 	if s.has("wiped") {
 		w.ok(os.RemoveAll(m.settings.DataDir))
+		m.site.reset()
 	}
 	m.spare = m.spare || s.has("spare")
 	m.seed, m.silent, m.clock = !m.spare, false, cmp.Or(s.duration("clock"), m.clock)
@@ -82,7 +87,7 @@ func (w *world) start(m *machine, s step) {
 	m.limit, w.model.skewed = m.settings.KVLimit, w.model.skewed || m.clock != 0
 	w.model.started(m.member, s.has("wiped"), m.addr != before)
 	w.wire()
-	m.process = w.launch(&m.settings, m.clock)
+	m.process = w.launch(&m.settings, m.clock, &m.site)
 }
 
 func (w *world) inUse(addr netip.AddrPort) bool {
@@ -177,7 +182,7 @@ func (w *world) clone(m *machine, s step) {
 	settings.Bind, settings.DataDir = address(200).String(), must(os.MkdirTemp(w.dir, "clone"))
 	w.ok(os.CopyFS(settings.DataDir, os.DirFS(m.settings.DataDir)))
 	w.model.suspend(m.member, s.duration("for"))
-	p := w.launch(&settings, m.clock)
+	p := w.launch(&settings, m.clock, new(site))
 	for end := after(s.duration("for")); !passed(end) && !p.exited(); {
 		w.wait(time.Second)
 	}

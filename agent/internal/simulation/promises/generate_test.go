@@ -83,8 +83,12 @@ var faults = []func(*generator) string{
 	func(g *generator) string { g.add("fill", g.victim(), g.pick("kb=100", "kb=1100")); return "" },
 }
 
-// generate returns a scenario about services for an even seed, and one about entries for an odd seed.
+// generate returns a scenario about rollouts for each fifth seed. Otherwise it is about services for
+// an even seed, and about entries for an odd seed.
 func generate(seed uint64) scenario {
+	if seed%5 == 4 || *onlyRollouts {
+		return generateRollouts(seed)
+	}
 	if seed%2 == 1 {
 		return generateEntries(seed / 2)
 	}

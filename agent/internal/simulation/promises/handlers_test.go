@@ -35,6 +35,9 @@ func (s script) variable(name string) string { return step{words: s.env}.option(
 
 // shell records a script instead of running it. The command flaky fails at the first attempt.
 func (p *process) shell(command string, env []string, input []byte) error {
+	if command == "install" {
+		return p.install(strings.TrimSpace(string(input)))
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := script{env, strings.TrimSpace(string(input))}

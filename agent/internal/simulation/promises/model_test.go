@@ -162,6 +162,7 @@ func (i *instance) report(passes truth, confirmed bool) {
 type member struct {
 	presence
 	store
+	deployment
 	switches
 	index     int
 	instances [len(slots)]instance

@@ -30,6 +30,7 @@ type process struct {
 	cancel   context.CancelFunc
 
 	revised chan<- struct{}
+	deployer
 
 	rpc       *client.Client
 	reader    *client.Client // it never waits behind a request of a step
@@ -52,7 +53,7 @@ type process struct {
 }
 
 // launch starts an agent, and connects its clients.
-func (w *world) launch(settings *agent.Config, clock time.Duration) *process {
+func (w *world) launch(settings *agent.Config, clock time.Duration, server *site) *process {
 	var opts agent.Options
 	if *showLogs {
 		opts.LogOutput, settings.LogLevel = logWriter(settings.NodeName), "DEBUG"
@@ -62,6 +63,7 @@ func (w *world) launch(settings *agent.Config, clock time.Duration) *process {
 		agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, revised: w.revised,
 		parsed: map[string][]healthEntry{}, failed: map[string]bool{}, watched: toEntries(nil, true),
 	}
+	p.site = server
 	endpoint := must(w.net.Listen(netip.MustParseAddrPort(settings.Bind)))
 	w.ok(p.agent.Start(host.With(ctx, host.Host{
 		Transport: endpoint, Sockets: &p.sockets, Shell: p.shell,
@@ -77,6 +79,9 @@ func (w *world) launch(settings *agent.Config, clock time.Duration) *process {
 	go p.follow(ctx)
 	if w.watchEntries {
 		go p.followEntries(ctx, rpc)
+	}
+	if w.model.unavailable > 0 {
+		p.serveSite(ctx, rpc)
 	}
 	return p
 }

@@ -21,6 +21,8 @@ var (
 	attempts  = flag.Int("shrink", 2, "Runs of each shorter scenario after a failure; 0: do not shrink")
 	onlyKind  = flag.String("kind", "", "Report only violations whose kind contains this text")
 	showLogs  = flag.Bool("logs", false, "Print the steps and the logs of all agents")
+
+	onlyRollouts = flag.Bool("rollouts", false, "Generate a scenario about rollouts from each seed")
 )
 
 func TestMain(m *testing.M) {

@@ -34,7 +34,7 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky]
+	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N]
 	"wait":     func(w *world, s step) { w.wait(s.duration("for")) },
 	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
@@ -57,6 +57,11 @@ var actions = map[string]func(*world, step){
 	"empty":  eachHost((*world).empty),   // HOST: delete the entries of fill
 	"verify": eachHost((*world).compare), // HOST
 	"event":  eachHost((*world).fire),    // HOST deploy|job
+
+	// These need a cluster with unavailable=N.
+	"rollout": (*world).rollOut,              // HOSTS good|check|late|handler [waves=W] [only=N] [failure=pause] [nodrain]
+	"control": eachHost((*world).control),    // HOST pause|resume|abort
+	"release": eachHost((*world).putRelease), // HOST
 
 	// Each of these replaces the previous one.
 	"cut":    (*world).disturb, // HOSTS are partitioned from the others

@@ -40,6 +40,8 @@ type world struct {
 	seeds        [2][]netip.AddrPort // the addresses that are or were in retry_join, by cluster
 	jumped       atomic.Int64        // nanoseconds by which all wall clocks are ahead
 
+	releases [maxHosts]releaseReading // the latest
+
 	revised  chan struct{}
 	pending  map[string]bool // calls in the background, by subject
 	finished chan func()     // their results
@@ -76,6 +78,9 @@ func run(t *testing.T, sc scenario) (found []violation) {
 		if w.watchEntries {
 			w.wait(handlerBound)
 			w.checkConvergence()
+		}
+		if w.model.unavailable > 0 {
+			w.finishRollouts()
 		}
 		found = w.found
 	})
@@ -186,11 +191,16 @@ func (w *world) next(d time.Duration) {
 func (w *world) observe() {
 	synctest.Wait()
 	w.model.advance()
-	for _, m := range w.machines {
+	var revised [maxHosts]bool
+	for h, m := range w.machines {
 		if m.process != nil {
 			w.observeScripts(m, m.process)
-			w.observeEntries(m, w.observeServices(m))
+			revised[h] = w.observeServices(m)
+			w.observeEntries(m, revised[h])
 		}
+	}
+	if w.model.unavailable > 0 {
+		w.observeReleases(revised)
 	}
 }
 
