@@ -16,8 +16,8 @@ var rolloutOperations = []func(*generator){
 
 // generateRollouts returns a scenario in which each fault begins in some phase of a rollout.
 func generateRollouts(seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), maxSize: 6}
-	g.size = []int{3, 3, 4, 4, 5}[g.IntN(5)]
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), maxSize: 5}
+	g.size = []int{3, 3, 3, 3, 4, 4, 5}[g.IntN(7)]
 	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("unavailable=1", "unavailable=1", "unavailable=2"),
 		g.pick("", "", "reconnect_timeout=20s"))
 	g.add("wait for=1s\n", g.pick("", "release n0", "release n0", "release n0"))

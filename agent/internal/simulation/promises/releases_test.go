@@ -50,10 +50,12 @@ func (s *site) healthy() bool {
 type deployer struct {
 	site    *site
 	changed atomic.Bool // since the last reading
+	active  atomic.Bool // the same since the last run of the check
 }
 
 func (p *process) releaseChanged() {
 	p.changed.Store(true)
+	p.active.Store(true)
 	p.signal()
 }
 
@@ -88,7 +90,13 @@ func (p *process) serveSite(ctx context.Context, cfg client.Config) {
 		if known, _ := p.agent.Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
 			_, _ = p.agent.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(siteService)})
 		}
-		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		for tick := 0; ctx.Err() == nil; time.Sleep(time.Second) {
+			if p.active.Swap(false) {
+				tick = 0
+			}
+			if tick++; tick > 5 && tick%5 != 0 { // each report is saved, which is expensive
+				continue
+			}
 			req := api.CheckUpdateRequest{ID: "service:site", Status: "critical"}
 			if p.site.healthy() {
 				req.Status = "passing"
