@@ -200,11 +200,13 @@ func (w *world) rollOut(s step) {
 	}
 	var refusal error
 	started, healthy := 0, w.model.healthy()
-	valid := healthy && !slices.ContainsFunc(w.model.runningIn(0), func(h *member) bool {
+	recent := slices.ContainsFunc(w.model.releases, func(r *release) bool { return r.id != "" && time.Since(r.at) < spreadBound })
+	valid := healthy && !recent && !slices.ContainsFunc(w.model.runningIn(0), func(h *member) bool {
 		own := w.releases[h.index]
 		return !own.ready || h.diskFull || w.model.filled > 0 ||
 			slices.ContainsFunc(own.rollouts, func(r api.Rollout) bool { return !r.State.Ended() })
 	})
+	w.model.continued = w.model.continued && !valid
 	for i, h := range s.hosts {
 		p := w.machines[h].process
 		if p == nil {
@@ -220,10 +222,11 @@ func (w *world) rollOut(s step) {
 			refusal = errors.Join(refusal, err)
 			if r.id, r.refused, r.waves = plan.ID, err != nil, map[int]int{}; err == nil {
 				started++
+				w.model.continued = w.model.continued || !healthy
 			}
 			for _, m := range plan.Members {
 				if m.Wave > 0 {
-					r.waves[must(strconv.Atoi(m.Name[1:]))] = m.Wave
+					r.waves[hostIndex(m.Name)] = m.Wave
 				}
 			}
 		})
@@ -235,6 +238,8 @@ func (w *world) rollOut(s step) {
 	}
 }
 
+func hostIndex(name string) int { return must(strconv.Atoi(name[1:])) }
+
 // control pauses, resumes or aborts the rollout.
 func (w *world) control(m *machine, s step) { _ = w.order(m, s.words[0]) } // there may be none
 
@@ -242,12 +247,7 @@ func (w *world) order(m *machine, action string) error {
 	if m.process == nil {
 		return errors.New("no agent runs")
 	}
-	if action != "pause" {
-		w.model.continued = true
-		for _, r := range w.model.releases {
-			r.paused = time.Time{}
-		}
-	}
+	w.model.ordering(m.member, action, w.releases[m.index])
 	var resp api.Rollout
 	err := w.call(func(ctx context.Context) (err error) {
 		resp, err = m.process.rpc.RolloutControl(ctx, api.RolloutControlRequest{Key: releaseKey, Action: action})

@@ -28,7 +28,11 @@ type release struct {
 
 	paused     time.Time // when an operator paused it; zero after any other request
 	promoted   bool      // an agent has had it as its stable value
-	rolledBack bool      // an agent has reported that
+	undone     bool      // an agent has reported that it will not be promoted
+	rolledBack bool      // an agent has reported that state
+	// split means that an operator has taken it over while its driver was running elsewhere, or had
+	// already promoted it. Then the promotion wins over a rollback.
+	split bool
 	// lenient means that a host was critical before it got the candidate, so its check is no gate.
 	lenient bool
 	got     [maxHosts]time.Time // when each host first read or ran it
@@ -52,7 +56,7 @@ type rolloutLog struct {
 	unavailable int // -max-unavailable of all rollouts; 0 if the scenario has none
 	releases    []*release
 	disrupted   time.Time // when the network or a store last had a fault
-	// continued means that a rollout may have gone on without a lost member.
+	// continued means that a rollout may have begun or gone on without a lost member.
 	continued bool
 }
 
@@ -70,6 +74,22 @@ func (m *model) candidate(name string) *release {
 		}
 	}
 	return nil
+}
+
+// ordering must be called before an operator sends a request to o, which reports these rollouts.
+func (m *model) ordering(o *member, action string, known releaseReading) {
+	for _, s := range known.rollouts {
+		if r := m.candidate(s.ID); r != nil && !s.State.Ended() {
+			driver := m.members[hostIndex(s.Driver)]
+			r.split = r.split || r.promoted || driver.running && m.alive(o, driver) != yes
+		}
+	}
+	if action != "pause" {
+		m.continued = true
+		for _, r := range m.releases {
+			r.paused = time.Time{}
+		}
+	}
 }
 
 // trackFaults records which hosts a rollout can rely on.
@@ -139,7 +159,7 @@ func (v *verdict) checkPromotion(value string) {
 	}
 	r.promoted = true
 	switch {
-	case r.rolledBack:
+	case r.rolledBack && !r.split:
 		v.add("rollouts: promoted after rolled-back", "has %s as the stable value", value)
 	case r.mustFail():
 		v.add("rollouts: a bad release is promoted", "has %s as the stable value", value)
@@ -158,13 +178,15 @@ func (v *verdict) checkStates(all *[maxHosts]releaseReading) {
 	own := all[v.o.index]
 	for _, s := range own.rollouts {
 		r := v.candidate(s.ID)
-		v.continued = v.continued || s.State != "running" && s.State != "paused" && s.State != "promoted"
+		if r != nil && !r.undone && (s.State == "rolling-back" || s.State == "rolled-back" || s.State == "superseded") {
+			r.undone, v.continued = true, true
+		}
 		switch {
 		case r == nil: // its start has not returned yet
 		case s.State == "promoted" && !r.promoted:
 			v.add("rollouts: promoted is not true", "reports that for %s, but has the stable value %q", r.value, own.stable)
 		case s.State == "rolled-back":
-			if r.rolledBack = true; r.promoted {
+			if r.rolledBack = true; r.promoted && !r.split {
 				v.add("rollouts: rolled-back after the promotion", "reports that for %s", r.value)
 			}
 			for h, other := range all {
