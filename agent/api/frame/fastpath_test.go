@@ -68,7 +68,10 @@ func TestMembersWithoutReflection(t *testing.T) {
 
 func TestRecordsWithoutReflection(t *testing.T) {
 	t.Parallel()
-	records := []any{api.UserEventRecord{}}
+	records := []any{api.UserEventRecord{}, api.WatchRecord{}, api.WatchRecord{
+		Revision: 7, More: true, Confidence: &api.Confidence{Synced: true}, Members: testMembers(),
+		Deregistered: map[string][]string{"a": {"web"}}, Removed: []string{"b"},
+	}}
 	for i, n := range []int{0, 1, 31, 32, 127, 128, 255, 256, 65535, 65536} {
 		text := strings.Repeat("x", n)
 		records = append(records, api.ResponseHeader{Seq: uint64(n), Error: text},

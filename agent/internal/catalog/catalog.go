@@ -53,6 +53,7 @@ type Catalog struct {
 	own       map[string][]byte             // by key; nil until the first Publish
 	published []service.Instance            // what own was made from, sorted by ID
 	unsent    bool                          // the store has refused some of own
+	swept     uint64                        // revision of the view in which orphans were last searched
 }
 
 // New adds the services of the store to the view, and follows the store until that stops. Call Sweep

@@ -70,10 +70,16 @@ func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 
 // buryOrphans deletes the entries of owners that are no members.
 func (c *Catalog) buryOrphans(now time.Time, snap *view.Snapshot) {
-	for node := range c.members {
-		if _, listed := snap.Member(node); !listed && c.orphans[node].IsZero() {
-			c.orphans[node] = now.Add(c.cfg.OrphanTimeout)
+	if len(snap.Members) == 0 || snap.Rev != c.swept { // a new owner causes a revision, too
+		c.swept = snap.Rev
+		for node := range c.members {
+			if _, listed := snap.Member(node); !listed && c.orphans[node].IsZero() {
+				c.orphans[node] = now.Add(c.cfg.OrphanTimeout)
+			}
 		}
+	}
+	if len(c.orphans) == 0 {
+		return
 	}
 	// An agent that has lost all others is more likely the one that is gone.
 	reliable := snap.Confidence.Distrust() == "" && snap.Count(view.StatusAlive) > 1

@@ -86,9 +86,11 @@ func (c *Cluster) remember() {
 // snapshot were contacted.
 func (c *Cluster) heal() {
 	c.remember()
+	var known knownMembers
 	for {
 		var wait time.Duration
-		c.healer.with(func(p *heal.Planner) { wait = p.Wait(c.view.Load().Count(view.StatusAlive)) })
+		c.updateKnown(&known)
+		c.healer.with(func(p *heal.Planner) { wait = p.Wait(known.alive) })
 		select {
 		case <-time.After(wait):
 		case <-c.life.Done():
@@ -98,7 +100,7 @@ func (c *Cluster) heal() {
 			continue
 		}
 		var targets []heal.Target
-		known := c.known()
+		c.updateKnown(&known)
 		c.healer.with(func(p *heal.Planner) { targets = p.Turn(time.Now(), known.alive, known.missing) })
 		for _, t := range targets {
 			outcome, err := c.contact(t, &known)
@@ -200,43 +202,55 @@ func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err e
 
 // knownMembers are the members that need not be searched.
 type knownMembers struct {
+	snap  *view.Snapshot
 	alive int
-	names map[string]bool         // of every status
-	addrs map[netip.AddrPort]bool // of those alive
+	addrs map[netip.AddrPort]bool // of live members; nil until isAlive needs them
 	port  uint16                  // of seeds that name none
 }
 
-func (c *Cluster) known() knownMembers {
-	members := c.view.Load().Members
-	k := knownMembers{
-		names: make(map[string]bool, len(members)),
-		addrs: make(map[netip.AddrPort]bool, len(members)),
-		port:  uint16(c.gossip.BindPort()),
+// updateKnown reads the members only if the view has changed.
+func (c *Cluster) updateKnown(k *knownMembers) {
+	snap := c.view.Load()
+	if snap == k.snap {
+		return
 	}
-	for _, m := range members {
-		k.names[m.Name] = !m.Restored() || m.Status != view.StatusFailed // these may be starting, too
-		if m.Status == view.StatusAlive || m.Status == view.StatusLeaving {
+	*k = knownMembers{snap: snap, port: uint16(c.gossip.BindPort())}
+	for _, m := range snap.Members {
+		if isLive(m) {
 			k.alive++
-			k.addrs[m.AddrPort()] = true
 		}
 	}
-	return k
 }
 
-func (k *knownMembers) isAlive(addr netip.AddrPort) bool { return k.addrs[addr] }
+func isLive(m *view.Member) bool {
+	return m.Status == view.StatusAlive || m.Status == view.StatusLeaving
+}
+
+func (k *knownMembers) isAlive(addr netip.AddrPort) bool {
+	if k.addrs == nil {
+		k.addrs = make(map[netip.AddrPort]bool, k.alive)
+		for _, m := range k.snap.Members {
+			if isLive(m) {
+				k.addrs[m.AddrPort()] = true
+			}
+		}
+	}
+	return k.addrs[addr]
+}
 
 // missing reports whether a target must be searched. Failed members are not: the reconnector
 // contacts them. A seed with a host name counts as missing until it is resolved.
 func (k *knownMembers) missing(t heal.Target) bool {
 	if !t.Seed() {
-		return !k.names[t.Name]
+		m, listed := k.snap.Member(t.Name)
+		return !listed || m.Restored() && m.Status == view.StatusFailed // these may be starting, too
 	}
 	host, port, err := splitSeed(t.Addr, k.port)
 	if err != nil {
 		return false
 	}
 	ip, err := netip.ParseAddr(host)
-	return err != nil || !k.addrs[netip.AddrPortFrom(ip.Unmap(), port)]
+	return err != nil || !k.isAlive(netip.AddrPortFrom(ip.Unmap(), port))
 }
 
 // probeTries is the number of unanswered probes after which a node with this agent's name counts as

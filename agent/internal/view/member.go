@@ -83,6 +83,9 @@ func (m *Member) Instances() ([]service.Instance, error) {
 // member whose pointers differ. One of them is nil if the member is in one list only.
 func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 	return func(yield func(was, is *Member) bool) {
+		if len(old) == len(next) && len(old) > 0 && &old[0] == &next[0] {
+			return // the same list
+		}
 		for len(old) > 0 || len(next) > 0 {
 			var was, is *Member
 			switch {

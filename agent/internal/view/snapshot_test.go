@@ -1,6 +1,8 @@
 package view_test
 
 import (
+	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -43,5 +45,31 @@ func TestReassess(t *testing.T) {
 			t.Error("suppression differs from the assessment")
 		}
 		<-newer
+	}
+}
+
+func TestRandomPeers(t *testing.T) {
+	t.Parallel()
+	snap := &view.Snapshot{Local: "0"}
+	for i := range 200 {
+		snap.Members = append(snap.Members, &view.Member{Name: strconv.Itoa(i), Port: uint16(i), Status: view.StatusAlive})
+	}
+	snap.Members[1].Status = view.StatusFailed
+	for _, accepted := range []int{2, 4, 20, 200} {
+		seen, calls := map[*view.Member]bool{}, 0
+		for range 3000 {
+			picked := snap.RandomPeers(3, func(m *view.Member) bool { calls++; return int(m.Port) < accepted })
+			if len(picked) != min(3, accepted-2) {
+				t.Fatalf("got %d of %d", len(picked), accepted-2)
+			}
+			for i, m := range picked {
+				if seen[m] = true; m.Port < 2 || int(m.Port) >= accepted || slices.Contains(picked[:i], m) {
+					t.Fatalf("picked %s of the first %d", m.Name, accepted)
+				}
+			}
+		}
+		if len(seen) != accepted-2 || accepted == 200 && calls > 3000*4 {
+			t.Errorf("picked %d of %d members, and read %d", len(seen), accepted-2, calls)
+		}
 	}
 }

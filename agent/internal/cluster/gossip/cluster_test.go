@@ -329,6 +329,44 @@ func TestStallIsNoFailure(t *testing.T) {
 	})
 }
 
+// The sum follows updates, refutations and failures.
+func TestIncarnationSum(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, "lan")
+		defer c.stop()
+		c.converge()
+		a, b := c.nodes[0].gossip, c.nodes[1].gossip
+		for step, change := range []func(){
+			func() {},
+			func() { _ = b.UpdateMeta([]byte{0xff, 0x80}, time.Second) },
+			func() {
+				incarnation, _ := b.Incarnation("n000")
+				b.MarkFailed("n000", incarnation, "test")
+			},
+			func() { _ = c.nodes[2].gossip.Stop() },
+		} {
+			before := a.IncarnationSum()
+			change()
+			for range 3000 {
+				time.Sleep(10 * time.Millisecond)
+				synctest.Wait()
+				var want uint32
+				for _, name := range []string{"n000", "n001", "n002"} {
+					n, _ := a.Incarnation(name)
+					want += n
+				}
+				if got := a.IncarnationSum(); got != want {
+					t.Fatalf("step %d: got %d, want %d", step, got, want)
+				}
+			}
+			if step > 0 && a.IncarnationSum() == before {
+				t.Errorf("step %d has changed nothing", step)
+			}
+		}
+	})
+}
+
 // After a pause, an agent reports a failure only if the member has no newer incarnation.
 func TestFailureAfterPause(t *testing.T) {
 	t.Parallel()

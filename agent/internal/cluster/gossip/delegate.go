@@ -120,6 +120,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 
 // NotifyLeave reports a node that failed or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.incarnations.valid.Store(false)
 	d.gate.leave(node(n))
 	d.peerList.remove(n.Name)
 	d.piggyback.heard()

@@ -138,6 +138,8 @@ type Gossip struct {
 	versions  chan struct{} // capacity 1; see versionWatch
 	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
 
+	incarnations incarnationCache
+
 	mu       sync.Mutex // guards the step from running to stopping
 	stop     chan struct{}
 	stopping sync.Once

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -39,35 +40,62 @@ func (g *Gossip) withNodes(f func(nodes reflect.Value)) {
 	f(nodes)
 }
 
-// incarnations calls f with the name and the incarnation number of each live member.
-func (g *Gossip) incarnations(f func(name string, incarnation uint32)) {
-	g.withNodes(func(nodes reflect.Value) {
-		fields := nodes.Type().Elem().Elem()
-		name, _ := fields.FieldByName("Name")
-		state, _ := fields.FieldByName("State")
-		number, _ := fields.FieldByName("Incarnation")
-		for i := range nodes.Len() {
-			node := nodes.Index(i).Elem()
-			if s := memberlist.NodeStateType(node.FieldByIndex(state.Index).Int()); s == memberlist.StateAlive || s == memberlist.StateSuspect {
-				f(node.FieldByIndex(name.Index).String(), uint32(node.FieldByIndex(number.Index).Uint()))
-			}
+// liveNodes calls f with the name of each live member, and its field with the incarnation number.
+// The caller is in withNodes.
+func liveNodes(nodes reflect.Value, f func(name string, incarnation reflect.Value)) {
+	fields := nodes.Type().Elem().Elem()
+	name, _ := fields.FieldByName("Name")
+	state, _ := fields.FieldByName("State")
+	number, _ := fields.FieldByName("Incarnation")
+	for i := range nodes.Len() {
+		node := nodes.Index(i).Elem()
+		if s := memberlist.NodeStateType(node.FieldByIndex(state.Index).Int()); s == memberlist.StateAlive || s == memberlist.StateSuspect {
+			f(node.FieldByIndex(name.Index).String(), node.FieldByIndex(number.Index))
 		}
-	})
+	}
 }
 
 // Incarnation returns the incarnation number of a live member, which grows with each refutation.
 func (g *Gossip) Incarnation(member string) (incarnation uint32, ok bool) {
-	g.incarnations(func(name string, n uint32) {
-		if name == member {
-			incarnation, ok = n, true
-		}
+	g.withNodes(func(nodes reflect.Value) {
+		liveNodes(nodes, func(name string, n reflect.Value) {
+			if name == member {
+				incarnation, ok = uint32(n.Uint()), true
+			}
+		})
 	})
 	return incarnation, ok
 }
 
+// incarnationCache keeps the sum of the incarnation numbers until memberlist reports an alive
+// message or a lost member. It does so with its lock held. A suspicion can also raise a number, but
+// one of these two follows it.
+type incarnationCache struct {
+	valid atomic.Bool
+
+	mu     sync.Mutex
+	others uint32
+	own    reflect.Value // read each time, because a refutation changes it without a report
+}
+
 // IncarnationSum returns the sum of the incarnation numbers of all live members.
 func (g *Gossip) IncarnationSum() (sum uint32) {
-	g.incarnations(func(_ string, n uint32) { sum += n })
+	c := &g.incarnations
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	g.withNodes(func(nodes reflect.Value) {
+		if !c.valid.Swap(true) {
+			c.others, c.own = 0, reflect.ValueOf(uint32(0))
+			liveNodes(nodes, func(name string, n reflect.Value) {
+				if name == g.cfg.Name {
+					c.own = n
+				} else {
+					c.others += uint32(n.Uint())
+				}
+			})
+		}
+		sum = c.others + uint32(c.own.Uint())
+	})
 	return sum
 }
 
@@ -81,6 +109,7 @@ type versionWatch struct {
 // NotifyAlive is called before memberlist decides whether the message is outdated. So it only asks
 // for a call of reportVersions.
 func (w versionWatch) NotifyAlive(n *memberlist.Node) error {
+	w.g.incarnations.valid.Store(false)
 	if p, ok := w.g.peerList.find(n.Name); ok && p.extended != runsGossip(n) {
 		select {
 		case w.g.versions <- struct{}{}:

@@ -67,7 +67,7 @@ func (s *State) eventsHash(from, to lamport.Time) (sum uint32) {
 func (s *State) DigestRequest() wire.DigestRequest {
 	r := wire.DigestRequest{EventsFrom: s.sharedEventsFrom()}
 	seen := 0
-	for _, m := range s.members.sorted {
+	for _, m := range s.members.gone {
 		if seen == s.members.counts.Failed {
 			break
 		}

@@ -55,16 +55,32 @@ type member struct {
 type table struct {
 	byName    map[string]*member
 	sorted    []*view.Member
-	published bool // readers hold sorted
-	changed   bool // since the last publication
+	gone      []*view.Member // the part of sorted that failed or left
+	published bool           // readers hold sorted
+	changed   bool           // since the last publication
 	counts    Counts
 	hash      uint64 // sum of the hashes of live members
 }
 
 func newTable() table { return table{byName: make(map[string]*member)} }
 
-func (t *table) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(t.sorted, name, func(m *view.Member, name string) int {
+func (t *table) find(name string) (int, bool) { return search(t.sorted, name) }
+
+// setGone updates gone with the record of a member; nil means that it is removed.
+func (t *table) setGone(name string, pub *view.Member) {
+	gone := pub != nil && (pub.Status == view.StatusFailed || pub.Status == view.StatusLeft)
+	switch i, was := search(t.gone, name); {
+	case gone && was:
+		t.gone[i] = pub
+	case gone:
+		t.gone = slices.Insert(t.gone, i, pub)
+	case was:
+		t.gone = slices.Delete(t.gone, i, i+1)
+	}
+}
+
+func search(sorted []*view.Member, name string) (int, bool) {
+	return slices.BinarySearchFunc(sorted, name, func(m *view.Member, name string) int {
 		return strings.Compare(m.Name, name)
 	})
 }
@@ -83,6 +99,7 @@ func (t *table) insert(m *member) {
 	i, _ := t.find(m.pub.Name)
 	t.sorted = slices.Insert(t.sorted, i, m.pub)
 	t.byName[m.pub.Name] = m
+	t.setGone(m.pub.Name, m.pub)
 	t.counts.Add(m.pub.Status, 1)
 	t.rehash(m)
 }
@@ -91,6 +108,7 @@ func (t *table) replace(m *member, pub *view.Member) {
 	t.own()
 	i, _ := t.find(pub.Name)
 	t.sorted[i] = pub
+	t.setGone(pub.Name, pub)
 	t.counts.Add(m.pub.Status, -1)
 	t.counts.Add(pub.Status, 1)
 	m.pub = pub
@@ -108,6 +126,7 @@ func (t *table) remove(m *member) {
 	i, _ := t.find(m.pub.Name)
 	t.sorted = slices.Delete(t.sorted, i, i+1)
 	delete(t.byName, m.pub.Name)
+	t.setGone(m.pub.Name, nil)
 	t.hash -= m.hash
 	t.counts.Add(m.pub.Status, -1)
 }

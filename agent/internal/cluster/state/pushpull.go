@@ -41,7 +41,7 @@ func (s *State) LocalState() *wire.PushPull {
 // leftMembers returns the members that a push/pull lists as left.
 func (s *State) leftMembers() []string {
 	names := make([]string, 0, s.members.counts.Left)
-	for _, m := range s.members.sorted {
+	for _, m := range s.members.gone {
 		// Skip members that left and have announced a join since. Listing them would turn the join
 		// into a newer leave.
 		if m.Status == view.StatusLeft && !s.members.byName[m.Name].rejoined {

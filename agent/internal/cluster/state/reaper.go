@@ -2,6 +2,7 @@ package state
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,14 +14,10 @@ import (
 // reap forgets members that have been gone long enough, and intents about members that never joined
 // (reference 2.8).
 func (s *State) reap() {
-	for _, pub := range s.members.publish() {
+	for _, pub := range slices.Clone(s.members.gone) {
 		var keep = s.cfg.TombstoneTimeout
-		switch pub.Status {
-		case view.StatusFailed:
+		if pub.Status == view.StatusFailed {
 			keep = s.cfg.ReconnectTimeout
-		case view.StatusLeft:
-		default:
-			continue
 		}
 		m := s.members.byName[pub.Name]
 		if pub.Name == s.name || s.now.Sub(m.leaveTime) <= keep {
@@ -77,7 +74,7 @@ func (s *State) reconnect() {
 		return
 	}
 	pick := s.rand.IntN(c.Failed)
-	for _, m := range s.members.sorted {
+	for _, m := range s.members.gone {
 		if m.Status != view.StatusFailed {
 			continue
 		}
