@@ -148,7 +148,7 @@ func (c *Cluster) takeEvents(raw [][]byte) {
 	inputs := make([]state.Input, 0, len(raw))
 	for _, raw := range raw {
 		if msg, err := wire.Decode(raw); err == nil && wire.Type(raw[0]) == wire.TypeUserEvent {
-			inputs = append(inputs, state.Receive{Msg: msg, Raw: raw})
+			inputs = append(inputs, state.Receive{Msg: msg, Raw: raw, Fetched: true})
 		}
 	}
 	c.core.Post(inputs...)

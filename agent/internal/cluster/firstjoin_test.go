@@ -237,3 +237,24 @@ func TestFirstEventOfClusterIsNotOld(t *testing.T) {
 		h.hasRun(1, "missed")
 	})
 }
+
+func TestNewHostsThatMeetEachOtherFirst(t *testing.T) {
+	withHosts(t, 1, func(h *hosts) {
+		h.form(0, 1)
+		h.fire(0, "v1", "v2")
+		time.Sleep(time.Second)
+		h.isolate(2, 3)
+		h.up(2)
+		h.upWith(3, func(cfg *config.Config) { cfg.RetryJoin = []string{nthAddr(0).String(), nthAddr(2).String()} })
+		time.Sleep(20 * time.Second)
+		h.isolate()
+		h.sees(4, everyone, time.Hour)
+		h.hasRun(2)
+		h.hasRun(3)
+		h.fire(0, "v3")
+		h.kill(2)
+		h.up(2)
+		h.hasRun(2, "v3")
+		h.hasRun(3, "v3")
+	})
+}

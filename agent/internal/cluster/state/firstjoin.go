@@ -32,7 +32,9 @@ func (s *State) holdEarly(m *wire.UserEvent, raw []byte) bool {
 func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	first := s.cfg.SkipOldEvents && !s.clocks.synced
 	if first && !s.first.replay {
-		requested = requested || !s.resumes(pp)
+		if requested = requested || !s.resumes(pp); requested && pp.EventLTime <= 1 {
+			s.blankSince = s.now
+		}
 		// The peer may lack events that this agent handled before it left.
 		if t := s.first.last.EventBeforeLeave; t > 0 && s.listedIn(pp) && s.witness(&s.clocks.event, t) {
 			s.events.min = max(s.events.min, successor(t))
@@ -44,6 +46,20 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	if s.cfg.SkipOldEvents && (first || requested) {
 		s.emit(EventsSkipped{UpTo: max(s.events.min, 1) - 1})
 	}
+}
+
+// predates skips a missed event that was sent before the first exchange. Lamport times cannot show
+// that if the peer had no events, as when new hosts meet each other before their seeds. The clocks of
+// the hosts decide only until this agent has accepted an event, and never about one that arrives in time.
+func (s *State) predates(m *wire.UserEvent) bool {
+	if m.Sent == 0 || s.blankSince.IsZero() || m.Sent >= uint64(max(s.blankSince.UnixMilli(), 0)) {
+		return false
+	}
+	if m.LTime >= s.events.min && s.witness(&s.clocks.event, m.LTime) {
+		s.events.min = successor(m.LTime)
+		s.emit(EventsSkipped{UpTo: m.LTime})
+	}
+	return true
 }
 
 // resumes reports whether the previous run has recorded which events of the peer's cluster it saw.

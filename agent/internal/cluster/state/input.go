@@ -45,6 +45,8 @@ type (
 	Receive struct {
 		Msg wire.Message
 		Raw []byte
+		// Fetched means that a comparison found a user event that had not arrived.
+		Fetched bool
 	}
 	// RemoteState is the peer's half of a push/pull. IgnoreOld is set for a join without replay of
 	// old user events.

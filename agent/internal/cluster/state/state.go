@@ -55,6 +55,7 @@ type State struct {
 	probation  map[string]*probationer   // members that left and may be back
 	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
 	first      firstJoin
+	blankSince time.Time // see predates
 	events     EventRing
 	queries    queryRing
 	open       map[queryKey]*openQuery    // received, and not answered yet
@@ -128,7 +129,9 @@ func (s *State) step(in Input) error {
 	case Probed:
 		s.probed(in)
 	case Receive:
-		s.receive(in.Msg, in.Raw)
+		if m, ok := in.Msg.(*wire.UserEvent); !ok || !in.Fetched || !s.predates(m) {
+			s.receive(in.Msg, in.Raw)
+		}
 	case RemoteState:
 		s.mergeRemote(in.State, in.IgnoreOld)
 		s.emit(Exchanged{})

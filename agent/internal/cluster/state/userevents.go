@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -106,7 +107,7 @@ func tooOld(t, now lamport.Time, size int) bool {
 // userEvent handles a user event and reports whether to pass it on.
 func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	clock := &s.clocks.event
-	if !s.witness(clock, m.LTime) || m.LTime < s.events.min {
+	if !s.witness(clock, m.LTime) || m.LTime < s.events.min || replayed && s.predates(m) {
 		return false
 	}
 	if s.events.TooOld(m.LTime, clock.Time()) {
@@ -116,6 +117,7 @@ func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	if !s.events.Add(m) {
 		return false
 	}
+	s.blankSince = time.Time{}
 	s.count("serf.events", "")
 	s.count("serf.events", m.Name)
 	s.emitEvent(&event.User{LTime: m.LTime, Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce, Sent: m.Sent, Replayed: replayed})
