@@ -2,6 +2,7 @@ package kvfile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,13 +37,14 @@ func checksum(version kv.Version, encoded []byte) []byte {
 // false if an earlier release wrote the file last.
 func load(db *bbolt.DB, store *kv.Store) (origin []byte, current bool, err error) {
 	bad := 0
+	var broken error
 	err = db.View(func(tx *bbolt.Tx) error {
 		if err := checkFormat(tx); err != nil {
 			return err
 		}
 		origin, current = loadMeta(tx, store)
 		entries, sums := tx.Bucket(entriesBucket), tx.Bucket(sumsBucket)
-		if entries == nil {
+		if broken = checkStructure(tx, current); entries == nil {
 			return nil
 		}
 		return entries.ForEach(func(key, value []byte) error {
@@ -61,7 +63,26 @@ func load(db *bbolt.DB, store *kv.Store) (origin []byte, current bool, err error
 	if err == nil && bad > 0 {
 		err = &damageError{fmt.Sprintf("%d entries cannot be read", bad)}
 	}
-	return origin, current, err
+	return origin, current, cmp.Or(err, broken)
+}
+
+// checkStructure finds damage that bbolt does not report: it has no checksums for its pages, and falls
+// back to the transaction before the last if a header is damaged.
+func checkStructure(tx *bbolt.Tx, current bool) error {
+	switch {
+	case tx.ID() > 1 && tx.Bucket(metaBucket) == nil && (tx.Bucket(handledBucket) == nil || tx.Bucket(entriesBucket) != nil):
+		return &damageError{"its list of buckets is incomplete"}
+	case current && count(tx.Bucket(entriesBucket)) != count(tx.Bucket(sumsBucket)):
+		return &damageError{"entries are missing"}
+	}
+	return checkHeaders(tx.DB().Path(), tx.DB().Info().PageSize)
+}
+
+func count(b *bbolt.Bucket) (n int) {
+	if b != nil {
+		_ = b.ForEach(func(_, _ []byte) error { n++; return nil })
+	}
+	return n
 }
 
 // intact checks an entry against its saved checksum. An earlier release changes entries without

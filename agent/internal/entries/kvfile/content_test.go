@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"go.etcd.io/bbolt"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -106,5 +107,40 @@ func TestHistory(t *testing.T) {
 	b.store.Reset(time.Now(), func(*kv.Entry) bool { return false })
 	if b.flush(t); len(values("large29")) > 0 {
 		t.Error("the history of another cluster is kept")
+	}
+}
+
+// A changed bit in the structure of the file is reported, unless all entries are intact.
+func TestChangedStructure(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := open(t, path)
+	for _, w := range []kv.Write{{Key: "a"}, {Key: "b"}, {Key: "a", Value: []byte("new")}} {
+		a.write(t, w)
+		a.flush(t)
+	}
+	whole := read(t, path) // as after a kill
+	a.stop()
+	for at := range whole {
+		if at%os.Getpagesize() >= 128 || at%2 == 1 || at > 8*os.Getpagesize() {
+			continue
+		}
+		changed := bytes.Clone(whole)
+		changed[at] ^= 1
+		path := filepath.Join(t.TempDir(), "kv.db")
+		if err := os.WriteFile(path, changed, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		store := kv.New(kv.Config{})
+		f, err := Open(Config{Path: path, Store: store, Log: hclog.NewNullLogger()})
+		if err != nil {
+			t.Fatalf("byte %d: %v", at, err)
+		}
+		if f.db != nil {
+			f.db.Close()
+			if store.Digest() != a.store.Digest() {
+				t.Errorf("byte %d: the store has changed without a report", at)
+			}
+		}
 	}
 }
