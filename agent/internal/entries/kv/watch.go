@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"strings"
 )
@@ -13,20 +14,26 @@ type changeLog struct {
 	waiters waiters
 }
 
-// A change does not refer to the entry, which would keep overwritten values in memory.
+// A change refers only to a tombstone, which the store may forget before a watcher reads it. Other
+// entries would keep overwritten values in memory.
 type change struct {
 	key     string
 	version Version
+	tomb    *Entry
 }
 
 // logSize is the number of changes by which a watcher may be behind. Beyond it, the watcher gets all entries again.
 const logSize = 4096
 
 func (l *changeLog) add(e *Entry) {
+	c := change{key: e.Key, version: e.Version}
+	if e.Deleted {
+		c.tomb = e
+	}
 	if len(l.ring) < logSize {
-		l.ring = append(l.ring, change{e.Key, e.Version})
+		l.ring = append(l.ring, c)
 	} else {
-		l.ring[l.next%logSize] = change{e.Key, e.Version}
+		l.ring[l.next%logSize] = c
 	}
 	l.waiters.wake(e.Key, l.next)
 	l.next++
@@ -163,11 +170,7 @@ func (w *Watcher) read(f func(*Entry) bool) {
 		if !strings.HasPrefix(c.key, w.prefix) {
 			continue
 		}
-		e := w.get(c.key)
-		if e == nil {
-			e = absent(c.key)
-		}
-		if e.Version == c.version && !f(e) { // with another version, a newer change follows
+		if e := cmp.Or(w.get(c.key), c.tomb); e != nil && e.Version == c.version && !f(e) { // with another version, a newer change follows
 			return
 		}
 	}
