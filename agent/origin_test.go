@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
@@ -194,6 +196,28 @@ func TestTooSmallStoreIsNotReady(t *testing.T) {
 			if err := f.nth(1).backend.Ready(); (err == nil) != (value == "") {
 				t.Errorf("with values of %d bytes: got %v", len(value), err)
 			}
+		}
+	})
+}
+
+func TestIsolatedAgentDeniesNoKey(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0, 1, 2)
+		f.write(nthName(0), "old", "1")
+		time.Sleep(5 * time.Second)
+		f.net.Drop(func(from, to netip.AddrPort) bool { return (from == nthAddr(2)) != (to == nthAddr(2)) })
+		f.write(nthName(0), "new", "1")
+		time.Sleep(time.Minute)
+		for req, fails := range map[api.KVListRequest]bool{
+			{Key: "old"}: false, {Key: "new"}: true, {Prefix: true}: false, {Key: "n", Prefix: true}: true,
+			{Prefix: true, Export: true}: true, {Prefix: true, Export: true, Stale: true}: false,
+		} {
+			if _, err := f.nth(2).KVList(t.Context(), req); (err != nil) != fails {
+				t.Errorf("%+v: got %v", req, err)
+			}
+		}
+		if _, err := f.nth(2).KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "new", If: new(uint64)}}}); err == nil {
+			t.Error("created a key that exists")
 		}
 	})
 }

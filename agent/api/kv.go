@@ -15,15 +15,16 @@ const (
 
 // Entry is a key with its value.
 type Entry struct {
-	Key     string    `json:"key"`
-	Value   []byte    `json:"value"` // in JSON as base64
-	Size    int       `json:"size"`  // of the value in bytes, also if a request leaves out values
-	Version uint64    `json:"version"`
-	Created uint64    `json:"created_version"` // of the first write since the key was last deleted
-	Time    time.Time `json:"time"`            // of the version
-	Writer  string    `json:"written_by"`      // node name
-	Flags   uint64    `json:"flags,omitempty"` // any number that the writer chose
-	Deleted bool      `json:"deleted,omitempty"`
+	Key      string    `json:"key"`
+	Value    []byte    `json:"value"` // in JSON as base64
+	Size     int       `json:"size"`  // of the value in bytes, also if a request leaves out values
+	Version  uint64    `json:"version"`
+	Created  uint64    `json:"created_version"`            // of the first write since the key was last deleted
+	Previous uint64    `json:"previous_version,omitempty"` // that the writer replaced
+	Time     time.Time `json:"time"`                       // of the version
+	Writer   string    `json:"written_by"`                 // node name
+	Flags    uint64    `json:"flags,omitempty"`            // any number that the writer chose
+	Deleted  bool      `json:"deleted,omitempty"`
 }
 
 // KVWriteRequest changes entries: all or none.
@@ -83,6 +84,8 @@ type KVListRequest struct {
 	NoData bool   // leave out the values
 	// Export reads for a backup: it fails unless the agent has all entries of its cluster.
 	Export bool
+	// Stale reads what the agent has, even if it may lack entries.
+	Stale bool
 	// Stable reads the stable values, also on a member that has the candidate of a rollout. Export implies it.
 	Stable bool
 }

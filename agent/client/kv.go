@@ -74,9 +74,10 @@ func (c *Client) kvList(ctx context.Context, req api.KVListRequest) ([]api.Entry
 	return entries, nil
 }
 
-// KVExport is KVList for a backup, a few MiB at a time. It ends with an error if the agent may lack entries of its cluster.
-func (c *Client) KVExport(ctx context.Context, prefix string) iter.Seq2[[]api.Entry, error] {
-	return c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, Export: true})
+// KVExport is KVList for a backup, a few MiB at a time. Without stale, it ends with an error if the agent
+// may lack entries of its cluster.
+func (c *Client) KVExport(ctx context.Context, prefix string, stale bool) iter.Seq2[[]api.Entry, error] {
+	return c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, Export: true, Stale: stale})
 }
 
 func (c *Client) kvPages(ctx context.Context, first api.KVListRequest) iter.Seq2[[]api.Entry, error] {

@@ -38,27 +38,28 @@ func kvExportCommand() *command {
 agent may lack entries of its cluster, nothing is printed, and the exit code is 1.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			rpc := c.rpcFlags(fs)
+			stale := fs.Bool("stale", false, "Export what the agent has, even if it is isolated or may lack entries")
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
 					return usagef("give one prefix, or none to export all entries")
 				}
-				return rpc.with(ctx, func(cl *client.Client) error { return c.kvExport(ctx, cl, strings.Join(args, "")) })
+				return rpc.with(ctx, func(cl *client.Client) error { return c.kvExport(ctx, cl, strings.Join(args, ""), *stale) })
 			}
 		},
 	}
 }
 
-func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string) error {
+func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, stale bool) error {
 	var entries []api.Entry
 	progress := progressLog{out: c.stderr, last: time.Now()} // a quick backup by cron prints nothing
-	for page, err := range cl.KVExport(ctx, prefix) {
+	for page, err := range cl.KVExport(ctx, prefix, stale) {
 		if err != nil {
-			return failed("Error reading entries", err)
+			return failed("Error reading entries", fmt.Errorf("%w; -stale exports what this agent has", err))
 		}
 		entries = append(entries, page...)
 		progress.printf("Read %d entries\n", len(entries))
 	}
-	if err := kvKnowsCluster(ctx, cl); err != nil { // earlier agents do not check that
+	if err := kvKnowsCluster(ctx, cl); err != nil && !stale { // earlier agents do not check that
 		return failed("Error reading entries", err)
 	}
 	if err := export.Write(c.stdout, slices.Values(entries)); err != nil {
@@ -191,7 +192,7 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 	case len(shrinking)+len(growing) != len(entries):
 		err = errors.New("the agent's answer is incomplete")
 	case len(growing) > 0 && need > room.Free:
-		err = fmt.Errorf("the entries need %d bytes, and the store has %d free; raise kv_limit on all agents by at least %d",
+		err = fmt.Errorf("the entries need %d bytes, and the store has %d free, apart from the room of deleted keys; raise kv_limit on all agents by at least %d",
 			need, room.Free, (need-room.Free+1<<20-1)>>20)
 	}
 	if err != nil {

@@ -69,6 +69,9 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 	switch {
 	case version != 0: // others first, because a value that lost a conflict can have the present version
 		earlier, err = findVersion(append(others, history...), key, version)
+	case len(others) > 0 && missesVersion(history, others[0]):
+		err = fmt.Errorf("this agent has missed a version of %q after %s; try another member, or choose one with -version",
+			key, versionText(others[0]))
 	case len(others) > 0:
 		earlier = others[0]
 	case len(history) == 0:
@@ -77,6 +80,14 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 		err = fmt.Errorf("this agent has no earlier value of %q; try another member, or import a backup", key)
 	}
 	return present, earlier, err
+}
+
+// missesVersion reports whether a history lacks a version that is newer than e.
+func missesVersion(history []api.Entry, e api.Entry) bool {
+	return slices.ContainsFunc(history, func(later api.Entry) bool {
+		return later.Previous > e.Version && (later.Deleted || later.Previous >= later.Created) && // the history has no earlier tombstones
+			!slices.ContainsFunc(history, func(other api.Entry) bool { return other.Version == later.Previous })
+	})
 }
 
 func kvRollbackCommand() *command {

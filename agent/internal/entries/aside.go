@@ -55,8 +55,14 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) error {
 
 // Problems describes entries that were set aside, were damaged or do not fit.
 func (s *Store) Problems() (problems []string) {
-	if s.lacksSpace() {
+	switch stats := s.Stats(); {
+	case s.lacksSpace():
 		problems = append(problems, errNoSpace.Error())
+	case stats.Size-stats.TombstonesSize > stats.Limit:
+		problems = append(problems, "the entries exceed kv_limit, so their export cannot be imported with that limit; raise it on all agents")
+	case s.kv.Free(s.cfg.Now()) < stats.Limit/10:
+		problems = append(problems, fmt.Sprintf("the store is over 90 %% full, and %d %% of it records deleted keys; raise kv_limit on all agents",
+			stats.TombstonesSize/max(stats.Size/100, 1)))
 	}
 	if s.file == nil {
 		return problems

@@ -187,7 +187,6 @@ func (s *Store) awaitsOthers(besides string) bool {
 
 // restart makes the store incomplete, before its entries are replaced.
 func (s *Store) restart() {
-	s.restored.Store(false)
 	s.mu.Lock()
 	s.readiness = newReadiness(s.cfg.Self)
 	s.mu.Unlock()
@@ -212,6 +211,14 @@ func (s *Store) Review(members []*view.Member, joining bool, c *view.Confidence)
 func (s *Store) Ready() error {
 	if c := s.cfg.View.Load().Confidence; !c.Synced {
 		return errors.New(c.Distrust())
+	}
+	return nil
+}
+
+// reachable is Ready, and also returns an error while the agent is isolated.
+func (s *Store) reachable() error {
+	if why := s.cfg.View.Load().Confidence.Distrust(); why != "" {
+		return errors.New(why)
 	}
 	return nil
 }

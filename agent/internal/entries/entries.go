@@ -79,7 +79,6 @@ type Store struct {
 	prefixes  indexes
 	probation probation
 	collector collector
-	restored  atomic.Bool // the file had entries of this cluster
 	loading   atomic.Bool // the first entries are being fetched; followers get them together afterwards
 	run       uint64      // identifies this run of the agent for clients that watch
 	volatile  sync.Once   // for the warning that entries are only in memory
@@ -139,7 +138,6 @@ func (s *Store) openFile() (err error) {
 	if err != nil {
 		return err
 	}
-	s.restored.Store(s.Stats().Entries > 0)
 	s.startProbation(s.file.Origin())
 	s.save()
 	saving := life.New(context.Background()) // outlives the handlers, which save their progress

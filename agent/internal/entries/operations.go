@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 func (s *Store) canDecide(w api.KVWrite) error {
 	switch e := s.kv.Get(w.Key); {
 	case !w.Prefix && (e == nil || e.Deleted) && (w.Delete || w.If != nil):
-		return s.whole()
+		return s.current()
 	case w.Prefix || w.If != nil:
 		return s.Ready()
 	}
@@ -95,7 +96,7 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 			return resp, explainFreeze(err)
 		}
 	}
-	if err := s.whole(); err != nil {
+	if err := s.current(); err != nil {
 		resp.Incomplete = err.Error()
 	}
 	if len(req.Sizes) == 0 {
@@ -183,7 +184,7 @@ func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 func ToAPI(e *kv.Entry, data bool) api.Entry {
 	out := api.Entry{
 		Key: e.Key, Size: len(e.Value), Version: uint64(e.Version), Created: uint64(e.Created), Time: e.Version.Time(),
-		Writer: e.Writer, Flags: e.Flags, Deleted: e.Deleted,
+		Previous: uint64(e.Previous), Writer: e.Writer, Flags: e.Flags, Deleted: e.Deleted,
 	}
 	if data {
 		if out.Value = e.Value; e.Value == nil && !e.Deleted {
@@ -193,23 +194,25 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 	return out
 }
 
-// List reads entries. Until the store is ready, it returns only single entries that exist, and lists
-// of a saved store that are not empty.
+// List reads entries. Until the store is ready, it returns only single entries that exist. An
+// isolated agent also returns lists, unless they are empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	if req.Export {
-		if err := s.whole(); err != nil {
-			return api.KVListResponse{}, err
-		}
-		req.Stable = true // without the overrides of this agent
-		return s.list(req), nil
-	}
-	unready := s.Ready() // before reading, because entries arrive in the meantime
+	req.Stable = req.Stable || req.Export
+	unready, outdated := s.Ready(), s.reachable() // before reading, because entries arrive in the meantime
 	resp := s.list(req)
-	if unready != nil && (len(resp.Entries) == 0 || req.Prefix && !s.restored.Load()) {
-		return api.KVListResponse{}, unready
+	missing := len(resp.Entries) == 0
+	var err error
+	switch {
+	case req.Stale:
+	case outdated != nil && (missing || req.Export):
+		err = outdated
+	case unready != nil && req.Prefix:
+		err = unready
+	case (req.Prefix || missing) && !kv.Reserved(req.Key):
+		err = s.Space()
 	}
-	if (req.Prefix || len(resp.Entries) == 0) && !kv.Reserved(req.Key) && s.lacksSpace() {
-		return api.KVListResponse{}, errNoSpace
+	if err != nil {
+		return api.KVListResponse{}, err
 	}
 	return resp, nil
 }
@@ -288,7 +291,7 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 // History returns the latest versions of an entry.
 func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
 	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
-	if err := s.whole(); err != nil && s.kv.Get(req.Key) == nil {
+	if err := s.current(); err != nil && s.kv.Get(req.Key) == nil {
 		return resp, err
 	}
 	var saved []*kv.Entry
@@ -340,7 +343,10 @@ func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }
 // Resend pushes an entry that others would otherwise get only by a comparison.
 func (s *Store) Resend(e *kv.Entry) { s.spread(e) }
 
-// whole returns an error unless a key that this agent lacks does not exist in the cluster.
+// current returns an error unless a key that this agent lacks does not exist in the cluster.
+func (s *Store) current() error { return cmp.Or(s.reachable(), s.Space()) }
+
+// whole is current without regard to isolation.
 func (s *Store) whole() error {
 	if err := s.Ready(); err != nil {
 		return err

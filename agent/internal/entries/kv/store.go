@@ -322,6 +322,7 @@ func (s *Store) each(prefix, after string, f func(*Entry) bool) {
 type Stats struct {
 	Entries, Tombstones int
 	Size, Limit         int // bytes, overhead included
+	TombstonesSize      int // part of Size
 	ReservedSize        int // of reserved keys, which the fields above leave out
 	Digest              Digest
 	Newest              Version
@@ -334,7 +335,7 @@ func (s *Store) Stats() Stats {
 	defer s.mu.RUnlock()
 	return Stats{
 		Entries: s.users.live, Tombstones: s.users.tombs.Len(), Size: s.users.size, Limit: s.cfg.Limit,
-		ReservedSize: s.agents.size,
-		Digest:       s.digest(), Newest: s.last, Conflicts: s.lost,
+		TombstonesSize: s.users.tombsSize, ReservedSize: s.agents.size,
+		Digest: s.digest(), Newest: s.last, Conflicts: s.lost,
 	}
 }

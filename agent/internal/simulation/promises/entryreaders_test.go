@@ -55,8 +55,7 @@ func (p *process) readEntries() (r entryReading) {
 	list, err := p.reader.KVList(context.Background(), keyPrefix, true)
 	r.list = toEntries(list, err != nil)
 	for key, name := range keys {
-		// Until an agent is ready, a list fails or has the entries of its last run. Single keys must be right.
-		if err != nil || !r.trusted && r.list[key].value == "" {
+		if err != nil { // single keys may still be answered
 			e, _, err := p.reader.KVGet(context.Background(), keyPrefix+name)
 			r.list[key] = entry{string(e.Value), e.Version, err != nil}
 		}
