@@ -34,6 +34,8 @@ type answer struct {
 
 	Order uint64           `json:"order,omitempty"` // decide.Order.Seq
 	Phase api.RolloutPhase `json:"phase,omitempty"`
+	// Failing means that the member is updated, but its checks do not pass, as after a restart.
+	Failing bool `json:"failing,omitempty"`
 
 	Stable    uint64 `json:"stable,omitempty"` // version of the key
 	Active    string `json:"active,omitempty"` // ID of a rollout of the key
@@ -63,7 +65,9 @@ func (m *Manager) answer(q question) answer {
 	if q.ID != "" {
 		if plan := records.plans[q.ID]; plan != nil {
 			r := records.rollout(plan, m.store)
-			a.Order, a.Phase = r.Order.Seq, r.Report(m.cfg.Self).Phase
+			report, w := r.Report(m.cfg.Self), member{Manager: m, plan: plan}
+			a.Order, a.Phase = r.Order.Seq, report.Phase
+			a.Failing = report.Phase == api.PhaseUpdated && !report.Unhealthy && w.failure(w.names(), report) != nil
 		}
 		return a
 	}

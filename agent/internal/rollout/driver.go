@@ -125,6 +125,8 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 		case r.Report(name).Phase == api.PhaseUpdated && a.Phase != api.PhaseUpdated:
 			d.cfg.Entries.Differs(name)
 			err = errors.New("waiting for the latest report of " + name)
+		case a.Failing && decision.Progress.State == api.RolloutRunning:
+			err = errors.New("waiting for the checks of " + name)
 		}
 	}
 	return err
@@ -151,8 +153,8 @@ func (d *driver) awaitAnswer(name string, q question) {
 
 // record writes the progress if it has changed.
 func (d *driver) record(r decide.Rollout, p decide.Progress) error {
-	if d.life.Err() != nil {
-		return nil
+	if err := d.life.Err(); err != nil {
+		return err
 	}
 	old := r.Progress[d.cfg.Self]
 	if !p.Ended.IsZero() {

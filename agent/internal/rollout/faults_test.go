@@ -185,3 +185,21 @@ func TestMemberThatLosesItsDataIsUpdatedAgain(t *testing.T) {
 		f.ran("v2", "v2,v1,v2", "v2")
 	})
 }
+
+// After a restart, the checks of a member have time to pass. The rollout must not advance meanwhile.
+func TestRestartedMemberMustPassBeforeThePromotion(t *testing.T) {
+	withDisks(t, 3, "v1", []int{0}, func(t *testing.T, f *fleet) {
+		_, err := f.hosts[0].agent.ServiceRegister(t.Context(), api.ServiceRegisterRequest{
+			Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"2s"}}`),
+		})
+		f.must(err)
+		time.Sleep(2 * time.Second)
+		f.start(1, "late", func(o *api.RolloutOptions) { o.Members, o.Waves, o.Watch = []string{name(0)}, "1", seconds(12) })
+		f.await(1, inPhase(0, api.PhaseUpdated))
+		f.kill(0)
+		time.Sleep(10 * time.Second) // the release breaks, and the saved result expires
+		f.boot(0)
+		f.result(1, api.RolloutRolledBack, "web0 failed: check")
+		f.settles("v1", 1)
+	})
+}

@@ -205,7 +205,7 @@ func (w *member) startWork(restored bool) {
 func (w *member) stopWork() {
 	if w.result != nil {
 		w.cancel()
-		<-w.result
+		<-w.result //nolint:errcheck // the work was cancelled
 		w.result = nil
 	}
 }

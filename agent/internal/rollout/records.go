@@ -75,8 +75,8 @@ type records struct {
 }
 
 // with returns the records after changes of entries. An entry that cannot be read counts as absent.
-func (old records) with(changes []*kv.Entry) records {
-	r := records{clone(old.plans), clone(old.orders), clone(old.progress), clone(old.reports)}
+func (r records) with(changes []*kv.Entry) records {
+	r = records{clone(r.plans), clone(r.orders), clone(r.progress), clone(r.reports)}
 	copied := map[string]bool{}
 	for _, e := range changes {
 		switch id, part, member := splitKey(e.Key); {
