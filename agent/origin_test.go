@@ -221,3 +221,79 @@ func TestIsolatedAgentDeniesNoKey(t *testing.T) {
 		}
 	})
 }
+
+// restart starts a host again, with these seeds.
+func (f fleet) restart(cluster string, host int, seeds ...int) {
+	f.start(nthName(host), nthAddr(host), func(cfg *Config) {
+		cfg.Cluster, cfg.DataDir = cluster, f.dir
+		cfg.DNSAddr = "" // doctor would query it on the real network
+		for _, seed := range seeds {
+			cfg.RetryJoin = append(cfg.RetryJoin, nthAddr(seed).String())
+		}
+	})
+}
+
+func TestHostMovesWithoutLeave(t *testing.T) {
+	for name, c := range map[string]struct {
+		production, staging string
+		host, stays, down   int
+		pause               time.Duration
+	}{
+		"at once":         {host: 5, stays: 3, down: 4},
+		"later":           {host: 5, stays: 3, down: 4, pause: time.Minute},
+		"seed of staging": {host: 3, stays: 4, down: 5},
+		"named":           {production: "production", staging: "staging", host: 5, stays: 3, down: 4, pause: time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(t *testing.T, f fleet) {
+				f.twoClusters(c.production, c.staging)
+				f.stop(nthName(c.down))
+				time.Sleep(c.pause)
+				f.stop(nthName(c.host))
+				time.Sleep(c.pause)
+				f.restart(c.production, c.host, 0)
+				time.Sleep(5 * time.Second)
+				f.want(production, 0, 1, 2, c.host)
+				f.restart(c.staging, c.down)
+				for range 2 {
+					time.Sleep(6 * time.Minute)
+					f.want(production, 0, 1, 2, c.host)
+					f.want("db=staging", c.stays, c.down)
+					if snap := f.nth(c.host).View().Load(); len(snap.Members) != 4 || snap.Confidence.VisibleShare != 1 {
+						t.Fatalf("the host has %d members and sees a share of %v", len(snap.Members), snap.Confidence.VisibleShare)
+					}
+					f.stop(nthName(c.host))
+					f.restart(c.production, c.host, 0)
+				}
+			})
+		})
+	}
+}
+
+func TestNewSeedsAreNoMove(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0, 1, 2)
+		f.write(nthName(0), "a", "1")
+		time.Sleep(time.Minute)
+		restart := func(seed, members int, limit time.Duration) {
+			t.Helper()
+			f.stop(nthName(2))
+			f.restart("", 2, seed)
+			for start := time.Now(); f.nth(2).backend.Ready() != nil; time.Sleep(10 * time.Millisecond) {
+				if time.Since(start) > limit {
+					t.Fatalf("with seed %d, the host is not ready after %v", seed, limit)
+				}
+			}
+			if n := len(f.nth(2).View().Load().Members); n != members {
+				t.Errorf("with seed %d, the host is ready with %d members, want %d", seed, n, members)
+			}
+			time.Sleep(30 * time.Second)
+			f.want("a=1", 0, 1, 2)
+		}
+		restart(1, 3, 200*time.Millisecond) // a member
+		restart(9, 3, 3*time.Second)        // no host
+		restart(9, 3, 200*time.Millisecond) // as in the last run
+		f.boot("", 6, 6)
+		restart(6, 4, 2*time.Second) // a new host
+	})
+}

@@ -83,7 +83,7 @@ const (
 	ReceiptMissing    = "missing"    // not received before the time limit
 	ReceiptSilent     = "silent"     // the member did not answer, or its answer cannot be read
 	ReceiptGone       = "gone"       // the member left in the meantime
-	ReceiptDied       = "died"       // the member failed before it reported a result
+	ReceiptDied       = "died"       // the member failed or restarted before it reported a result; handlers may have run
 	ReceiptUnknown    = "unknown"    // the member runs Serf or another version of gossip
 )
 

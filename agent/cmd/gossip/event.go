@@ -122,7 +122,7 @@ var receiptWords = map[string]string{
 	api.ReceiptMissing:    "not received",
 	api.ReceiptSilent:     "does not answer, or its answer cannot be read",
 	api.ReceiptGone:       "left in the meantime",
-	api.ReceiptDied:       "failed before it reported a result",
+	api.ReceiptDied:       "restarted or failed before it reported a result; its handlers may have run",
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
 

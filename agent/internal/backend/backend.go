@@ -7,6 +7,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -48,9 +49,10 @@ type Config struct {
 
 // Backend carries out the operations of clients. Safe for concurrent use.
 type Backend struct {
-	cfg  Config
-	life context.Context
-	log  hclog.Logger
+	started time.Time
+	cfg     Config
+	life    context.Context
+	log     hclog.Logger
 	// The listeners start after the backend, which reports on them.
 	rpc atomic.Pointer[rpcListener]
 	dns atomic.Pointer[dnsbridge.Bridge]
@@ -65,7 +67,7 @@ type rpcListener struct {
 
 // New returns a Backend. Operations that wait end with ctx.
 func New(ctx context.Context, cfg Config) *Backend {
-	b := &Backend{cfg: cfg, life: ctx, log: cfg.Logs.Logger("agent")}
+	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
 	b.SetRPC("", false)
 	return b
 }

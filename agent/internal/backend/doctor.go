@@ -51,6 +51,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	}
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
+		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {
 			if node == "" && m.Status == view.StatusFailed {

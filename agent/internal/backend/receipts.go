@@ -19,8 +19,12 @@ func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
+	r := b.cfg.Receipts.Find(id)
+	if r.Status == api.ReceiptMissing {
+		return receipt.EncodeMissing(time.Since(b.started))
+	}
 	// If the request left too little room, the other agent asks again with more.
-	return receipt.Encode(b.cfg.Receipts.Find(id), max(room, peer.MaxPacket-len(b.cfg.Self)-64))
+	return receipt.Encode(r, max(room, peer.MaxPacket-len(b.cfg.Self)-64))
 }
 
 // followEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
@@ -56,7 +60,7 @@ func (b *Backend) followEvent(
 	}
 	undone := askUntilDone(ctx, pointers(resp.Receipts), func(r *api.EventReceipt) bool {
 		before := r.Status
-		final := b.askReceipt(ctx, id, r)
+		final := b.askReceipt(ctx, id, start, r)
 		if final {
 			finish(r)
 		} else if r.Status != before {
@@ -95,7 +99,7 @@ func (b *Backend) connectedView(ctx context.Context) (*view.Snapshot, error) {
 }
 
 // askReceipt fills in the receipt of one member. It reports whether the receipt is final.
-func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, out *api.EventReceipt) (final bool) {
+func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time, out *api.EventReceipt) (final bool) {
 	switch m, ok := b.cfg.View.Load().Member(out.Node); {
 	case ok && m.Status == view.StatusFailed:
 		out.Status = api.ReceiptDied
@@ -104,6 +108,7 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, out *api.EventR
 		out.Status = api.ReceiptGone
 		return true
 	}
+	age := time.Since(sent)
 	reply, err := b.cfg.Cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
 	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
@@ -117,6 +122,16 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, out *api.EventR
 		b.log.Warn("cannot read the receipt of a member", "member", out.Node, "err", err)
 		out.Status = api.ReceiptSilent // clients of all releases count it as a failure
 		return true
+	}
+	if r.Status == api.ReceiptMissing { // receipts do not survive a restart
+		switch {
+		case out.Status == api.ReceiptWaiting, len(out.Handlers) > 0:
+			out.Status = api.ReceiptDied
+			return true
+		case receipt.RestartedWithin(reply.Body, age):
+			out.Status = api.ReceiptDied
+			return false // if the event had not arrived before the restart, it still can
+		}
 	}
 	r.Node = out.Node
 	*out = r

@@ -62,6 +62,12 @@ type Replica interface {
 	Wake()
 	// Review can lower the confidence in a list of members.
 	Review(members []*view.Member, joining bool, c *view.Confidence)
+	// Unproven reports whether the saved data may be of another cluster. reseeded means that the
+	// seeds have changed since the data was last in its cluster.
+	Unproven() (unproven, reseeded bool)
+	// Company reports whether unproven data was shared with a member, and whether a member has the
+	// data of another cluster.
+	Company() (shared, contested bool)
 }
 
 // Cluster is one membership. Safe for concurrent use.
@@ -80,8 +86,10 @@ type Cluster struct {
 	peers        *peer.Peer
 	keyring      *gossip.Keyring // nil without encryption
 	tags         *tags.Set
-	snapshot     *snapshot.Writer  // nil if off
-	last         savedMembers      // of the last run
+	snapshot     *snapshot.Writer // nil if off
+	last         savedMembers     // of the last run
+	move         move
+	seeds        *seeds
 	coordinates  *coordinate.Cache // nil if off
 	history      *history.History
 	trustTracker *trustTracker
@@ -101,6 +109,7 @@ func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error
 		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
 		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
 		refusals: crash.NewRefusals(), eventRepair: antientropy.NewRepairer[hint](),
+		seeds:   newSeeds(cfg),
 		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
 	if !cfg.DisableCoordinates {

@@ -72,7 +72,7 @@ func (h *healer) observe(e event.Event, reconnectTimeout time.Duration) {
 // other agents keep them.
 func (c *Cluster) remember() {
 	c.healer.with(func(p *heal.Planner) {
-		for _, m := range c.last {
+		for _, m := range c.saved() {
 			until := time.Time{}
 			if m.status == view.StatusLeft {
 				until = m.lost.Add(c.cfg.TombstoneTimeout)
@@ -122,6 +122,7 @@ func (c *Cluster) settle(t heal.Target, outcome heal.Outcome, err error) {
 	}
 	switch {
 	case outcome == heal.Reached:
+		c.seeds.reached(t.Addr)
 		metrics.IncrCounter([]string{"gossip", "heal", "reached"}, 1)
 		c.log.Info("reached a peer that was missing", who...)
 	case refused:
@@ -138,7 +139,7 @@ func (c *Cluster) settle(t heal.Target, outcome heal.Outcome, err error) {
 func (c *Cluster) contact(t heal.Target, known *knownMembers) (heal.Outcome, error) {
 	addr := t.Addr
 	if t.Seed() {
-		addrs, err := c.resolveSeed(t.Addr)
+		addrs, err := c.resolveSeed(c.life, t.Addr)
 		if err != nil {
 			return heal.Failed, err
 		}
@@ -146,16 +147,24 @@ func (c *Cluster) contact(t heal.Target, known *knownMembers) (heal.Outcome, err
 		if len(addrs) == 0 {
 			return heal.Present, nil
 		}
-		addr = addrs[rand.IntN(len(addrs))].String() //nolint:gosec // spreads load, protects nothing
+		seed := addrs[rand.IntN(len(addrs))] //nolint:gosec // spreads load, protects nothing
+		if err := c.checkSeed(seed); err != nil {
+			return outcomeOf(err), err
+		}
+		addr = seed.String()
 	}
 	err := c.exchange(t.Name, addr, known.alive > 1)
+	return outcomeOf(err), err
+}
+
+func outcomeOf(err error) heal.Outcome {
 	switch {
 	case errors.Is(err, gossip.ErrRefused):
-		return heal.Refused, err
+		return heal.Refused
 	case err != nil:
-		return heal.Failed, err
+		return heal.Failed
 	}
-	return heal.Reached, nil
+	return heal.Reached
 }
 
 // exchange exchanges state with a peer. The first exchange of a run is a join: it is announced, and
@@ -165,7 +174,7 @@ func (c *Cluster) exchange(name, addr string, met bool) error {
 		_, err := c.Join(c.life, []string{addr}, c.cfg.ReplayOnJoin)
 		return err
 	}
-	if name == "" { // a seed is joined whichever cluster it belongs to
+	if name == "" { // a seed is joined whichever cluster it belongs to, unless it has moved there from this one
 		_, err := c.gossip.Join(c.life, []string{addr}, false)
 		return err
 	}
@@ -173,12 +182,15 @@ func (c *Cluster) exchange(name, addr string, met bool) error {
 }
 
 // resolveSeed returns the current addresses of a configured address [NODE/]HOST[:PORT].
-func (c *Cluster) resolveSeed(seed string) ([]netip.AddrPort, error) {
+func (c *Cluster) resolveSeed(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	host, port, err := splitSeed(seed, uint16(c.gossip.BindPort()))
 	if err != nil {
 		return nil, fmt.Errorf("seed %s: %w", seed, err)
 	}
-	ctx, cancel := context.WithTimeout(c.life, resolveTimeout)
+	if ip, err := netip.ParseAddr(host); err == nil { // also after ctx has ended
+		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), port)}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {

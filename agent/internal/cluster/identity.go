@@ -33,5 +33,5 @@ func (c *Cluster) Remembered(members []*view.Member) (n int, saved bool) {
 
 // Joined reports whether this agent has seeds, or was asked to join others.
 func (c *Cluster) Joined() bool {
-	return len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0 || !c.progress().joinedAt.IsZero()
+	return len(c.seeds.all) > 0 || !c.progress().joinedAt.IsZero()
 }

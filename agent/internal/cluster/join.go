@@ -26,6 +26,7 @@ func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, e
 
 // joinConfigured is Join for the addresses of the settings.
 func (c *Cluster) joinConfigured(ctx context.Context, addrs []string) (int, error) {
+	defer c.seeds.tried.Store(true)
 	return c.joinAndWait(ctx, addrs, c.cfg.ReplayOnJoin, true)
 }
 
@@ -117,6 +118,7 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 	if len(c.cfg.RetryJoin) > 0 {
 		c.life.Go(c.retryJoin)
 	}
+	c.life.Go(c.warnOfSilentSeeds)
 	return joined, nil
 }
 

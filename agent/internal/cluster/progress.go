@@ -7,6 +7,7 @@ type joinProgress struct {
 	waitUntil time.Time // how long to wait for members of the last run; zero if there are none
 	seeded    bool      // the joins of the configuration are done, even if they reached this agent only
 	contacted bool      // the members of the last run have been tried
+	withheld  bool      // they are not tried yet, because the host may have moved
 	metAt     time.Time // when state was first exchanged with another member, whichever began
 	joinedAt  time.Time // when the latest join began
 	joins     int       // in progress
@@ -20,6 +21,8 @@ const (
 	timePassed joinInput = iota
 	seedsTried
 	savedTried
+	savedWithheld
+	savedReleased
 	memberMet
 	joinBegan
 	joinEnded
@@ -44,6 +47,12 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 		p.seeded = true
 	case savedTried:
 		p.contacted = true
+	case savedWithheld:
+		p.withheld = true
+	case savedReleased:
+		if p.withheld = false; p.met() {
+			p.metAt = now // the saved members get their rejoinGrace
+		}
 	case memberMet:
 		if !p.met() {
 			p.metAt = now
@@ -53,7 +62,7 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 	case joinEnded:
 		p.joins--
 	}
-	found := p.met() && (p.contacted || now.Sub(p.metAt) >= rejoinGrace)
+	found := p.met() && !p.withheld && (p.contacted || now.Sub(p.metAt) >= rejoinGrace)
 	alone := p.contacted && p.seeded && !now.Before(p.waitUntil)
 	p.synced = p.synced || found || alone
 	return p

@@ -23,12 +23,12 @@ const (
 // see this agent leave. Package heal continues to search those that do not answer.
 func (c *Cluster) rejoin() {
 	defer c.advance(savedTried)
-	for batch := range slices.Chunk(c.last.contacts(), rejoinBatch) {
-		if c.rejoinAny(batch) || c.life.Err() != nil {
+	for batch := range slices.Chunk(c.saved().contacts(), rejoinBatch) {
+		if c.move.moved.Load() || c.rejoinAny(batch) || c.life.Err() != nil {
 			return
 		}
 	}
-	if !c.progress().waitUntil.IsZero() {
+	if !c.progress().waitUntil.IsZero() && !c.move.moved.Load() {
 		c.log.Warn("Failed to re-join any previously known node")
 	}
 }
@@ -86,7 +86,7 @@ func (c *Cluster) advance(in joinInput) {
 		c.view.Reassess()
 	case in == joinEnded: // the replica may have waited for it
 		c.view.Reassess()
-	case !is.synced && is.met() != was.met():
+	case !is.synced && !is.metAt.Equal(was.metAt):
 		c.advanceAfter(rejoinGrace)
 	}
 }
@@ -149,7 +149,7 @@ func (c *Cluster) recordUnseen() {
 	}
 	snap := c.view.Load()
 	failed := &event.Member{Kind: event.TypeMemberFailed}
-	for _, m := range c.last {
+	for _, m := range c.saved() {
 		if _, seen := snap.Member(m.name); !seen && m.status == view.StatusAlive {
 			c.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
 			failed.Members = append(failed.Members, &view.Member{

@@ -173,11 +173,19 @@ func (c *Cluster) openSnapshot(path string) error {
 		c.mu.Unlock()
 		c.advanceAfter(wait)
 	}
-	c.trustTracker.restore(now, c.last.known(now, c.cfg.ReconnectTimeout))
-	for _, m := range c.last {
+	return nil
+}
+
+// recall makes the members of the last run count as missing, and lists the failed ones.
+func (c *Cluster) recall() {
+	c.move.mu.Lock()
+	defer c.move.mu.Unlock()
+	now, last := time.Now(), c.saved()
+	c.trustTracker.restore(now, last.known(now, c.cfg.ReconnectTimeout))
+	c.core.Post(state.Recall{Members: last.addrs()})
+	for _, m := range last {
 		if m.status == view.StatusFailed {
 			c.core.Post(state.RestoreFailed{Name: m.name, Addr: m.addr, Since: m.lost})
 		}
 	}
-	return nil
 }

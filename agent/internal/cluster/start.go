@@ -99,6 +99,7 @@ func (c *Cluster) newGossip() error {
 		PeerMessage:   c.peers.Receive,
 		Entry:         func(raw []byte) { c.replica.Receive(raw) },
 		Recognize:     c.recognize,
+		Reached:       c.seeds.reached,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),
@@ -117,6 +118,13 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.trustTracker.setReview(func(members []*view.Member, confidence *view.Confidence) {
 		replica.Review(members, c.progress().joins > 0, confidence)
 	})
+	withheld := c.mayHaveMoved()
+	if withheld {
+		c.core.Post(state.Withhold{})
+		c.advance(savedWithheld)
+	} else {
+		c.recall()
+	}
 	c.life.OnStop("gossip", func(context.Context) error {
 		c.core.Stop()
 		defer c.peers.Stop() // stopping the network ends pending requests
@@ -131,6 +139,9 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.life.Go(c.repairEvents)
 	c.life.Go(c.recordUnseen)
 	c.life.Go(func() {
+		if withheld {
+			c.awaitOrigin()
+		}
 		c.rejoin()
 		if c.cfg.HealInterval > 0 {
 			c.heal()

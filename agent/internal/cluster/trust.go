@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -88,11 +89,24 @@ func (j *trustTracker) confidence() view.Confidence {
 	return j.assess(time.Now()).Confidence
 }
 
-// restore adds the members of the last run.
+// restore adds the members of the last run that are not in the list.
 func (j *trustTracker) restore(now time.Time, members []trust.Known) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.tracker.Restore(now, members)
+	listed := make(map[string]bool, len(j.members))
+	for _, m := range j.members {
+		listed[m.Name] = true
+	}
+	j.tracker.Restore(now, slices.DeleteFunc(members, func(m trust.Known) bool { return listed[m.Name] }))
+}
+
+// disown forgets members of the last run.
+func (j *trustTracker) disown(names []string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, name := range names {
+		j.tracker.Disown(name)
+	}
 }
 
 // contact records a sign of life.

@@ -28,6 +28,10 @@ type Identity interface {
 	Remembered(members []*view.Member) (n int, any bool)
 	// Joined reports whether this agent has tried to join others.
 	Joined() bool
+	// Seeds returns the configured seeds, sorted.
+	Seeds() []string
+	// Moved is called before the store is set aside, because the host is in another cluster.
+	Moved()
 }
 
 // probation applies package origin to the store.
@@ -46,7 +50,9 @@ var (
 	errStranger  = errors.New("the member has the entries of another cluster")
 )
 
-func (s *Store) settings() origin.Record { return origin.Settings(s.cfg.Identity.Credentials()) }
+func (s *Store) settings() origin.Record {
+	return origin.Settings(s.cfg.Identity.Credentials()).WithSeeds(s.cfg.Identity.Seeds())
+}
 
 // startProbation reads what the file has saved about its cluster.
 func (s *Store) startProbation(saved []byte) {
@@ -89,6 +95,22 @@ func (s *Store) onProbation(key string) bool {
 	s.probation.mu.Lock()
 	defer s.probation.mu.Unlock()
 	return s.probation.guard.Doubt() != origin.None && !strings.HasPrefix(key, s.cfg.MemberPrefix)
+}
+
+// Unproven reports whether the store is on probation, and whether the seeds have changed since it was
+// last in its cluster.
+func (s *Store) Unproven() (unproven, reseeded bool) {
+	p, settings := &s.probation, s.settings()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.guard.Doubt() != origin.None, p.guard.Record(settings).Seeds != settings.Seeds
+}
+
+// Company is origin.Guard.Company.
+func (s *Store) Company() (shared, contested bool) {
+	s.probation.mu.Lock()
+	defer s.probation.mu.Unlock()
+	return s.probation.guard.Company()
 }
 
 // atHome reports whether the store is known to belong to this cluster.
@@ -250,6 +272,7 @@ func (s *Store) yield(member string) error {
 		}
 		return true
 	})
+	s.cfg.Identity.Moved() // first, so that a kill cannot leave the new store with the old members
 	s.restart()
 	if err := s.setAside(otherCluster, foreign); err != nil {
 		return err

@@ -176,7 +176,7 @@ func failures(response api.EventReceiptsResponse) []string {
 		api.ReceiptLost:    "the agent received the event, but was too slow to handle it",
 		api.ReceiptMissing: "did not receive the event in time",
 		api.ReceiptSilent:  "did not respond, or its response cannot be read",
-		api.ReceiptDied:    "failed before it reported a result",
+		api.ReceiptDied:    "restarted or failed before it reported a result; its handlers may have run",
 		api.ReceiptWaiting: "did not handle the event in time",
 		api.ReceiptRunning: "the handler was still running",
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
@@ -52,6 +53,25 @@ func Encode(r api.EventReceipt, limit int) ([]byte, error) {
 		b, err = json.Marshal(m)
 	}
 	return b, err
+}
+
+// missing is the receipt of an event that has not arrived in this run of the agent.
+type missing struct {
+	message
+	Uptime time.Duration `json:"uptime_ns,omitempty"`
+}
+
+// EncodeMissing is Encode for the status missing. It adds how long the agent has been running.
+func EncodeMissing(uptime time.Duration) ([]byte, error) {
+	r := api.EventReceipt{Status: api.ReceiptMissing, Handlers: []api.HandlerRun{}}
+	return json.Marshal(missing{message{r, toOld(r)}, max(uptime, 1)})
+}
+
+// RestartedWithin reports whether the agent that sent a receipt with the status missing had run for
+// less than d. Earlier releases do not report that.
+func RestartedWithin(b []byte, d time.Duration) bool {
+	var m missing
+	return json.Unmarshal(b, &m) == nil && m.Uptime > 0 && m.Uptime < d
 }
 
 // Decode reads the receipt of an agent of any release. An unknown status is an error, because old

@@ -124,6 +124,8 @@ func (m *Member) Deduce(t Trials) {
 	}
 }
 
+const checkSeeds = "seeds"
+
 // Local is the state of this agent.
 type Local struct {
 	Name     string
@@ -143,6 +145,7 @@ type Local struct {
 	Shared   []string // other live members that announce the same address
 
 	FailedNames []string // of the failed members, if all members are tested
+	SilentSeeds []string // configured seeds that never answered, and are not members
 	Stores      Stores
 }
 
@@ -307,6 +310,14 @@ func (m *Member) view(self Local) api.Finding {
 // Examine returns the findings about this agent. others are the members that were tested.
 func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
+	if len(l.SilentSeeds) > 0 {
+		found = append(found, api.Finding{
+			Check: checkSeeds, Level: api.LevelWarn,
+			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
+				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
+			Remedy: "check those hosts and the firewall, then run `gossip join`; remove hosts that no longer exist from -join and -retry-join",
+		})
+	}
 	if l.Dropped > 0 {
 		found = append(found, api.Finding{Check: "events", Level: api.LevelWarn, Text: fmt.Sprintf("%d events were dropped since the start", l.Dropped),
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})

@@ -49,6 +49,11 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	return ErrStranger
 }
 
+// ReadState returns the state of the agent at an address, which learns nothing of this cluster.
+func (g *Gossip) ReadState(addr netip.AddrPort) (state.Contact, error) {
+	return g.readState(addr, g.ml.TCPTimeout)
+}
+
 // readState sends an empty state to a peer, which answers with its own. Serf and all releases do
 // that. A second memberlist without members provides the framing and the encryption.
 func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {

@@ -93,6 +93,8 @@ type Config struct {
 	Entry func(msg []byte)
 	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
 	Recognize func(state.Contact) bool
+	// Reached receives each address of a join that has answered, as it was given. It may be nil.
+	Reached func(addr string)
 	// Inbox receives everything else.
 	Inbox Inbox
 	Log   hclog.Logger

@@ -101,6 +101,9 @@ func (g *Gossip) joinEach(addrs []string) (int, error) {
 			n, err := g.list.Join([]string{addr})
 			reached.Add(int32(n)) //nolint:gosec // addresses of one name
 			failures[i] = err
+			if n > 0 && g.cfg.Reached != nil {
+				g.cfg.Reached(addr)
+			}
 		})
 		select {
 		case <-done:

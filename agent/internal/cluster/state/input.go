@@ -130,6 +130,13 @@ type (
 		Addr  netip.AddrPort
 		Since time.Time
 	}
+	// Withhold hides the members of the previous run from peers and from Recognize, until Recall or
+	// Disown. The host may have moved to another cluster.
+	Withhold struct{}
+	// Recall ends Withhold: the host has not moved.
+	Recall struct{ Members map[string]netip.AddrPort }
+	// Disown forgets members of the previous run that were not seen in this one. It causes no event.
+	Disown struct{ Names []string }
 	// Tick does the work that is due at this time.
 	Tick struct{}
 )
@@ -155,4 +162,7 @@ func (LocalTags) isInput()     {}
 func (Restore) isInput()       {}
 func (Replay) isInput()        {}
 func (RestoreFailed) isInput() {}
+func (Withhold) isInput()      {}
+func (Recall) isInput()        {}
+func (Disown) isInput()        {}
 func (Tick) isInput()          {}

@@ -58,6 +58,15 @@ func (s *State) Recognize(c Contact) bool {
 	return knowsPeer && !c.State.Joining && !s.remembersOnlyStrangers(c.State)
 }
 
+// HasMoved reports whether a peer is a former member that now runs in another cluster.
+func (s *State) HasMoved(c Contact) bool {
+	former := slices.ContainsFunc(c.Nodes, func(n Node) bool {
+		addr, _ := s.addrOf(n.Name)
+		return addr == c.Addr && n.addrPort() == c.Addr
+	})
+	return former && len(c.Nodes) > 1 && !s.Recognize(c)
+}
+
 // addrOf returns the last address of a member that has not left.
 func (s *State) addrOf(name string) (netip.AddrPort, bool) {
 	if m, ok := s.members.byName[name]; ok {
@@ -91,5 +100,30 @@ func (s *State) remembersOnlyStrangers(pp *wire.PushPull) bool {
 func (s *State) rememberAbsent(m *view.Member) {
 	if m.Status == view.StatusFailed && len(s.absent) < maxAbsent {
 		s.absent[m.Name] = m.AddrPort()
+	}
+}
+
+func (s *State) withhold() {
+	s.withheld = true
+	clear(s.absent)
+}
+
+func (s *State) recall(in Recall) {
+	s.withheld = false
+	for name, addr := range in.Members {
+		_, member := s.members.byName[name]
+		if _, left := s.tombstones[name]; !member && !left {
+			s.absent[name] = addr
+		}
+	}
+}
+
+func (s *State) disown(in Disown) {
+	s.withheld = false
+	for _, name := range in.Names {
+		delete(s.absent, name)
+		if m, ok := s.members.byName[name]; ok && m.pub.Restored() {
+			s.members.remove(m)
+		}
 	}
 }

@@ -54,6 +54,7 @@ type State struct {
 	tombstones map[string]tombstone      // of members that left and are forgotten
 	probation  map[string]*probationer   // members that left and may be back
 	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
+	withheld   bool                      // absent lacks the members of the last run
 	first      firstJoin
 	blankSince time.Time // see predates
 	events     EventRing
@@ -171,6 +172,12 @@ func (s *State) step(in Input) error {
 		s.first.replay = true
 	case RestoreFailed:
 		s.restoreFailed(in)
+	case Withhold:
+		s.withhold()
+	case Recall:
+		s.recall(in)
+	case Disown:
+		s.disown(in)
 	case Tick:
 		s.tick()
 	}

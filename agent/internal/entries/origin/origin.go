@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -17,6 +18,8 @@ import (
 type Record struct {
 	Name string   `json:"name,omitempty"`
 	Keys []string `json:"keys,omitempty"` // fingerprints of the gossip keys
+	// Seeds is the fingerprint of the configured seeds.
+	Seeds string `json:"seeds,omitempty"`
 	// Shared means that the agent had a peer.
 	Shared bool `json:"shared,omitempty"`
 	// Renamed means that the entries are from an agent whose settings had changed.
@@ -33,6 +36,13 @@ func Settings(name string, keys [][]byte) Record {
 		r.Keys = append(r.Keys, hex.EncodeToString(sum[:8]))
 	}
 	slices.Sort(r.Keys)
+	return r
+}
+
+// WithSeeds returns the Record with the fingerprint of sorted seeds.
+func (r Record) WithSeeds(seeds []string) Record {
+	sum := sha256.Sum256([]byte(strings.Join(seeds, "\n")))
+	r.Seeds = hex.EncodeToString(sum[:8])
 	return r
 }
 
@@ -214,6 +224,14 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 		g.record.Probation = true
 	}
 	return verdict
+}
+
+// Company reports whether the agent shares its store with a member, and whether it has met a stranger.
+func (g *Guard) Company() (shared, contested bool) {
+	for _, c := range g.met {
+		shared, contested = shared || !c.stranger, contested || c.stranger
+	}
+	return shared, contested
 }
 
 // hasCompany reports whether the agent shares its store with a member besides this one.

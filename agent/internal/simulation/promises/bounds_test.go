@@ -28,8 +28,7 @@ func (m *model) failureBound() time.Duration {
 
 // presence is what the model knows about the agent of a host.
 type presence struct {
-	cluster int  // 0 or 1
-	strayed bool // it moved without a leave, and misses its former members
+	cluster int // 0 or 1
 	running bool
 	starts  int
 	changed time.Time // the last start or stop

@@ -40,8 +40,8 @@ func (w *world) identify(s step) {
 // guarded reports whether the two clusters have always rejected each other.
 func (w *world) guarded() bool { return w.identities[1] != identity{} }
 
-// move starts a host with its data in the other cluster. Without a name or key, it leaves first, as
-// the manual requires. The step waits until both clusters are steady.
+// move starts a host with its data in the other cluster. The step waits until both clusters are
+// steady.
 func (w *world) move(m *machine, s step) {
 	target := 1 - m.cluster
 	if m.process == nil || !w.model.connected() || len(w.model.runningIn(m.cluster)) < 2 || !w.model.established(target) {
@@ -52,10 +52,11 @@ func (w *world) move(m *machine, s step) {
 		w.pause(w.machines[s.number("paused")], step{words: []string{"for=15s"}})
 	}
 	end := step{verb: "leave"}
-	if s.has("stop") && w.guarded() {
-		end.verb = "stop"
-		w.model.abandoned[m.cluster]++
-		m.strayed = true
+	for _, verb := range []string{"stop", "kill"} {
+		if s.has(verb) {
+			end.verb = verb
+			w.model.abandoned[m.cluster]++
+		}
 	}
 	w.stop(m, end)
 	w.model.moved(m.member, target)

@@ -81,7 +81,7 @@ var entryFaults = []func(*generator) string{
 // clusterFaults need a second cluster.
 var clusterFaults = []func(*generator) string{
 	func(g *generator) string {
-		g.add("move", g.victim(), g.pick("", "stop"), g.pick("", "", fmt.Sprint("paused=", g.IntN(g.size))))
+		g.add("move", g.victim(), g.pick("", "stop", "kill"), g.pick("", "", fmt.Sprint("paused=", g.IntN(g.size))))
 		g.operateAtFault()
 		g.add("wait for=2s")
 		return ""

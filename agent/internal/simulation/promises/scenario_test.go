@@ -49,7 +49,7 @@ var actions = map[string]func(*world, step){
 	"age":      (*world).age, // for=D: longer than kv_tombstone_ttl
 
 	"identify": (*world).identify,       // [cluster=1] name|key
-	"move":     eachHost((*world).move), // HOST [stop] [paused=N]: to the other cluster, while host N is paused
+	"move":     eachHost((*world).move), // HOST [stop|kill] [paused=N]: to the other cluster, while host N is paused
 	"merge":    (*world).merge,
 
 	"put":    eachHost((*world).write),   // HOSTS KEYS [if=seen|other] [http]: several keys are an import

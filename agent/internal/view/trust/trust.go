@@ -99,6 +99,20 @@ func (t *Tracker) Restore(now time.Time, members []Known) {
 	}
 }
 
+// Disown forgets a member from before a restart that belongs to another cluster.
+func (t *Tracker) Disown(name string) {
+	p := t.peers[name]
+	if p == nil || visible(p.status) {
+		return
+	}
+	t.lost.remove(p.lost)
+	if p.counted {
+		t.unexplained.remove(p.lost)
+	}
+	delete(t.peers, name)
+	t.changes[name] = struct{}{}
+}
+
 // Contact records a sign of life from another member. The name may be empty if it is not known.
 func (t *Tracker) Contact(now time.Time, name string) {
 	if now.After(t.contact) {

@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+func TestDoctorNamesSilentSeeds(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		verdict := func() string {
+			resp, err := f.nth(1).Doctor(t.Context(), api.DoctorRequest{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return strings.Join(resp.Verdict, "\n")
+		}
+		f.restart("", 1, 0, 1, 2)
+		f.restart("", 2, 0, 1, 2)
+		time.Sleep(30 * time.Second)
+		if got := verdict(); !strings.Contains(got, nthAddr(0).String()) || strings.Contains(got, nthAddr(2).String()) {
+			t.Errorf("want only seed 0 in %q", got)
+		}
+		f.restart("", 0, 2)
+		time.Sleep(30 * time.Second)
+		if got := verdict(); strings.Contains(got, "seed") {
+			t.Errorf("the seed is a member, but got %q", got)
+		}
+	})
+}
