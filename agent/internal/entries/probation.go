@@ -25,7 +25,7 @@ type Identity interface {
 	Credentials() (name string, keys [][]byte)
 	// Remembered counts the members that had the same name and address in the last run. It reports
 	// whether that run has saved any.
-	Remembered(members []*view.Member) (n int, any bool)
+	Remembered(members []*view.Member) (n int, saved bool)
 	// Joined reports whether this agent has tried to join others.
 	Joined() bool
 	// Seeds returns the configured seeds, sorted.
