@@ -137,6 +137,9 @@ func receiptsText(resp api.EventReceiptsResponse) string {
 		case api.ReceiptGone:
 		case api.ReceiptMissing, api.ReceiptSilent, api.ReceiptDied:
 			told++
+			if len(r.Handlers) > 0 { // it had reported them before
+				got++
+			}
 		default:
 			told++
 			if receiptWords[r.Status] != "" {

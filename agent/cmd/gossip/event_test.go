@@ -19,3 +19,12 @@ func TestReceiptsTextCountsTheDead(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberThatDiedInHandlerHasReceived(t *testing.T) {
+	text := receiptsText(api.EventReceiptsResponse{Receipts: []api.EventReceipt{
+		{Node: "web-1", Status: api.ReceiptDied, Handlers: []api.HandlerRun{{Command: "deploy", State: api.HandlerRunning}}},
+	}})
+	if !strings.Contains(text, "may have run") || !strings.Contains(text, "1 of 1 member") {
+		t.Errorf("got %q", text)
+	}
+}
