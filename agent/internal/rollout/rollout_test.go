@@ -134,6 +134,14 @@ func TestFixReachesABrokenService(t *testing.T) {
 	})
 }
 
+func TestReleaseThatPassesNowhereIsNotPromoted(t *testing.T) {
+	withFleet(t, 2, "500", func(_ *testing.T, f *fleet) {
+		f.start(0, "500.2")
+		f.result(0, api.RolloutRolledBack, "has passed on no member: web0, web1 stayed critical")
+		f.settles("500", 2)
+	})
+}
+
 func TestEarlierWarningsDoNotBlock(t *testing.T) {
 	withFleet(t, 2, "429", func(_ *testing.T, f *fleet) {
 		f.start(0, "429.2")

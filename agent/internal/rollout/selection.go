@@ -27,6 +27,10 @@ func serving(list []service.Candidate) bool {
 	})
 }
 
+func critical(list []service.Candidate) bool {
+	return slices.ContainsFunc(list, func(c service.Candidate) bool { return c.Instance.Status == service.Critical })
+}
+
 // services returns the registered services of this agent with a name, or all.
 func (m *Manager) services(name string) []registry.Service {
 	return slices.DeleteFunc(m.cfg.Registry.Services(), func(s registry.Service) bool { return name != "" && s.Name != name })
@@ -85,7 +89,7 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 		case a.Checks == 0:
 			s.Notes = append(s.Notes, "has no check")
 		}
-		if slices.ContainsFunc(own, func(c service.Candidate) bool { return c.Instance.Status == service.Critical }) {
+		if critical(own) {
 			s.Notes = append(s.Notes, "was critical before")
 		}
 		if o.Service != "" && len(servers) == 1 && servers[m.Name] {
@@ -109,6 +113,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
 			member.Up, member.Left, member.Serving = m.Status == view.StatusAlive, m.Status == view.StatusLeft, serving(own)
+			member.Critical = critical(own)
 		}
 		list = append(list, member)
 	}

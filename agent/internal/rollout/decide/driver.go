@@ -16,6 +16,8 @@ type Member struct {
 	Up      bool // alive, and it answers
 	Left    bool // on purpose
 	Serving bool
+	// Critical means that the checks keep an instance out of traffic.
+	Critical bool
 }
 
 // Cluster is what the driver knows besides the records.
@@ -81,10 +83,11 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 	if p.State == api.RolloutRunning {
 		s.judge()
 	}
+	if p.State == api.RolloutRunning && (p.Halt != "" || r.Order.Action == api.RolloutPause || !s.advance()) {
+		d.watching = time.Time{}
+	}
 	if p.State == api.RolloutRollingBack {
 		s.rollBack()
-	} else if p.Halt != "" || r.Order.Action == api.RolloutPause || !s.advance() {
-		d.watching = time.Time{}
 	}
 	return s.Decision
 }
@@ -170,11 +173,16 @@ func (s *step) judge() {
 		}
 	case s.Rival != "":
 		p.State, p.Cause = api.RolloutRollingBack, "rollout "+s.Rival+" of the same key was started earlier"
-	case failure == "":
-	case s.Plan.pauses():
-		p.Halt = cmp.Or(p.Halt, failure)
-	default:
-		p.State, p.Cause = api.RolloutRollingBack, failure
+	case failure != "":
+		s.fail(failure)
+	}
+}
+
+func (s *step) fail(cause string) {
+	if p := &s.Decision.Progress; s.Plan.pauses() {
+		p.Halt = cmp.Or(p.Halt, cause)
+	} else {
+		p.State, p.Cause = api.RolloutRollingBack, cause
 	}
 }
 
@@ -198,12 +206,14 @@ type census struct {
 	due             []Member // in this wave or an earlier one, and not yet admitted
 	updated, silent []string
 	out, serving    int
+	proven          bool // the candidate has passed the checks of a member
 }
 
 func (s *step) census() (c census) {
 	for _, m := range s.Members {
 		r, out := s.Report(m.Name), s.out(m)
 		c.out += count(out)
+		c.proven = c.proven || r.Phase == api.PhaseUpdated && !r.Unhealthy
 		c.serving += count(m.Up && m.Serving && !out)
 		switch {
 		case s.excused(m):
@@ -235,6 +245,9 @@ func (s *step) advance() (watching bool) {
 	case len(c.updated) == 0 && p.Wave >= s.Plan.Waves:
 		p.Halt = "no selected member is up, so none has tested the candidate"
 		return false
+	case !c.proven && p.Wave >= s.Plan.Waves:
+		s.fail("the candidate has passed on no member: " + some(c.updated) + " stayed critical")
+		return false
 	}
 	if d.watching.IsZero() || d.wave != p.Wave {
 		d.watching, d.wave = s.Now, p.Wave
@@ -250,13 +263,29 @@ func (s *step) advance() (watching bool) {
 	case !s.passed(d.watching, s.Plan.Watch()):
 		p.Waits = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch())
 	case p.Wave < s.Plan.Waves:
-		p.Wave++
 		s.Confirm = c.updated
-		s.admit(s.census())
+		if c.due = s.untilHealthy(p.Wave + 1); c.proven || c.due == nil {
+			p.Wave++
+			c = s.census()
+		}
+		s.admit(c)
 	default:
 		s.Promote, s.Confirm = true, c.updated
 	}
 	return true
+}
+
+// untilHealthy returns the remaining members of a wave up to the first that is not critical, or nil if
+// all are. While the candidate has passed nowhere, they go ahead, and are watched as the first wave is.
+func (s *step) untilHealthy(wave int) (list []Member) {
+	for _, m := range s.Members {
+		if m.Up && m.Wave <= wave && s.Report(m.Name).Phase != api.PhaseUpdated {
+			if list = append(list, m); !m.Critical {
+				return list
+			}
+		}
+	}
+	return nil
 }
 
 // admit fills the free places. The last serving member waits for the others, unless all may be out at once.

@@ -20,14 +20,15 @@ func testPlan() *Plan {
 	}
 }
 
-// situation reads members as "NAME=PHASE", followed by any of ",down", ",left", ",critical" and ",error".
+// situation reads members as "NAME=PHASE", followed by any of ",down", ",left", ",critical",
+// ",unhealthy" and ",error".
 func situation(p Progress, text string) (Rollout, Cluster) {
 	r := Rollout{Plan: testPlan(), Stable: 10, Progress: map[string]Progress{"a": p}, Reports: map[string]Report{}}
 	states := map[string]string{}
 	for field := range strings.FieldsSeq(text) {
 		name, state, _ := strings.Cut(field, "=")
 		phase, _, _ := strings.Cut(state, ",")
-		report := Report{ID: "id", Phase: api.RolloutPhase(phase), Touched: true}
+		report := Report{ID: "id", Phase: api.RolloutPhase(phase), Touched: true, Unhealthy: strings.Contains(state, ",unhealthy")}
 		if strings.Contains(state, ",error") {
 			report.Error = "500"
 		}
@@ -36,7 +37,7 @@ func situation(p Progress, text string) (Rollout, Cluster) {
 	c := Cluster{Now: start}
 	for _, m := range r.Plan.Members {
 		has := func(word string) bool { return strings.Contains(states[m.Name], word) }
-		c.Members = append(c.Members, Member{m.Name, m.Wave, !has(",down") && !has(",left"), has(",left"), !has(",critical")})
+		c.Members = append(c.Members, Member{m.Name, m.Wave, !has(",down") && !has(",left"), has(",left"), !has(",critical"), has(",critical")})
 	}
 	return r, c
 }
@@ -60,6 +61,9 @@ func (d Decision) String() string {
 func TestDriver(t *testing.T) {
 	t.Parallel()
 	const all = "a=updated b=updated c=updated d=updated e=updated"
+	const stays = "=updated,critical,unhealthy "
+	const none = "a" + stays + "b" + stays + "c" + stays + "d" + stays + "e" + stays
+	const unproven = "the candidate has passed on no member: a, b, c, d, e stayed critical"
 	running := func(wave int, admit ...string) Progress {
 		return Progress{State: api.RolloutRunning, Wave: wave, Admit: admit}
 	}
@@ -97,6 +101,15 @@ func TestDriver(t *testing.T) {
 		"isolated":                           {running(3), all, func(_ *Rollout, c *Cluster) { c.Distrust = "isolated" }, time.Hour, "running 3"},
 		"plain write":                        {running(3), all, func(r *Rollout, _ *Cluster) { r.Stable, r.Writer = 15, "x" }, 0, "superseded 3, cause a write of the key on x has ended the rollout; all members get that value"},
 		"earlier rival":                      {running(1), "", func(_ *Rollout, c *Cluster) { c.Rival = "r" }, 0, "rolled-back 1, cause rollout r of the same key was started earlier"},
+		"no member passes":                   {running(3), none, nil, time.Minute, "rolling-back 3, return ab, cause " + unproven},
+		"no member passes, with pause": {running(3), none, func(r *Rollout, _ *Cluster) {
+			r.Plan.Options.OnFailure = api.OnFailurePause
+		}, time.Minute, "running 3, halt " + unproven},
+		"one member passes":         {running(3), none + "e=updated", nil, time.Minute, "running 3, promote"},
+		"a wave proves nothing":     {running(1), "a" + stays, nil, time.Minute, "running 1, admit b"},
+		"its substitute is watched": {running(1), "b=updated a" + stays, nil, time.Second, "running 1, waits watching wave 1 for 10s"},
+		"its substitute has passed": {running(1), "b=updated a" + stays, nil, time.Minute, "running 2, admit c"},
+		"critical members go on":    {running(1), "b=waiting,critical c=waiting,critical a" + stays, nil, time.Minute, "running 2, admit bc"},
 		"pause on failure": {running(1), "a=failed,error", func(r *Rollout, _ *Cluster) {
 			r.Plan.Options.OnFailure = api.OnFailurePause
 		}, 0, "running 1, halt a failed: 500"},
