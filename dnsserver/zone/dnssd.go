@@ -1,5 +1,7 @@
 package zone
 
+import "sync/atomic"
+
 // DNS-based service discovery (DNS-SD, RFC 6763). All services are listed under _tcp: services do
 // not state their protocol and should be listed once.
 const (
@@ -9,20 +11,22 @@ const (
 
 // instanceSets has the records at NODE._SERVICE._tcp. They are built at their first use.
 type instanceSets struct {
-	policy   *policy
-	entry    *entry
-	tags     *RRset
-	srv, txt lazySet
+	policy *policy
+	entry  *entry
+	tags   *RRset
+	built  atomic.Pointer[[2]*RRset] // SRV and TXT; smaller than two lazySets
 }
 
 func (b *instanceSets) set(t Type) *RRset {
+	if b.built.Load() == nil {
+		srv := srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) })
+		b.built.CompareAndSwap(nil, &[2]*RRset{srv, b.txtSet()})
+	}
 	switch t {
 	case TypeSRV:
-		return b.srv.get(func() *RRset {
-			return srvSet(b.policy, upTo(rankKept), func(yield func(*entry) bool) { yield(b.entry) })
-		})
+		return b.built.Load()[0]
 	case TypeTXT:
-		return b.txt.get(b.txtSet)
+		return b.built.Load()[1]
 	}
 	return nil
 }

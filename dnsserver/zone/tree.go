@@ -128,9 +128,14 @@ func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
 		}
 		leaf = mergeLeaf(leaf, changes[:n])
 		changes = changes[n:]
+		split := len(leaf) > maxLeaf
 		for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- { // of equal size
 			size := (len(leaf) + parts - 1) / parts
-			leaves = append(leaves, leaf[:size:size])
+			part := leaf[:size:size]
+			if split { // otherwise, one part would keep old versions of all others in memory
+				part = slices.Clone(part)
+			}
+			leaves = append(leaves, part)
 			leaf = leaf[size:]
 		}
 	}
