@@ -30,7 +30,9 @@ type collector struct {
 	mu               sync.Mutex
 	load             float64 // recent changes; it decays by a factor of e each second
 	measured         time.Time
-	busy             bool // rounds are running
+	userChange       time.Time // when an entry of a user last changed
+	ended            time.Time // of the last rounds
+	busy             bool      // rounds are running
 	received, unsent batch
 }
 
@@ -101,9 +103,30 @@ func (c *collector) end() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.count(0) && len(c.received)+len(c.unsent) == 0 {
-		c.busy, c.received, c.unsent = false, nil, nil
+		c.busy, c.received, c.unsent, c.ended = false, nil, nil, time.Now()
 	}
 	return !c.busy
+}
+
+// userChanged notes a new entry of a user.
+func (c *collector) userChanged() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.userChange = time.Now()
+}
+
+// onlyMembers reports whether rounds are running, and no entry of a user has changed recently.
+func (c *collector) onlyMembers() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.busy && time.Since(c.userChange) > 2*stormInterval
+}
+
+// recent reports whether rounds are running, or have ended so recently that losses are still repaired.
+func (c *collector) recent() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.busy || time.Since(c.ended) < futileRounds*busyInterval
 }
 
 func (c *collector) isBusy() bool {
@@ -120,7 +143,11 @@ func (s *Store) ofMember(e *kv.Entry) bool {
 
 // collect keeps new entries for the next round if the load is high. It returns those to send at once.
 func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
-	if len(entries) == 0 || slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !s.ofMember(e) }) {
+	if len(entries) == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !s.ofMember(e) }) {
+		s.collector.userChanged()
 		return entries
 	}
 	kept, start := s.collector.send(entries)
@@ -133,6 +160,32 @@ func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
 	return entries
 }
 
+// compared sends on the new entries of a comparison, during rounds and shortly after. Either they have
+// overtaken their messages, which this agent will no longer forward, or a whole round was lost.
+func (s *Store) compared(gained []*kv.Entry) {
+	if !s.collector.recent() {
+		return
+	}
+	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !s.ofMember(e) })
+	if len(members) < len(gained) {
+		s.collector.userChanged()
+	}
+	if len(members) <= roundSize { // with more, this agent was behind
+		s.pushTogether(members)
+	}
+}
+
+func (s *Store) pushTogether(entries []*kv.Entry) {
+	if len(entries) == 0 {
+		return
+	}
+	msgs := make([][]byte, len(entries))
+	for i, e := range entries {
+		msgs[i] = s.message(e)
+	}
+	s.cfg.Network.PushEntries(msgs)
+}
+
 // rounds merges and sends collected entries until the load is low.
 func (s *Store) rounds() {
 	c := &s.collector
@@ -142,14 +195,8 @@ func (s *Store) rounds() {
 	defer pause.Stop()
 	for {
 		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), c.take(&c.received, maxCollected)...))...)
-		if entries := c.take(&c.unsent, roundSize); len(entries) > 0 {
-			msgs := make([][]byte, len(entries))
-			for i, e := range entries {
-				msgs[i] = s.message(e)
-			}
-			s.cfg.Network.PushEntries(msgs)
-			count("rounds", 1)
-		}
+		s.pushTogether(c.take(&c.unsent, roundSize))
+		count("rounds", 1)
 		if c.end() {
 			return
 		}

@@ -15,9 +15,9 @@ const (
 	// idleInterval only keeps kv.Presence current: digests find differences sooner, see Differs.
 	idleInterval = time.Minute
 	busyInterval = 700 * time.Millisecond // after a change
-	// stormInterval applies while changes are collected. Stores then always differ by the entries that
+	// stormInterval applies while only collected entries change. Stores then always differ by those that
 	// are on their way, so more comparisons would only add to the load.
-	stormInterval = 3 * time.Second
+	stormInterval = 4 * time.Second
 	firstDelay    = 20 * time.Millisecond // lets a member learn of this agent
 )
 
@@ -43,7 +43,7 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	switch {
 	case untried:
 		return firstDelay
-	case !urgent && c.store.collector.isBusy():
+	case !urgent && c.store.collector.onlyMembers():
 		return stormInterval
 	case urgent || c.equal < equalRounds && c.futile < futileRounds:
 		return busyInterval
@@ -102,10 +102,7 @@ func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 		})
 		s.loading.Store(false)
 	}
-	if gained := s.merged(member, c.Merged); len(gained) <= roundSize && s.collector.isBusy() {
-		// They have overtaken their messages, which this agent will no longer forward.
-		s.collect(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !s.ofMember(e) }))
-	}
+	s.compared(s.merged(member, c.Merged))
 	if err == nil {
 		s.hasPeer()
 	}

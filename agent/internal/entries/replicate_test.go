@@ -300,3 +300,32 @@ func TestStorm(t *testing.T) {
 		})
 	}
 }
+
+// TestImportDuringStorm: entries of users that were not pushed do not wait for the slow comparisons.
+func TestImportDuringStorm(t *testing.T) {
+	const agents, keys = 12, 2 * maxPushes
+	test(t, agents, 0, func(t *testing.T, c *cluster) {
+		storm := func(seconds int) {
+			for i := range seconds * 100 {
+				c.agents[i%agents].report(t, 0, i)
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		storm(10)
+		var writes []kv.Write
+		for i := range keys {
+			writes = append(writes, kv.Write{Key: fmt.Sprint("key", i), Value: []byte("x")})
+		}
+		entries, err := c.agents[0].store.Write(time.Now(), writes...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.agents[0].sync.spread(entries...)
+		storm(9)
+		for _, a := range c.agents {
+			if got := a.store.Stats().Entries; got != keys {
+				t.Errorf("agent %d has %d of %d entries", a.index, got, keys)
+			}
+		}
+	})
+}

@@ -204,7 +204,7 @@ const (
 // for unusedDelay, or until the next query, which waits for them.
 const (
 	unusedTime  = 10 * time.Second
-	unusedDelay = 2 * time.Second
+	unusedDelay = 5 * time.Second
 )
 
 // follow applies each new view.
