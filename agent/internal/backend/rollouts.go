@@ -40,17 +40,20 @@ func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api
 
 // FollowRollouts passes all rollouts to report, or why this agent cannot list them: at once, and
 // whenever they may have changed. It returns when ctx ends, or when report returns false.
-func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutListResponse, error) bool) {
+func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutListResponse, error) bool) error {
+	if err := access.Allow(s.caller, access.See, access.Entries, ""); err != nil {
+		return err
+	}
 	for {
 		records, members := s.b.cfg.Rollouts.Changes()
 		if !report(s.RolloutList(ctx, api.RolloutListRequest{})) {
-			return
+			return nil
 		}
 		select {
 		case <-records:
 		case <-members:
 		case <-ctx.Done():
-			return
+			return nil
 		}
 	}
 }

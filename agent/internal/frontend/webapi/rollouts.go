@@ -57,7 +57,7 @@ type rolloutList struct {
 func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 	var shown *rolloutList
 	same := func(a, b api.Rollout) bool { return a.Revision == b.Revision }
-	s.backend.FollowRollouts(ctx, func(resp api.RolloutListResponse, err error) bool {
+	err := s.backend.FollowRollouts(ctx, func(resp api.RolloutListResponse, err error) bool {
 		next := &rolloutList{Rollouts: resp.Rollouts}
 		if err != nil {
 			next = &rolloutList{[]api.Rollout{}, err.Error()}
@@ -74,6 +74,9 @@ func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 			return false
 		}
 	})
+	if err != nil {
+		send(message{kind: "rollouts", data: &rolloutList{[]api.Rollout{}, err.Error()}})
+	}
 }
 
 func (s *session) startRollout(r *http.Request) (any, error) {

@@ -35,7 +35,7 @@ type Backend interface {
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
-	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool)
+	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool) error
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	Subscribe() (*event.Cursor, error)
