@@ -61,6 +61,16 @@ func (l *Lease) Release() {
 	l.r.Refresh()
 }
 
+// Undamp forgets how often the services have failed.
+func (l *Lease) Undamp() {
+	l.r.mu.Lock()
+	for _, id := range l.ids {
+		delete(l.r.flaps, id)
+	}
+	l.r.mu.Unlock()
+	l.r.Refresh()
+}
+
 // Recheck discards the raw results of the services' own checks, and runs these at once.
 func (l *Lease) Recheck() {
 	for _, c := range l.checks() {

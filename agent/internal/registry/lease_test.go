@@ -48,3 +48,25 @@ func TestRestartForgetsALeaseAndItsResults(t *testing.T) {
 		t.Errorf("published %q", got)
 	}
 }
+
+func TestLeaseUndampsOnlyItsServices(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
+	r.cfg.FlapHalfLife = time.Minute
+	for _, id := range []string{"a", "b"} {
+		if err := r.Register(web(id, id+"c"), false); err != nil {
+			t.Fatal(err)
+		}
+		for range 6 {
+			r.result(id+"c", service.Critical)
+			r.result(id+"c", service.Passing)
+		}
+	}
+	l, _ := r.Lease([]string{"a"})
+	l.Undamp()
+	for _, s := range r.Services() {
+		if s.Instance.Flapping != (s.ID == "b") {
+			t.Errorf("%s: flapping is %v", s.ID, s.Instance.Flapping)
+		}
+	}
+}

@@ -194,9 +194,9 @@ func (u *Update) Verify(ctx context.Context) error {
 	}
 }
 
-// Finish ends the drain, and waits until the load balancers use the instances. It calls Verify
-// unless that has just succeeded. Instances that an operator has taken out of traffic stay out; see
-// Serving. Finish closes the update, also after an error.
+// Finish ends the drain and any damping, and waits until the load balancers use the instances. It
+// calls Verify unless that has just succeeded. Instances that an operator has taken out of traffic
+// stay out; see Serving. Finish closes the update, also after an error.
 func (u *Update) Finish(ctx context.Context) error {
 	defer u.Close()
 	if !u.verified || unverified(u.services(), u.ids) != nil {
@@ -211,6 +211,7 @@ func (u *Update) Finish(ctx context.Context) error {
 	if closed {
 		return errors.New("the update has already ended")
 	}
+	u.lease.Undamp() // the failures were those of the version before
 	u.lease.Drain(false)
 	if u.req.NoDrain {
 		return nil

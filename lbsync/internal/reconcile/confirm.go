@@ -104,7 +104,7 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 		if srv.Name = name; used == q.Serving {
 			servers = append(servers, srv)
 		} else {
-			v.add(l.undecided(s, name))
+			v.add(l.undecided(s, name, q.Serving && damped(s.Spec, l.view.Members[at], name)))
 		}
 	}
 	if v.waits != "" || len(servers) == 0 {
@@ -135,9 +135,16 @@ func shows(m api.Member, q api.BalancerQuestion) bool {
 	return true
 }
 
+// damped reports whether the agents prefer steady instances to a server of a member.
+func damped(spec desired.Spec, m api.Member, server string) bool {
+	return m.Damped || slices.ContainsFunc(m.Registered, func(i service.Instance) bool {
+		return i.Flapping && slices.Contains(desired.ServerNames(spec, m, []string{i.ID}), server)
+	})
+}
+
 // undecided explains why a server does not have the state that its instance asks for. The caller
 // holds mu.
-func (l *Loop) undecided(s config.Service, server string) verdict {
+func (l *Loop) undecided(s config.Service, server string, flapping bool) verdict {
 	st := l.decider.Status(s.Name)
 	for _, h := range st.Held {
 		if h.Name == server {
@@ -149,11 +156,17 @@ func (l *Loop) undecided(s config.Service, server string) verdict {
 			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
 		}
 	}
+	// A flapping server can serve, and is used if others fail. The decider may have forgotten it.
+	unused := verdict{warning: server + " gets no traffic, because it is flapping"}
+	if flapping && !st.Pending {
+		return unused
+	}
 	for _, i := range l.decider.Kept(s.Name).Instances {
 		switch {
-		case i.Server.Name != server || i.Traffic() || i.Ask == instance.Wants:
-		case i.Ask == instance.Flaps: // it can serve, and is used if others fail
-			return verdict{warning: server + " gets no traffic, because it is flapping"}
+		case i.Server.Name != server || i.Traffic():
+		case i.Ask == instance.Flaps, i.State == pool.Suppressed:
+			return unused
+		case i.Ask == instance.Wants:
 		case i.State == pool.Draining && i.Ask == instance.Drains && s.Spec.Ring:
 			return verdict{waits: server + " stays on the ring of twemproxy until drain.timeout"}
 		default:
