@@ -21,12 +21,12 @@ func (a *Agent) openKV() error {
 	a.kv, err = entries.Open(a.life, entries.Config{
 		Self: a.cfg.NodeName, Dir: a.dataDir, Limit: a.cfg.KVLimit << 20, WriteRate: a.cfg.KVWriteRate,
 		TombstoneTTL: a.cfg.KVTombstoneTTL, Handlers: specs, HandlerGrace: handlerGrace, Candidates: rollout.Candidates,
-		Run: func(command string, env []string, input []byte) (string, error) {
+		Run: func(ctx context.Context, command string, env []string, input []byte) (string, error) {
 			script := handler.Script{
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
 				Shell: a.host.Shell,
 			}
-			return script.Run(a.life)
+			return script.Run(ctx, a.life)
 		},
 		View: a.View(), Network: a.cluster, Identity: a.cluster, MemberPrefix: catalog.Prefix,
 		Now: a.host.Now, Log: a.logs.Logger("kv"),

@@ -3,6 +3,7 @@ package entries
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
@@ -52,6 +53,19 @@ func (s *Store) Save(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, saveWait)
 	defer cancel()
 	return s.file.Flush(ctx)
+}
+
+// KillHandlers ends the scripts that run for a version of a key, as handler_timeout does.
+func (s *Store) KillHandlers(key string, version kv.Version, cause error) {
+	s.handlers.Kill(key, version, cause)
+}
+
+// Handled reports whether all handlers of a key have succeeded with what this agent sees of it.
+func (s *Store) Handled(key string) bool {
+	stamp := s.Get(key).Stamp()
+	return !slices.ContainsFunc(s.handlers.Status(key), func(r kvhandler.Result) bool {
+		return !r.Stamp.Matches(stamp) || r.State != kvhandler.Done
+	})
 }
 
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It

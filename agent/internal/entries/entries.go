@@ -51,7 +51,7 @@ type Config struct {
 	TombstoneTTL time.Duration
 	Handlers     []kvhandler.Spec
 	// Run runs the command of a handler. Stop waits for it up to HandlerGrace.
-	Run          func(command string, env []string, input []byte) (output string, err error)
+	Run          func(ctx context.Context, command string, env []string, input []byte) (output string, err error)
 	HandlerGrace time.Duration
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry

@@ -55,7 +55,8 @@ type server struct {
 	release string
 	started time.Time
 	runs    []string
-	broken  bool // its handler fails with every release but v1
+	slow    time.Duration // its handler waits so long before the restart
+	broken  bool          // its handler fails with every release but v1
 }
 
 func name(i int) string { return fmt.Sprintf("web%d", i) }
@@ -186,6 +187,10 @@ func (s *server) healthy() bool {
 
 // install is the handler.
 func (f *fleet) install(s *server, release string) error {
+	f.mu.Lock()
+	slow := s.slow
+	f.mu.Unlock()
+	time.Sleep(slow)
 	f.mu.Lock()
 	if slices.ContainsFunc(f.hosts, func(at *server) bool {
 		return at.agent != nil && s.healthy() && slices.Contains(f.apart, at.index) == slices.Contains(f.apart, s.index) &&

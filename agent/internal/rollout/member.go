@@ -59,7 +59,8 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
 			w.send()
 		}
-		if !m.involved(r, w.report) && w.unsent.IsZero() {
+		recovering := w.result != nil && !w.outdated(r, records)
+		if !m.involved(r, w.report) && w.unsent.IsZero() && !recovering {
 			return
 		}
 		select {
@@ -190,7 +191,8 @@ func (w *member) show(r decide.Rollout) {
 }
 
 func (w *member) startWork(restored bool) {
-	if !w.report.Changing() && (w.report.Phase != api.PhaseUpdated || w.report.Unhealthy) {
+	watches := w.report.Phase == api.PhaseUpdated && !w.report.Unhealthy || w.report.Phase == api.PhaseReturnFailed
+	if !w.report.Changing() && !watches {
 		return
 	}
 	ctx, cancel := context.WithCancel(w.life)

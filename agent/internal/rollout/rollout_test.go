@@ -142,6 +142,47 @@ func TestReleaseThatPassesNowhereIsNotPromoted(t *testing.T) {
 	})
 }
 
+func (f *fleet) slowDown(i int, d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.hosts[i].slow = d
+}
+
+// The simulated handler cannot be killed.
+func TestDrainOutlastsASlowHandler(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.slowDown(0, 35*time.Second)
+		f.start(1, "v2")
+		if m := member(f.result(1, api.RolloutRolledBack, "has not finished in time"), 0); m.Phase != api.PhaseReturned {
+			t.Errorf("got %+v", m)
+		}
+		f.settles("v1", 1)
+		f.ran("v2,v1", "")
+	})
+}
+
+func TestMemberReportsALateRecovery(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.slowDown(0, 55*time.Second)
+		f.start(1, "v2")
+		f.await(1, inPhase(0, api.PhaseReturnFailed))
+		if m := member(f.await(1, inPhase(0, api.PhaseReturned)), 0); strings.Contains(m.Error, "stable value") {
+			t.Errorf("got %+v", m)
+		}
+	})
+}
+
+func TestNextRolloutFollowsAFailedReturn(t *testing.T) {
+	withFleet(t, 2, "no-package", func(_ *testing.T, f *fleet) {
+		time.Sleep(time.Minute) // until the retries of the handler are rare
+		f.start(1, "500")
+		f.result(1, api.RolloutRolledBack, "")
+		f.await(1, inPhase(0, api.PhaseReturnFailed))
+		f.start(1, "v2")
+		f.result(1, api.RolloutPromoted, "")
+	})
+}
+
 func TestEarlierWarningsDoNotBlock(t *testing.T) {
 	withFleet(t, 2, "429", func(_ *testing.T, f *fleet) {
 		f.start(0, "429.2")

@@ -28,6 +28,9 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) err
 	if r.Phase == api.PhaseUpdated {
 		return w.watch(phase, r, restored)
 	}
+	if r.Phase == api.PhaseReturnFailed {
+		return w.awaitRecovery(phase, r)
+	}
 	ctx, cancel := context.WithTimeout(phase, r.Deadline.Sub(w.cfg.Now()))
 	defer cancel()
 	if r.Phase == api.PhaseDraining {
@@ -40,14 +43,18 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) err
 	}
 	switch r.Phase {
 	case api.PhaseApplying:
-		return w.awaitApplied(ctx)
+		err := w.awaitApplied(ctx)
+		if ctx.Err() != nil && phase.Err() == nil {
+			w.killCandidate()
+		}
+		return err
 	case api.PhaseVerifying:
 		err := w.verify(ctx, r)
 		return cmp.Or(w.contact(phase, r.Deadline), err)
 	case api.PhaseUndraining:
 		return w.each(ctx, (*update.Update).Finish)
 	case api.PhaseReturning:
-		return w.verifyReturn(ctx, r)
+		return w.verifyReturn(phase, r)
 	default:
 		return nil
 	}
@@ -155,23 +162,4 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 			return errCutOff
 		}
 	}
-}
-
-// verifyReturn waits for the handlers and checks with the stable value.
-func (w *member) verifyReturn(ctx context.Context, r decide.Report) error {
-	if err := w.awaitApplied(ctx); err != nil {
-		return err
-	}
-	if r.Critical {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, w.plan.Patience())
-		defer cancel()
-	}
-	if err := w.each(ctx, (*update.Update).Verify); err != nil {
-		return err
-	}
-	if err := w.each(ctx, (*update.Update).Finish); err != nil && w.life.Err() == nil {
-		w.cfg.Log.Warn("the stable value is healthy again, but not all load balancers confirm that", "key", w.plan.Key, "err", err)
-	}
-	return nil
 }

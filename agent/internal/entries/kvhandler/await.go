@@ -3,6 +3,8 @@ package kvhandler
 import (
 	"context"
 	"sync"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 // changes wakes the callers that wait for results.
@@ -46,6 +48,19 @@ func (w *worker) retry(key string) {
 	if t := w.tasks[key]; t != nil && t.State == Failed && t.Stamp.Matches(w.cfg.Store.Get(key).Stamp()) {
 		w.enqueue(t, t.Stamp, t.deleted)
 		w.wake()
+	}
+}
+
+// Kill ends the scripts that run for a version of a key. They count as failed.
+func (r *Runner) Kill(key string, version kv.Version, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.running {
+		w.mu.Lock()
+		if t := w.running; t != nil && t.key == key && t.Stamp.Version == version {
+			w.kill(cause)
+		}
+		w.mu.Unlock()
 	}
 }
 

@@ -97,7 +97,7 @@ func (h *host) ready() error {
 	return h.unready
 }
 
-func (h *host) run(_ string, env []string, input []byte) (string, error) {
+func (h *host) run(_ context.Context, _ string, env []string, input []byte) (string, error) {
 	time.Sleep(h.took)
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -48,7 +48,8 @@ type Config struct {
 	// does not count as deleted. It may be nil.
 	Ready func() error
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
-	Run func(command string, env []string, input []byte) (output string, err error)
+	// When ctx ends, it kills the command.
+	Run func(ctx context.Context, command string, env []string, input []byte) (output string, err error)
 	Log hclog.Logger
 
 	changes *changes

@@ -69,7 +69,8 @@ type worker struct {
 	retries  queue // Failed
 	absent   queue // Waiting until the store is ready
 	running  *task
-	idle     context.Context // ends when Retry has queued a task
+	kill     context.CancelCauseFunc // of the running task
+	idle     context.Context         // ends when Retry has queued a task
 	wake     context.CancelFunc
 	retried  bool // the last run was a retry
 }
@@ -189,7 +190,9 @@ func (w *worker) handle(t *task) {
 	// Entries can arrive, and the store can be replaced, in the meantime.
 	ready := w.cfg.Ready() == nil
 	e := w.cfg.Store.Get(t.key)
-	if !w.begin(t, e, ready && w.cfg.Ready() == nil) {
+	ctx, kill := context.WithCancelCause(context.Background()) // a script outlives its worker
+	defer kill(nil)
+	if !w.begin(t, e, ready && w.cfg.Ready() == nil, kill) {
 		return
 	}
 	mark := e.Stamp()
@@ -201,7 +204,7 @@ func (w *worker) handle(t *task) {
 		return
 	}
 	start := time.Now()
-	output, err := w.cfg.Run(w.spec.Command, environ(e), e.Value)
+	output, err := w.cfg.Run(ctx, w.spec.Command, environ(e), e.Value)
 	took := time.Since(start)
 	switch {
 	case err != nil:
@@ -216,7 +219,7 @@ func (w *worker) handle(t *task) {
 }
 
 // begin reports whether a script must run for an entry, which may be nil.
-func (w *worker) begin(t *task, e *kv.Entry, ready bool) bool {
+func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCauseFunc) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t.dequeue()
@@ -230,7 +233,7 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool) bool {
 		w.absent.put(t, t.due)
 		return false
 	}
-	t.State, t.seen, w.running = Running, true, t
+	t.State, t.seen, w.running, w.kill = Running, true, t, kill
 	return true
 }
 

@@ -24,29 +24,29 @@ type Script struct {
 }
 
 // Run runs the script in a shell. If it fails, said is the last line that it printed. Programs that it leaves in the background
-// keep running, and their output is discarded until ctx ends.
-func (s Script) Run(ctx context.Context) (said string, err error) {
-	p, err := s.Shell.run(s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
+// keep running, and their output is discarded until life ends. If ctx ends before the script, it is killed with its children.
+func (s Script) Run(ctx, life context.Context) (said string, err error) {
+	p, err := s.Shell.run(ctx, s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
 	if p == nil {
 		return "", err
 	}
 	if err != nil {
-		grace, cancel := context.WithTimeout(ctx, outputGrace)
+		grace, cancel := context.WithTimeout(life, outputGrace)
 		output, _ := p.Output(grace)
 		cancel()
 		said = lastLine(output)
 	}
-	go p.Follow(ctx)
+	go p.Follow(life)
 	return said, err
 }
 
 // run runs a command in a shell, with variables besides those of the agent. The process is nil if it
 // could not be started, or the shell is simulated.
-func (sh Shell) run(command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
+func (sh Shell) run(ctx context.Context, command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
 	if sh != nil {
 		return nil, sh(command, env, input)
 	}
-	ctx, cancel := context.Background(), context.CancelFunc(func() {})
+	cancel := context.CancelFunc(func() {})
 	if timeout > 0 {
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("exceeded handler_timeout of %v", timeout))
 	}

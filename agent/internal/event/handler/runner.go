@@ -351,7 +351,7 @@ func (r *Runner) execute(command string, e event.Event) {
 // said is the last line that it printed.
 func (r *Runner) invoke(command string, e event.Event) (said string, err error) {
 	start := time.Now()
-	p, err := r.cfg.Shell.run(command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
+	p, err := r.cfg.Shell.run(context.Background(), command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
 	if r.cfg.Ran != nil {
 		r.cfg.Ran(command, time.Since(start), err)
 	}

@@ -13,7 +13,7 @@ type Host struct {
 	Name string
 	Now  time.Time
 	// Done means that the work of the present phase has ended, and Error is why it has failed. The
-	// work of the phase updated is to watch the checks.
+	// work of the phase updated is to watch the checks, and that of return-failed to wait for a recovery.
 	Done  bool
 	Error string
 	// Critical means that the checks keep an instance out of traffic.
@@ -32,6 +32,8 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	switch {
 	case m.returning():
 		m.stepBack()
+	case m.Phase == api.PhaseReturnFailed && h.Done && h.Error == "":
+		m.Phase, m.ReturnError = api.PhaseReturned, ""
 	case r.Overwritten():
 		m.release()
 	case m.updating():
@@ -129,8 +131,17 @@ func (m *member) giveUp() {
 	case m.Phase == api.PhaseUndraining || m.Phase == api.PhaseDraining: // it may have traffic
 		m.enter(api.PhaseReturnDraining, m.drainLimit())
 	default:
-		m.enter(api.PhaseReturning, m.plan.Timeout())
+		m.beginReturn()
 	}
+}
+
+// beginReturn leaves scripts that run with the candidate the rest of their time.
+func (m *member) beginReturn() {
+	var rest time.Duration
+	if m.Phase == api.PhaseApplying && !m.host.Done {
+		rest = max(m.Deadline.Sub(m.host.Now), 0)
+	}
+	m.enter(api.PhaseReturning, rest+m.plan.Timeout())
 }
 
 // hold is the step of a member that has the candidate and is not drained.
@@ -199,7 +210,7 @@ func (m *member) stepBack() {
 func (m *member) release() {
 	switch {
 	case m.updating() && m.Touched:
-		m.enter(api.PhaseReturning, m.plan.Timeout())
+		m.beginReturn()
 	case m.Busy():
 		m.rest(api.PhaseReturned)
 	}
