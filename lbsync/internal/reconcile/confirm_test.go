@@ -1,0 +1,31 @@
+package reconcile_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/reconcile"
+)
+
+func TestDampedServerIsAWarning(t *testing.T) {
+	t.Parallel()
+	for _, instance := range []bool{true, false} {
+		bubble(t, &fakeTarget{cfg: www()}, time.Minute, reconcile.Options{}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, _ func()) {
+			members := []api.Member{member("a", "10.0.0.1:80", "alive"), member("b", "10.0.0.2:80", "alive")}
+			for i := range members {
+				members[i].Tags = nil
+				members[i].Registered = []service.Instance{{ID: "web", Name: "web", Port: 80, Weight: 1, Status: service.Passing}}
+			}
+			members[1].Registered[0].Flapping, members[1].Damped = instance, !instance
+			src.members(members...)
+			time.Sleep(time.Minute)
+			done, text := loop.Confirm(api.BalancerQuestion{ID: 1, Node: "b", Service: "web", Instances: []string{"web"}, Serving: true})
+			if !done || !strings.Contains(text, "flapping") {
+				t.Errorf("instance %v: got %v, %q", instance, done, text)
+			}
+		})
+	}
+}
