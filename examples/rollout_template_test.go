@@ -31,8 +31,13 @@ target "template" "mode" {
     dest     = "mode.txt"
     check    = ["grep", "-q", "good", "{candidate}"]
   }
+  reload {
+    command      = ["sh", "-c", %q]
+    min_interval = "1s"
+    burst        = 1
+  }
 }
-`, a.RPC)))(t)
+`, a.RPC, "! grep RFAIL "+s.Path("mode.txt"))))(t)
 	must(s.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", "lbsync.hcl"))(t)
 	eventually(ctx, t, func() error {
 		if keys := must(a.Must(ctx, "kv", "ls", "_balancer/"))(t); !strings.Contains(keys, "proxy-1") {
@@ -41,12 +46,18 @@ target "template" "mode" {
 		return nil
 	})
 	for _, step := range []struct {
-		value, output string
-		code          int
-	}{{"good-2", "Promoted", 0}, {"bad", "a template has failed", 1}} {
+		value, output, file string
+		code                int
+	}{
+		{"good-2", "Promoted", "good-2\n", 0},
+		{"bad", "a template has failed", "good-2\n", 1},
+		{"good-RFAIL", "a template has failed", "good-2\n", 1},
+		{"good-3", "Promoted", "good-3\n", 0}, // its reload is postponed
+	} {
 		r := must(a.Command(ctx, "rollout", "start", "app/mode", step.value, "-node", "proxy-1", "-no-drain", "-watch", "0s"))(t)
 		file := string(must(os.ReadFile(s.Path("mode.txt")))(t))
-		if r.Code != step.code || !strings.Contains(r.Stdout+r.Stderr, step.output) || file != "good-2\n" {
+		if r.Code != step.code || !strings.Contains(r.Stdout+r.Stderr, step.output) || file != step.file ||
+			strings.Contains(r.Stdout, "return-failed") {
 			t.Errorf("%s: exit code %d, file %q\n%s%s", step.value, r.Code, file, r.Stdout, r.Stderr)
 		}
 	}

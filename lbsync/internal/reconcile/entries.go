@@ -71,13 +71,13 @@ func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, 
 			return false, cmp.Or(input.waits, "gossip-lbsync has not received the change")
 		}
 		open.gens[""] = cmp.Or(open.gens[""], input.commonGen)
-		s, tried := w.lastPass()
+		s, refused := w.lastPass()
 		switch {
 		case l.shared.observedOf(w.ID()).gens[""] >= open.gens[""]:
-		case tried >= open.gens[""] && (s.State == BadTmpl || s.State == Rejected):
-			return true, s.Error
+		case refused.text != "" && refused.gen >= open.gens[""]:
+			return true, refused.text
 		default:
-			text = s.Target + ": " + cmp.Or(s.Error, s.Waits, "it has not applied the change")
+			text = s.Target + ": " + cmp.Or(s.Waits, s.Error, "it has not applied the change")
 		}
 	}
 	return text == "", text

@@ -63,9 +63,9 @@ type worker struct {
 	log     *slog.Logger
 	reloads rate.Bucket
 
-	mu     sync.Mutex
-	status TargetStatus
-	tried  uint64 // the generation of the common input in the last pass
+	mu      sync.Mutex
+	status  TargetStatus
+	refused refusal
 
 	// Only for the goroutine of follow.
 	retry    time.Duration // pause after a failure; 0 after a success
@@ -76,6 +76,13 @@ type worker struct {
 	changes  changeLog
 	empty    string // services without servers, as clauses
 	failed   failedReload
+}
+
+// refusal is the last pass in which a template, its check or the reload has failed. The status keeps
+// such an error while later passes wait for their reload.
+type refusal struct {
+	gen  uint64 // of the common input
+	text string
 }
 
 // failedReload describes the last reload if it failed.
@@ -296,8 +303,9 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 	}
 	w.loop.shared.report(w.ID(), found)
 	w.set(func(s *TargetStatus) {
-		s.take(res, err)
-		w.tried = o.commonGen
+		if s.take(res, err); err != nil && (s.State == BadTmpl || s.State == Rejected) {
+			w.refused = refusal{o.commonGen, s.Error}
+		}
 	})
 	w.empty = emptyOf(o, w.Config(), w.loop.cfg.Services)
 	if res.Seen || err == nil {
@@ -317,11 +325,11 @@ func (w *worker) snapshot() TargetStatus {
 	return w.status
 }
 
-// lastPass returns the status, and the generation of the common input that it is about.
-func (w *worker) lastPass() (TargetStatus, uint64) {
+// lastPass returns the status, and the last refusal.
+func (w *worker) lastPass() (TargetStatus, refusal) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.status, w.tried
+	return w.status, w.refused
 }
 
 // logResult logs a successful pass.
