@@ -9,7 +9,8 @@ import (
 func (a *Agent) startRollouts() {
 	a.rollouts = rollout.Start(a.life, rollout.Config{
 		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Registry: a.services, Updater: a.updates,
-		Templates: a.balancers.AwaitTemplates, Call: a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
+		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate,
+		Call: a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
 	})
 	a.life.OnStop("rollouts", a.rollouts.Stop)
 	a.cluster.Handle(peer.KindEntry, a.rollouts.Answer)

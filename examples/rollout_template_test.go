@@ -57,7 +57,7 @@ target "template" "mode" {
 		r := must(a.Command(ctx, "rollout", "start", "app/mode", step.value, "-node", "proxy-1", "-no-drain", "-watch", "0s"))(t)
 		file := string(must(os.ReadFile(s.Path("mode.txt")))(t))
 		if r.Code != step.code || !strings.Contains(r.Stdout+r.Stderr, step.output) || file != step.file ||
-			strings.Contains(r.Stdout, "return-failed") {
+			strings.Contains(r.Stdout, "return-failed") || strings.Contains(r.Stdout, "Warning:") {
 			t.Errorf("%s: exit code %d, file %q\n%s%s", step.value, r.Code, file, r.Stdout, r.Stderr)
 		}
 	}

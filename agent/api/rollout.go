@@ -142,6 +142,9 @@ type Rollout struct {
 	Started time.Time `json:"started,omitzero"`
 	Ended   time.Time `json:"ended,omitzero"`
 
+	// Warnings are about the plan as a whole: members outside it use the key, or none in it does.
+	Warnings []string `json:"warnings,omitempty"`
+
 	Members []RolloutMember `json:"members,omitempty"` // skipped ones first, then in their order
 	Values  *RolloutValues  `json:"values,omitempty"`  // nil if they are no longer kept
 }

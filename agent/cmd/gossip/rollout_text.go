@@ -14,6 +14,9 @@ import (
 func planText(r api.Rollout) string {
 	var b strings.Builder
 	var notes [][]string
+	for _, text := range r.Warnings {
+		notes = append(notes, []string{"Warning:", clean(text)})
+	}
 	waves := make([][]string, r.Waves+1)
 	for _, m := range r.Members {
 		if m.Wave == 0 {

@@ -60,6 +60,9 @@ func (s *Store) KillHandlers(key string, version kv.Version, cause error) {
 	s.handlers.Kill(key, version, cause)
 }
 
+// HasHandler reports whether a handler of this agent runs for a key.
+func (s *Store) HasHandler(key string) bool { return len(s.handlers.Status(key)) > 0 }
+
 // Handled reports whether all handlers of a key have succeeded with what this agent sees of it.
 func (s *Store) Handled(key string) bool {
 	stamp := s.Get(key).Stamp()

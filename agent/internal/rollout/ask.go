@@ -42,6 +42,7 @@ type answer struct {
 	Claim     string `json:"claim,omitempty"`
 	Instances int    `json:"instances,omitempty"` // that are registered
 	Checks    int    `json:"checks,omitempty"`
+	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
 }
 
 // Answer is the peer.Handler for peer.KindEntry.
@@ -77,6 +78,7 @@ func (m *Manager) answer(q question) answer {
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
+	a.Reads = m.cfg.Entries.HasHandler(q.Key) || m.cfg.HasTemplate(q.Key)
 	for _, s := range m.services(q.Service) {
 		a.Instances++
 		a.Checks += len(s.Checks)

@@ -34,6 +34,8 @@ type Config struct {
 	Updater  *update.Updater
 	// Templates waits until the templates of this host have applied what the agent sees of a key.
 	Templates func(ctx context.Context, key string) error
+	// HasTemplate reports whether a template of this host reads a key.
+	HasTemplate func(key string) bool
 	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindEntry.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 	Now  func() time.Time // the wall clock

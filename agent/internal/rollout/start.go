@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -55,6 +56,7 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 		return api.Rollout{}, err
 	}
 	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
+	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {
 		if plan.Base = uint64(e.Version); !e.Deleted {

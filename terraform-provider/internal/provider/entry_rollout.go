@@ -153,6 +153,9 @@ func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument
 	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
 		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
 	}
+	for _, text := range rollout.Warnings {
+		diags.AddWarning("Check the key and the members of the rollout", explain(errors.New(text)))
+	}
 	notes, failed := rolloutMembers(rollout), rolloutFailures[rollout.State]
 	switch {
 	case err != nil:

@@ -55,6 +55,22 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	return p, nil
 }
 
+// Warn sets the warnings. readers are the members with a handler or template for the key.
+func (p *Plan) Warn(readers []string) {
+	selected := map[string]bool{}
+	for _, m := range p.Members {
+		selected[m.Name] = true
+	}
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(readers)), func(name string) bool { return selected[name] })
+	if len(others) > 0 {
+		p.Warnings = append(p.Warnings, "members that are not selected have a handler or template for the key, and get the value "+
+			"at the promotion, all at once and without a drain: "+some(others))
+	}
+	if len(others) == len(readers) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("no selected member reports a handler or template for %q; check the key", p.Key))
+	}
+}
+
 // sortMembers puts a serving member first, because only that can show that a candidate is bad. Members
 // that do not serve follow: a fix then reaches them before further capacity is taken away. The only
 // member that serves comes last.

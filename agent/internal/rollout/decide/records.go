@@ -23,15 +23,16 @@ type Plan struct {
 	// again, and every write after the start wins over the promotion.
 	Version uint64 `json:"version"`
 	// Base is the version of the key at the start, or of its tombstone.
-	Base    uint64             `json:"base,omitempty"`
-	Created uint64             `json:"created,omitempty"` // of the key; 0 if it does not exist
-	Flags   uint64             `json:"flags,omitempty"`
-	Started time.Time          `json:"started"`
-	Options api.RolloutOptions `json:"options"`
-	Limit   int                `json:"limit"` // of members that are out at once
-	Waves   int                `json:"waves"`
-	Alone   bool               `json:"alone,omitempty"` // the starter was the only gossip agent
-	Members []Planned          `json:"members"`
+	Base     uint64             `json:"base,omitempty"`
+	Created  uint64             `json:"created,omitempty"` // of the key; 0 if it does not exist
+	Flags    uint64             `json:"flags,omitempty"`
+	Started  time.Time          `json:"started"`
+	Options  api.RolloutOptions `json:"options"`
+	Limit    int                `json:"limit"` // of members that are out at once
+	Waves    int                `json:"waves"`
+	Alone    bool               `json:"alone,omitempty"` // the starter was the only gossip agent
+	Members  []Planned          `json:"members"`
+	Warnings []string           `json:"warnings,omitempty"`
 }
 
 // Planned is a selected member.

@@ -43,7 +43,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	s := api.Rollout{
 		ID: plan.ID, Key: plan.Key, State: p.State, Reason: cmp.Or(p.Cause, p.Waits), Driver: r.Driver(),
 		Version: plan.Version, Options: plan.Options, MaxUnavailable: plan.Limit,
-		Wave: p.Wave, Waves: plan.Waves, Started: plan.Started, Ended: p.Ended,
+		Wave: p.Wave, Waves: plan.Waves, Started: plan.Started, Ended: p.Ended, Warnings: plan.Warnings,
 	}
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base

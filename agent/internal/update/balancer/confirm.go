@@ -131,6 +131,11 @@ func pause(start time.Time) <-chan time.Time {
 	return time.After(min(max(time.Since(start)/40, minPause), maxPause))
 }
 
+// HasTemplate reports whether a gossip-lbsync of this agent reads a key.
+func (b *Balancers) HasTemplate(entry string) bool {
+	return len(b.keys(key(b.cfg.Self, ""), api.BalancerQuestion{Key: entry})) > 0
+}
+
 // AwaitTemplates waits until each gossip-lbsync of this agent that reads a key has applied what the
 // agent sees of it. It returns why a template has failed, or what is missing when ctx ends.
 func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
