@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/api/frame"
@@ -15,8 +16,8 @@ import (
 // result of nil means that the service serves.
 //
 // If change fails or the connection ends, the drain ends, and the service gets traffic as soon as its
-// checks pass again. The context of change ends after req.Timeout. change is not called for
-// api.UpdateDrain and api.UpdateResume. progress is optional.
+// checks pass again. The context of change ends after req.Timeout, or when the connection does. change
+// is not called for api.UpdateDrain and api.UpdateResume. progress is optional.
 func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest, change func(context.Context) error,
 	progress func(api.ServiceUpdateRecord),
 ) error {
@@ -51,7 +52,7 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 			if r.Step != api.UpdateReady {
 				continue
 			}
-			if err := change(changing); err != nil {
+			if err := whileDrained(changing, records, change, progress); err != nil {
 				return err
 			}
 			if _, err := call[api.Done](ctx, c, api.CommandServiceUpdateFinish, api.ServiceUpdateFinishRequest{ID: r.ID}); err != nil {
@@ -59,6 +60,39 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 			}
 		}
 	}
+}
+
+// whileDrained calls change with a context that ends if the agent ends the update or is lost.
+func whileDrained(ctx context.Context, records *Stream[api.ServiceUpdateRecord], change func(context.Context) error,
+	progress func(api.ServiceUpdateRecord),
+) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var lost error
+	var watching sync.WaitGroup
+	defer func() {
+		cancel(nil)
+		watching.Wait()
+		err = cmp.Or(err, lost)
+	}()
+	watching.Go(func() {
+		for lost == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case r, open := <-records.C():
+				switch {
+				case !open:
+					lost = fmt.Errorf("the drain has ended, because the agent was lost: %w", cmp.Or(records.Err(), ErrClosed))
+				case r.Step == api.UpdateFailed:
+					lost = &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
+				case progress != nil:
+					progress(r)
+				}
+			}
+		}
+		cancel(lost)
+	})
+	return change(ctx)
 }
 
 // ServeBalancer announces a load balancer, and answers the questions of updates until ctx or the

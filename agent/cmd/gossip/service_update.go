@@ -94,7 +94,8 @@ command, wait for passing checks, end the drain, and wait until the load balance
     gossip service update web -- systemctl restart web
 
 Exit code 0 means that the instances serve. If the command fails or is interrupted, the drain ends,
-and the instances get traffic as soon as their checks pass again.`,
+and the instances get traffic as soon as their checks pass again. If the agent is lost, the drain ends
+and the command is stopped.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			var req api.ServiceUpdateRequest
