@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
@@ -18,6 +19,7 @@ type progress struct {
 	out             io.Writer
 	terminal, color bool
 	start           time.Time
+	size            func() (columns, rows int) // of the terminal; 0 if unknown
 
 	phases   map[string]api.RolloutPhase
 	headline string
@@ -26,8 +28,9 @@ type progress struct {
 
 const (
 	barWidth = 24
-	// maxLive limits the redrawn members, because the cursor cannot return above the screen.
-	maxLive = 10
+	// maxLive limits the lines of redrawn members.
+	maxLive  = 11
+	ellipsis = "..."
 )
 
 // The ANSI sequences that progress uses.
@@ -40,10 +43,12 @@ const (
 
 func newProgress(out io.Writer, getenv func(string) string) *progress {
 	p := &progress{out: out, start: time.Now(), phases: map[string]api.RolloutPhase{}}
+	p.size = func() (int, int) { return 0, 0 }
 	// The console of Windows obeys the sequences only on request.
 	if f, ok := out.(*os.File); ok && getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || getenv("WT_SESSION") != "") {
 		info, err := f.Stat()
 		p.terminal = err == nil && info.Mode()&os.ModeCharDevice != 0
+		p.size = func() (int, int) { return terminalSize(f) }
 	}
 	p.color = p.terminal && getenv("NO_COLOR") == ""
 	return p
@@ -103,14 +108,50 @@ func stepText(r api.Rollout) string {
 }
 
 // draw writes the lines that the next call replaces. They must not wrap, or their number would be wrong.
+// With the line of the cursor they must fit on the screen, because the cursor cannot return above it.
 func (p *progress) draw(b *strings.Builder, r api.Rollout, live []string) {
-	if len(live) > maxLive {
-		live = append(live[:maxLive], fmt.Sprintf("         and %d more", len(live)-maxLive))
+	width, height := p.size()
+	room := maxLive
+	if height > 0 {
+		room = min(room, height-2)
+	}
+	if room <= 0 {
+		live = nil
+	} else if len(live) > room {
+		live = append(live[:room-1], fmt.Sprintf("         and %d more", len(live)-room+1))
 	}
 	done := barWidth * r.Updated / max(r.Total, 1)
 	bar := fmt.Sprintf("[%s%s] %d/%d  %s", strings.Repeat("#", done), strings.Repeat("-", barWidth-done), r.Updated, r.Total, stepText(r))
-	b.WriteString(ansiNoWrap + strings.Join(append(live, bar), "\n") + ansiWrap + "\n")
-	p.drawn = len(live) + 1
+	live = append(live, bar)
+	for i, line := range live {
+		live[i] = fitLine(line, width)
+	}
+	b.WriteString(ansiNoWrap + strings.Join(live, "\n") + ansiWrap + "\n")
+	p.drawn = len(live)
+}
+
+// fitLine shortens a line to a number of columns, and keeps its colors. 0 means no limit.
+func fitLine(line string, width int) string {
+	cut, used, escape := 0, 0, false
+	for i, r := range line {
+		if escape || r == '\x1b' {
+			escape = r != 'm'
+			continue
+		}
+		if used <= width-len(ellipsis) {
+			cut = i
+		}
+		if used++; unicode.In(r, unicode.Han, unicode.Hangul, unicode.Hiragana, unicode.Katakana) {
+			used++
+		}
+	}
+	if width == 0 || used <= width {
+		return line
+	}
+	if strings.Contains(line[cut:], ansiReset) {
+		return line[:cut] + ansiReset + ellipsis
+	}
+	return line[:cut] + ellipsis
 }
 
 func (p *progress) memberLine(m api.RolloutMember, width int) string {

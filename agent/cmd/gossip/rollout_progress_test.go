@@ -64,3 +64,24 @@ func TestRolloutProgressPrintsTheCauseOnce(t *testing.T) {
 		t.Errorf("got:\n%s", &out)
 	}
 }
+
+func TestRolloutProgressFitsTheTerminal(t *testing.T) {
+	t.Parallel()
+	r := api.Rollout{State: api.RolloutRunning, Reason: "waiting for the checks of a"}
+	for _, name := range []string{"a", "b", "c", "d"} {
+		r.Members = append(r.Members, api.RolloutMember{Name: name, Phase: api.PhaseReturning, Error: "500"})
+	}
+	const bar = "[-------------------...<?7h\n"
+	for rows, want := range map[int]string{
+		2: "<?7l" + bar,
+		4: "<?7l           a  <31mreturn<0m...\n         and 3 more\n" + bar,
+	} {
+		var out strings.Builder
+		p := newProgress(&out, func(string) string { return "" })
+		p.terminal, p.color, p.size = true, true, func() (int, int) { return 23, rows }
+		p.show(r)
+		if got := strings.ReplaceAll(out.String(), "\x1b[", "<"); got != want || p.drawn != rows-1 {
+			t.Errorf("%d rows: drew %d lines: %q, want %q", rows, p.drawn, got, want)
+		}
+	}
+}
