@@ -121,6 +121,13 @@ func TestEntryRolloutFails(t *testing.T) {
 	r.has("theirs", "v1 v1 bad v1 theirs theirs bad theirs")
 }
 
+func TestEntryRolloutWarnsOfUnselectedMembers(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "v1", `names = ["web-1"]`)
+	r.expect(applyNow, "Warning: Check the key and the members", "without a drain: web-2")
+}
+
 func TestEntryRolloutPaused(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
