@@ -35,7 +35,7 @@ func TestDocumentedCommands(t *testing.T) {
 				for _, m := range documented.FindAllStringSubmatch(line, -1) {
 					args := strings.Fields(m[2])
 					command := []string{m[1], args[0]}
-					if len(args) > 1 && (slices.Contains([]string{"dns", "kv", "service", "token"}, args[0]) || args[1] == "init") {
+					if len(args) > 1 && (slices.Contains([]string{"dns", "kv", "rollout", "service", "token"}, args[0]) || args[1] == "init") {
 						command = append(command, args[1])
 					}
 					name := strings.Join(command, " ")
