@@ -77,8 +77,12 @@ func (a *Adapter) Adopt(ctx context.Context, files [][]byte, pools adapter.Pools
 	}
 }
 
-// Replace returns an error if keys of an adopted pool would move to other servers.
+// Replace returns an error if pools or settings of an adopted file would be lost, or if keys would
+// move to other servers.
 func (a *Adapter) Replace(files, rendered [][]byte) error {
+	if err := lost(files[0], rendered[0]); err != nil {
+		return fmt.Errorf("%s is not replaced: %w", a.cfg.Files[0].Dest, err)
+	}
 	old, _ := Parse(files[0]) // an invalid file has no working pools
 	next, err := Parse(rendered[0])
 	if err != nil {
