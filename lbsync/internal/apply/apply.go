@@ -75,6 +75,8 @@ type Updater struct {
 	adapter adapter.Adapter
 	store   Store
 	now     func() time.Time
+	// restored means that the last reload failed, and that the old files are back.
+	restored bool
 }
 
 // New returns the updater of a target.
@@ -253,7 +255,11 @@ func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Per
 	if err != nil {
 		return Result{}, err
 	}
-	err = p.run(ctx, permission)
+	if t.restored && p.write && permission != nil {
+		err = p.retry(ctx, permission)
+	} else {
+		err = p.run(ctx, permission)
+	}
 	if p.unsaved {
 		err = errors.Join(err, p.save())
 	}
@@ -298,12 +304,14 @@ func (p *pass) converge(ctx context.Context, permission Permission) error {
 		case err != nil:
 			trouble = p.t.fail(StageRuntime, err)
 			need = Need{Reason: Refused, Text: "the Runtime API refused a change"}
-			if p.write && traits.Reloads {
+			if p.res.Wrote && traits.Reloads {
 				trouble = errors.Join(trouble, p.keepFallback())
 				p.unsaved = true
 			}
 		case !need.Due():
-			need = planned(plan)
+			if need = planned(plan); need.Due() && p.res.Wrote {
+				trouble, p.unsaved = p.keepFallback(), true
+			}
 		}
 	}
 	if need.Due() && traits.Reloads {
@@ -380,7 +388,7 @@ func (p *pass) remains(plan adapter.Plan) {
 func (p *pass) verified() error {
 	want := p.rec
 	want.Loaded, want.LoadedStructure = p.res.Hash, p.structure()
-	want.Fallback = false
+	want.Fallback, p.t.restored = false, false
 	if p.readErr == nil {
 		want.Instance, want.SeenAfterWrite = p.actual.Instance, p.actual.Instance != ""
 	}

@@ -312,3 +312,21 @@ func TestEndOfProcess(t *testing.T) {
 		t.Errorf("got %+v, %v", res, err)
 	}
 }
+
+// TestOldFileBetweenAttempts: after a failed reload, the old file stays until the next attempt.
+func TestOldFileBetweenAttempts(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, nil)
+	f.apply(t, "check:- whole:one reload:one", "one", "")
+	f.driver.text, f.driver.reload = "two", errors.New("cannot bind")
+	pause := func(context.Context, apply.Need) (func(error), error) { return nil, &reload.WaitError{Why: "a pause"} }
+	for range 2 {
+		f.apply(t, "check:one whole:two reload:two", "one", apply.StageReload)
+		res, err := f.Apply(t.Context(), adapter.Pools{}, pause)
+		if data, _ := os.ReadFile(f.dest); err != nil || res.Waits != "a pause" || res.Wrote || string(data) != "one" {
+			t.Fatalf("during the pause, the file holds %q: %+v, %v", data, res, err)
+		}
+	}
+	f.driver.reload = nil
+	f.apply(t, "check:one whole:two reload:two", "two", "")
+}

@@ -13,10 +13,7 @@ import (
 // reload reloads the load balancer and verifies the result. If that fails, it restores the files
 // that were loaded before.
 func (p *pass) reload(ctx context.Context, permission Permission, need Need) error {
-	if need.Content = p.res.Hash; p.t.adapter.Traits().Runtime {
-		need.Content = p.structure()
-	}
-	done, err := permission(ctx, need)
+	done, err := p.ask(ctx, permission, need)
 	if err != nil {
 		return err
 	}
@@ -49,6 +46,38 @@ func (p *pass) reload(ctx context.Context, permission Permission, need Need) err
 	return nil
 }
 
+// ask asks for permission to load the new files.
+func (p *pass) ask(ctx context.Context, permission Permission, need Need) (done func(error), err error) {
+	if need.Content = p.res.Hash; p.t.adapter.Traits().Runtime {
+		need.Content = p.structure()
+	}
+	return permission(ctx, need)
+}
+
+// retry is a pass after a failed reload. It installs the new files only when the reload is allowed,
+// because a load balancer that restarts in the meantime may not start with them. Servers still
+// change at runtime.
+func (p *pass) retry(ctx context.Context, permission Permission) error {
+	need := p.needsLoad()
+	if !need.Due() || need.Reason == Stopped {
+		return p.run(ctx, permission)
+	}
+	done, refusal := p.ask(ctx, permission, need)
+	used := false
+	answer := func(context.Context, Need) (func(error), error) {
+		used = true
+		return done, refusal
+	}
+	if refusal != nil {
+		return p.converge(ctx, answer)
+	}
+	err := p.run(ctx, answer)
+	if !used {
+		done(err)
+	}
+	return err
+}
+
 // reloadFailed restores the files that were loaded before.
 func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 	failure := p.t.fail(StageReload, cause)
@@ -67,7 +96,7 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 		} else {
 			p.rec.Fallback, p.rec.WroteAt = false, time.Time{}
 			p.rec.Written = []string{hashAll(files), p.res.Hash}
-			p.res.Wrote, p.res.RolledBack = false, true
+			p.res.Wrote, p.res.RolledBack, p.t.restored = false, true, true
 		}
 	}
 	failure = errors.Join(failure, p.save())
