@@ -69,7 +69,7 @@ Signals:
 
 Exit codes:
   0   success; diff: no changes
-  1   error
+  1   error; once: also if no server of a service can take requests
   2   diff: there are changes
   3   once: some changes are held for safety
   4   another gossip-lbsync uses the state directory or a file

@@ -306,7 +306,7 @@ target "haproxy" "edge" {
 	}
 	gone("b")
 
-	// All members stop offering the service: the last server stays, and once reports held removals.
+	// The configuration selects no member: the server stays, and once reports held removals.
 	stop()
 	wg.Wait()
 	data, err := os.ReadFile(path)
@@ -314,7 +314,7 @@ target "haproxy" "edge" {
 		t.Fatal(err)
 	}
 	lbtest.Write(t, b.Dir, "lbsync.hcl", strings.Replace(string(data), "service \"web\" {\n", "service \"web\" {\n  select { service = \"nobody\" }\n", 1))
-	if r := command(ctx, "once", "-config", path); r.code != exitHeld || !strings.Contains(r.stdout, "! a                    held: at least 1 must stay") {
+	if r := command(ctx, "once", "-config", path); r.code != exitHeld || !strings.Contains(r.stdout, "! a                    held: no member offers the service") {
 		t.Errorf("got %+v", r)
 	}
 	if !strings.Contains(file(), " server a ") {

@@ -82,3 +82,82 @@ func TestAdoptLosesNothing(t *testing.T) {
 		})
 	}
 }
+
+// TestMisspelledService: a change of the configuration that selects no member removes no server.
+func TestMisspelledService(t *testing.T) {
+	t.Parallel()
+	rpc := twoServers(t)
+	typo := strings.NewReplacer(`"web"`, `"webb"`).Replace
+	with := func(line string) string { return strings.Replace(webService, "{\n", "{\n"+line+"\n", 1) }
+	for _, tt := range []struct{ name, services, pools string }{
+		{"name of the block", typo(webService), typo(webPool)},
+		{"second block", webService + typo(webService), typo(webPool)},
+		{"select", with(`select { service = "webb" }`), webPool},
+		{"tags", with(`tags = ["v22"]`), webPool},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := proxy{t.TempDir(), rpc}
+			_, before := p.once(t, webService, webPool)
+			for range 2 {
+				if r, file := p.once(t, tt.services, tt.pools); r.code != exitHeld || file != before || !strings.Contains(r.stdout, "no member offers") {
+					t.Errorf("got %+v\n%s", r, file)
+				}
+			}
+			if r, file := p.once(t, webService, webPool); r.code != exitOK || file != before {
+				t.Errorf("after the correction: %+v\n%s", r, file)
+			}
+		})
+	}
+}
+
+// TestOnceWithoutServers: a further service without members does not stop the target, but it is no
+// success unless it may be empty, or the load balancer has yet to start.
+func TestOnceWithoutServers(t *testing.T) {
+	t.Parallel()
+	p := proxy{t.TempDir(), twoServers(t)}
+	p.once(t, webService, webPool)
+	pools := webPool + strings.NewReplacer("mc", "new", "web", "api", "22121", "22122").Replace(webPool)
+	if r, file := p.once(t, webService+`service "api" {}`, pools); r.code != exitError || !strings.Contains(file, "new:") || !strings.Contains(r.stderr, "service api has no servers") {
+		t.Errorf("got %+v\n%s", r, file)
+	}
+	if r, _ := p.once(t, webService+`service "api" {}`, pools, "-no-reload"); r.code != exitOK {
+		t.Errorf("with -no-reload: %+v", r)
+	}
+	if r, _ := p.once(t, webService+"service \"api\" {\n guard { allow_empty = true }\n}", pools); r.code != exitOK {
+		t.Errorf("with allow_empty: %+v", r)
+	}
+}
+
+// TestOnceWithFailingServers: once fails if all servers fail the health checks of HAProxy.
+func TestOnceWithFailingServers(t *testing.T) {
+	t.Parallel()
+	b := lbtest.HAProxy(t)
+	_, port, _ := strings.Cut(lbtest.FreeAddr(t, "127.0.0.1"), ":")
+	path := lbtest.Write(t, b.Dir, "lbsync.hcl", fmt.Sprintf(`
+state_dir = "state"
+source "gossip" {
+  address = %q
+  settle  = "10ms"
+}
+%s
+target "haproxy" "edge" {
+  config = %q
+  file {
+    dest  = %q
+    adopt = true
+  }
+  runtime { socket = "admin.sock" }
+  reload { master = "master.sock" }
+  backend "web" {
+    service = "web"
+    options = "check inter 100ms fall 1"
+  }
+}
+`, startSerf(t, "lb role=web port="+port).rpc, webService, b.Main, b.Dest))
+	lbtest.Eventually(t, func() error {
+		if r := command(t.Context(), "once", "-config", path); r.code != exitError || !strings.Contains(r.stderr, "fail the health checks") {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
+}

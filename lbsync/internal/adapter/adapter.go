@@ -156,6 +156,7 @@ type ActualServer struct {
 	Port     uint16
 	Weight   int
 	Health   Health
+	Failing  bool // Down because its last check failed, not because it is on probation
 	Draining bool // gets no new connections
 	Out      bool // in maintenance
 	// Sessions is the number of open sessions; -1 if unknown. With a cookie or a stick table,

@@ -389,6 +389,7 @@ func (p *pass) verified() error {
 	want := p.rec
 	want.Loaded, want.LoadedStructure = p.res.Hash, p.structure()
 	want.Fallback, p.t.restored = false, false
+	want.Services = p.t.cfg.Services
 	if p.readErr == nil {
 		want.Instance, want.SeenAfterWrite = p.actual.Instance, p.actual.Instance != ""
 	}

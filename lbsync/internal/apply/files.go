@@ -31,6 +31,15 @@ func (t *Updater) Unrecorded() (bool, error) {
 	return len(rec.Written) == 0 && slices.ContainsFunc(old, func(data []byte) bool { return len(data) > 0 }), nil
 }
 
+// Services returns the names of the services that the files were last written for.
+func (t *Updater) Services() ([]string, error) {
+	rec, err := t.store.Target(t.ID())
+	if err != nil {
+		return nil, t.fail(StageState, err)
+	}
+	return rec.Services, nil
+}
+
 // Check renders the pools and checks the result in the directory dir. It changes neither the
 // files nor the load balancer.
 func (t *Updater) Check(ctx context.Context, pools adapter.Pools, dir string) error {
@@ -105,6 +114,7 @@ func (p *pass) install(ctx context.Context) error {
 		return failure
 	}
 	p.rec.Written, p.rec.Structure, p.rec.WroteAt = []string{p.res.Hash}, p.structure(), t.now()
+	p.rec.Services = t.cfg.Services
 	if !t.adapter.Traits().Runtime {
 		p.recordInstance(ctx)
 	}

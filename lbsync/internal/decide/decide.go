@@ -62,6 +62,8 @@ type Kept struct {
 	Window    guard.Spent         `json:"window,omitzero"`
 	// HighWeights is the default of desired.Spec.HighWeights: a change would move keys on a ring.
 	HighWeights string `json:"high_weights,omitempty"`
+	// Selection is the last desired.Spec.Selection that found an instance; empty if unknown.
+	Selection string `json:"selection,omitempty"`
 }
 
 // Initial is the start of a service.
@@ -80,6 +82,7 @@ type Status struct {
 	Known         bool
 	Changed       bool             // this step changed the traffic
 	Moved         bool             // this step changed something to save
+	Reselected    bool             // this step changed Kept.Selection
 	Before        pool.Service     // before this step
 	Added         []string         // by this step, sorted
 	Updated       []string         // with another address, port, weight, priority or tags
@@ -134,7 +137,7 @@ func (d *Decider) service(name string) *service {
 // Kept returns the state of a service to save.
 func (d *Decider) Kept(name string) Kept {
 	s := d.service(name)
-	k := Kept{Instances: s.list(), Window: s.window.Spent()}
+	k := Kept{Instances: s.list(), Window: s.window.Spent(), Selection: s.proven}
 	if s.cfg.Spec.Ring {
 		k.HighWeights = s.cfg.Spec.HighWeights
 	}

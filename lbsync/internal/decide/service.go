@@ -26,6 +26,8 @@ type service struct {
 	gen       uint64       // of set
 	known     bool
 	unsure    string
+	selection string // of cfg
+	proven    string // see Kept.Selection
 	changes   debounce
 	window    guard.Window
 	heldSince map[string]time.Time
@@ -47,6 +49,7 @@ func newService(cfg config.Service, in Initial) *service {
 		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout, Flap: instance.Flap(g.Flap)},
 		window: guard.Window{Length: g.Window, Ratio: g.MaxRemoval}, heldSince: map[string]time.Time{},
 		status: Status{Waiting: "no members received yet"}}
+	s.selection, s.proven = cfg.Spec.Selection(), in.Last.Selection
 	s.window.Resume(in.Last.Window)
 	for _, i := range in.Last.Instances {
 		s.instances[i.Server.Name] = &tracked{i, s.gen}
@@ -63,7 +66,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 	want := desired.Evaluate(s.cfg.Spec, view.Members)
 	s.damped = want.Damped
 	if view.Distrust == "" {
-		view.Distrust = s.forgotten(want)
+		view.Distrust = cmp.Or(s.forgotten(want), s.unmatched(want))
 	}
 	over, facts := view.Overrides[s.cfg.Name], view.Facts[s.cfg.Name]
 	st := Status{Service: s.set, Gen: s.gen, Before: s.set, Known: s.known, Refused: want.Rejected}
@@ -76,6 +79,9 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 	if decision.Wait {
 		st.Waiting = decision.Reason
 		return st, view.Until
+	}
+	if len(want.Servers) > 0 && s.proven != s.selection {
+		s.proven, st.Reselected = s.selection, true
 	}
 	st.Held = decision.Held
 	if decision.releasable() {
@@ -128,6 +134,15 @@ func (s *service) forgotten(want desired.Result) string {
 		return ""
 	}
 	return fmt.Sprintf("the agent does not know %d of %d servers any more, although they did not fail or leave, and sees %d alive members; it has probably restarted or left the cluster", lost, all, alive)
+}
+
+// unmatched returns why no server must be removed after a change of the configuration, as a clause.
+// A selection that has never found an instance is probably misspelled.
+func (s *service) unmatched(want desired.Result) string {
+	if !s.known || len(want.Servers) > 0 || s.proven == "" || s.proven == s.selection {
+		return ""
+	}
+	return "no member offers the service since its configuration changed; check select, tags, meta and endpoint"
 }
 
 // updateAsks updates what each server asks for.

@@ -7,6 +7,8 @@ package desired
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -62,6 +64,17 @@ type Spec struct {
 	Ring bool
 	// Drained are the servers and members that an operator drains.
 	Drained map[string]bool
+}
+
+// Selection identifies the settings that decide which instances become servers.
+func (spec Spec) Selection() string {
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%q %q %q %q %q %d %t", spec.Published, spec.Filter.Tags, spec.Filter.Meta,
+		spec.AddressTag, spec.PortTag, spec.Port, spec.AllowLoopback)
+	for _, m := range spec.Tags {
+		_, _ = fmt.Fprintf(h, " %q %q %v", m.Key, m.Exact, m.Pattern)
+	}
+	return hex.EncodeToString(h.Sum(nil))[:12]
 }
 
 // Values of Spec.HighWeights.

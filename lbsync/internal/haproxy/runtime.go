@@ -322,7 +322,7 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 			out = append(out, adapter.ActualServer{
 				Pool: be.Name, Service: be.Service, Name: name, Addr: s.Addr.Addr(), Port: s.Addr.Port(), Weight: s.Weight,
 				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, InFlight: s.Used,
-				Found: explain(s.Found), For: s.Since,
+				Found: explain(s.Found), For: s.Since, Failing: health(s) == adapter.Down && failed(s.Found),
 			})
 		}
 	}
@@ -341,6 +341,12 @@ func explain(found string) string {
 		return found + ", so it gets no new clients (disable-on-404)"
 	}
 	return found
+}
+
+// failed reports whether the result of a check is a failure.
+func failed(found string) bool {
+	status, _, _ := strings.Cut(found, "/")
+	return slices.ContainsFunc([]string{"ERR", "TOUT", "CON", "RSP", "STS"}, func(end string) bool { return strings.HasSuffix(status, end) })
 }
 
 // sticky reports whether clients of the backend return to the server that they had before.

@@ -27,10 +27,11 @@ type fakeTarget struct {
 	pools    adapter.Pools // of the last attempt
 }
 
-func (f *fakeTarget) ID() string              { return f.cfg.ID() }
-func (f *fakeTarget) Config() config.Target   { return f.cfg }
-func (*fakeTarget) Traits() adapter.Traits    { return adapter.Traits{Reloads: true} }
-func (*fakeTarget) Unrecorded() (bool, error) { return false, nil }
+func (f *fakeTarget) ID() string                { return f.cfg.ID() }
+func (f *fakeTarget) Config() config.Target     { return f.cfg }
+func (*fakeTarget) Traits() adapter.Traits      { return adapter.Traits{Reloads: true} }
+func (*fakeTarget) Unrecorded() (bool, error)   { return false, nil }
+func (*fakeTarget) Services() ([]string, error) { return nil, nil }
 func (*fakeTarget) Read(context.Context) (adapter.Actual, error) {
 	return adapter.Actual{Instance: "7@1"}, nil
 }

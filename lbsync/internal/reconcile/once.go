@@ -51,11 +51,11 @@ func (r Report) Held() bool {
 	return false
 }
 
-// Err joins the errors of the targets.
+// Err joins the errors and outages of the targets.
 func (r Report) Err() error {
 	var errs []error
 	for _, o := range r.Targets {
-		errs = append(errs, o.Err)
+		errs = append(errs, o.Err, o.Outage)
 	}
 	return errors.Join(errs...)
 }
@@ -68,6 +68,7 @@ type Outcome struct {
 	apply.Result
 	Planned bool // Result is what a pass would do
 	Err     error
+	Outage  error // the target is up to date, but no server of a service can take requests
 }
 
 // String summarizes the changes.
@@ -94,6 +95,8 @@ func (o Outcome) String() string {
 		return "failed"
 	case o.Skipped != "":
 		return "skipped: " + o.Skipped
+	case o.Outage != nil:
+		words = append(words, string(Outage))
 	case len(words) == 0:
 		return "in sync"
 	}
@@ -191,6 +194,9 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 	}
 	o.Planned = false
 	o.Result, o.Err = l.applyAll(ctx, w, pools, permission, progress)
+	if o.Err == nil && mode == Apply {
+		o.Outage = outageOf(desired, w.Config(), l.cfg.Services, o.Actual)
+	}
 	return o
 }
 

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
 // minDownLogged is how long a server must be down to be logged.
@@ -72,6 +74,36 @@ func emptyOf(o desiredState, cfg config.Target, services []config.Service) strin
 		}
 	}
 	return strings.Join(clauses, "; ")
+}
+
+// outageOf returns an error if a load balancer has a service for which no server can take
+// requests. It omits services that may be empty. Servers on probation count as working.
+func outageOf(o desiredState, cfg config.Target, services []config.Service, actual adapter.Actual) error {
+	if !isBalancer(cfg) {
+		return nil
+	}
+	var errs []error
+	for _, s := range services {
+		e, ok := o.sets[s.Name]
+		if !ok || s.Guard.AllowEmpty {
+			continue
+		}
+		servers := e.set.Ready()
+		if cfg.Twemproxy != nil { // draining servers stay on the ring
+			servers = e.set.Servers
+		}
+		works := func(srv pool.Server) bool {
+			return !slices.ContainsFunc(actual.Servers, func(a adapter.ActualServer) bool {
+				return a.Service == s.Name && a.Name == srv.Name && a.Failing
+			})
+		}
+		if len(servers) == 0 {
+			errs = append(errs, fmt.Errorf("target %s: outage: %s", cfg.ID(), noServers(s.Name)))
+		} else if !slices.ContainsFunc(servers, works) {
+			errs = append(errs, fmt.Errorf("target %s: outage: all servers of service %s fail the health checks of the load balancer", cfg.ID(), s.Name))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func noServers(service string) string {

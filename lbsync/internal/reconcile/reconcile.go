@@ -40,6 +40,7 @@ type Updater interface {
 	Config() config.Target
 	Traits() adapter.Traits
 	Unrecorded() (bool, error)
+	Services() ([]string, error)
 	Read(ctx context.Context) (adapter.Actual, error)
 	Plan(ctx context.Context, pools adapter.Pools) (apply.Result, error)
 	Apply(ctx context.Context, pools adapter.Pools, permission apply.Permission) (apply.Result, error)
@@ -113,28 +114,13 @@ func New(o Options) (*Loop, error) {
 	if _, err := l.store.Load(record.View, &l.failures); err != nil {
 		return nil, err
 	}
-	initial := map[string]decide.Initial{}
-	for _, s := range l.cfg.Services {
-		var in decide.Initial
-		var err error
-		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
-			return nil, err
-		}
-		initial[s.Name] = in
+	initial, err := l.initial(o.Targets)
+	if err != nil {
+		return nil, err
 	}
 	var prefixes []string
 	for _, t := range o.Targets {
 		prefixes = append(prefixes, t.Traits().Entries...)
-		unrecorded, err := t.Unrecorded()
-		if err != nil {
-			return nil, err
-		}
-		for _, name := range t.Config().Services {
-			if in := initial[name]; unrecorded && !in.Known {
-				in.Unsure = fmt.Sprintf("%s exists, but its servers are not recorded", t.Config().Files[0].Dest)
-				initial[name] = in
-			}
-		}
 		l.workers = append(l.workers, l.newWorker(t))
 	}
 	l.entries = source.NewEntries(prefixes)
@@ -270,11 +256,11 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
 }
 
-// save saves a service if its traffic changed. Other changes of its state are saved with the next one,
+// save saves a service if its traffic or selection changed. Other changes of its state are saved with the next one,
 // or by flush. If that fails, the load balancers are updated all the same. The caller holds mu.
 func (l *Loop) save(st decide.Status) {
 	name := st.Service.Name
-	if l.unsaved[name] = l.unsaved[name] || st.Moved; !st.Changed {
+	if l.unsaved[name] = l.unsaved[name] || st.Moved; !st.Changed && !st.Reselected {
 		return
 	}
 	l.unsaved[name] = false

@@ -57,12 +57,15 @@ type Applied struct {
 	// Fallback means that older files are saved, to restore them if the load balancer refuses
 	// the new ones.
 	Fallback bool `json:"fallback,omitempty"`
+
+	// Services are the names of the services in the files; empty if unknown.
+	Services []string `json:"services,omitempty"`
 }
 
 // Equal reports whether both are equal.
 func (t Applied) Equal(o Applied) bool {
 	return slices.Equal(t.Written, o.Written) && t.WroteAt.Equal(o.WroteAt) && t.SeenAfterWrite == o.SeenAfterWrite && t.Structure == o.Structure && t.Loaded == o.Loaded &&
-		t.LoadedStructure == o.LoadedStructure && t.Instance == o.Instance && t.Fallback == o.Fallback
+		t.LoadedStructure == o.LoadedStructure && t.Instance == o.Instance && t.Fallback == o.Fallback && slices.Equal(t.Services, o.Services)
 }
 
 // Open locks the directory, and creates it if necessary. The error is ErrLocked if another

@@ -1,0 +1,70 @@
+package reconcile
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/record"
+)
+
+// initial loads the saved state of each service. It marks the services that must not start
+// without servers, because that would delete working servers from a file.
+func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
+	initial := map[string]decide.Initial{}
+	for _, s := range l.cfg.Services {
+		var in decide.Initial
+		var err error
+		if in.Known, err = l.store.Load(record.ServicePrefix+s.Name, &in.Last); err != nil {
+			return nil, err
+		}
+		initial[s.Name] = in
+	}
+	var inUse []string
+	replaced := make([]string, len(targets))
+	for i, t := range targets {
+		before, err := t.Services()
+		if err != nil {
+			return nil, err
+		}
+		inUse = append(inUse, before...)
+		if replaced[i], err = l.dropped(before, t.Config().Services); err != nil {
+			return nil, err
+		}
+	}
+	for i, t := range targets {
+		unrecorded, err := t.Unrecorded()
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range t.Config().Services {
+			in := initial[name]
+			switch {
+			case unrecorded && !in.Known:
+				in.Unsure = fmt.Sprintf("%s exists, but its servers are not recorded", t.Config().Files[0].Dest)
+			case replaced[i] != "" && len(in.Last.Instances) == 0 && !slices.Contains(inUse, name):
+				in.Known = false
+				in.Unsure = fmt.Sprintf("target %s would lose the servers of service %s; correct the name, or set guard.allow_empty", t.ID(), replaced[i])
+			}
+			initial[name] = in
+		}
+	}
+	return initial, nil
+}
+
+// dropped returns a service with servers that a target no longer uses; empty if there is none.
+func (l *Loop) dropped(before, now []string) (string, error) {
+	for _, name := range before {
+		if slices.Contains(now, name) {
+			continue
+		}
+		var last decide.Kept
+		if _, err := l.store.Load(record.ServicePrefix+name, &last); err != nil {
+			return "", err
+		}
+		if len(last.Instances) > 0 {
+			return name, nil
+		}
+	}
+	return "", nil
+}
