@@ -245,9 +245,15 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	name := cmp.Or(spec.Published, spec.Name)
 	instances, err := m.Instances()
-	instances = slices.DeleteFunc(instances, func(i service.Instance) bool { return i.Name != name })
+	// As in DNS, the case of a role does not matter. The exact name has priority, because both
+	// instances would have the name of the member.
+	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
+	role := m.Tags["role"]
+	instances = slices.DeleteFunc(instances, func(i service.Instance) bool {
+		return i.Name != name && (exact || i.Name != role || !strings.EqualFold(role, name))
+	})
 	_, tagged := m.Tags[service.TagPrefix+name]
-	if err == nil || len(instances) > 0 || spec.Published == "" || !tagged && m.Tags["role"] != name {
+	if err == nil || len(instances) > 0 || spec.Published == "" || !tagged && !strings.EqualFold(role, name) {
 		return instances, nil
 	}
 	return nil, errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -268,12 +274,19 @@ func differing(required []Match, tags map[string]string) string {
 	return ""
 }
 
-// serverName returns the name of an instance in load balancers.
+// serverName returns the name of an instance in load balancers. A name that is too long ends with
+// its hash instead.
 func serverName(m api.Member, i service.Instance) string {
 	if i.ID == i.Name {
 		return m.Name
 	}
-	return m.Name + "-" + i.ID
+	name := m.Name + "-" + i.ID
+	if len(name) <= maxNameLen {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	end := "-" + hex.EncodeToString(sum[:6])
+	return name[:maxNameLen-len(end)] + end
 }
 
 // address returns the address of a member; invalid if it has none.

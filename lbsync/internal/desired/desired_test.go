@@ -175,7 +175,7 @@ func TestInstances(t *testing.T) {
 		{name: "the name of another member", a: "b:81 web:82", ab: "web:81", want: "a=10.0.0.1:82 a-b=10.0.0.2:81", rejected: "a-b: another member or instance has the name"},
 		{name: "the name of another instance", a: "b-c:81", ab: "c:81", want: "a-b-c=10.0.0.1:81", rejected: "a-b-c: another member or instance has the name"},
 		{name: "an invalid ID", a: "x;y:81 web:82", want: "a=10.0.0.1:82", rejected: "a-x;y: its name has \";\""},
-		{name: "a long ID", a: strings.Repeat("x", 127) + ":81", rejected: "xx: the limit is 128"},
+		{name: "a long ID", a: strings.Repeat("x", 127) + ":81", want: "a-" + strings.Repeat("x", 113) + "-541941261e63=10.0.0.1:81"},
 		{name: "high weights", a: "1:81*1000 2:82*100 3:83*1", want: "a-1=10.0.0.1:81/w256 a-2=10.0.0.1:82/w25 a-3=10.0.0.1:83/w1"},
 		{name: "a critical instance does not set the scale", a: "1:81*60000=critical 2:82*200 3:83", want: "a-1=10.0.0.1:81/w256+drain a-2=10.0.0.1:82/w200 a-3=10.0.0.1:83"},
 		{name: "the same port, one critical", a: "1:81=critical 2:81", want: "a-1=10.0.0.1:81+drain a-2=10.0.0.1:81"},
@@ -336,6 +336,36 @@ func TestDNSLabels(t *testing.T) {
 		res := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, []api.Member{member("Web-1", "10.0.0.1", "alive", "svc:web=80"), tt.other})
 		if got, _ := res.Server("Web-1"); got.DNSLabel != tt.want {
 			t.Errorf("beside %s, which is %s: got %q, want %q", tt.other.Name, tt.other.Status, got.DNSLabel, tt.want)
+		}
+	}
+}
+
+// TestNamesThatDNSLists: load balancers use instances with long names, and roles in any case.
+func TestNamesThatDNSLists(t *testing.T) {
+	t.Parallel()
+	spec := desired.Spec{Name: "web", Published: "web"}
+	got := summary(desired.Evaluate(spec, []api.Member{
+		member("a", "10.0.0.1", "alive", "role=WEB", "port=80"),
+		member("b", "10.0.0.2", "alive", "role=WEB", "port=80", "svc:web=81"),
+	}))
+	if want := "a=10.0.0.1:80 b=10.0.0.2:81"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	long := member(strings.Repeat("m", 128), "10.0.0.3", "alive")
+	bad := member(strings.Repeat("m", 127)+"\n", "10.0.0.4", "alive")
+	for n, id := range []string{"web1", "web2"} {
+		long.Registered = append(long.Registered, service.Instance{ID: id, Name: "web", Port: uint16(80 + n), Weight: 100, Status: service.Passing})
+	}
+	bad.Registered = long.Registered
+	res := desired.Evaluate(spec, []api.Member{long, bad})
+	if len(res.Servers) != 2 || len(res.Rejected) != 2 {
+		t.Fatalf("got %s, rejected %v", summary(res), res.Rejected)
+	}
+	names := desired.ServerNames(spec, long, []string{"web1", "web2"})
+	for _, s := range res.Servers {
+		if len(s.Name) > 128 || s.Member != long.Name || !slices.Contains(names, s.Name) {
+			t.Errorf("server %s of member %s; updates use %v", s.Name, s.Member, names)
 		}
 	}
 }
