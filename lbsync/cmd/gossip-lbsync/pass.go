@@ -38,9 +38,9 @@ func once(ctx context.Context, in invocation) (int, error) {
 	if err := show(in, report); err != nil {
 		return exitError, err
 	}
-	switch {
-	case report.Err() != nil:
-		return exitError, report.Err()
+	switch err := errors.Join(report.Err(), report.Outage()); {
+	case err != nil:
+		return exitError, err
 	case report.Held():
 		return exitHeld, nil
 	default:

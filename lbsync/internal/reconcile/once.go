@@ -51,11 +51,20 @@ func (r Report) Held() bool {
 	return false
 }
 
-// Err joins the errors and outages of the targets.
+// Err joins the errors of the targets.
 func (r Report) Err() error {
 	var errs []error
 	for _, o := range r.Targets {
-		errs = append(errs, o.Err, o.Outage)
+		errs = append(errs, o.Err)
+	}
+	return errors.Join(errs...)
+}
+
+// Outage joins the outages of the targets.
+func (r Report) Outage() error {
+	var errs []error
+	for _, o := range r.Targets {
+		errs = append(errs, o.Outage)
 	}
 	return errors.Join(errs...)
 }
