@@ -211,7 +211,8 @@ type census struct {
 
 func (s *step) census() (c census) {
 	for _, m := range s.Members {
-		r, out := s.Report(m.Name), s.out(m)
+		// A member may still be drained by the rollout before, which a write of the key has ended.
+		r, out := s.Report(m.Name), s.out(m) || m.Up && s.Reports[m.Name].Changing()
 		c.out += count(out)
 		c.proven = c.proven || r.Phase == api.PhaseUpdated && !r.Unhealthy
 		c.serving += count(m.Up && m.Serving && !out)
