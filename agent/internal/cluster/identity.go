@@ -14,9 +14,9 @@ func (c *Cluster) Credentials() (name string, keys [][]byte) {
 	return c.cfg.Cluster, keys
 }
 
-// Remembered counts the members that had the same name and address in the last run. saved reports
+// Remembered returns the members that had the same name and address in the last run. saved reports
 // whether that run has saved any members; it has not if it ended with a leave.
-func (c *Cluster) Remembered(members []*view.Member) (n int, saved bool) {
+func (c *Cluster) Remembered(members []*view.Member) (names []string, saved bool) {
 	last := make(map[string]netip.AddrPort, len(c.last))
 	for _, m := range c.last {
 		if m.status != view.StatusLeft {
@@ -25,10 +25,10 @@ func (c *Cluster) Remembered(members []*view.Member) (n int, saved bool) {
 	}
 	for _, m := range members {
 		if last[m.Name] == m.AddrPort() {
-			n++
+			names = append(names, m.Name)
 		}
 	}
-	return n, len(last) > 0
+	return names, len(last) > 0
 }
 
 // Joined reports whether this agent has seeds, or was asked to join others.

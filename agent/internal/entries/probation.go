@@ -23,9 +23,9 @@ import (
 type Identity interface {
 	// Credentials returns the cluster name and the gossip keys.
 	Credentials() (name string, keys [][]byte)
-	// Remembered counts the members that had the same name and address in the last run. It reports
+	// Remembered returns the members that had the same name and address in the last run. It reports
 	// whether that run has saved any.
-	Remembered(members []*view.Member) (n int, saved bool)
+	Remembered(members []*view.Member) (names []string, saved bool)
 	// Joined reports whether this agent has tried to join others.
 	Joined() bool
 	// Seeds returns the configured seeds, sorted.
@@ -123,7 +123,7 @@ func (s *Store) atHome() bool {
 			return m.Status != view.StatusAlive || m.Name == s.cfg.Self
 		})
 		remembered, _ := s.cfg.Identity.Remembered(alive)
-		p.guard.Recognise(remembered, len(alive))
+		p.guard.Recognise(len(remembered), len(alive))
 	}
 	return p.guard.Doubt() == origin.None
 }
@@ -184,6 +184,9 @@ func (s *Store) admit(member string) error {
 	if err != nil {
 		return err
 	}
+	if !theirs.Related && len(theirs.IDs) > 0 && s.findsHome(mine) {
+		return nil
+	}
 	loading := s.awaitsOthers(member)
 	p.mu.Lock()
 	verdict := s.meet(member, s.claim(loading), theirs, theirs.Related)
@@ -198,6 +201,24 @@ func (s *Store) admit(member string) error {
 		return errProbation
 	}
 	return nil
+}
+
+// findsHome asks some members of the last run before a stranger decides. If one of them is at home
+// with this store, the stranger is only a new host that was written to before it joined.
+func (s *Store) findsHome(mine origin.Claim) bool {
+	const asked = 3
+	alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
+		return m.Status != view.StatusAlive || !m.RunsGossip()
+	})
+	remembered, _ := s.cfg.Identity.Remembered(alive)
+	for _, name := range remembered[:min(len(remembered), asked)] {
+		if theirs, err := s.askClaim(name, mine); err == nil && theirs.Related && theirs.Doubt == origin.None {
+			s.probation.mu.Lock()
+			defer s.probation.mu.Unlock()
+			return s.meet(name, mine, theirs, true) == origin.Home
+		}
+	}
+	return false
 }
 
 // meet applies the claim of a member. The caller holds probation.mu.

@@ -258,16 +258,20 @@ func (g *Guard) Outnumbered(id string) bool {
 	return lead < 0 || lead == 0 && older
 }
 
-// Tick ends a probation that has lasted long enough in the company of others.
+// Tick ends a probation that has lasted long enough in the company of others. It ends sooner if a
+// stranger waits for that.
 func (g *Guard) Tick(now time.Time, id string, alive func(member string) bool) {
-	for member := range g.met {
+	probation := g.doubt.probation()
+	for member, c := range g.met {
 		if !alive(member) {
 			delete(g.met, member)
+		} else if c.stranger {
+			probation = Restarted.probation()
 		}
 	}
 	if len(g.met) == 0 {
 		g.since = time.Time{}
-	} else if now.Sub(g.since) >= g.doubt.probation() && !g.Outnumbered(id) {
+	} else if now.Sub(g.since) >= probation && !g.Outnumbered(id) {
 		g.End()
 	}
 }
