@@ -66,7 +66,11 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 		if !left[name] {
 			left[name] = true
 			delete(s.absent, name)
-			s.leaveIntent(name, successor(pp.StatusLTimes[name]), false)
+			news := s.leaveIntent(name, successor(pp.StatusLTimes[name]), false)
+			// The member may have returned. It must hear of this leave, which is not passed on, to refute it.
+			if m := s.members.byName[name]; news && s.cfg.Probation > 0 && m != nil && m.pub.Status == view.StatusLeaving {
+				s.askForRefutation(m.pub.AddrPort(), name)
+			}
 		}
 	}
 	// Then the others, sorted, because the order of a map is random.
