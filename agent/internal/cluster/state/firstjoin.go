@@ -73,12 +73,15 @@ func (s *State) resumes(pp *wire.PushPull) bool {
 	if last.Private && !last.Left && pp.StatusLTimes[s.name] > last.Member {
 		return false
 	}
+	remembered := 0
 	for name, addr := range last.Members {
 		if m, ok := s.members.byName[name]; ok && m.pub.Status == view.StatusAlive && m.pub.AddrPort() == addr {
-			return true
+			remembered++
 		}
 	}
-	return s.listedIn(pp)
+	// A few remembered members may have moved to this cluster before this host, and miss it there.
+	_, listed := pp.StatusLTimes[s.name]
+	return listed || 2*remembered > s.members.counts.Alive-1
 }
 
 // releaseEarly handles the events that have waited.

@@ -172,6 +172,11 @@ func (m *model) started(h *member, wiped, moved bool) {
 }
 
 func (m *model) stopped(h *member) {
+	for _, o := range m.members { // an agent that has just started may never have reached h
+		if o != h && !passed(o.settled) {
+			o.links[h.index].horizon = time.Time{}
+		}
+	}
 	m.excuseEvents(h)
 	h.returns++
 	h.running, h.changed, h.settled = false, time.Now(), after(m.failureBound())
