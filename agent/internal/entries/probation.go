@@ -264,11 +264,14 @@ func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error
 	}
 	s.identify() // entries of an earlier release must not count as blank
 	s.atHome()   // may end the probation
-	loading := s.awaitsOthers(from)
+	loading, partial := s.awaitsOthers(from), s.partial() && !s.lacksSpace()
 	p := &s.probation
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	mine, related := s.claim(loading), slices.ContainsFunc(theirs.IDs, s.hasID)
+	if partial && p.opened == 0 && mine.Doubt == origin.None { // new hosts that are still joining are no cluster yet
+		mine.Shared = false
+	}
 	p.guard.Inherit(s.settings(), mine, theirs)
 	if s.meet(from, mine, theirs, related) == origin.Yield {
 		s.Differs(from)
