@@ -2,6 +2,6 @@ module github.com/gossip/gossip/examples
 
 go 1.26.0
 
-require github.com/gossip/gossip/agent v0.0.0-20261225203355-117f71e2ac11
+require github.com/gossip/gossip/agent v0.0.0-20261225204824-9749d115b4a7
 
 require github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
