@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -124,12 +125,13 @@ func (r *Registry) restoreResults() {
 		}
 		ttl := c.Type == definition.TypeTTL
 		if report, ok := r.files.reports[c.ID]; ok && ttl && (!found || report.Status.Worse(last.Status)) {
-			last.Status, last.Output, last.Since, found = report.Status, report.Output, now, true // after a power failure
+			last.Status, last.Output, last.Since, found = report.Status, report.Output, cmp.Or(previous.Time, now), true // after a power failure
 		}
 		if !found || !recent && !ttl {
 			continue
 		}
 		if last.Status == service.Critical && !last.Since.IsZero() {
+			r.noteFailure(c.ServiceID, last.Since)
 			last.Since = now // the time without an agent does not count for deregistration
 		}
 		r.resumed[c.ID] = !ttl
@@ -137,5 +139,16 @@ func (r *Registry) restoreResults() {
 			Status: last.Status, Output: last.Output, Since: last.Since, Expires: last.Expires,
 			Successes: last.Successes, Failures: last.Failures,
 		})
+	}
+}
+
+// noteFailure corrects instances whose last run was killed before it had saved them as critical.
+// Otherwise keep_critical would count from this start. An empty ID means all. The caller holds mu.
+func (r *Registry) noteFailure(id string, since time.Time) {
+	for _, i := range r.last {
+		if (id == "" || i.ID == id) && (i.Status == service.Passing || i.Status == service.Warning) {
+			i.Status, i.Since, i.KeepCritical = service.Critical, since.UTC().Truncate(time.Second), true
+			r.last[i.ID] = i
+		}
 	}
 }

@@ -48,7 +48,9 @@ func (w *world) move(m *machine, s step) {
 		return
 	}
 	w.wait(time.Until(w.model.settled()))
-	if paused := s.option("paused"); paused != "" {
+	// Without a leave, name or key, the host must reach its new seeds at once.
+	late := s.number("paused") == m.index && (s.has("stop") || s.has("kill")) && w.identities[0] == w.identities[1]
+	if paused := s.option("paused"); paused != "" && !late {
 		w.pause(w.machines[s.number("paused")], step{words: []string{"for=15s"}})
 	}
 	end := step{verb: "leave"}
