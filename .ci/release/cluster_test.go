@@ -169,6 +169,8 @@ func (c *cluster) backup() {
 	c.await(edge, "! gossip kv get color", "")
 	c.run(web1, "gossip kv import entries.json")
 	c.await(edge, "gossip kv get color", "blue")
+	c.run(web1, "gossip kv put color red; gossip kv rollback color")
+	c.await(web1, "gossip kv get color", "blue")
 }
 
 // troubleshooting causes the problems of the page.

@@ -25,7 +25,7 @@ type example struct {
 }
 
 var (
-	codeBlock   = regexp.MustCompile("(?ms)^(?:<!-- Executed by (\\w+)\\. -->\n)?( *)```(\\w*)\n(.*?)^ *```")
+	codeBlock   = regexp.MustCompile("(?ms)^(?: *<!-- Executed by (\\w+)\\. -->\n)?( *)```(\\w*)\n(.*?)^ *```")
 	command     = regexp.MustCompile(`^(sudo|gossip|gossip-lbsync|systemctl|journalctl|curl|docker|man)\s`)
 	codeSpan    = regexp.MustCompile("`([^`]+)`")
 	notExecuted = regexp.MustCompile(`^(#|rem) Not executed by tests: \w`)
