@@ -138,6 +138,9 @@ func (s *Store) openFile() (err error) {
 	if err != nil {
 		return err
 	}
+	if s.cfg.MemberPrefix != "" {
+		s.kv.DiscardOutdated(s.cfg.Now(), s.cfg.MemberPrefix)
+	}
 	s.startProbation(s.file.Origin())
 	s.save()
 	saving := life.New(context.Background()) // outlives the handlers, which save their progress

@@ -165,3 +165,21 @@ func (s *Store) synced(now time.Time, w witness) {
 		p.Since = w.Since
 	}
 }
+
+// DiscardOutdated removes the saved entries of other writers below a reserved prefix, if this agent
+// was away for longer than their tombstones are kept. Their writers still have those that are valid.
+// Call it before the store has watchers.
+func (s *Store) DiscardOutdated(now time.Time, prefix string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var outdated []*Entry
+	s.each(prefix, "", func(e *Entry) bool {
+		if Reserved(e.Key) && e.Writer != s.cfg.Writer && min(now.Sub(s.presence.Synced), now.Sub(e.Version.Time())) > s.cfg.TombstoneTTL {
+			outdated = append(outdated, e)
+		}
+		return true
+	})
+	for _, e := range outdated {
+		s.remove(e)
+	}
+}
