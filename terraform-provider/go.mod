@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261225205638-5ae3e9ae20de
+	github.com/gossip/gossip/agent v0.0.0-20261225210309-c3c7b3e2a92c
 )
 
 require (
