@@ -18,6 +18,22 @@ const (
 	CommandWhy = "x-gossip-why"
 	// CommandDoctor tests the network between the agent and other members.
 	CommandDoctor = "x-gossip-doctor"
+	// CommandVersions asks members for the versions of their agents.
+	CommandVersions = "x-gossip-versions"
+)
+
+// VersionsRequest names the members to ask. Without names, all are asked.
+type VersionsRequest struct{ Nodes []string }
+
+// VersionsResponse has the versions of the live members that answered within three seconds.
+type VersionsResponse struct {
+	Versions map[string]string `json:"versions"` // by name: such as v1.2.0, or one of the constants below
+}
+
+// Values of VersionsResponse.Versions for agents that do not report a version.
+const (
+	VersionSerf    = "serf"    // a Serf agent
+	VersionEarlier = "earlier" // a gossip agent of a release without CommandVersions
 )
 
 // Duration is a time.Duration that JSON shows in seconds.

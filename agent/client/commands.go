@@ -163,6 +163,11 @@ func (c *Client) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorR
 	return call[api.DoctorResponse](ctx, c, api.CommandDoctor, req)
 }
 
+// Versions makes the agent ask members for the versions of their agents.
+func (c *Client) Versions(ctx context.Context, req api.VersionsRequest) (api.VersionsResponse, error) {
+	return call[api.VersionsResponse](ctx, c, api.CommandVersions, req)
+}
+
 // CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or CommandRemoveKey) would lock out of
 // the cluster, and changes nothing. See api.CheckKeyResponse. Serf and release 28bc16d cannot name members that lack a key or
 // do not answer: KeyRisk.Member is then a number, such as "2 of 5 members".

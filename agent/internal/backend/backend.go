@@ -78,6 +78,7 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindUndamp, b.answerUndamp)
 	b.cfg.Cluster.Handle(peer.KindHistory, b.answerHistory)
 	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)
+	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
 }
 
 // SetRPC records the address of RPC, and whether any setting restricts its clients.

@@ -12,6 +12,8 @@ const (
 	KindConnect uint8 = 8 // whether a member refuses connections: package crash
 	KindUndamp  uint8 = 9 // forget the failures of a member: name, nothing
 
+	KindVersion uint8 = 12 // version of the agent: nothing, text
+
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
 	KindOrigin    uint8 = 17 // which cluster a store belongs to: origin.Claim in both directions
 	KindCompareIn uint8 = 18 // KindCompare, after a line with a cluster ID that the other agent must have

@@ -42,6 +42,7 @@ type Backend interface {
 	CheckKey(context.Context, api.CheckKeyRequest) (api.CheckKeyResponse, error)
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
+	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
@@ -93,6 +94,7 @@ var commands = map[string]command{
 	api.CommandCheckKey:      call(Backend.CheckKey),
 	api.CommandWhy:           call(Backend.Why),
 	api.CommandDoctor:        call(Backend.Doctor),
+	api.CommandVersions:      call(Backend.Versions),
 	api.CommandKVWrite:       call(Backend.KVWrite),
 	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),

@@ -20,7 +20,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 		access.None: {api.CommandHandshake, api.CommandAuth},
 		access.Read: {
 			api.CommandMembers, api.CommandMembersFiltered, api.CommandWatch, api.CommandStats, api.CommandGetCoordinate, api.CommandStream,
-			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
+			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandVersions, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
 			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
 		},
 		access.Write: {

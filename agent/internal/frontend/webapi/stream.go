@@ -39,7 +39,10 @@ type Member struct {
 	Tags     map[string]string `json:"tags"`
 	Services []Instance        `json:"services"`
 	Serf     bool              `json:"serf,omitempty"` // runs Serf
-	Protocol uint8             `json:"protocol"`       // the version that it speaks
+	// Version is that of a live member's agent, api.VersionSerf or api.VersionEarlier. Only requests
+	// with ?versions get it; in a stream it arrives with a change.
+	Version  string `json:"version,omitempty"`
+	Protocol uint8  `json:"protocol"` // the version that it speaks
 }
 
 // Instance is an instance of a service with the decision about its traffic.
@@ -55,6 +58,13 @@ type Instance struct {
 type decided struct {
 	*view.Snapshot
 	instances map[string][]Instance
+	versions  map[string]string
+}
+
+func (s *session) decide(snap *view.Snapshot) decided {
+	d := decide(snap)
+	d.versions = s.versions.load()
+	return d
 }
 
 func decide(snap *view.Snapshot) decided {
@@ -69,16 +79,19 @@ func decide(snap *view.Snapshot) decided {
 		}
 		instances[d.Node.Name] = append(instances[d.Node.Name], Instance{d.Instance, d.State, d.Traffic, d.Reason, d.Instance.Share()})
 	}
-	return decided{snap, instances}
+	return decided{Snapshot: snap, instances: instances}
 }
 
 func (d decided) view() View { return change(decided{Snapshot: &view.Snapshot{}}, d) }
 
 func (d decided) member(m *view.Member) Member {
-	mark := d.Marks.Of(m.Name)
+	mark, version := d.Marks.Of(m.Name), ""
+	if m.Status == view.StatusAlive {
+		version = d.versions[m.Name]
+	}
 	return Member{
 		Name: m.Name, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since, Note: mark.Reason,
-		Flapping: mark.Suppressed, Tags: m.Tags, Serf: !m.RunsGossip(), Protocol: m.DelegateCur,
+		Flapping: mark.Suppressed, Tags: m.Tags, Serf: !m.RunsGossip(), Protocol: m.DelegateCur, Version: version,
 		Services: append([]Instance{}, d.instances[m.Name]...),
 	}
 }
@@ -100,7 +113,8 @@ func change(old, next decided) View {
 	}
 	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
 	for _, m := range next.Members {
-		if changed[m.Name] || !slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
+		if changed[m.Name] || old.versions[m.Name] != next.versions[m.Name] ||
+			!slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
 			v.Members = append(v.Members, next.member(m))
 		}
 	}
@@ -177,10 +191,11 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 // "view".
 func (s *session) members(ctx context.Context, send func(message) bool) {
 	snap, newer := s.view.Watch()
-	shown := decide(snap)
+	shown := s.decide(snap)
 	for m := (message{kind: "view", id: snap.Rev, data: shown.view()}); send(m); {
 		select {
 		case <-newer:
+		case <-s.versions.changed:
 		case <-ctx.Done():
 			return
 		}
@@ -191,7 +206,7 @@ func (s *session) members(ctx context.Context, send func(message) bool) {
 		}
 		old := shown
 		snap, newer = s.view.Watch()
-		shown = decide(snap)
+		shown = s.decide(snap)
 		m = message{kind: "change", id: snap.Rev, data: change(old, shown)}
 	}
 }

@@ -26,6 +26,7 @@ const Prefix = "/v1/gossip/"
 type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
+	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
@@ -47,8 +48,9 @@ type Server struct{ open func(access.Caller) Backend }
 
 // session is what one request may use.
 type session struct {
-	backend Backend
-	view    *view.Store
+	backend  Backend
+	view     *view.Store
+	versions versions
 }
 
 // New returns a Server. open returns the operations for a client.
@@ -68,7 +70,12 @@ const maxRecent = 1000
 
 // endpoints by path. Keys are parameters, because clients would change a path such as a/../b.
 var endpoints = map[string]endpoint{
-	"view": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return decide(s.view.Load()).view(), nil }},
+	"view": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		if r.URL.Query().Has("versions") {
+			s.versions.store(s.askVersions(r.Context(), nil))
+		}
+		return s.decide(s.view.Load()).view(), nil
+	}},
 	"info": {http.MethodGet, func(s *session, _ *http.Request) (any, error) { return s.backend.Stats() }},
 	"recent": {http.MethodGet, func(s *session, _ *http.Request) (any, error) {
 		return s.backend.Recent(time.Now().Add(-time.Hour), maxRecent)
@@ -141,7 +148,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	(&session{backend, members}).serve(w, r)
+	(&session{backend: backend, view: members}).serve(w, r)
 }
 
 func fail(w http.ResponseWriter, err error) {
@@ -162,6 +169,10 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 		sources := []source{s.members, s.entries, s.events}
 		if r.URL.Query().Has("rollouts") {
 			sources = append(sources, s.rollouts)
+		}
+		if r.URL.Query().Has("versions") {
+			s.versions.changed = make(chan struct{}, 1)
+			sources = append(sources, s.followVersions)
 		}
 		stream(w, r, sources...)
 		return

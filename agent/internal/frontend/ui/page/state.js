@@ -169,7 +169,7 @@ async function connect() {
   };
   try {
     const [response, recent, info, level] = await Promise.all([
-      send('gossip/events?rollouts', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
+      send('gossip/events?rollouts&versions', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
       findLevel()]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds

@@ -1,0 +1,70 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	versionsWait = 3 * time.Second // for all members together
+	maxVersion   = 64              // bytes
+)
+
+// Versions asks live members for the versions of their agents. Gossip does not carry them: tags have
+// no room to spare, and a quick restart with another release causes no member event.
+func (s Session) Versions(ctx context.Context, req api.VersionsRequest) (api.VersionsResponse, error) {
+	if err := access.Allow(s.caller, access.See, access.Members, ""); err != nil {
+		return api.VersionsResponse{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, versionsWait)
+	defer cancel()
+	wanted := make(map[string]bool, len(req.Nodes))
+	for _, name := range req.Nodes {
+		wanted[name] = true
+	}
+	resp := api.VersionsResponse{Versions: map[string]string{}}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, m := range s.b.cfg.View.Load().Members {
+		if m.Status != view.StatusAlive || len(wanted) > 0 && !wanted[m.Name] {
+			continue
+		}
+		asking.Go(func() {
+			if version := s.b.askVersion(ctx, m.Name); version != "" {
+				mu.Lock()
+				defer mu.Unlock()
+				resp.Versions[m.Name] = version
+			}
+		})
+	}
+	asking.Wait()
+	return resp, nil
+}
+
+// askVersion returns "" if the member does not answer.
+func (b *Backend) askVersion(ctx context.Context, member string) string {
+	if member == b.cfg.Self {
+		return b.cfg.Version
+	}
+	reply, err := b.cfg.Cluster.Call(ctx, member, peer.KindVersion, nil, peer.Options{Tries: 2})
+	switch {
+	case errors.Is(err, peer.ErrStock):
+		return api.VersionSerf
+	case errors.Is(err, peer.ErrUnknownKind):
+		return api.VersionEarlier
+	case err != nil:
+		return ""
+	}
+	return string(reply.Body[:min(len(reply.Body), maxVersion)])
+}
+
+func (b *Backend) answerVersion(string, []byte, int) ([]byte, error) {
+	return []byte(b.cfg.Version), nil
+}
