@@ -31,23 +31,23 @@ func testGuide(t *testing.T, dir string) {
 		t.Logf("%s: %.1f s", step.name, time.Since(start).Seconds())
 	}
 	for _, command := range c.guide.missing(c.executed) {
-		t.Errorf("neither executed nor marked with \"# Not executed by tests: REASON\": %s", command)
+		t.Errorf("neither executed nor marked with <!-- Not executed by tests: REASON -->: %s", command)
 	}
 }
 
 // setup uses only commands of the guide.
 func (c *cluster) setup() {
 	c.follow("SECURITY", "nft -f", allHosts...)
-	c.follow("service", "./gossip_", allHosts...)
-	c.follow("service", "ssh web-2", web1)
-	c.follow("service", "retry_join", allHosts...)
-	c.follow("service", "web.hcl", web1, web2)
+	c.follow("tutorial", "./gossip_", allHosts...)
+	c.follow("tutorial", "ssh web-2", web1)
+	c.follow("tutorial", "retry_join", allHosts...)
+	c.follow("tutorial", "web.hcl", web1, web2)
 	c.healthy()
 	c.await(edge, "gossip info", "encrypted = true")
 	c.await(edge, "gossip dns check || true", "do not find")
-	c.follow("service", "gossip-dns", allHosts...)
-	c.follow("service", "install -y haproxy", edge)
-	c.follow("service", "-no-reload", edge)
+	c.follow("tutorial", "gossip-dns", allHosts...)
+	c.follow("tutorial", "install -y haproxy", edge)
+	c.follow("tutorial", "-no-reload", edge)
 }
 
 // healthy waits until all hosts see each other and both web servers.
@@ -55,8 +55,8 @@ func (c *cluster) healthy() {
 	c.Helper()
 	for _, host := range allHosts {
 		c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
-		c.shows("service", "gossip members", host)
-		c.shows("service", "gossip service ls", host)
+		c.shows("tutorial", "gossip members", host)
+		c.shows("tutorial", "gossip service ls", host)
 	}
 }
 
@@ -143,22 +143,26 @@ func (c *cluster) permissions() {
 			sudo tee /etc/gossip/agent.d/handlers.hcl
 		sudo systemctl reload gossip`)
 	c.await(web1, "gossip query -node web-1 write", "Read-only file system")
-	c.follow("service", "ReadWritePaths", web1)
+	c.follow("systemd", "ReadWritePaths", web1)
 	c.await(web1, "gossip query -node web-1 write", "written")
 	c.await(web1, "gossip query -node web-1 id", "no new privileges")
-	c.follow("service", "handlers.conf", web1)
+	c.follow("systemd", "handlers.conf", web1)
 	c.await(web1, "gossip query -node web-1 id", "uid=0")
 	c.run(edge, "systemd-analyze verify gossip.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
 }
 
 func (c *cluster) monitoring() {
-	c.run(web1, c.script("monitoring", "token new")+"\necho $TOKEN >token")
+	c.run(web1, c.script("SECURITY", "token new")+"\necho $TOKEN >token")
+	c.follow("SECURITY", "http.hcl", web2)
 	c.follow("monitoring", "metrics.hcl", web2)
 	c.run(edge, "sudo -u gossip test -s /var/lib/gossip/tokens")
-	c.await(web1, "TOKEN=$(cat token)\n"+c.script("monitoring", "Bearer"), `gossip_members{status="alive"} 3`)
+	c.await(web1, "TOKEN=$(cat token)\n"+c.script("SECURITY", "Bearer"), `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
 	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
-	c.run(web2, "sudo rm /etc/gossip/agent.d/metrics.hcl; sudo systemctl restart gossip")
+	c.await(web2, "sudo -u gossip gossip token ls -tokens-file /var/lib/gossip/tokens", "prometheus")
+	c.run(web2, "sudo -u gossip gossip token rm prometheus -tokens-file /var/lib/gossip/tokens")
+	c.await(web1, "TOKEN=$(cat token)\n! "+c.script("SECURITY", "Bearer"), "error: 40")
+	c.run(web2, "sudo rm /etc/gossip/agent.d/{http,metrics}.hcl; sudo systemctl restart gossip")
 	c.healthy()
 }
 
@@ -211,8 +215,8 @@ func (c *cluster) replace() {
 	c.follow("operations", "force-leave", edge)
 	c.follow("install", "apt install", web1)
 	c.run(web1, "sudo cp keyring /var/lib/gossip/keyring")
-	c.follow("service", "retry_join", web1)
-	c.follow("service", "web.hcl", web1)
+	c.follow("tutorial", "retry_join", web1)
+	c.follow("tutorial", "web.hcl", web1)
 	c.healthy()
 	c.follow("operations", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")
@@ -226,7 +230,7 @@ func (c *cluster) purge() {
 		grep gossip /etc/passwd /etc/group /proc/[0-9]*/comm -s || true`); left != "" {
 		c.Errorf("after the purge, edge still has:\n%s", left)
 	}
-	c.follow("service", "useradd", edge)
+	c.follow("systemd", "useradd", edge)
 
 	c.run(web2, "gossip leave; sudo systemctl disable gossip")
 	c.await(web2, "! systemctl is-active gossip", "inactive")

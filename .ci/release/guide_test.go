@@ -12,7 +12,7 @@ import (
 
 // guidePages are the pages of the operations guide.
 var guidePages = []string{
-	"install", "service", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
+	"install", "tutorial", "systemd", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
 	"troubleshooting", "SECURITY", "deploy",
 }
 
@@ -25,19 +25,18 @@ type example struct {
 }
 
 var (
-	codeBlock   = regexp.MustCompile("(?ms)^(?: *<!-- Executed by (\\w+)\\. -->\n)?( *)```(\\w*)\n(.*?)^ *```")
+	codeBlock   = regexp.MustCompile("(?ms)^(?: *<!-- (?:Executed by (\\w+)\\.|(Not executed by tests): \\w[^\n]*) -->\n)?( *)```(\\w*)\n(.*?)^ *```")
 	command     = regexp.MustCompile(`^(sudo|gossip|gossip-lbsync|systemctl|journalctl|curl|docker|man)\s`)
 	codeSpan    = regexp.MustCompile("`([^`]+)`")
-	notExecuted = regexp.MustCompile(`^(#|rem) Not executed by tests: \w`)
 	placeholder = regexp.MustCompile(`\b(NAME|KEY)\b`)
 )
 
 // parsePage returns the commands of a page, except those that are marked as not executed.
 func parsePage(page, text string) (list []example) {
 	for _, m := range codeBlock.FindAllStringSubmatch(text, -1) {
-		test, language, code := m[1], m[3], strings.ReplaceAll("\n"+m[4], "\n"+m[2], "\n")
+		test, notExecuted, language, code := m[1], m[2] != "", m[4], strings.ReplaceAll("\n"+m[5], "\n"+m[3], "\n")
 		switch script := strings.TrimSpace(code); {
-		case notExecuted.MatchString(script):
+		case notExecuted:
 		case slices.Contains([]string{"sh", "bash", "shell", "bat", "powershell"}, language) || command.MatchString(script):
 			list = append(list, example{page: page, script: script, executedBy: test})
 		default:
@@ -92,7 +91,7 @@ func (g guide) missing(executed []string) (list []string) {
 
 func TestMissingCommands(t *testing.T) {
 	page := strings.ReplaceAll("'gossip why NAME', 'gossip key', 'bind'\n  '''sh\n  a\n  b\n  '''\n'''sh\nc\n'''\n"+
-		"'''\n$ d\noutput\n'''\n'''sh\n# Not executed by tests: reason.\ne\n'''\n'''hcl\nf = 1\n'''\n", "'", "`")
+		"'''\n$ d\noutput\n'''\n<!-- Not executed by tests: reason. -->\n'''sh\ne\n'''\n'''hcl\nf = 1\n'''\n", "'", "`")
 	got := guide(parsePage("p", page)).missing([]string{"a\nb", "gossip why web-1", "gossip keys"})
 	if want := []string{"p: c", "p: d", "p: gossip key"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -105,6 +104,15 @@ func TestExecutedByOtherTests(t *testing.T) {
 		if e.executedBy != "" &&
 			exec.Command("git", "-C", root, "grep", "-qF", "--untracked", "--all-match", "-e", "func "+e.executedBy+"(", "-e", e.page, "*_test.go").Run() != nil {
 			t.Errorf("docs/%s.md names %s, but no such test reads the page", e.page, e.executedBy)
+		}
+	}
+}
+
+// TestMarksOutsideOfBlocks checks that users do not copy remarks about tests.
+func TestMarksOutsideOfBlocks(t *testing.T) {
+	for _, e := range readGuide(t) {
+		if strings.Contains(e.script, "executed by tests") {
+			t.Errorf("docs/%s.md: write <!-- Not executed by tests: REASON --> above this block:\n%s", e.page, e.script)
 		}
 	}
 }

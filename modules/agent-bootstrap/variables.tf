@@ -29,7 +29,7 @@ variable "bind" {
 }
 
 variable "dns_addr" {
-  description = "DNS address: HOST:PORT. By default, DNS is off."
+  description = "DNS address: HOST:PORT. By default, the agent answers on 127.0.0.1:8600."
   type        = string
   default     = null
 }

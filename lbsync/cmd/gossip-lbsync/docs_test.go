@@ -21,7 +21,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/render"
 )
 
-// TestDocumentation checks the configurations of docs/load-balancers.md and docs/lbsync.md with the
+// TestDocumentation checks the configurations of tutorial.md, load-balancers.md and lbsync.md with the
 // real load balancers, and compares the generated files with those in the documentation.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
@@ -39,7 +39,13 @@ func TestDocumentation(t *testing.T) {
 		}
 		return out
 	}
-	hcl, cfg := blocks("hcl"), blocks("haproxy")
+	tutorial, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "tutorial.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, setup, _ := strings.Cut(string(tutorial), "lbsync.hcl <<'END'\n")
+	setup, _, _ = strings.Cut(setup, "END\n")
+	hcl, cfg := append([]string{setup}, blocks("hcl")...), blocks("haproxy")
 	if len(hcl) != 4 || len(cfg) != 2 {
 		t.Fatalf("the page has %d and %d blocks; the test must learn of them", len(hcl), len(cfg))
 	}
@@ -48,7 +54,10 @@ func TestDocumentation(t *testing.T) {
 		t.Parallel()
 		lbtest.Program(t, "haproxy")
 		dir := t.TempDir()
-		lbtest.Write(t, dir, "haproxy.cfg", cfg[0])
+		lbtest.Write(t, dir, "haproxy.cfg", strings.NewReplacer(
+			"global\n", "global\n    stats socket /run/haproxy/admin.sock mode 660 level admin\n",
+			"defaults\n", "defaults\n    mode http\n    timeout connect 2s\n    timeout client 30s\n    timeout server 30s\n",
+		).Replace(cfg[0])+"frontend www\n    bind :80\n    default_backend web\n")
 		path := lbtest.Write(t, dir, "lbsync.hcl", strings.ReplaceAll(hcl[0], "/etc/haproxy/", dir+"/"))
 		if r := command(context.Background(), "check", "-config", path); r.code != exitOK {
 			t.Errorf("got %+v", r)
