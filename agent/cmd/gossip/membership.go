@@ -15,8 +15,8 @@ func joinCommand() *command {
 		args:     "[options] address ...",
 		synopsis: "Make the agent join a cluster",
 		help: `Make a running agent join the cluster of the given members. Each address is a gossip address,
-HOST[:PORT]. The default port is the agent's own gossip port. The join succeeds if at least one
-member is reached.`,
+HOST[:PORT], or srv=NAME for the targets of SRV records. The default port is the agent's own gossip
+port. The join succeeds if at least one member is reached.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			replay := fs.Bool("replay", false, "deliver past user events")

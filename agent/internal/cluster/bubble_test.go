@@ -60,7 +60,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },
 	}
-	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint}, hooks))
+	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint, DNS: zone}, hooks))
 	must(nil, c.Listen(noData{}))
 	must(c.JoinSeeds(tb.Context()))
 	return m

@@ -23,6 +23,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/snapshot"
 	"github.com/gossip/gossip/agent/internal/cluster/tags"
 	"github.com/gossip/gossip/agent/internal/config"
@@ -37,6 +38,7 @@ type Place struct {
 	Addrs     config.Addresses
 	Dir       string           // for the snapshot and the tags; "" saves nothing
 	Transport gossip.Transport // nil is the real network
+	DNS       seed.DNS         // for seeds; nil is the resolver of this host
 }
 
 // Hooks connect a cluster to its owner. They must not block.

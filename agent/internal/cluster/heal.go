@@ -1,14 +1,10 @@
 package cluster
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,9 +23,6 @@ type healer struct {
 	mu   sync.Mutex
 	plan *heal.Planner // nil if healing is off
 }
-
-// resolveTimeout limits the resolution of the host name of a seed.
-const resolveTimeout = 10 * time.Second
 
 // with calls f with the planner, if there is one.
 func (h *healer) with(f func(*heal.Planner)) {
@@ -116,7 +109,7 @@ func (c *Cluster) settle(t heal.Target, outcome heal.Outcome, err error) {
 	}
 	var refused bool
 	c.healer.with(func(p *heal.Planner) { refused = p.Done(t, outcome) })
-	who := []any{"addr", t.Addr}
+	who := []any{"addr", config.SeedLabel(t.Addr)}
 	if !t.Seed() {
 		who = append(who, "member", t.Name)
 	}
@@ -140,11 +133,11 @@ func (c *Cluster) contact(t heal.Target, known *knownMembers) (heal.Outcome, err
 	addr := t.Addr
 	if t.Seed() {
 		addrs, err := c.resolveSeed(c.life, t.Addr)
-		if err != nil {
+		switch addrs = slices.DeleteFunc(addrs, known.isAlive); {
+		case len(addrs) > 0:
+		case err != nil:
 			return heal.Failed, err
-		}
-		addrs = slices.DeleteFunc(addrs, known.isAlive)
-		if len(addrs) == 0 {
+		default:
 			return heal.Present, nil
 		}
 		seed := addrs[rand.IntN(len(addrs))] //nolint:gosec // spreads load, protects nothing
@@ -179,37 +172,6 @@ func (c *Cluster) exchange(name, addr string, met bool) error {
 		return err
 	}
 	return c.gossip.Rejoin(c.life, name, addr)
-}
-
-// resolveSeed returns the current addresses of a configured address [NODE/]HOST[:PORT].
-func (c *Cluster) resolveSeed(ctx context.Context, seed string) ([]netip.AddrPort, error) {
-	host, port, err := splitSeed(seed, uint16(c.gossip.BindPort()))
-	if err != nil {
-		return nil, fmt.Errorf("seed %s: %w", seed, err)
-	}
-	if ip, err := netip.ParseAddr(host); err == nil { // also after ctx has ended
-		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), port)}, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, fmt.Errorf("resolve seed %s: %w", seed, err)
-	}
-	addrs := make([]netip.AddrPort, len(ips))
-	for i, ip := range ips {
-		addrs[i] = netip.AddrPortFrom(ip.Unmap(), port)
-	}
-	return addrs, nil
-}
-
-// splitSeed splits a configured address as memberlist does (Serf reference 2.4). host may be an IP
-// address.
-func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err error) {
-	if _, rest, ok := strings.Cut(seed, "/"); ok {
-		seed = rest
-	}
-	return config.SplitHostPort(seed, defaultPort)
 }
 
 // knownMembers are the members that need not be searched.
@@ -257,12 +219,9 @@ func (k *knownMembers) missing(t heal.Target) bool {
 		m, listed := k.snap.Member(t.Name)
 		return !listed || m.Restored() && m.Status == view.StatusFailed // these may be starting, too
 	}
-	host, port, err := splitSeed(t.Addr, k.port)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return err != nil || !k.isAlive(netip.AddrPortFrom(ip.Unmap(), port))
+	seed, err := config.ParseSeed(t.Addr, k.port)
+	addr, literal := seed.Literal()
+	return err == nil && (!literal || !k.isAlive(addr))
 }
 
 // probeTries is the number of unanswered probes after which a node with this agent's name counts as

@@ -5,22 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
 )
 
 // ErrRetryJoin means that retry_max_attempts joins failed.
 var ErrRetryJoin = errors.New("maximum retry join attempts made, exiting")
 
-// Join contacts the members at addrs (host, host:port or nodename/host:port) and returns how many
-// were reached. It returns an error if none was. With replay, user events that the members remember
+// Join contacts the members at addrs (host, host:port, nodename/host:port or srv=name) and returns
+// how many were reached. It returns an error if none was. With replay, user events that the members remember
 // are delivered. After a restart, events since the stop are always delivered: the snapshot knows
 // which are new. An empty list is no error. Join waits up to two seconds for the entries and
 // services of the cluster; Confidence reports whether they have arrived.
 func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+	if slices.ContainsFunc(addrs, config.IsSeedCommand) {
+		return 0, seed.ErrNotConfigured
+	}
 	return c.joinAndWait(ctx, addrs, replay, false)
 }
 
@@ -62,17 +68,21 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	}
 	// After a restart, the first exchange decides which events are new. Seeds do not change that.
 	replay = replay || len(c.last) > 0 && (configured || !c.progress().met())
-	c.log.Info("joining", "addrs", addrs, "replay", replay)
+	c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
 	if err := c.checkAlive(); err != nil {
 		return 0, err
 	}
 	n, err := c.gossip.Join(ctx, addrs, !replay)
+	listed, unlisted := c.seeds.listed(addrs)
+	if n > 0 && unlisted != nil && c.gossip.NumAlive() <= 1 {
+		n, err = 0, unlisted
+	}
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
 		alone := c.gossip.NumAlive() <= 1
 		if alone {
 			c.log.Warn("the join reached only this agent itself; give the address of another member, with its port if that differs from the port of this agent",
-				"addrs", addrs, "our_port", c.gossip.BindPort())
+				"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
 		}
 		if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
 			return n, err
@@ -80,7 +90,9 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 		if !alone {
 			c.advance(memberMet)
 		}
-		c.advance(seedsTried)
+		if !alone || listed {
+			c.advance(seedsTried)
+		}
 	}
 	if err != nil {
 		c.log.Warn("error joining", "err", err)
@@ -100,34 +112,67 @@ func (c *Cluster) checkAlive() error {
 
 // JoinSeeds runs the joins of the configuration: start_join once, retry_join in the background.
 func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
+	retry := c.cfg.RetryJoin
 	if len(c.cfg.StartJoin) > 0 {
-		joined, err = c.joinConfigured(ctx, c.cfg.StartJoin)
+		joined, err = c.startJoin(ctx)
 		switch {
 		case err == nil:
 		case errors.Is(err, gossip.ErrRefused), len(c.last) == 0, c.cfg.HealInterval == 0:
 			return 0, err
 		default: // the whole cluster may be starting, and this agent may be the first
 			c.log.Warn("no member at the addresses to join answers yet; this agent was a member before and keeps looking for them",
-				"addrs", c.cfg.StartJoin)
-			if len(c.cfg.RetryJoin) == 0 {
+				"addrs", seedLabels(c.cfg.StartJoin))
+			if _, unlisted := c.seeds.listed(c.cfg.StartJoin); unlisted != nil {
+				retry = slices.Concat(c.cfg.StartJoin, retry)
+			} else if len(retry) == 0 {
 				c.advance(seedsTried)
 			}
 		}
 		c.healer.addSeeds(c.cfg.StartJoin)
 	}
-	if len(c.cfg.RetryJoin) > 0 {
-		c.life.Go(c.retryJoin)
+	if len(retry) > 0 {
+		c.life.Go(func() { c.retryJoin(retry) })
 	}
 	c.life.Go(c.warnOfSilentSeeds)
 	return joined, nil
 }
 
-func (c *Cluster) retryJoin() {
+// startJoin joins start_join. Once a seed has answered and the view is complete, silent addresses no
+// longer delay the start: the join continues in the background.
+func (c *Cluster) startJoin(ctx context.Context) (int, error) {
+	var n int
+	var err error
+	done := make(chan struct{})
+	c.life.Go(func() {
+		defer close(done)
+		n, err = c.joinConfigured(c.life, c.cfg.StartJoin)
+	})
+	tick := time.NewTicker(rejoinGrace)
+	defer tick.Stop()
+	for complete := false; ; {
+		select {
+		case <-done:
+			return n, err
+		case <-ctx.Done():
+			return 0, fmt.Errorf("join: %w", ctx.Err())
+		case <-c.life.Done():
+			return 0, fmt.Errorf("join: %w", gossip.ErrStopped)
+		case <-tick.C:
+		}
+		answers := c.seeds.answered()
+		if complete { // since the last tick, so that seeds that are only slower are counted
+			return answers, nil
+		}
+		complete = answers > 0 && c.seesOthers() && c.view.Load().Confidence.Synced
+	}
+}
+
+func (c *Cluster) retryJoin(seeds []string) {
 	for attempt := 1; ; attempt++ {
-		n, err := c.joinConfigured(c.life, c.cfg.RetryJoin)
+		n, err := c.joinConfigured(c.life, seeds)
 		if err == nil {
 			c.log.Info("join completed", "initial_agents", n)
-			c.healer.addSeeds(c.cfg.RetryJoin)
+			c.healer.addSeeds(seeds)
 			return
 		}
 		if c.life.Err() != nil {
@@ -136,7 +181,7 @@ func (c *Cluster) retryJoin() {
 		if limit := c.cfg.RetryMaxAttempts; limit > 0 && attempt > limit {
 			c.log.Error(ErrRetryJoin.Error(), "attempts", attempt)
 			c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
-				ErrRetryJoin, attempt, strings.Join(c.cfg.RetryJoin, ", "), err))
+				ErrRetryJoin, attempt, strings.Join(seedLabels(seeds), ", "), err))
 			return
 		}
 		c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)

@@ -55,8 +55,8 @@ func (c *Cluster) mayHaveMoved() bool {
 		if !reseeded && (familiar || isLiteral(seed)) { // only a host name can lead elsewhere
 			continue
 		}
-		addrs, err := c.resolveSeed(ctx, seed)
-		unfamiliar = unfamiliar || err != nil && reseeded
+		addrs := c.peekSeed(ctx, seed)
+		unfamiliar = unfamiliar || len(addrs) == 0 && reseeded
 		for _, addr := range addrs {
 			if slices.ContainsFunc(c.last, func(m savedMember) bool { return m.addr == addr }) {
 				familiar = true

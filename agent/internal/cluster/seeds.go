@@ -1,13 +1,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -17,27 +20,109 @@ type seeds struct {
 	all   []string    // sorted
 	tried atomic.Bool // a join of them has ended
 
-	mu     sync.Mutex
-	silent []string // have not answered since the start
+	mu      sync.Mutex
+	silent  []string // have not answered since the start
+	answers int      // since the start
+	// unlisted has the lists (srv= and exec=) that no join has read yet, or not completely.
+	unlisted map[string]error
+	printed  map[string][]netip.AddrPort // by the last run of each command
 }
 
 func newSeeds(cfg config.Config) *seeds {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.StartJoin, cfg.RetryJoin))))
-	return &seeds{all: all, silent: slices.Clone(all)}
+	s := &seeds{all: all, silent: slices.Clone(all), unlisted: map[string]error{}, printed: map[string][]netip.AddrPort{}}
+	for _, text := range all {
+		if config.IsSeedList(text) {
+			s.unlisted[text] = nil
+		}
+	}
+	return s
 }
 
 // reached notes that an address has answered. It need not be a seed.
 func (s *seeds) reached(addr string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.silent = slices.DeleteFunc(s.silent, func(seed string) bool { return seed == addr })
+	s.answers++
+	s.silent = slices.DeleteFunc(s.silent, func(text string) bool { return text == addr })
 }
 
-// isLiteral reports whether a seed has an IP address instead of a host name.
-func isLiteral(seed string) bool {
-	host, _, _ := splitSeed(seed, 0)
-	_, err := netip.ParseAddr(host)
-	return err == nil
+func (s *seeds) answered() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.answers
+}
+
+// listed reports whether all lists have been read. Until then, an agent that has reached only itself
+// cannot know that it is the first member. err is why one of the given seeds could not be read.
+func (s *seeds) listed(given []string) (all bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, text := range given {
+		err = cmp.Or(err, s.unlisted[text])
+	}
+	return len(s.unlisted) == 0, err
+}
+
+// isLiteral reports whether a seed is an IP address.
+func isLiteral(text string) bool {
+	s, _ := config.ParseSeed(text, 0)
+	_, ok := s.Literal()
+	return ok
+}
+
+func seedLabels(texts []string) []string {
+	labels := make([]string, len(texts))
+	for i, text := range texts {
+		labels[i] = config.SeedLabel(text)
+	}
+	return labels
+}
+
+// resolveSeed returns the current addresses of a seed; see seed.Resolver.
+func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPort, error) {
+	port := uint16(c.gossip.BindPort())
+	addrs, err := seed.Resolver{DNS: c.place.DNS, Port: port, Configured: c.seeds.all}.Resolve(ctx, text)
+	if len(addrs) > 0 && config.IsSeedCommand(text) {
+		c.seeds.mu.Lock()
+		c.seeds.printed[text] = slices.Clone(addrs)
+		c.seeds.mu.Unlock()
+	}
+	return addrs, err
+}
+
+// peekSeed is resolveSeed for callers that cannot wait for a command, or must not start one.
+func (c *Cluster) peekSeed(ctx context.Context, text string) []netip.AddrPort {
+	if !config.IsSeedCommand(text) {
+		addrs, _ := c.resolveSeed(ctx, text)
+		return addrs
+	}
+	c.seeds.mu.Lock()
+	defer c.seeds.mu.Unlock()
+	return c.seeds.printed[text]
+}
+
+// resolveForJoin is gossip.Config.Resolve.
+func (c *Cluster) resolveForJoin(ctx context.Context, text string) (addrs []string, list bool, err error) {
+	list = config.IsSeedList(text)
+	s, err := config.ParseSeed(text, 0)
+	if _, literal := s.Literal(); !list && (literal || err != nil) {
+		return []string{text}, false, nil // memberlist reports wrong ones as in Serf
+	}
+	found, err := c.resolveSeed(ctx, text)
+	for _, addr := range found {
+		addrs = append(addrs, strings.TrimPrefix(s.Node+"/"+addr.String(), "/"))
+	}
+	if list && slices.Contains(c.seeds.all, text) {
+		c.seeds.mu.Lock()
+		defer c.seeds.mu.Unlock()
+		if c.seeds.unlisted[text] = err; err == nil {
+			delete(c.seeds.unlisted, text)
+		} else if ctx.Err() == nil {
+			c.log.Warn("cannot list the seeds", "err", err)
+		}
+	}
+	return addrs, list, err
 }
 
 // Seeds returns the configured seeds, sorted.
@@ -59,10 +144,10 @@ func (c *Cluster) SilentSeeds(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
 	members := c.view.Load().Members
-	return slices.DeleteFunc(silent, func(seed string) bool {
-		addrs, _ := c.resolveSeed(ctx, seed) // a name without an address is silent
+	return seedLabels(slices.DeleteFunc(silent, func(text string) bool {
+		addrs := c.peekSeed(ctx, text) // a name without an address is silent
 		return slices.ContainsFunc(members, func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) })
-	})
+	}))
 }
 
 func (c *Cluster) warnOfSilentSeeds() {

@@ -100,6 +100,7 @@ func (c *Cluster) newGossip() error {
 		Entry:         func(raw []byte) { c.replica.Receive(raw) },
 		Recognize:     c.recognize,
 		Reached:       c.seeds.reached,
+		Resolve:       c.resolveForJoin,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),

@@ -62,7 +62,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 			g.ignoreOld.Add(1)
 			defer g.ignoreOld.Add(-1)
 		}
-		n, err := g.joinEach(addrs)
+		n, err := g.joinEach(ctx, addrs)
 		if n > 0 {
 			select {
 			case g.joined <- struct{}{}:
@@ -84,36 +84,70 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 	}
 }
 
-// joinStagger is how long an address may be silent before the next one is tried, too.
-const joinStagger = 100 * time.Millisecond
+// An address may be silent for joinStagger before the next one is tried, too. With many addresses
+// the wait is shorter, down to minStagger, so that all are tried within joinSpread.
+const joinStagger, minStagger, joinSpread = 100 * time.Millisecond, 5 * time.Millisecond, time.Second
 
-// joinEach is memberlist's Join, which would wait ten seconds for each silent address in turn.
-func (g *Gossip) joinEach(addrs []string) (int, error) {
-	var (
-		running  sync.WaitGroup
-		reached  atomic.Int32
-		failures = make([]error, len(addrs))
-	)
-	for i, addr := range addrs {
+// staggered calls try for 0 to n-1, and returns the sum of the results and all errors.
+func staggered(n int, try func(i int) (int, error)) (int, error) {
+	var running sync.WaitGroup
+	counts, failures := make([]int, n), make([]error, n)
+	for i := range n {
 		done := make(chan struct{})
 		running.Go(func() {
 			defer close(done)
-			n, err := g.list.Join([]string{addr})
-			reached.Add(int32(n)) //nolint:gosec // addresses of one name
-			failures[i] = err
-			if n > 0 && g.cfg.Reached != nil {
-				g.cfg.Reached(addr)
-			}
+			counts[i], failures[i] = try(i)
 		})
 		select {
 		case <-done:
-		case <-time.After(joinStagger):
+		case <-time.After(min(joinStagger, max(minStagger, joinSpread/time.Duration(n)))):
 		}
 	}
-	if running.Wait(); reached.Load() > 0 {
-		return int(reached.Load()), nil
+	running.Wait()
+	sum := 0
+	for _, count := range counts {
+		sum += count
+	}
+	if sum > 0 {
+		return sum, nil
 	}
 	return 0, multierror.Append(nil, failures...).ErrorOrNil()
+}
+
+// joinEach is memberlist's Join, which would wait ten seconds for each silent address in turn.
+func (g *Gossip) joinEach(ctx context.Context, addrs []string) (int, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(g.filter.alive, cancel)()
+	return staggered(len(addrs), func(i int) (int, error) { return g.joinOne(ctx, addrs[i]) })
+}
+
+// joinOne joins the addresses behind one address. A list may name the whole cluster, so it skips the
+// members that an earlier answer has named.
+func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
+	addrs, list := []string{given}, false
+	var unresolved error
+	if g.cfg.Resolve != nil {
+		addrs, list, unresolved = g.cfg.Resolve(ctx, given)
+	}
+	var members atomic.Pointer[map[string]bool]
+	n, err := staggered(len(addrs), func(i int) (int, error) {
+		if known := members.Load(); known != nil && (*known)[addrs[i]] {
+			return 0, nil
+		}
+		n, err := g.list.Join(addrs[i : i+1])
+		if n > 0 && list {
+			members.Store(new(g.peerList.addrs()))
+		}
+		if n > 0 && g.cfg.Reached != nil {
+			g.cfg.Reached(given)
+		}
+		return n, err
+	})
+	if n > 0 {
+		return n, nil
+	}
+	return 0, multierror.Append(unresolved, err).ErrorOrNil()
 }
 
 // Rejoin exchanges state with a member whose name and address, ip:port, are known, after

@@ -74,6 +74,17 @@ func (r *peerList) size() (all, extended int) {
 	return len(r.list), r.extended
 }
 
+// addrs returns the set of the members' addresses.
+func (r *peerList) addrs() map[string]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	addrs := make(map[string]bool, len(r.list))
+	for _, p := range r.list {
+		addrs[p.addr] = true
+	}
+	return addrs
+}
+
 // choose returns up to n members to push a message to.
 func (r *peerList) choose(n int, intn func(int) int) []peer {
 	r.mu.Lock()

@@ -51,7 +51,7 @@ func (sh Shell) run(ctx context.Context, command string, env []string, input []b
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("exceeded handler_timeout of %v", timeout))
 	}
 	defer cancel()
-	p, err := subprocess.Start(ctx, shell(command), append(os.Environ(), env...), input, maxOutput)
+	p, err := subprocess.Start(ctx, subprocess.Shell(command), append(os.Environ(), env...), input, maxOutput)
 	if err == nil {
 		err = p.Wait()
 	}

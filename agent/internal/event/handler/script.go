@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,14 +106,6 @@ func endLine(payload []byte) []byte {
 		return payload
 	}
 	return append(slices.Clone(payload), '\n')
-}
-
-// shell returns the arguments that run a command as Serf does.
-func shell(command string) []string {
-	if runtime.GOOS == "windows" {
-		return []string{"cmd", "/C", command}
-	}
-	return []string{"/bin/sh", "-c", command}
 }
 
 // lastLine returns the last line of a script's output that is not empty: scripts that fail usually say why there.
