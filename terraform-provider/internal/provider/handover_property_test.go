@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 
@@ -151,6 +152,32 @@ func (k resourceKind) run(t *testing.T, name string, r *rand.Rand) {
 				t.Fatal("apply complete, but", err)
 			}
 		}
+	}
+}
+
+// Terraform can take any time between reading a resource and planning it.
+func TestHandoverWithLatePlan(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "kv-1", nil)
+	c := &core{t: t, kind: "gossip_entry", address: a.RPCAddr(), handover: time.Millisecond, rand: rand.New(rand.NewPCG(1, 0)), state: map[string]object{}} //nolint:gosec // it has to be repeatable
+	b := block{arguments: map[string]tftypes.Value{"key": text("k"), "value": text("v"), "overwrite": tftypes.NewValue(tftypes.Bool, true)}}
+	if errs := c.apply(map[string]block{"stays": b, "goes": b}); errs != "" {
+		t.Fatal(errs)
+	}
+	var errs strings.Builder
+	s := c.configure()
+	c.read(s, c.state["stays"], &errs)
+	goes, _ := c.read(s, c.state["goes"], &errs)
+	s = c.configure()
+	none := c.dynamic(s, tftypes.NewValue(c.block(s), nil))
+	resp, err := s.server.ApplyResourceChange(t.Context(), &tfprotov6.ApplyResourceChangeRequest{
+		TypeName: c.kind, PriorState: c.dynamic(s, goes.value), PlannedState: none, Config: none, PlannedPrivate: goes.private,
+	})
+	if err != nil || c.failed(resp.Diagnostics, &errs) || errs.Len() > 0 {
+		t.Fatal(err, errs.String())
+	}
+	if err := hasEntry(t, agenttest.Dial(t, a), "k", "v")(nil); err != nil {
+		t.Error(err)
 	}
 }
 

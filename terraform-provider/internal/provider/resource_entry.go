@@ -314,7 +314,7 @@ func (m *entryModel) refresh(entry api.Entry) {
 func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state entryModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
+	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEntryTimeout))

@@ -267,7 +267,7 @@ func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	var state joinModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() || state.OnDestroy.ValueString() != destroyLeave ||
-		loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
+		loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultJoinTimeout))

@@ -303,7 +303,7 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state keyModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
-	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Keep {
+	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultKeyTimeout))

@@ -79,7 +79,8 @@ const (
 	Alone Sharing = ""
 	// Keep means that the other resource stays, so destroying this one must not remove the object.
 	Keep Sharing = "keep"
-	// Renew means that the other resource is destroyed, so this one must take the object again.
+	// Renew means that the other resource is probably destroyed, so this one must take the object again.
+	// If this one is destroyed, it too leaves the object to the other one, whose plan may only be late.
 	Renew Sharing = "renew"
 )
 
@@ -93,7 +94,7 @@ func (o *Object) Read(ctx context.Context) Sharing {
 	switch {
 	case first:
 		return Alone
-	case o.planned.await(ctx, o.handover/4):
+	case o.planned.await(ctx, o.handover):
 		return Keep
 	}
 	return Renew
