@@ -93,6 +93,18 @@ func TestReceiptsOfTheDead(t *testing.T) {
 	}
 }
 
+// The wait limits the receipts, never the sending.
+func TestReceiptsWithoutTime(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "s-1", nil)
+	for i := range uint64(20) {
+		resp, err := a.EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "x", Wait: time.Nanosecond})
+		if err != nil || resp.LTime != i+1 || len(resp.Receipts) != 1 {
+			t.Fatalf("event %d: got %+v, %v", i+1, resp, err)
+		}
+	}
+}
+
 // Serf agents get no requests for receipts, so their result is unknown.
 func TestReceiptsWithSerf(t *testing.T) {
 	t.Parallel()

@@ -29,9 +29,9 @@ func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error)
 
 // followEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
 func (b *Backend) followEvent(
-	ctx context.Context, req api.EventReceiptsRequest, report func(api.EventReceipt),
+	request context.Context, req api.EventReceiptsRequest, report func(api.EventReceipt),
 ) (api.EventReceiptsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(max(req.Wait, 0), api.DefaultReceiptWait), api.MaxReceiptWait))
+	ctx, cancel := context.WithTimeout(request, min(cmp.Or(max(req.Wait, 0), api.DefaultReceiptWait), api.MaxReceiptWait))
 	defer cancel()
 	defer context.AfterFunc(b.life, cancel)()
 
@@ -40,7 +40,7 @@ func (b *Backend) followEvent(
 		return api.EventReceiptsResponse{}, err
 	}
 	start := time.Now()
-	e, err := b.cfg.Cluster.UserEvent(ctx, req.Name, req.Payload, req.Coalesce)
+	e, err := b.cfg.Cluster.UserEvent(request, req.Name, req.Payload, req.Coalesce) // however short the wait is
 	if err != nil {
 		return api.EventReceiptsResponse{}, err
 	}

@@ -49,15 +49,16 @@ func (c *Core) UserEvent(ctx context.Context, in state.UserEvent) (*event.User, 
 }
 
 func (c *Core) request(ctx context.Context, in state.Input) (reply, error) {
+	if err := ctx.Err(); err != nil {
+		return reply{}, err
+	}
 	done := make(chan reply, 1)
 	if !c.inbox.put(item{in: in, reply: done}) {
 		return reply{}, ErrStopped
 	}
-	select {
+	select { // a queued input takes effect, so the end of ctx is no longer an error
 	case r := <-done:
 		return r, r.err
-	case <-ctx.Done():
-		return reply{}, ctx.Err()
 	case <-c.stop:
 		return reply{}, ErrStopped
 	}
