@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -29,6 +30,21 @@ func (c *Cluster) Remembered(members []*view.Member) (names []string, saved bool
 		}
 	}
 	return names, len(last) > 0
+}
+
+// Unmet returns those of some seeds that are not the address of one of the members. Host names are
+// never returned: they can lead to another cluster at any time.
+func (c *Cluster) Unmet(seeds []string, members []*view.Member) []string {
+	self, started := c.view.Load().Member(c.cfg.NodeName)
+	if !started {
+		return seeds
+	}
+	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool {
+		host, port, _ := splitSeed(seed, self.Port)
+		ip, err := netip.ParseAddr(host)
+		addr := netip.AddrPortFrom(ip.Unmap(), port)
+		return err != nil || slices.ContainsFunc(members, func(m *view.Member) bool { return m.AddrPort() == addr })
+	})
 }
 
 // Joined reports whether this agent has seeds, or was asked to join others.

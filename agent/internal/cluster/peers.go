@@ -9,15 +9,19 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 )
 
-// startPeers begins to answer requests, to compare digests, and to detect crashes.
-func (c *Cluster) startPeers() {
-	comparer := &antientropy.Comparer{
+func (c *Cluster) comparer() *antientropy.Comparer {
+	return &antientropy.Comparer{
 		View: c.view, Core: c.core, Network: c.gossip, Peers: c.peers, Kind: peer.KindDigest,
 		Entries:       c.replica.Sum,
 		EntriesDiffer: c.replica.Differs,
 		EventsDiffer:  c.eventsDiffer,
 		Answered:      c.hooks.Compared,
 	}
+}
+
+// startPeers begins to answer requests, to compare digests, and to detect crashes.
+func (c *Cluster) startPeers() {
+	comparer := c.comparer()
 	detector := &crash.Detector{
 		View: c.view, Network: c.gossip, Refusals: c.refusals, Peers: c.peers, Kind: peer.KindConnect,
 		Dialed: c.trustTracker.dialed, Closed: c.trustTracker.closed,
@@ -47,6 +51,14 @@ func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 // Call is peer.Peer.Call.
 func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error) {
 	return c.peers.Call(ctx, member, kind, body, o)
+}
+
+// FetchMembers returns when the view has the live members that a member knows.
+func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
+	if err := c.comparer().CatchUp(ctx, member); err != nil {
+		return err
+	}
+	return c.core.Sync(ctx)
 }
 
 // PushEntry sends a message to the Replica of a few random members.

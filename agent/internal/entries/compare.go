@@ -106,6 +106,9 @@ func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 	if err == nil {
 		s.hasPeer()
 	}
+	if err == nil && s.completes(member, c) { // that member may have known no others when this agent met it
+		err = s.cfg.Network.FetchMembers(s.life, member)
+	}
 	if s.life.Err() == nil {
 		s.record(member, c, err)
 	}
@@ -180,6 +183,14 @@ func (s *Store) awaitsOthers(besides string) bool {
 		_, tried := r.fetched[m.Name]
 		return r.isPeer(m) && m.Name != besides && !tried
 	})
+}
+
+// completes reports whether a successful comparison can make the store complete.
+func (s *Store) completes(member string, c kv.Compared) bool {
+	s.mu.Lock()
+	complete := s.readiness.complete
+	s.mu.Unlock()
+	return !complete && (!c.Partial || !s.awaitsOthers(member))
 }
 
 // restart makes the store incomplete, before its entries are replaced.

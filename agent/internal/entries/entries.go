@@ -40,6 +40,8 @@ type Network interface {
 	EntryRoom() int
 	// Call is peer.Peer.Call.
 	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
+	// FetchMembers returns when the view has the live members that a member knows.
+	FetchMembers(ctx context.Context, member string) error
 }
 
 // Config sets up a Store.

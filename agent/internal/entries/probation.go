@@ -30,6 +30,8 @@ type Identity interface {
 	Joined() bool
 	// Seeds returns the configured seeds, sorted.
 	Seeds() []string
+	// Unmet returns those of some seeds that are not the address of one of the members.
+	Unmet(seeds []string, members []*view.Member) []string
 	// Moved is called before the store is set aside, because the host is in another cluster.
 	Moved()
 }
@@ -40,6 +42,7 @@ type probation struct {
 	guard     origin.Guard
 	firstPeer time.Time
 	opened    kv.Version // the newest at the start
+	unmet     []string   // for origin.Record
 
 	yielding sync.Mutex // keeps fetches from merging entries of the old cluster
 	yields   atomic.Int32
@@ -57,8 +60,12 @@ func (s *Store) settings() origin.Record {
 // startProbation reads what the file has saved about its cluster.
 func (s *Store) startProbation(saved []byte) {
 	var record origin.Record
+	s.probation.unmet = s.cfg.Identity.Seeds()
 	if json.Unmarshal(saved, &record) != nil || s.clusterID() == "" {
 		return
+	}
+	if record.Seeds == s.settings().Seeds {
+		s.probation.unmet = record.Unmet
 	}
 	_, hasMembers := s.cfg.Identity.Remembered(nil)
 	s.probation.guard, s.probation.opened = origin.Start(record, s.settings(), hasMembers), s.Stats().Newest
@@ -69,7 +76,9 @@ func (s *Store) originRecord() []byte {
 	p := &s.probation
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	data, _ := json.Marshal(p.guard.Record(s.settings())) //nolint:errchkjson // texts only
+	settings := s.settings()
+	settings.Unmet = p.unmet
+	data, _ := json.Marshal(p.guard.Record(settings)) //nolint:errchkjson // texts only
 	return data
 }
 
@@ -124,6 +133,16 @@ func (s *Store) atHome() bool {
 		})
 		remembered, _ := s.cfg.Identity.Remembered(alive)
 		p.guard.Recognise(len(remembered), len(alive))
+		if awaited := p.guard.Awaited(s.cfg.Identity.Seeds()); len(awaited) > 0 {
+			slices.Sort(remembered)
+			others := slices.DeleteFunc(alive, func(m *view.Member) bool {
+				_, found := slices.BinarySearch(remembered, m.Name)
+				return found
+			})
+			if len(s.cfg.Identity.Unmet(awaited, others)) < len(awaited) {
+				p.guard.End()
+			}
+		}
 	}
 	return p.guard.Doubt() == origin.None
 }
@@ -155,9 +174,17 @@ func (s *Store) hasPeer() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.firstPeer = cmp.Or(p.firstPeer, time.Now())
-	shared := p.guard.Shared()
-	if p.guard.HasPeer(); p.guard.Shared() != shared {
+	shared, unmet := p.guard.Shared(), len(p.unmet)
+	s.meetSeeds()
+	if p.guard.HasPeer(); p.guard.Shared() != shared || len(p.unmet) != unmet {
 		s.life.Go(s.save)
+	}
+}
+
+// meetSeeds notes which seeds are members. The caller holds probation.mu.
+func (s *Store) meetSeeds() {
+	if p := &s.probation; len(p.unmet) > 0 {
+		p.unmet = s.cfg.Identity.Unmet(p.unmet, s.cfg.View.Load().Members)
 	}
 }
 
@@ -316,6 +343,7 @@ func (s *Store) tickProbation(now time.Time) {
 	snap, p := s.cfg.View.Load(), &s.probation
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	s.meetSeeds()
 	p.guard.Tick(now, s.clusterID(), func(name string) bool {
 		m, ok := snap.Member(name)
 		return ok && m.Status == view.StatusAlive

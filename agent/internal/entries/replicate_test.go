@@ -92,6 +92,8 @@ func (a *agent) pick() *agent {
 	return a.agents[(a.index+1+a.random.IntN(len(a.agents)-1))%len(a.agents)]
 }
 
+func (a *agent) FetchMembers(context.Context, string) error { return nil }
+
 func (a *agent) EntryRoom() int { return 1300 }
 
 func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}) }

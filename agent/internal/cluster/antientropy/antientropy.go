@@ -122,6 +122,30 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 	}
 }
 
+// CatchUp exchanges state with a member, unless both have the same live members.
+func (c *Comparer) CatchUp(ctx context.Context, member string) error {
+	reply, err := c.Peers.Call(ctx, member, c.Kind, wire.EncodeDigest(wire.DigestRequest{}), peer.Options{Wait: catchUpWait})
+	if errors.Is(err, peer.ErrUnknownKind) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	d, err := wire.DecodeDigest[wire.Digest](reply.Body)
+	if err != nil {
+		return err
+	}
+	equal := true
+	c.Core.Inspect(func(s *state.State) { equal = s.MembersHash() == d.Members })
+	if m, ok := c.View.Load().Member(member); ok && !equal {
+		c.Network.ExchangeAnswered(m.Name, m.AddrPort().String())
+	}
+	return nil
+}
+
+// catchUpWait is the time for each attempt to get the digest for CatchUp.
+const catchUpWait = 100 * time.Millisecond
+
 func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) (_ Result, answered bool) {
 	ask := c.Peers.Call
 	if joining { // a silent member has probably not heard of this agent yet

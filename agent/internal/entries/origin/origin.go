@@ -20,6 +20,8 @@ type Record struct {
 	Keys []string `json:"keys,omitempty"` // fingerprints of the gossip keys
 	// Seeds is the fingerprint of the configured seeds.
 	Seeds string `json:"seeds,omitempty"`
+	// Unmet lists the seeds at which the agent has never seen a member.
+	Unmet []string `json:"unmet,omitempty"`
 	// Shared means that the agent had a peer.
 	Shared bool `json:"shared,omitempty"`
 	// Renamed means that the entries are from an agent whose settings had changed.
@@ -188,6 +190,15 @@ func (g *Guard) Recognise(remembered, alive int) {
 	if g.doubt != None && !g.record.Probation && 2*remembered > alive {
 		g.End()
 	}
+}
+
+// Awaited returns the seeds that the agent had in its last run too, but has never met. A member there
+// ends the probation: the host has not moved, and the two would have merged without the restart.
+func (g *Guard) Awaited(seeds []string) []string {
+	if g.doubt != Restarted {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(g.record.Unmet), func(seed string) bool { return !slices.Contains(seeds, seed) })
 }
 
 // Inherit puts an agent with a blank store on the probation of another one, if it will get that one's

@@ -50,6 +50,8 @@ func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Re
 	return peer.Reply{}, peer.ErrStock
 }
 
+func (alone) FetchMembers(context.Context, string) error { return nil }
+
 func (alone) PushEntry([]byte) {}
 
 func (alone) PushEntries([][]byte) {}
