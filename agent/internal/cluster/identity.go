@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -40,10 +41,9 @@ func (c *Cluster) Unmet(seeds []string, members []*view.Member) []string {
 		return seeds
 	}
 	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool {
-		host, port, _ := splitSeed(seed, self.Port)
-		ip, err := netip.ParseAddr(host)
-		addr := netip.AddrPortFrom(ip.Unmap(), port)
-		return err != nil || slices.ContainsFunc(members, func(m *view.Member) bool { return m.AddrPort() == addr })
+		parsed, _ := config.ParseSeed(seed, self.Port)
+		addr, literal := parsed.Literal()
+		return !literal || slices.ContainsFunc(members, func(m *view.Member) bool { return m.AddrPort() == addr })
 	})
 }
 
