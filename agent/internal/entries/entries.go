@@ -81,6 +81,7 @@ type Store struct {
 	prefixes  indexes
 	probation probation
 	collector collector
+	inbox     inbox
 	loading   atomic.Bool // the first entries are being fetched; followers get them together afterwards
 	run       uint64      // identifies this run of the agent for clients that watch
 	volatile  sync.Once   // for the warning that entries are only in memory
@@ -105,6 +106,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s := &Store{
 		cfg: cfg, log: cfg.Log, life: life.New(ctx), run: rand.Uint64(),
 		repairer: antientropy.NewRepairer[string](), readiness: newReadiness(cfg.Self),
+		inbox:    inbox{wake: make(chan struct{}, 1)},
 		fetching: map[string]kv.Version{}, writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
 	s.kv = kv.New(kv.Config{
@@ -131,6 +133,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil
 	})
 	s.life.Go(func() { s.repairer.Run(s.life, &comparisons{store: s}) })
+	s.life.Go(s.mergeReceived)
 	s.life.Every(tickInterval, s.tick)
 	return s, nil
 }

@@ -35,24 +35,6 @@ func (s *Store) message(e *kv.Entry) []byte {
 // Wake shortens the time between comparisons. Call it when changes may be missing.
 func (s *Store) Wake() { s.repairer.Wake() }
 
-// Receive processes a message that another agent sent with spread. It does not retain raw.
-func (s *Store) Receive(raw []byte) {
-	e, from, err := kv.DecodeMessage(raw)
-	if err != nil {
-		count("damaged", 1)
-		return
-	}
-	switch {
-	case from != "":
-		s.fetch(e, from)
-	case s.onProbation(e.Key): // the sender is unknown
-		s.Wake()
-	case s.ofMember(e) && s.collector.receive(e):
-	default:
-		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
-	}
-}
-
 // merged logs and counts the result of a merge, and returns the new entries.
 func (s *Store) merged(from string, m kv.Merged) []*kv.Entry {
 	if len(m.Lost) > 0 {
