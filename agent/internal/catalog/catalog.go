@@ -53,6 +53,7 @@ type Catalog struct {
 	own       map[string][]byte             // by key; nil until the first Publish
 	published []service.Instance            // what own was made from, sorted by ID
 	unsent    bool                          // the store has refused some of own
+	verified  bool                          // the store had all of own, and has reported each change since
 	swept     uint64                        // revision of the view in which orphans were last searched
 }
 
@@ -73,6 +74,7 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	defer c.mu.Unlock()
 	changed, corrected := c.edit(), false
 	if all {
+		c.verified = false
 		c.dropExpired(changed)
 		changed.flush()
 	} else {

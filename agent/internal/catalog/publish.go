@@ -82,15 +82,44 @@ func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte
 // Publish replaces the instances of this agent on all members. When it returns, they are in the
 // view of this agent. They should be sorted by ID, and must not be modified later.
 func (c *Catalog) Publish(instances []service.Instance) {
+	defer c.catchUp()
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.writeChanged(instances) {
+		return
+	}
 	values, err := c.encode(instances)
 	if err != nil {
 		c.cfg.Log.Error("cannot publish a service", "err", err)
 	}
-	c.own, c.published = values, instances
+	c.own, c.published, c.verified = values, instances, err == nil
 	c.writeOwn()
-	c.mu.Unlock()
-	c.catchUp()
+}
+
+// writeChanged is Publish for instances with the same IDs as before. It visits only the entries of
+// those that differ. It reports false if it has changed nothing.
+func (c *Catalog) writeChanged(instances []service.Instance) bool {
+	if !c.verified || c.unsent || len(instances) != len(c.published) {
+		return false
+	}
+	var writes []kv.Write
+	for at := range instances {
+		if i := &instances[at]; !i.Equal(c.published[at]) {
+			value, err := json.Marshal(i)
+			if err != nil || i.ID != c.published[at].ID {
+				return false
+			}
+			writes = append(writes, kv.Write{Key: serviceKey(c.cfg.Self, i.ID), Value: value})
+		}
+	}
+	if c.cfg.Store.WriteReserved(writes...) != nil {
+		return false
+	}
+	for _, w := range writes {
+		c.own[w.Key] = w.Value
+	}
+	c.published = instances
+	return true
 }
 
 // isOwn reports whether an entry of this agent is what it wants to publish.

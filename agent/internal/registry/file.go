@@ -12,7 +12,6 @@ import (
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
-	"github.com/gossip/gossip/agent/rate"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -25,9 +24,9 @@ type files struct {
 	// clients, but not the results of checks.
 	mu                sync.Mutex
 	services, results atomicfile.Keeper
-	reports           map[string]report // as in the file of services
+	reports           map[string]report // as in the file of services and the journal
 	previous          *savedResults     // until Start; nil if the last run did not save results
-	heartbeats        rate.Bucket
+	journal           journal
 	due               chan struct{} // capacity 1; see saveSoon
 }
 
@@ -41,6 +40,8 @@ type saved struct {
 	// Results is true if the file of results is kept up to date. Releases without that file drop
 	// the field, so its content is not used after a rollback and another upgrade.
 	Results bool `json:"results,omitempty"`
+	// Journal is the ID of the lines of the journal that follow this content.
+	Journal string `json:"journal,omitempty"`
 }
 
 // report is the last change of the status of a ttl check.
@@ -99,22 +100,53 @@ func (r *Registry) load() {
 		return
 	}
 	r.files = files{
-		services:   atomicfile.Keeper{Path: r.cfg.Path, Log: r.cfg.Log},
-		results:    atomicfile.Keeper{Path: resultsPath(r.cfg.Path), NoSync: true, Log: r.cfg.Log},
-		heartbeats: rate.Bucket{PerSecond: heartbeatRate, Burst: heartbeatBurst},
-		due:        make(chan struct{}, 1),
+		services: atomicfile.Keeper{Path: r.cfg.Path, Log: r.cfg.Log},
+		results:  atomicfile.Keeper{Path: resultsPath(r.cfg.Path), NoSync: true, Log: r.cfg.Log},
+		journal:  journal{path: journalPath(r.cfg.Path)},
+		reports:  map[string]report{},
+		due:      make(chan struct{}, 1),
 	}
 	s := read[saved](&r.files.services, "register its services again")
 	maps.Copy(r.registered, s.Services)
 	maps.Copy(r.runtimeChecks, s.Checks)
 	maps.Copy(r.states, s.States)
-	r.files.reports = s.Reports
+	maps.Copy(r.files.reports, s.Reports)
 	if s.Results {
 		r.files.previous = new(read[savedResults](&r.files.results, "checks start without results"))
 	}
+	r.files.journal.id = s.Journal
+	for _, line := range r.files.journal.read() {
+		r.files.note(line.Check, line.Status, line.Output)
+		if p := r.files.previous; p != nil && p.Journal == s.Journal && p.Checks != nil {
+			p.Checks[line.Check] = line.savedResult
+		}
+	}
 }
 
-// save writes both files. The caller holds files.mu.
+// note records a saved report of a ttl check.
+func (f *files) note(id string, status service.Status, output string) {
+	if f.reports[id].Status != status {
+		f.reports[id] = report{status, output}
+	}
+}
+
+// saveReport saves the result of a ttl check. The caller holds files.mu.
+func (r *Registry) saveReport(c Check) error {
+	if r.cfg.Path == "" {
+		return nil
+	}
+	changed := r.files.reports[c.ID].Status != c.Result.Status
+	if !r.drainedByLease(c.ServiceID) && r.files.journal.add(c, changed) {
+		r.files.note(c.ID, c.Result.Status, c.Output)
+		return nil
+	}
+	if err := r.save(); changed {
+		return err
+	}
+	return nil // a deadline that is not saved only ends earlier
+}
+
+// save writes both files, and empties the journal. The caller holds files.mu.
 func (r *Registry) save() error {
 	r.mu.Lock()
 	now, checks := r.clone(), r.results()
@@ -128,11 +160,14 @@ func (r *Registry) save() error {
 			reports[c.ID] = report{c.Result.Status, c.Output}
 		}
 	}
-	r.saveResults(checks)
-	content := saved{formatVersion, now.registered, now.runtimeChecks, now.states, reports, true}
+	journal := r.files.journal.next(len(reports) > 0)
+	r.saveResults(checks, journal)
+	content := saved{formatVersion, now.registered, now.runtimeChecks, now.states, reports, true, journal}
 	err := write(&r.files.services, content, len(now.configured)+len(now.registered)+len(now.states)+len(checks) == 0)
 	if err != nil { // it is unknown when the file gets the changed reports
 		maps.DeleteFunc(reports, func(id string, one report) bool { return one != r.files.reports[id] })
+	} else {
+		r.files.journal.restart()
 	}
 	r.files.reports = reports
 	return err
@@ -143,6 +178,7 @@ func (r *Registry) Stop() {
 	r.files.mu.Lock()
 	defer r.files.mu.Unlock()
 	_ = r.save() // Close tries again, and logs a failure
+	r.files.journal.open = false
 	r.files.services.Close()
 	r.files.results.Close()
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -74,11 +75,16 @@ func (r *Registry) Status(id string) service.Status {
 	if !ok {
 		return ""
 	}
-	var checks []Check
+	return r.instance(s, r.checksOf(s)).Status
+}
+
+// checksOf returns the checks of a service and of the node, sorted by ID. The caller holds mu.
+func (r *Registry) checksOf(s definition.Service) (checks []Check) {
 	for _, c := range slices.Concat(s.Checks, r.allNodeChecks()) {
 		checks = append(checks, withResult(c, r.checks.Result(c.ID)))
 	}
-	return r.instance(s, checks).Status
+	slices.SortFunc(checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
+	return checks
 }
 
 // A refresh visits all services. So after one, further results are collected for pausePerService
@@ -139,6 +145,28 @@ func (r *Registry) refresh() {
 	}
 	r.published, r.started = instances, true
 	r.cfg.Publish(instances)
+}
+
+// restate is refresh for a report of a ttl check, which affects neither damping nor other services.
+// It reports false if a whole refresh is needed. The caller holds publishing.
+func (r *Registry) restate(c Check) bool {
+	at, found := sort.Find(len(r.published), func(i int) int { return strings.Compare(c.ServiceID, r.published[i].ID) })
+	r.mu.Lock()
+	s, _ := r.service(c.ServiceID)
+	if !found || r.closed || s.KeepCritical > 0 { // keep_critical needs a timer
+		r.mu.Unlock()
+		return false
+	}
+	i := r.instance(s, r.checksOf(s))
+	r.last[s.ID] = i
+	r.mu.Unlock()
+	r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since}
+	if !i.Equal(r.published[at]) {
+		r.published = slices.Clone(r.published)
+		r.published[at] = i
+		r.cfg.Publish(r.published)
+	}
+	return true
 }
 
 // Close withdraws all instances, because the agent leaves the cluster. Nothing is published any more.

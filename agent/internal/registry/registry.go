@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -289,17 +290,29 @@ func (r *Registry) order(id string, change func(*state)) error {
 func (r *Registry) UpdateCheck(id string, status service.Status, output string) error {
 	r.files.mu.Lock()
 	defer r.files.mu.Unlock()
-	if err := r.checks.Update(id, status, output); err != nil {
+	c, err := r.update(id, status, output)
+	if err != nil {
 		return err
 	}
-	if r.files.reports[id].Status == status {
-		r.saveHeartbeat()
-		return nil
+	return r.saveReport(c)
+}
+
+// update sets the status of a ttl check, and publishes it if it is new.
+func (r *Registry) update(id string, status service.Status, output string) (Check, error) {
+	r.publishing.Lock() // so Changed finds the result published
+	defer r.publishing.Unlock()
+	if err := r.checks.Update(id, status, output); err != nil {
+		return Check{}, err
 	}
-	r.publishing.Lock()
-	r.refresh()
-	r.publishing.Unlock()
-	return r.save()
+	r.mu.Lock()
+	checks := r.allChecks()
+	at, _ := sort.Find(len(checks), func(i int) int { return strings.Compare(id, checks[i].ID) })
+	c := withResult(checks[at], r.checks.Result(id))
+	r.mu.Unlock()
+	if last := r.reported[id]; (last.status != c.Result.Status || last.since.IsZero()) && !r.restate(c) {
+		r.refresh()
+	}
+	return c, nil
 }
 
 // service finds a definition. The caller holds mu, as for all methods below but Refresh, Services and Expire.

@@ -17,8 +17,6 @@ const (
 	maxResultAge    = time.Minute + resultsInterval
 	// savePause is the minimum time between two saves that no client waits for.
 	savePause = 250 * time.Millisecond
-	// Above this rate a second, reports without a new status are saved in the background.
-	heartbeatRate, heartbeatBurst = 10, 50
 )
 
 // savedResults is the content of the file of results.
@@ -26,6 +24,8 @@ type savedResults struct {
 	Format int                    `json:"format"`
 	Time   time.Time              `json:"time"`
 	Checks map[string]savedResult `json:"checks"` // by ID
+	// Journal differs from that of the file of services if only one of them was saved.
+	Journal string `json:"journal,omitempty"`
 }
 
 type savedResult struct {
@@ -41,8 +41,8 @@ type savedResult struct {
 
 // saveResults writes the file of results. A failure is logged and repeated, but fails no request:
 // results that are not saved expire. The caller holds files.mu.
-func (r *Registry) saveResults(checks []Check) {
-	content := savedResults{formatVersion, time.Now(), make(map[string]savedResult, len(checks))}
+func (r *Registry) saveResults(checks []Check, journal string) {
+	content := savedResults{formatVersion, time.Now(), make(map[string]savedResult, len(checks)), journal}
 	for _, c := range checks {
 		if r.drainedByLease(c.ServiceID) { // after a crash, the service may have changed since this result
 			continue
@@ -50,18 +50,13 @@ func (r *Registry) saveResults(checks []Check) {
 		if c.Type != definition.TypeTTL { // the next run replaces it
 			c.Output = check.Shorten(c.Output, maxOutput)
 		}
-		content.Checks[c.ID] = savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures}
+		content.Checks[c.ID] = resultOf(c)
 	}
 	_ = write(&r.files.results, content, len(checks) == 0)
 }
 
-// saveHeartbeat saves the new deadline of a ttl check. The caller holds files.mu.
-func (r *Registry) saveHeartbeat() {
-	if r.cfg.Path != "" && r.files.heartbeats.Take(time.Now(), 1) {
-		r.saveResults(r.Checks())
-	} else {
-		r.saveSoon()
-	}
+func resultOf(c Check) savedResult {
+	return savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures}
 }
 
 func (r *Registry) saveSoon() {
