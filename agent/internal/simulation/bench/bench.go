@@ -64,7 +64,7 @@ var sections = []section{
 	}},
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
 	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
-	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
+	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}, {"watchers", (*bench).testWatchers}, {"rest", (*bench).testRest}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"dns", []test{
 		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},
@@ -85,6 +85,7 @@ type settings struct {
 	peers                    bool
 	large, small             int
 	events, trials, repeated int
+	silences                 int
 	idle, timeout            time.Duration
 }
 
@@ -172,7 +173,8 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
 	f.IntVar(&s.events, "events", 50, "number of events")
-	f.IntVar(&s.trials, "trials", 7, "number of killed agents and of silent hosts")
+	f.IntVar(&s.trials, "trials", 7, "number of killed agents")
+	f.IntVar(&s.silences, "silences", 25, "number of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
 	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")

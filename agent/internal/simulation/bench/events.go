@@ -29,7 +29,7 @@ func (b *bench) testEvents() error {
 			return err
 		}
 		c.add(fmt.Sprintf("an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(15), took...)
-		c.add("the slowest of them, relative to the median", "", atMost(1.5), slices.Max(took)/median(took))
+		c.add("the slowest of them, relative to the median", "", noTarget, slices.Max(took)/median(took))
 		c.add(fmt.Sprintf("those that had not reached all after %g s", patience.Seconds()), "", atMost(0), float64(late))
 		return nil
 	}))

@@ -92,6 +92,30 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 	return costs, errors.Join(err, expect(n))
 }
 
+// testWatchers measures what one change costs clients that do not need it.
+func (b *bench) testWatchers() error {
+	const benchmark = "WatchChange/watch"
+	watch, err1 := b.goBench("./agent/internal/frontend/rpc", "^BenchmarkWatchChange$/^watch$", "200x")
+	keys, err2 := b.goBench("./agent/internal/entries", "^BenchmarkUnrelatedChange$", "2000x")
+	return errors.Join(err1, err2,
+		b.putGo(gossip, goRow{"10,000 instances, one change: bytes to a client like `gossip-lbsync`", "B", benchmark, "received-B/op", 1}, atMost(2000), watch),
+		b.putGo(gossip, goRow{"bytes to a client of other services", "B", benchmark, "unrelated-B/op", 1}, atMost(0), watch),
+		b.putGo(gossip, goRow{"one change, while 100 watchers wait on another prefix of 100,000 keys", "µs", "UnrelatedChange", "ns/op", 1e3}, atMost(1000), keys))
+}
+
+// testRest compares the processor time of an idle agent among 10,000 members with that among 100.
+func (b *bench) testRest() error {
+	const metric = "cpu-µs/s"
+	results, err := b.goBench("./agent", "^BenchmarkIdle$", fmt.Sprintf("%.0fx", max(1, b.set.idle.Seconds())))
+	few, many := results.values("Idle/100", metric), results.values("Idle/10000", metric)
+	if err != nil || len(few) == 0 || len(many) == 0 {
+		return errors.Join(err, fmt.Errorf("the benchmark Idle has not reported %s", metric))
+	}
+	b.add("idle among 10,000 members, without sockets: share of a core", "%", noTarget, many[0]/1e4)
+	b.add("relative to 100 members", "", atMost(2), many[0]/few[0])
+	return nil
+}
+
 // perMember is the number of instances on each member of a crowd, and perService that of a service.
 const perMember, perService = 17, 170
 

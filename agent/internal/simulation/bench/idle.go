@@ -61,11 +61,17 @@ func (b *bench) testIdle() error {
 			})
 		})
 	}
-	memory := func(what, field string, goal target) error {
-		return report(what, "MiB", func(*cluster) target { return goal }, func(a *agent) (float64, error) {
+	memory := func(what, field string, goal func(*cluster) target) error {
+		return report(what, "MiB", goal, func(a *agent) (float64, error) {
 			v, err := a.memory(field)
 			return v / (1 << 20), err
 		})
+	}
+	likeSerf := func(c *cluster) target {
+		if len(c.agents) == 1 {
+			return noTarget
+		}
+		return relative(1, serf)
 	}
 	b.sleep(settled)
 	before := map[*agent]time.Duration{}
@@ -80,14 +86,9 @@ func (b *bench) testIdle() error {
 	}
 	b.sleep(b.set.idle)
 	return errors.Join(
-		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", relative(1, serf)),
-		memory("of that not from files", "RssAnon", noTarget),
-		report("share of a core", "%", func(c *cluster) target {
-			if len(c.agents) == 1 {
-				return noTarget
-			}
-			return relative(1, serf)
-		}, func(a *agent) (float64, error) {
+		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", likeSerf),
+		memory("of that not from files", "RssAnon", func(*cluster) target { return noTarget }),
+		report("share of a core", "%", likeSerf, func(a *agent) (float64, error) {
 			after, err := a.cpu()
 			return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
 		}),

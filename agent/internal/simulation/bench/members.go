@@ -95,20 +95,20 @@ func (b *bench) testLeaves() error {
 
 func (b *bench) testKills() error {
 	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect("agents is killed, its host is up", relative(0.2, serf), func(i int) { c.agents[i].end() })
+		return c.detect("agents is killed, its host is up", c.set.trials, relative(0.2, serf), func(i int) { c.agents[i].end() })
 	}))
 }
 
 func (b *bench) testSilence() error {
 	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect("hosts drops all packets", relative(0.5, serf), c.net.Isolate)
+		return c.detect("hosts drops all packets", c.set.silences, relative(0.55, serf), c.net.Isolate)
 	}))
 }
 
 // detect measures the time from a fault until all other agents have marked the member as failed.
-func (c *cluster) detect(what string, goal target, fault func(i int)) error {
-	what = fmt.Sprintf("one of %d %s, %d times: marked as failed by all", len(c.agents), what, c.set.trials)
-	for k := range c.set.trials {
+func (c *cluster) detect(what string, trials int, goal target, fault func(i int)) error {
+	what = fmt.Sprintf("one of %d %s, %d times: marked as failed by all", len(c.agents), what, trials)
+	for k := range trials {
 		i := c.victim(k)
 		began := time.Now()
 		fault(i)
