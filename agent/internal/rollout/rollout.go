@@ -66,6 +66,7 @@ func Start(ctx context.Context, cfg Config) *Manager {
 		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""), changed: make(chan struct{}),
 		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
 	}
+	m.watcher.Skip = func(key string) bool { return kv.Reserved(key) && !strings.HasPrefix(key, prefix) }
 	m.mu.Lock()
 	m.read()
 	m.dispatch(true)

@@ -287,8 +287,9 @@ func (b *Bridge) advance(origin string, past uint32) {
 	}
 }
 
-// updateSize is the number of members in one update of the zone. It limits the memory of a join.
-const updateSize = 512
+// updateSize is the number of members in one update of the zone. It limits the memory of a join. Each
+// update then copies most names, so a smaller one takes longer.
+const updateSize = 2048
 
 // apply updates the zone from a view, unless it has a newer one.
 func (b *Bridge) apply(snap *view.Snapshot) {

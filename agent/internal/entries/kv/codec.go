@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"unique"
 )
 
@@ -114,7 +115,7 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 	e.Version = Version(d.number())
 	e.Previous = e.Version - Version(d.number())
 	e.Created = e.Version - Version(d.number())
-	e.Writer = unique.Make(string(d.bytes(maxWriter))).Value()
+	e.Writer = sharedName(d.bytes(maxWriter), e.Key)
 	e.Flags = d.number()
 	if announced = head[0]&flagAnnounced != 0; announced {
 		e.sum = d.uint64()
@@ -131,6 +132,15 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 		e.seal()
 	}
 	return e, announced
+}
+
+// sharedName returns a name that needs no memory of its own. The keys of members have it after their
+// first slash.
+func sharedName(name []byte, key string) string {
+	if _, rest, _ := strings.Cut(key, "/"); len(rest) >= len(name) && rest[:len(name)] == string(name) {
+		return rest[:len(name)]
+	}
+	return unique.Make(string(name)).Value()
 }
 
 // AppendMessage appends the message that tells another member of the entry. If the entry does not fit into limit bytes, the

@@ -293,9 +293,15 @@ func (s *Store) count(e *Entry, n int) {
 }
 
 func (s *Store) get(key string) *Entry {
-	e, _ := s.tree.Get(&Entry{Key: key})
+	probe := probes.Get().(*Entry)
+	probe.Key = key
+	e, _ := s.tree.Get(probe)
+	probes.Put(probe)
 	return e
 }
+
+// probes are entries to search with. Allocating them was a twentieth of the garbage of a join.
+var probes = sync.Pool{New: func() any { return new(Entry) }}
 
 // Get returns the entry of a key, or nil. A tombstone is returned as well.
 func (s *Store) Get(key string) *Entry {

@@ -50,6 +50,8 @@ func (l *changeLog) skip() {
 type Watcher struct {
 	// MaxBytes limits the size of the changes that Next returns at a time, except for all entries; 0 means no limit.
 	MaxBytes int
+	// Skip selects the keys whose changes are left out, except among all entries. It may be nil.
+	Skip func(key string) bool
 
 	store  *Store
 	get    func(key string) *Entry
@@ -167,7 +169,7 @@ func (w *Watcher) lost() bool {
 func (w *Watcher) read(f func(*Entry) bool) {
 	for log := &w.store.changes; w.next < log.next; w.next++ {
 		c := log.ring[w.next%logSize]
-		if !strings.HasPrefix(c.key, w.prefix) {
+		if !strings.HasPrefix(c.key, w.prefix) || w.Skip != nil && w.Skip(c.key) {
 			continue
 		}
 		if e := cmp.Or(w.get(c.key), c.tomb); e != nil && e.Version == c.version && !f(e) { // with another version, a newer change follows

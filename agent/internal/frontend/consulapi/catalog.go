@@ -131,6 +131,11 @@ func (c *catalog) follow(name string) {
 
 func (c *catalog) follows(name string) bool { return c.followed == nil || c.followed[name] }
 
+// mayOffer reports whether a member may have a service that is followed. Other nodes are left out.
+func (c *catalog) mayOffer(m *view.Member) bool {
+	return c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.followed[i.Name] })
+}
+
 // refresh updates the nodes of members.
 func (c *catalog) refresh(names []string) {
 	nodes, services := map[string]bool{}, map[string]bool{} // that change
@@ -144,8 +149,11 @@ func (c *catalog) refresh(names []string) {
 func (c *catalog) replace(name string, nodes, services map[string]bool) {
 	old, next, index := c.nodes[name], (*node)(nil), newIndex(c.index)
 	if m, ok := c.snap.Member(name); ok && m.Status != view.StatusLeft && m.Status != view.StatusNone {
-		next = c.newNode(m, old, index)
-	} else if old == nil {
+		if old != nil || c.mayOffer(m) {
+			next = c.newNode(m, old, index)
+		}
+	}
+	if old == nil && next == nil {
 		return
 	}
 	changed := old == nil || next == nil || next.shape.ModifyIndex == index
