@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -51,7 +53,9 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(c.OutputMaxSize)))
-	if err != nil {
+	// The status decides. Small health scripts often announce a wrong length, or cause a reset because
+	// they exit without reading the request.
+	if err != nil && ctx.Err() != nil {
 		return failed(ctx, what+": "+resp.Status, err)
 	}
 	status := service.Critical
@@ -68,6 +72,7 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 // about the way to it.
 func newClient(c definition.Check, protocols func(*http.Protocols)) *http.Client {
 	t := &http.Transport{
+		DialContext:            dialClientFirst,
 		DisableKeepAlives:      true,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeaders,
@@ -78,6 +83,38 @@ func newClient(c definition.Check, protocols func(*http.Protocols)) *http.Client
 	}
 	protocols(t.Protocols)
 	return &http.Client{Transport: t}
+}
+
+// clientFirst is a connection that reads only after its first write. Health scripts behind inetd or
+// socat answer without waiting for the request, and net/http rejects an answer that precedes it.
+type clientFirst struct {
+	net.Conn
+	begun chan struct{}
+	begin func()
+}
+
+func dialClientFirst(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	begun := make(chan struct{})
+	return clientFirst{conn, begun, sync.OnceFunc(func() { close(begun) })}, nil
+}
+
+func (c clientFirst) Read(p []byte) (int, error) {
+	<-c.begun
+	return c.Conn.Read(p)
+}
+
+func (c clientFirst) Write(p []byte) (int, error) {
+	c.begin()
+	return c.Conn.Write(p)
+}
+
+func (c clientFirst) Close() error {
+	c.begin()
+	return c.Conn.Close()
 }
 
 // withoutURL removes the URL from an error: it may contain a password.

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -104,8 +106,15 @@ func exchange(ctx context.Context, network, target string) error {
 	if _, err := conn.Write([]byte("ping\n")); err != nil {
 		return err
 	}
-	_, err = conn.Read(make([]byte, 1))
-	return err
+	return awaitDatagram(conn)
+}
+
+// awaitDatagram waits for a datagram of any length. Windows reports an error if it has cut one.
+func awaitDatagram(conn io.Reader) error {
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, errno.MsgSize) {
+		return err
+	}
+	return nil
 }
 
 // tlsFor returns the TLS settings of a check, or nil if it does not use TLS.

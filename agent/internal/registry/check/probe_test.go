@@ -6,13 +6,16 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -99,7 +102,6 @@ func TestHTTP(t *testing.T) {
 	secure := httptest.NewTLSServer(mux)
 	t.Cleanup(secure.Close)
 	headers := answer(t, func(c net.Conn) {
-		_, _ = c.Read(make([]byte, 1)) // the client rejects an answer that precedes its request
 		for _, err := io.WriteString(c, "HTTP/1.1 200 OK\r\n"); err == nil; {
 			_, err = io.WriteString(c, "X-Header: "+strings.Repeat("x", 1000)+"\r\n")
 		}
@@ -137,6 +139,43 @@ func TestHTTP(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Health scripts behind inetd or socat are careless with HTTP.
+func TestStatusDecides(t *testing.T) {
+	t.Parallel()
+	const short, chunked = "Content-Length: 40\r\n\r\nok", "Transfer-Encoding: chunked\r\n\r\n2\r\nok\r\n"
+	for status, want := range map[string]service.Status{"200 OK": service.Passing, "503 Down": service.Critical} {
+		for _, tt := range []struct {
+			rest         string
+			reset, early bool
+		}{{rest: short}, {rest: chunked}, {rest: short, reset: true}, {rest: "\r\nok", reset: true}, {rest: "\r\nok", early: true}} {
+			addr := answer(t, func(c net.Conn) {
+				if !tt.early {
+					_, _ = c.Read(make([]byte, 4096))
+				}
+				_, _ = io.WriteString(c, "HTTP/1.1 "+status+"\r\n"+tt.rest)
+				if tcp, ok := c.(*net.TCPConn); ok && tt.reset {
+					_ = tcp.SetLinger(0)
+				}
+			})
+			for range 20 {
+				if got := probe(t, definition.Check{HTTP: "http://" + addr}); got.status != want || !strings.HasSuffix(got.output, status+" Output: ok") {
+					t.Fatalf("%s, %+v: got %+v, want %s", status, tt, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestDatagramThatWindowsCuts(t *testing.T) {
+	t.Parallel()
+	for cause, passes := range map[error]bool{errno.MsgSize: true, errno.ConnRefused: false} {
+		err := awaitDatagram(iotest.ErrReader(&net.OpError{Op: "read", Err: os.NewSyscallError("wsarecv", cause)}))
+		if (err == nil) != passes {
+			t.Errorf("%v: got %v", cause, err)
+		}
 	}
 }
 

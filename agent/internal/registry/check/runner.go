@@ -21,22 +21,11 @@ import (
 )
 
 const (
-	firstRun      = time.Second     // a new check runs within this time, so that a restart does not start all checks at once
-	aliasInterval = time.Second     // how often an alias check looks at the other service
-	outputDelay   = 5 * time.Minute // between reports of a changed output
+	firstRun      = time.Second - hold // a new check runs within this time, so that a restart does not start all checks at once
+	aliasInterval = time.Second        // how often an alias check looks at the other service
+	outputDelay   = 5 * time.Minute    // between reports of a changed output
 
 	ttlExpired = "TTL expired (last output before timeout follows): " // Consul's text
-
-	// A check whose last run took longer than slowRun, or that has not run yet, waits for a place
-	// among the slow checks. So checks that hang do not delay those that work.
-	slowRun = time.Second
-)
-
-// How many checks run at the same time, separately for fast and slow ones. Scripts need much more
-// CPU time than requests.
-const (
-	maxRequests = 128
-	maxScripts  = 16
 )
 
 // Errors of Update.
@@ -80,7 +69,7 @@ type Runner struct {
 	probe   func(context.Context, definition.Check) outcome
 	life    context.Context
 	stop    context.CancelFunc
-	places  map[lane]chan struct{}
+	lanes   lanes
 	running sync.WaitGroup
 	runs    atomic.Uint64
 
@@ -92,9 +81,6 @@ type Runner struct {
 	next      chan struct{}     // see Next; nil without readers
 }
 
-// lane is a group of checks that share a limit.
-type lane struct{ script, slow bool }
-
 // check is a check with its state. The fields are guarded by Runner.mu.
 type check struct {
 	def     definition.Check
@@ -104,7 +90,7 @@ type check struct {
 	stale   bool      // the present run started before Recheck
 	expires time.Time // of a ttl check
 	runs    int
-	slow    bool
+	pace    pace
 	tracker tracker
 	result  Result
 
@@ -115,13 +101,9 @@ type check struct {
 
 // New returns a Runner without checks.
 func New(cfg Config) *Runner {
-	r := &Runner{cfg: cfg, checks: map[string]*check{}}
+	r := &Runner{cfg: cfg, checks: map[string]*check{}, lanes: newLanes()}
 	r.probe = r.run
 	r.life, r.stop = context.WithCancel(context.Background())
-	r.places = map[lane]chan struct{}{
-		{false, false}: make(chan struct{}, maxRequests), {false, true}: make(chan struct{}, maxRequests),
-		{true, false}: make(chan struct{}, maxScripts), {true, true}: make(chan struct{}, maxScripts),
-	}
 	return r
 }
 
@@ -143,7 +125,7 @@ func (r *Runner) Set(checks []definition.Check) {
 			delete(old, def.ID)
 			continue
 		}
-		c := &check{def: def, slow: true, result: Result{Status: def.Status}}
+		c := &check{def: def, result: Result{Status: def.Status}}
 		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
 			c.result = was.result
 		}
@@ -305,21 +287,18 @@ func (r *Runner) start(c *check) {
 	ctx, cancel := context.WithCancel(r.life)
 	defer cancel()
 	c.cancel = cancel
-	places := r.places[lane{c.def.Type == definition.TypeScript, c.slow}]
+	lane := r.lanes.of(c.def, c.pace)
 	r.running.Add(1)
 	defer r.running.Done()
 	r.mu.Unlock()
 
 	var out outcome
 	var took time.Duration
-	select {
-	case places <- struct{}{}:
+	lane.run(ctx, func() {
 		began := time.Now()
 		out = r.probe(ctx, c.def)
 		took = time.Since(began)
-		<-places
-	case <-ctx.Done():
-	}
+	})
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -333,7 +312,7 @@ func (r *Runner) start(c *check) {
 	}
 	c.runs++
 	r.runs.Add(1)
-	c.cancel, c.slow, c.result.Took = nil, took > slowRun, took
+	c.cancel, c.pace, c.result.Took = nil, paceOf(c.def, took), took
 	r.set(c, out.status, out.output)
 	c.timer.Reset(c.next(took))
 }

@@ -13,4 +13,5 @@ const (
 	AddrInUse   = syscall.EADDRINUSE
 	ConnRefused = syscall.ECONNREFUSED
 	ConnReset   = syscall.ECONNRESET
+	MsgSize     = syscall.EMSGSIZE
 )

@@ -9,4 +9,5 @@ const (
 	AddrInUse   = windows.WSAEADDRINUSE
 	ConnRefused = windows.WSAECONNREFUSED
 	ConnReset   = windows.WSAECONNRESET
+	MsgSize     = windows.WSAEMSGSIZE
 )
