@@ -132,9 +132,12 @@ type Config struct {
 	ValidateNodeNames  bool
 	EnableCompression  bool
 
-	HTTPAddr        string // "": no HTTP
-	HTTPAddrSet     bool   // HTTPAddr was configured: the agent must not run without HTTP if the port is in use
-	HTTPSAddr       string // "": no HTTPS
+	HTTPAddr    string // "": no HTTP
+	HTTPAddrSet bool   // HTTPAddr was configured: the agent must not run without HTTP if the port is in use
+	HTTPSAddr   string // "": no HTTPS
+
+	HTTPMaxConnections, HTTPMaxConnectionsPerClient int
+
 	RPCTLSAddr      string // "": no RPC with TLS
 	TLSClientCA     string
 	TLSClientLevels map[string]string // by the name in a certificate

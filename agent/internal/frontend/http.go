@@ -27,6 +27,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 	}
 	server := httpserver.New(httpserver.Config{
 		Guard: f.access, TLS: f.tls,
+		MaxConns: f.cfg.Settings.HTTPMaxConnections, MaxClientConns: f.cfg.Settings.HTTPMaxConnectionsPerClient,
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
 				Open:    func(c access.Caller) consulapi.Backend { return f.cfg.Backend.As(c) },

@@ -4,37 +4,48 @@ import (
 	"container/list"
 	"context"
 	"crypto/tls"
+	"fmt"
+	"log"
 	"net"
 	"net/http"
 	"net/netip"
 	"sync"
+	"time"
 )
 
 const (
-	// defaultConns limits the connections of all clients.
-	defaultConns = 4096
-	// maxClientConns limits those of one address. Programs on this host share an address, so it
-	// does not apply to them.
-	maxClientConns = 200
+	// A connection above a limit stays open for refusalTime, so that its request gets the status 429.
+	// Above maxRefused of them, the oldest is closed at once.
+	refusalTime = 2 * time.Second
+	maxRefused  = 512
+	// refusalLogPause is the minimum time between two log lines about refused connections.
+	refusalLogPause = time.Minute
 )
 
 // conns limits the connections. A connection is in use only while the agent answers a complete
-// request of an authorized client. At a limit, the oldest of the others is closed, so that clients
+// request of an authorized client. At a limit, the oldest of the others is refused, so that clients
 // without credentials cannot lock out those that have them.
 type conns struct {
-	limit int
+	// Programs on this host share an address, so clientLimit does not apply to them.
+	limit, clientLimit int
+	log                *log.Logger
 
-	mu     sync.Mutex
-	open   map[net.Conn]*conn
-	count  map[netip.Addr]int
-	unused list.List // of *conn, oldest first
+	mu       sync.Mutex
+	open     map[net.Conn]*conn // without refused ones
+	count    map[netip.Addr]int
+	unused   list.List // of *conn, oldest first
+	refused  list.List // likewise
+	logged   time.Time
+	unlogged int // connections refused since logged
 }
 
 // conn is a connection of a client.
 type conn struct {
-	nc     net.Conn
-	addr   netip.Addr    // loopback for a Unix socket
-	unused *list.Element // nil while it is in use
+	nc      net.Conn
+	addr    netip.Addr    // loopback for a Unix socket
+	unused  *list.Element // nil while it is in use
+	idle    bool          // it has had an answer, so its client expects that it may be closed
+	refusal string        // the limit that it exceeds, or ""
 }
 
 // connKey is the key of the *conn in the context of a request.
@@ -49,7 +60,7 @@ func (c *conn) close() {
 	_ = nc.Close()
 }
 
-// accept adds a connection. If all others are in use at a limit, it closes the new one.
+// accept adds a connection. If all others are in use at a limit, it refuses the new one.
 func (s *conns) accept(ctx context.Context, nc net.Conn) context.Context {
 	c := &conn{nc: nc, addr: netip.IPv6Loopback()}
 	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
@@ -61,40 +72,73 @@ func (s *conns) accept(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
+// add returns a connection that must be closed, or nil.
 func (s *conns) add(c *conn) (evicted *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open[c.nc], c.unused = c, s.unused.PushBack(c)
 	s.count[c.addr]++
-	oldest := s.unused.Front()
-	if s.count[c.addr] > maxClientConns && !c.addr.IsLoopback() {
+	oldest, reason := s.unused.Front(), ""
+	switch {
+	case s.count[c.addr] > s.clientLimit && !c.addr.IsLoopback():
 		for oldest.Value.(*conn).addr != c.addr {
 			oldest = oldest.Next()
 		}
-	} else if len(s.open) <= s.limit {
+		reason = fmt.Sprintf("too many connections from %s: http_max_connections_per_client is %d", c.addr, s.clientLimit)
+	case len(s.open) > s.limit:
+		reason = fmt.Sprintf("too many connections: http_max_connections is %d", s.limit)
+	default:
 		return nil
 	}
 	evicted = oldest.Value.(*conn)
-	s.remove(evicted)
-	return evicted
+	if s.remove(evicted); evicted.idle {
+		return evicted
+	}
+	return s.refuse(evicted, reason)
 }
 
-// use protects a connection until its answer is sent.
-func (s *conns) use(c *conn) {
+// refuse keeps a connection for its last answer. It returns one that must be closed, or nil. The
+// caller holds mu.
+func (s *conns) refuse(c *conn, reason string) (evicted *conn) {
+	c.refusal = reason
+	if s.unlogged++; time.Since(s.logged) >= refusalLogPause {
+		s.log.Printf("[WARN] http: %s; refused %d since the last such message", reason, s.unlogged)
+		s.logged, s.unlogged = time.Now(), 0
+	}
+	place := s.refused.PushBack(c)
+	time.AfterFunc(refusalTime, func() {
+		c.close()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.refused.Remove(place)
+	})
+	if s.refused.Len() <= maxRefused {
+		return nil
+	}
+	return s.refused.Remove(s.refused.Front()).(*conn)
+}
+
+// use protects a connection until its answer is sent. It returns why the connection is refused, or "".
+func (s *conns) use(c *conn) (refusal string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unlist(c)
+	return c.refusal
 }
 
 // changed follows the state of a connection.
 func (s *conns) changed(nc net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch c := s.open[nc]; {
-	case c == nil: // evicted
+	c := s.open[nc]
+	if c == nil { // evicted
+		return
+	}
+	c.idle = state == http.StateIdle
+	switch {
 	case state == http.StateClosed:
 		s.remove(c)
-	case state == http.StateIdle && c.unused == nil:
+	case c.idle && c.unused == nil:
 		c.unused = s.unused.PushBack(c)
 	}
 }

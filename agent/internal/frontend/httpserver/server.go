@@ -4,7 +4,6 @@ package httpserver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -48,7 +47,8 @@ type Config struct {
 	// Handlers by the beginning of the path. The longest one answers.
 	Handlers map[string]Handler
 	Log      *log.Logger
-	MaxConns int // 0: 4096
+	// MaxConns and MaxClientConns limit the connections of all clients and of one other host.
+	MaxConns, MaxClientConns int
 }
 
 // Server answers HTTP requests. Safe for concurrent use.
@@ -65,7 +65,10 @@ type Server struct {
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, hosts: map[string]bool{"localhost": true}, cross: http.NewCrossOriginProtection(),
-		conns: conns{limit: cmp.Or(cfg.MaxConns, defaultConns), open: map[net.Conn]*conn{}, count: map[netip.Addr]int{}},
+		conns: conns{
+			limit: cfg.MaxConns, clientLimit: cfg.MaxClientConns, log: cfg.Log,
+			open: map[net.Conn]*conn{}, count: map[netip.Addr]int{},
+		},
 	}
 	if name, err := os.Hostname(); err == nil {
 		s.hosts[strings.ToLower(name)] = true
@@ -158,7 +161,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if !readBody(w, r, needs) {
 		return
 	}
-	s.conns.use(c)
+	if refusal := s.conns.use(c); refusal != "" {
+		w.Header().Set("Connection", "close")
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, refusal, http.StatusTooManyRequests)
+		return
+	}
 	if client.Token != "" {
 		defer s.cfg.Guard.Watch(client.Token, needs, c.close)()
 	}

@@ -55,7 +55,7 @@ func startTLS(t *testing.T, guard access.Config, secure *tls.Config) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Config{Guard: g, MaxConns: 20, TLS: secure, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.New(io.Discard, "", 0)})
+	s := New(Config{Guard: g, MaxConns: 20, MaxClientConns: 20, TLS: secure, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.New(io.Discard, "", 0)})
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l, secure != nil) }()
 	t.Cleanup(func() {
@@ -221,30 +221,43 @@ func (r remote) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 
 
 const blocking = "GET /v1/x?wait&token=s HTTP/1.1\r\nHost: a\r\n\r\n"
 
-// virtual starts a server in virtual time. send opens a connection, and returns a function that
-// reports whether it is still open.
-func virtual(t *testing.T, limit int) (send func(host byte, text string) (open func() bool)) {
+const maxClientConns = 5
+
+// client is a connection to a server in virtual time.
+type client struct {
+	net.Conn
+	answer atomic.Pointer[string] // set when the server has closed it
+}
+
+func (c *client) open() bool {
+	synctest.Wait()
+	return c.answer.Load() == nil
+}
+
+// virtual starts a server in virtual time. send opens a connection.
+func virtual(t *testing.T, limit int, logs io.Writer) (send func(host byte, text string) *client) {
 	g, err := access.New(access.Config{Secret: "s"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, l := New(Config{Guard: g, MaxConns: limit, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.Default()}), make(pipes)
+	l := make(pipes)
+	s := New(Config{Guard: g, MaxConns: limit, MaxClientConns: maxClientConns, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.New(logs, "", 0)})
 	go func() { _ = s.Serve(l, false) }()
 	t.Cleanup(func() {
 		_ = s.Close()
 		time.Sleep(time.Second) // net/http lingers after an unread body
 	})
-	return func(host byte, text string) func() bool {
-		client, server := net.Pipe()
-		l <- remote{server, host}
-		var closed atomic.Bool
+	return func(host byte, text string) *client {
+		near, far := net.Pipe()
+		l <- remote{far, host}
+		c := &client{Conn: near}
 		go func() {
-			_, _ = io.WriteString(client, text)
-			_, _ = io.Copy(io.Discard, client)
-			closed.Store(true)
+			_, _ = io.WriteString(c, text)
+			answer, _ := io.ReadAll(c)
+			c.answer.Store(new(string(answer)))
 		}()
 		synctest.Wait()
-		return func() bool { return !closed.Load() }
+		return c
 	}
 }
 
@@ -253,17 +266,19 @@ func TestSlowClients(t *testing.T) {
 	const body = " HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nx"
 	for _, text := range []string{"", "GET /", "PUT /v1/x" + body, "PUT /v1/x?token=s" + body, "PUT /v1/public" + body, "PUT /none" + body} {
 		synctest.Test(t, func(t *testing.T) {
-			send := virtual(t, 2)
+			send := virtual(t, 2, io.Discard)
 			first, slow := send(1, blocking), send(2, text)
 			time.Sleep(readTimeout + time.Second)
-			if slow() || !first() {
-				t.Errorf("%q: after the time limit, open is %v, and %v for a blocking query", text, slow(), first())
+			if slow.open() || !first.open() {
+				t.Errorf("%q: after the time limit, open is %v, and %v for a blocking query", text, slow.open(), first.open())
 			}
 			slow = send(2, text)
-			if second := send(1, blocking); slow() || !first() || !second() {
+			second := send(1, blocking)
+			time.Sleep(refusalTime)
+			if slow.open() || !first.open() || !second.open() {
 				t.Errorf("%q does not make room for a blocking query", text)
 			}
-			if send(1, blocking)() {
+			if send(1, blocking).open() {
 				t.Error("a connection above the limit stays open")
 			}
 		})
@@ -273,15 +288,53 @@ func TestSlowClients(t *testing.T) {
 func TestLimitOfOneClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		send := virtual(t, 0)
+		send := virtual(t, 100, io.Discard)
 		other, oldest, next := send(1, "G"), send(2, "G"), send(2, "G")
 		for range maxClientConns - 1 {
 			send(2, "G")
 		}
-		if !other() || oldest() || !next() {
-			t.Errorf("open: %v, %v, %v; want only the client's oldest connection closed", other(), oldest(), next())
+		time.Sleep(refusalTime)
+		if !other.open() || oldest.open() || !next.open() {
+			t.Errorf("open: %v, %v, %v; want only the client's oldest connection closed", other.open(), oldest.open(), next.open())
+		}
+		for range maxRefused + 1 {
+			send(2, "G")
+		}
+		if next.open() {
+			t.Errorf("more than %d refused connections are open", maxRefused)
 		}
 	})
+}
+
+func TestRefusalsNameTheSetting(t *testing.T) {
+	t.Parallel()
+	for limit, reason := range map[int]string{
+		100:                "too many connections from 10.0.0.1: http_max_connections_per_client is 5",
+		maxClientConns - 1: "too many connections: http_max_connections is 4",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var logs strings.Builder
+			send := virtual(t, limit, &logs)
+			late := send(1, "") // its request arrives after the others
+			for range min(limit, maxClientConns) {
+				if !send(1, blocking).open() {
+					t.Fatal("a blocking query within the limit was refused")
+				}
+			}
+			_, _ = io.WriteString(late, blocking)
+			for _, c := range []*client{late, send(1, blocking), send(1, blocking)} {
+				if c.open() {
+					t.Fatal("a blocking query above the limit waits")
+				}
+				if got := *c.answer.Load(); !strings.HasPrefix(got, "HTTP/1.1 429 ") || !strings.Contains(got, reason) {
+					t.Errorf("got %q, want 429 with %q", got, reason)
+				}
+			}
+			if strings.Count(logs.String(), reason) != 1 {
+				t.Errorf("got the log %q, want one line with %q", &logs, reason)
+			}
+		})
+	}
 }
 
 func TestClientCertificates(t *testing.T) {

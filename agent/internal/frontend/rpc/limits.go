@@ -1,8 +1,13 @@
 package rpc
 
 import (
+	"context"
+	"fmt"
 	"net"
 	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/api/frame"
 )
 
 // clientOf returns the key for counting connections: the IP address of the client.
@@ -31,6 +36,30 @@ func (s *Server) admit(c *conn) bool {
 	}
 	s.conns[c] = struct{}{}
 	return true
+}
+
+// A connection without room waits refusalTime for its first request, whose answer names the limits.
+// Above maxRefusing of them, connections are closed at once.
+const (
+	refusalTime = 2 * time.Second
+	maxRefusing = 64
+)
+
+// refuse answers the first request of a connection with an error, and closes it.
+func (s *Server) refuse(c *conn) {
+	defer s.wg.Done()
+	ctx, cancel := context.WithTimeout(s.ctx, refusalTime)
+	context.AfterFunc(ctx, c.abort)
+	var h api.RequestHeader
+	if raw, err := c.in.Next(nil, maxHeader); err == nil && frame.Decode(raw, &h) == nil {
+		c.reply(h.Seq, answer{err: fmt.Errorf("too many RPC connections are in use: the limits are %d, and %d for one address",
+			s.cfg.MaxConns, s.cfg.MaxPerClient)})
+		c.linger()
+	}
+	cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refusing--
 }
 
 // evictionLogPause is the minimum time between two log messages about closed idle connections.

@@ -330,12 +330,18 @@ func TestConnectionLimit(t *testing.T) {
 		busy.ask(api.CommandStream, api.StreamRequest{Type: "user"})
 		busy.answer()
 	}
-	rawConnect(t, s).hungUp() // none is idle
+	handshake := func() string {
+		raw := rawConnect(t, s)
+		raw.ask(api.CommandHandshake, api.HandshakeRequest{Version: 1})
+		return raw.header().Error
+	}
+	if got := handshake(); got != "too many RPC connections are in use: the limits are 2, and 2 for one address" { // none is idle
+		t.Errorf("above the limit: got the error %q", got)
+	}
 	_ = first.conn.Close()
 	deadline := time.Now().Add(time.Minute)
 	for {
-		raw := rawConnect(t, s)
-		if _, err := raw.conn.Write(encode(t, api.RequestHeader{Command: "handshake"}, api.HandshakeRequest{Version: 1})); err == nil {
+		if handshake() == "" {
 			return // the freed place was taken
 		}
 		if time.Now().After(deadline) {

@@ -61,6 +61,7 @@ type Server struct {
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
 
+	refusing       int       // connections that wait for their refusal
 	evicted        int       // idle connections closed since evictionLogged
 	evictionLogged time.Time // when the log last had a message about them
 	tlsLogged      time.Time // when the log last had a failed TLS handshake
@@ -167,7 +168,11 @@ func (s *Server) accept(nc net.Conn) {
 	s.mu.Lock()
 	closed := s.ctx.Err() != nil
 	admitted := !closed && s.admit(c)
-	if admitted {
+	told := !closed && !admitted && s.refusing < maxRefusing
+	if told {
+		s.refusing++
+	}
+	if admitted || told {
 		s.wg.Add(1)
 	}
 	s.mu.Unlock()
@@ -176,7 +181,11 @@ func (s *Server) accept(nc net.Conn) {
 		c.abort()
 	case !admitted:
 		s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name, "limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
-		c.abort()
+		if told {
+			go s.refuse(c)
+		} else {
+			c.abort()
+		}
 	default:
 		go func() {
 			defer s.wg.Done()
