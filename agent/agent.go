@@ -54,6 +54,8 @@ type Options struct {
 	HoldLog bool
 	// Version is the version in the statistics; may be empty.
 	Version string
+	// Reloader answers "gossip reload"; nil means that it fails.
+	Reloader Reloader
 }
 
 // Agent is one agent. All methods are safe for concurrent use. Start and Stop may be called once.

@@ -1,14 +1,29 @@
 package agent
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
 )
+
+// Reloader is the program around an agent, which knows where the configuration comes from.
+type Reloader interface {
+	// Reload reads the configuration and passes it to Agent.Reload. It must return when ctx ends.
+	Reload(ctx context.Context) (api.ReloadResponse, error)
+}
+
+func reloadHook(r Reloader) func(context.Context) (api.ReloadResponse, error) {
+	if r == nil {
+		return nil
+	}
+	return r.Reload
+}
 
 // Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, and the keys and
 // access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run

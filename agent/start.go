@@ -158,7 +158,7 @@ func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Registry: a.services, CheckRuns: a.checkRuns,
-		Updates: a.updates, Balancers: a.balancers,
+		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
 	})
 	a.backend.AnswerMembers()

@@ -61,6 +61,7 @@ func TestMixedCommandLine(t *testing.T) {
 			for _, a := range agents[:2] {
 				theirs, ours := m.cli("serf", a, args[0], args[1:]...), m.cli("gossip", a, args[0], args[1:]...)
 				ours.Stdout = strings.ReplaceAll(ours.Stdout, "  primary", "") // Serf does not say which key is in use
+				ours.Stdout = agentVersion.ReplaceAllString(ours.Stdout, "")
 				x, y := normal(theirs), normal(ours)
 				if theirs.Code != 0 && strings.HasPrefix(y, x) {
 					y = x // gossip adds advice to some errors
@@ -79,6 +80,9 @@ func TestMixedCommandLine(t *testing.T) {
 		})
 	}
 }
+
+// agentVersion is what gossip adds to the lines of 'members -detailed'.
+var agentVersion = regexp.MustCompile(`(?m) +Agent: \S+$`)
 
 // normal removes random differences from an output, such as the order of lines, tags and members,
 // and where errors are printed. The result begins with the exit code.

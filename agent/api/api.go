@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"reflect"
+	"regexp"
 	"slices"
 	"time"
 
@@ -224,6 +225,23 @@ type QueryRequest struct {
 	Timeout     time.Duration // 0 means the agent's default
 	Name        string
 	Payload     []byte
+	// Reasons asks for a record of type QueryRecordSilent for each live member that the filters
+	// select and that has not responded. Serf agents and earlier releases ignore it.
+	Reasons bool `codec:",omitempty"`
+}
+
+// Selects reports whether a member passes the filters (Serf reference 1.6). An expression for a tag
+// may match any part of the value, and a missing tag is empty.
+func (r *QueryRequest) Selects(name string, tags map[string]string) bool {
+	if len(r.FilterNodes) > 0 && !slices.Contains(r.FilterNodes, name) {
+		return false
+	}
+	for tag, expr := range r.FilterTags {
+		if ok, _ := regexp.MatchString(expr, tags[tag]); !ok { // an invalid one matches nothing
+			return false
+		}
+	}
+	return true
 }
 
 // RespondRequest answers a query that arrived with this ID on a stream of the same connection.
@@ -327,6 +345,9 @@ const (
 	QueryRecordAck      = "ack"
 	QueryRecordResponse = "response"
 	QueryRecordDone     = "done"
+	// QueryRecordSilent has as its payload why a member has not responded, in words. These records
+	// come after the timeout, and only with QueryRequest.Reasons.
+	QueryRecordSilent = "x-gossip-silent"
 )
 
 // QueryRecord is a record of a running query.

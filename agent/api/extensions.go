@@ -20,7 +20,19 @@ const (
 	CommandDoctor = "x-gossip-doctor"
 	// CommandVersions asks members for the versions of their agents.
 	CommandVersions = "x-gossip-versions"
+	// CommandReload makes the agent read its configuration again, as SIGHUP does.
+	CommandReload = "x-gossip-reload"
 )
+
+// ReloadRequest has no fields yet.
+type ReloadRequest struct{}
+
+// ReloadResponse is the result of a reload that the agent has accepted.
+type ReloadResponse struct {
+	// Restart are the settings that differ from those in use, and take effect only after a restart.
+	Restart  []string `json:"requires_restart,omitempty"`
+	Warnings []string `json:"warnings,omitempty"` // about the configuration
+}
 
 // VersionsRequest names the members to ask. Without names, all are asked.
 type VersionsRequest struct{ Nodes []string }

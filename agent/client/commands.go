@@ -168,6 +168,11 @@ func (c *Client) Versions(ctx context.Context, req api.VersionsRequest) (api.Ver
 	return call[api.VersionsResponse](ctx, c, api.CommandVersions, req)
 }
 
+// Reload makes the agent read its configuration again. The error says why the agent has refused it.
+func (c *Client) Reload(ctx context.Context, req api.ReloadRequest) (api.ReloadResponse, error) {
+	return call[api.ReloadResponse](ctx, c, api.CommandReload, req)
+}
+
 // CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or CommandRemoveKey) would lock out of
 // the cluster, and changes nothing. See api.CheckKeyResponse. Serf and release 28bc16d cannot name members that lack a key or
 // do not answer: KeyRisk.Member is then a number, such as "2 of 5 members".

@@ -33,6 +33,7 @@ type ListedMember struct {
 	Until    time.Time          `json:"until,omitzero"`
 	Services []service.Instance `json:"services,omitempty"`
 	Held     bool               `json:"held,omitempty"`
+	Version  string             `json:"version,omitempty"` // see api.VersionsResponse
 }
 
 // ParseMembers reads a list of members. An empty or incomplete list is an error, because it would remove

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
@@ -46,8 +47,8 @@ func agentCommand() *command {
 		help: `Run the agent of this host. It joins the cluster, runs event handlers and health checks, and
 answers DNS and HTTP.
 
-Settings come from files and flags. Flags override files. SIGHUP reads the files again.
-docs/settings.md describes all settings, including those without a flag.
+Settings come from files and flags. Flags override files. SIGHUP and 'gossip reload' read
+the files again. docs/settings.md describes all settings, including those without a flag.
 
 SIGINT leaves the cluster and stops the agent. SIGTERM stops it without leaving, unless
 leave_on_terminate is set. After a requested stop, the exit code is 0. After a failure, it is 1.
@@ -85,6 +86,7 @@ type process struct {
 	cfg     config.Config // in use now
 	agent   *agent.Agent
 	signals chan os.Signal
+	reloads reloads
 }
 
 // loadConfig reads files and flags.
@@ -104,7 +106,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if os.Getenv("GOGC") == "" {
 		defer collectGarbage()()
 	}
-	p := &process{cli: c, src: src, signals: make(chan os.Signal, 8)}
+	p := &process{cli: c, src: src, signals: make(chan os.Signal, 8), reloads: make(reloads)}
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
 
@@ -128,7 +130,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if !check {
 		p.say("Starting gossip agent...")
 	}
-	p.agent, err = agent.New(cfg, agent.Options{LogOutput: p.logOutput(), HoldLog: true, Version: productVersion()})
+	p.agent, err = agent.New(cfg, agent.Options{LogOutput: p.logOutput(), HoldLog: true, Version: productVersion(), Reloader: p.reloads})
 	if err != nil {
 		return fatal("Failed to setup the gossip agent: ", err)
 	}
@@ -305,6 +307,8 @@ func (p *process) wait(ctx context.Context) error {
 				return fatal("", err)
 			}
 			return nil
+		case reply := <-p.reloads:
+			reply <- p.reload()
 		case sig := <-p.signals:
 			p.say("Caught signal: %v", sig)
 			var graceful bool
@@ -341,20 +345,22 @@ func (p *process) leave(ctx context.Context) error {
 }
 
 // reload reads files and flags again. After an error, the old settings remain.
-func (p *process) reload() {
+func (p *process) reload() reloaded {
 	p.say("Reloading configuration...")
 	cfg, warnings, err := loadConfig(p.src)
 	for _, w := range warnings {
 		p.say("%s", w)
 	}
+	resp := api.ReloadResponse{Restart: p.cfg.Kept(cfg), Warnings: warnings}
 	if err == nil {
 		cfg, err = p.agent.Reload(cfg)
 	}
 	if err != nil {
 		p.complain("Failed to reload configs: %w (the old ones stay)", err)
-		return
+		return reloaded{err: fmt.Errorf("%w (the agent keeps its old configuration)", err)}
 	}
 	p.cfg = cfg
+	return reloaded{resp: resp}
 }
 
 // end stops the agent and returns result, or the error of the stop if result is nil. Another signal ends the wait.

@@ -11,12 +11,14 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/gossip/gossip/agent/flags"
 )
 
 // cli is the environment of one invocation, which tests can replace.
 type cli struct {
+	style
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(string) string
@@ -74,6 +76,7 @@ func commands() []*command {
 		monitorCommand(),
 		queryCommand(),
 		reachabilityCommand(),
+		reloadCommand(),
 		resolveCommand(),
 		rolloutCommand(),
 		rttCommand(),
@@ -232,6 +235,11 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	if cmd.args == onlyOptions && !cmd.lenient && len(words) > 0 {
 		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmd.advice))
 	}
+	if cmd.args != onlyOptions {
+		for _, text := range detachedValues(fs, args) {
+			fmt.Fprintf(c.stderr, "Warning: %s\n", text)
+		}
+	}
 	if !cmd.signals {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -239,6 +247,30 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 		context.AfterFunc(ctx, stop) // the second signal ends the program at once
 	}
 	return c.exit(cmd, act(ctx, words))
+}
+
+// detachedValues describes the arguments that look like the value of the flag before them, as in
+// "-wait 1m" and "-coalesce false". Such flags take a value only after "=".
+func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
+	for rest, first := args, true; ; first = false {
+		i := flags.First(fs, rest)
+		if i < 0 {
+			return warnings
+		}
+		before, word := rest[:i], rest[i]
+		if rest = rest[i+1:]; i == 0 || flags.First(fs, append(slices.Clone(before[:i-1]), "word")) != i-1 {
+			continue // no flag precedes it, but an argument or the value of a flag
+		}
+		f := fs.Lookup(strings.TrimLeft(before[i-1], "-"))
+		if f == nil {
+			continue
+		}
+		_, optional := f.Value.(*optionalDuration)
+		d, _ := time.ParseDuration(word)
+		if word == "true" || word == "false" || optional && d > 0 && !first { // checkWait rejects the first
+			warnings = append(warnings, fmt.Sprintf("%q is used as an argument, not as the value of -%s; for that, write -%s=%s", word, f.Name, f.Name, word))
+		}
+	}
 }
 
 // flagFault rewrites an error of package flag so that it suggests a solution. words are the
@@ -280,11 +312,16 @@ func failed(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// oneLine joins the lines of an error.
-func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
+// oneLine joins the lines of an error. It can contain the output of a handler, or other text of users.
+func oneLine(err error) string { return harmless(strings.Join(strings.Fields(err.Error()), " ")) }
 
+// printf writes to standard output. Pipes and files get the exact bytes.
 func (c *cli) printf(format string, args ...any) error {
-	_, err := fmt.Fprintf(c.stdout, format, args...)
+	text := fmt.Sprintf(format, args...)
+	if c.terminal {
+		text = harmless(text)
+	}
+	_, err := io.WriteString(c.stdout, text)
 	return err
 }
 

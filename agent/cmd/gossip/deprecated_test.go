@@ -63,7 +63,7 @@ func TestUnreadableReceiptIsNoSuccess(t *testing.T) {
 	t.Parallel()
 	for _, receipts := range [][]api.EventReceipt{nil, {{Status: ""}}, {{Status: "postponed"}}} {
 		resp := api.EventReceiptsResponse{OK: true, Receipts: receipts}
-		if text := receiptsText(resp); handled(resp) || !strings.Contains(text, "\n0 of ") {
+		if text := (style{}).receiptsText(resp); handled(resp) || !strings.Contains(text, "\n0 of ") {
 			t.Errorf("%+v counts as success:\n%s", receipts, text)
 		}
 	}

@@ -55,7 +55,7 @@ results. They are listed as unknown.`,
 						Coalesce bool   `json:"coalesce"`
 						api.EventReceiptsResponse
 					}{name, *coalesce, resp}
-					return value, sent + receiptsText(resp), err
+					return value, sent + c.receiptsText(resp), err
 				})
 			}
 		},
@@ -126,7 +126,7 @@ var receiptWords = map[string]string{
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
 
-func receiptsText(resp api.EventReceiptsResponse) string {
+func (s style) receiptsText(resp api.EventReceiptsResponse) string {
 	var rows [][]string
 	got, told, unknown := 0, 0, 0
 	for _, r := range resp.Receipts {
@@ -148,7 +148,7 @@ func receiptsText(resp api.EventReceiptsResponse) string {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n", columns(rows))
+	fmt.Fprintf(&b, "%s\n", s.table(rows, "MEMBER", "STATUS", "TIME", "DETAILS"))
 	if len(resp.Down) > 0 {
 		fmt.Fprintf(&b, "Down before the event, and not counted: %s\n", clean(strings.Join(resp.Down, ", ")))
 	}

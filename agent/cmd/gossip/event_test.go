@@ -9,7 +9,7 @@ import (
 
 func TestReceiptsTextCountsTheDead(t *testing.T) {
 	t.Parallel()
-	got := receiptsText(api.EventReceiptsResponse{
+	got := style{}.receiptsText(api.EventReceiptsResponse{
 		Receipts: []api.EventReceipt{{Node: "edge", Status: api.ReceiptNoHandler}, {Node: "web-1", Status: api.ReceiptDied}},
 		Down:     []string{"web-2", "web-3"},
 	})
@@ -21,7 +21,7 @@ func TestReceiptsTextCountsTheDead(t *testing.T) {
 }
 
 func TestMemberThatDiedInHandlerHasReceived(t *testing.T) {
-	text := receiptsText(api.EventReceiptsResponse{Receipts: []api.EventReceipt{
+	text := style{}.receiptsText(api.EventReceiptsResponse{Receipts: []api.EventReceipt{
 		{Node: "web-1", Status: api.ReceiptDied, Handlers: []api.HandlerRun{{Command: "deploy", State: api.HandlerRunning}}},
 	}})
 	if !strings.Contains(text, "may have run") || !strings.Contains(text, "1 of 1 member") {

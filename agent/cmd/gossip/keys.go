@@ -122,7 +122,7 @@ func (c *cli) listKeys(ctx context.Context, cl *client.Client, form format) erro
 		}
 		rows = append(rows, row)
 	}
-	text := fmt.Sprintf("==> Keys gathered, listing cluster keys...\n\n%s\n", columns(rows))
+	text := fmt.Sprintf("==> Keys gathered, listing cluster keys...\n\n%s\n", c.table(rows, "KEY", "MEMBERS", "USE"))
 	return c.keyResult(form, "Failed to gather member keys", resp, nil, err, text)
 }
 

@@ -209,7 +209,7 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 	if !status.OK {
 		err = errSilent
 	}
-	return status, text + kvStatusText(req.Key, status), err
+	return status, text + c.kvStatusText(req.Key, status), err
 }
 
 func replacedText(now *api.Entry) string {
@@ -277,14 +277,14 @@ the change, and the agent that wrote it.`,
 					if entries == nil {
 						entries = []api.Entry{}
 					}
-					return entries, entriesText(entries), err
+					return entries, c.entriesText(entries), err
 				})
 			}
 		},
 	}
 }
 
-func entriesText(entries []api.Entry) string {
+func (s style) entriesText(entries []api.Entry) string {
 	if len(entries) == 0 {
 		return ""
 	}
@@ -296,7 +296,7 @@ func entriesText(entries []api.Entry) string {
 		}
 		rows[i] = []string{clean(e.Key), size, strconv.FormatUint(e.Version, 10), clock(e.Time), clean(e.Writer)}
 	}
-	return columns(rows) + "\n"
+	return s.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER") + "\n"
 }
 
 func kvWatchCommand() *command {
@@ -332,7 +332,7 @@ with this prefix. -format json also prints the values.`,
 							if *r.format == formatJSON {
 								err = c.printLine(e)
 							} else {
-								err = c.printf("%s", entriesText([]api.Entry{e}))
+								err = c.printf("%s", style{}.entriesText([]api.Entry{e})) // a header would not fit later lines
 							}
 							if err != nil {
 								return err

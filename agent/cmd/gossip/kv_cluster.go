@@ -59,7 +59,7 @@ func (r request) kvStatus(ctx context.Context, req api.KVStatusRequest) error {
 		case err == nil && !resp.OK:
 			err = errSilent
 		}
-		return resp, kvStatusText(req.Key, resp), err
+		return resp, r.cli.kvStatusText(req.Key, resp), err
 	})
 }
 
@@ -72,7 +72,7 @@ var kvStatusWords = map[string]string{
 	api.KVUnknown: "no entries: runs Serf or another version of gossip",
 }
 
-func kvStatusText(key string, resp api.KVStatusResponse) string {
+func (s style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	var rows [][]string
 	same, other, failed, unfinished := 0, 0, 0, 0
 	for _, m := range resp.Members {
@@ -119,7 +119,7 @@ func kvStatusText(key string, resp api.KVStatusResponse) string {
 	if resp.Isolated != "" {
 		what += "\nThis agent is isolated, so the result may be incomplete: " + clean(resp.Isolated)
 	}
-	return fmt.Sprintf("%s\n%s\n", columns(rows), what)
+	return fmt.Sprintf("%s\n%s\n", s.table(rows, "MEMBER", "STATUS", "DETAILS"), what)
 }
 
 func kvFreezeCommand() *command {

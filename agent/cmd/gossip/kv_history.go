@@ -30,7 +30,7 @@ them, and 'gossip kv rollback' restores one.`,
 				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
 					entries, err := cl.KVHistory(ctx, args[0])
 					if err != nil || *version == 0 {
-						return entries, entriesText(entries), err
+						return entries, c.entriesText(entries), err
 					}
 					e, err := findVersion(entries, args[0], *version)
 					return e, string(e.Value), err

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -27,7 +29,7 @@ Regular expressions must match the whole value.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			tags := tagMap{}
-			detailed := fs.Bool("detailed", false, "also show services, protocol versions, and why a member is not alive or not used (text only)")
+			detailed := fs.Bool("detailed", false, "also show versions, services, and why a member is not alive or not used")
 			name := fs.String("name", "", "`REGEXP`: show only members with these names")
 			role := fs.String("role", "", "deprecated: use -tag role=`REGEXP`")
 			status := fs.String("status", "", "`REGEXP`: show only members with these statuses: alive, leaving, left, failed")
@@ -43,10 +45,18 @@ Regular expressions must match the whole value.`,
 						return failed("Error retrieving members", err)
 					}
 					members, missing := selectMembers(members, names)
-					if *r.format == formatJSON {
-						err = c.printJSON(membersJSON(members, *detailed))
-					} else if len(members) > 0 || len(names) == 0 {
-						err = c.printf("%s\n", membersText(members, *detailed, time.Now()))
+					var versions map[string]string
+					if *detailed {
+						versions = c.askVersions(ctx, cl, members)
+					}
+					switch {
+					case *r.format == formatJSON:
+						err = c.printJSON(membersJSON(members, *detailed, versions))
+					case len(members) == 0 && len(names) > 0:
+					case *detailed:
+						err = c.printf("%s\n", c.detailsText(members, versions, time.Now()))
+					default:
+						err = c.printf("%s\n", c.membersText(members))
 					}
 					if err == nil && len(missing) > 0 {
 						err = fmt.Errorf("no such member: %s ('gossip members' without options and names lists all)", strings.Join(missing, ", "))
@@ -82,22 +92,69 @@ func addrOf(m api.Member) string {
 	return net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port)))
 }
 
-func membersText(members []api.Member, detailed bool, now time.Time) string {
-	rows := make([][]string, len(members))
-	for i, m := range members {
-		rows[i] = []string{clean(m.Name), addrOf(m), m.Status, clean(pairs(m.Tags))}
-		if detailed {
-			rows[i] = append(rows[i], fmt.Sprintf("Protocol Version: %d", m.DelegateCur),
-				fmt.Sprintf("Available Protocol Range: [%d, %d]", m.DelegateMin, m.DelegateMax))
-			if why := reason(m, now); why != "" {
-				rows[i] = append(rows[i], clean(why))
-			}
-			for _, s := range m.Registered {
-				rows[i] = append(rows[i], serviceState(s, now))
-			}
+// maxAsked is the number of members above which askVersions asks all, because a request has a size limit.
+const maxAsked = 1000
+
+// askVersions returns the versions of live members by name. An agent that does not know the request
+// closes the connection.
+func (c *cli) askVersions(ctx context.Context, cl *client.Client, members []api.Member) map[string]string {
+	if len(members) == 0 {
+		return nil
+	}
+	var req api.VersionsRequest
+	if len(members) <= maxAsked {
+		for _, m := range members {
+			req.Nodes = append(req.Nodes, m.Name)
 		}
 	}
-	return columns(rows)
+	resp, err := cl.Versions(ctx, req)
+	if err != nil && !errors.Is(err, client.ErrUnsupported) {
+		fmt.Fprintf(c.stderr, "Warning: cannot read the versions: %s\n", oneLine(err))
+	}
+	return resp.Versions
+}
+
+func memberCells(m api.Member) []string {
+	return []string{clean(m.Name), addrOf(m), m.Status, clean(pairs(m.Tags))}
+}
+
+func (s style) membersText(members []api.Member) string {
+	rows := make([][]string, len(members))
+	for i, m := range members {
+		rows[i] = memberCells(m)
+	}
+	return s.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS")
+}
+
+// detailsText is the output of -detailed. For programs, it has Serf's columns, and the version is last,
+// so that no other field moves.
+func (s style) detailsText(members []api.Member, versions map[string]string, now time.Time) string {
+	rows := make([][]string, len(members))
+	for i, m := range members {
+		var details []string
+		if why := reason(m, now); why != "" {
+			details = append(details, clean(why))
+		}
+		for _, instance := range m.Registered {
+			details = append(details, serviceState(instance, now))
+		}
+		version := clean(versions[m.Name])
+		row := memberCells(m)
+		if s.terminal {
+			row = append(row, cmp.Or(version, "-"), fmt.Sprintf("%d (%d to %d)", m.DelegateCur, m.DelegateMin, m.DelegateMax))
+			if len(details) > 0 {
+				row = append(row, strings.Join(details, "; "))
+			}
+		} else {
+			row = append(row, fmt.Sprintf("Protocol Version: %d", m.DelegateCur),
+				fmt.Sprintf("Available Protocol Range: [%d, %d]", m.DelegateMin, m.DelegateMax))
+			if row = append(row, details...); version != "" {
+				row = append(row, "Agent: "+version)
+			}
+		}
+		rows[i] = row
+	}
+	return s.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS", "VERSION", "PROTOCOL", "DETAILS")
 }
 
 // reason explains why a member is not alive, or is left out of answers. It is "" if there is
@@ -138,7 +195,7 @@ func utc(seconds uint64) time.Time {
 	return time.Unix(int64(seconds), 0).UTC()
 }
 
-func membersJSON(members []api.Member, detailed bool) any {
+func membersJSON(members []api.Member, detailed bool, versions map[string]string) any {
 	list := []client.ListedMember{}
 	for _, m := range members {
 		j := client.ListedMember{Name: m.Name, Addr: addrOf(m), Port: m.Port, Tags: m.Tags, Status: m.Status}
@@ -148,7 +205,7 @@ func membersJSON(members []api.Member, detailed bool) any {
 		j.Protocol.Max, j.Protocol.Min, j.Protocol.Version = m.DelegateMax, m.DelegateMin, m.DelegateCur
 		if detailed {
 			j.Damped, j.Note, j.Since, j.Until = m.Damped, m.Note, utc(m.Since), utc(m.Until)
-			j.Services, j.Held = m.Registered, m.Held
+			j.Services, j.Held, j.Version = m.Registered, m.Held, versions[m.Name]
 		}
 		list = append(list, j)
 	}

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
@@ -110,7 +109,7 @@ func eventText(e api.Event) string {
 		case []map[string]any:
 			fmt.Fprintf(&b, "\t%s:\n", key)
 			e, _ := e.(*api.MemberEventRecord)
-			for line := range strings.Lines(membersText(e.Members, false, time.Time{})) {
+			for line := range strings.Lines(style{}.membersText(e.Members)) {
 				b.WriteString("\t\t" + strings.TrimSpace(line) + "\n")
 			}
 		default:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -39,22 +40,48 @@ func columns(rows [][]string) string {
 	return strings.TrimSpace(b.String())
 }
 
+// style is how output looks. The zero value is for programs, and does not change between releases.
+type style struct {
+	terminal bool // a person reads it
+}
+
+// table is columns, with a header on a terminal. Names beyond the longest row are left out.
+func (s style) table(rows [][]string, header ...string) string {
+	if !s.terminal || len(rows) == 0 {
+		return columns(rows)
+	}
+	longest := slices.MaxFunc(rows, func(a, b []string) int { return len(a) - len(b) })
+	return columns(append([][]string{header[:min(len(header), len(longest))]}, rows...))
+}
+
 // clean makes a name or tag fit for one cell of a terminal: control characters, which a member could put into its
 // tags, are shown and not obeyed.
 func clean(text string) string {
-	if !strings.ContainsFunc(text, unicode.IsControl) {
-		return strings.TrimSpace(text)
+	if strings.ContainsFunc(text, unicode.IsControl) {
+		text = escape(text, func(string) bool { return false })
 	}
+	return strings.TrimSpace(text)
+}
+
+// harmless escapes what could control a terminal. Tabs and line ends stay.
+func harmless(text string) string {
+	return escape(text, func(rest string) bool { return rest[0] == '\t' || rest[0] == '\n' || strings.HasPrefix(rest, "\r\n") })
+}
+
+// escape writes control characters and bytes that are not UTF-8 as in Go, unless keep accepts the
+// text that begins with them.
+func escape(text string, keep func(rest string) bool) string {
 	var b strings.Builder
-	for _, r := range text {
-		if unicode.IsControl(r) {
-			quoted := fmt.Sprintf("%q", r)
-			b.WriteString(quoted[1 : len(quoted)-1])
+	for text != "" {
+		r, size := utf8.DecodeRuneInString(text)
+		if char := text[:size]; (unicode.IsControl(r) || r == utf8.RuneError && size == 1) && !keep(text) {
+			b.WriteString(strings.Trim(strconv.Quote(char), `"`))
 		} else {
-			b.WriteRune(r)
+			b.WriteString(char)
 		}
+		text = text[size:]
 	}
-	return strings.TrimSpace(b.String())
+	return b.String()
 }
 
 // pairs writes tags as k=v,k=v, sorted.

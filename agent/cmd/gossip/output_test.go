@@ -46,8 +46,8 @@ func TestMembersOutput(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	c := &cli{stdout: &b}
-	b.WriteString(membersText(someMembers(), false, time.Time{}) + "\n\n" + membersText(someMembers(), true, time.Time{}) + "\n\n" + membersText(someMembers()[1:2], false, time.Time{}) + "\n\n")
-	if err := c.printJSON(membersJSON(someMembers(), true)); err != nil {
+	b.WriteString(c.membersText(someMembers()) + "\n\n" + c.detailsText(someMembers(), nil, time.Time{}) + "\n\n" + c.membersText(someMembers()[1:2]) + "\n\n")
+	if err := c.printJSON(membersJSON(someMembers(), true, nil)); err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "members.golden", b.String())
@@ -68,11 +68,11 @@ func TestReasons(t *testing.T) {
 	}
 	var b strings.Builder
 	c := &cli{stdout: &b}
-	b.WriteString(membersText(members, true, now) + "\n\n" + membersText(members, false, now) + "\n\n")
-	if err := c.printJSON(membersJSON(members[:3], true)); err != nil {
+	b.WriteString(c.detailsText(members, nil, now) + "\n\n" + c.membersText(members) + "\n\n")
+	if err := c.printJSON(membersJSON(members[:3], true, nil)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.printJSON(membersJSON(members[:1], false)); err != nil {
+	if err := c.printJSON(membersJSON(members[:1], false, nil)); err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "reasons.golden", b.String())

@@ -24,7 +24,11 @@ func queryCommand() *command {
 		args:     "[options] name [payload]",
 		synopsis: "Send a query to the members and show the answers",
 		help: `Send a query to all members, or only to those that match the filters. Show their acknowledgements
-and responses. The command ends when all members have answered, or after -timeout.`,
+and responses. The command ends when all members have answered, or after -timeout. For each member
+without a response, it prints the reason on standard error.
+
+As in Serf, the expression of -tag may match any part of a value: role=web also selects webproxy.
+For the whole value, write 'role=^web$'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			var nodes stringList
@@ -57,7 +61,7 @@ and responses. The command ends when all members have answered, or after -timeou
 				}
 				req := api.QueryRequest{
 					FilterNodes: nodes, FilterTags: tags, RequestAck: !*noAck, RelayFactor: relay,
-					Timeout: *timeout, Name: name, Payload: payload,
+					Timeout: *timeout, Name: name, Payload: payload, Reasons: true,
 				}
 				return r.with(ctx, func(cl *client.Client) error { return c.query(ctx, cl, req, *r.format) })
 			}
@@ -69,6 +73,7 @@ and responses. The command ends when all members have answered, or after -timeou
 type queryResult struct {
 	Acks      []string
 	Responses map[string]string
+	Reasons   map[string]string `json:",omitempty"` // why members have not responded
 }
 
 func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest, form format) error {
@@ -82,6 +87,9 @@ func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest
 			fmt.Fprintf(c.stderr, "Note: there is no member %q, so it cannot answer\n", name)
 		}
 	}
+	for _, text := range partialMatches(members, req) {
+		fmt.Fprintf(c.stderr, "Warning: %s\n", text)
+	}
 	stream, err := cl.Query(ctx, req)
 	if err != nil {
 		return failed("Error sending query", err)
@@ -93,12 +101,16 @@ func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest
 	if err := printf("Query '%s' dispatched\n", req.Name); err != nil {
 		return err
 	}
-	result := queryResult{Acks: []string{}, Responses: map[string]string{}}
+	result := queryResult{Acks: []string{}, Responses: map[string]string{}, Reasons: map[string]string{}}
 	responses := 0
 	err = answers(ctx, stream, waiting, func(r api.QueryRecord) error {
-		if r.Type == api.QueryRecordAck {
+		switch r.Type {
+		case api.QueryRecordAck:
 			result.Acks = append(result.Acks, r.From)
 			return printf("Ack from '%s'\n", clean(r.From))
+		case api.QueryRecordSilent:
+			result.Reasons[r.From] = string(r.Payload)
+			return nil
 		}
 		result.Responses[r.From] = string(r.Payload)
 		responses++
@@ -111,11 +123,63 @@ func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest
 		slices.Sort(result.Acks)
 		return c.printJSON(result)
 	}
+	fmt.Fprint(c.stderr, reasonsText(result.Reasons))
 	text := fmt.Sprintf("Total Responses: %d\n", responses)
 	if req.RequestAck {
 		text = fmt.Sprintf("Total Acks: %d\n", len(result.Acks)) + text
 	}
 	return c.printf("%s", text)
+}
+
+// reasonsText has a line for each reason, with its members.
+func reasonsText(reasons map[string]string) string {
+	members := map[string][]string{}
+	for name, reason := range reasons {
+		members[reason] = append(members[reason], name)
+	}
+	var lines []string
+	for reason, names := range members {
+		lines = append(lines, fmt.Sprintf("No response from %s: %s\n", someNames(names), clean(reason)))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
+// someNames returns the first of the sorted names, in quotes.
+func someNames(names []string) string {
+	const most = 10
+	slices.Sort(names)
+	text := clean("'" + strings.Join(names[:min(len(names), most)], "', '") + "'")
+	if len(names) > most {
+		text += fmt.Sprintf(" and %d more", len(names)-most)
+	}
+	return text
+}
+
+// partialMatches describes the values of tags that the query selects, although an expression matches
+// only a part of them. With ^ or $, that is intended.
+func partialMatches(members []api.Member, req api.QueryRequest) (warnings []string) {
+	for _, tag := range slices.Sorted(maps.Keys(req.FilterTags)) {
+		expr := req.FilterTags[tag]
+		whole, err := regexp.Compile("^(?:" + expr + ")$")
+		if err != nil || strings.HasPrefix(expr, "^") || strings.HasSuffix(expr, "$") {
+			continue
+		}
+		values := map[string]bool{}
+		for _, m := range members {
+			if value := m.Tags[tag]; m.Status == api.StatusAlive && !whole.MatchString(value) && req.Selects(m.Name, m.Tags) {
+				values[value] = true
+			}
+		}
+		if strings.Contains(expr, "|") {
+			expr = "(" + expr + ")"
+		}
+		if len(values) > 0 {
+			warnings = append(warnings, fmt.Sprintf("-tag %s=%s also selects members with the value %s; for whole values, write -tag '%s=^%s$'",
+				tag, req.FilterTags[tag], someNames(slices.Collect(maps.Keys(values))), tag, expr))
+		}
+	}
+	return warnings
 }
 
 // answers calls f for each ack and response, until all expected ones have arrived or the query ends.
@@ -146,11 +210,7 @@ type waiting map[[2]string]bool
 func newWaiting(members []api.Member, req api.QueryRequest, types ...string) waiting {
 	w := waiting{}
 	for _, m := range members {
-		matches := m.Status == api.StatusAlive && (len(req.FilterNodes) == 0 || slices.Contains(req.FilterNodes, m.Name))
-		for tag, expr := range req.FilterTags {
-			ok, err := regexp.MatchString(expr, m.Tags[tag])
-			matches = matches && ok && err == nil
-		}
+		matches := m.Status == api.StatusAlive && req.Selects(m.Name, m.Tags)
 		for _, t := range types {
 			if matches && (t != api.QueryRecordAck || req.RequestAck) {
 				w[[2]string{t, m.Name}] = true

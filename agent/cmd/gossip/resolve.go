@@ -50,7 +50,7 @@ For names that begin with an underscore, the default type is SRV. For others, it
 					Type string `json:"type"`
 					dnsclient.Answer
 				}{name, qtype, answer}
-				if err := c.print(*form, value, resolveText(answer, *short)); err != nil {
+				if err := c.print(*form, value, c.resolveText(answer, *short)); err != nil {
 					return err
 				}
 				if len(answer.Records) > 0 && answer.Reason != "" {
@@ -74,7 +74,7 @@ func qualify(name, zone string) string {
 	return name + "." + zone + "."
 }
 
-func resolveText(answer dnsclient.Answer, short bool) string {
+func (s style) resolveText(answer dnsclient.Answer, short bool) string {
 	if len(answer.Records) == 0 {
 		return ""
 	}
@@ -87,8 +87,9 @@ func resolveText(answer dnsclient.Answer, short bool) string {
 		for i, r := range answer.Records {
 			rows[i] = []string{r.Data}
 		}
+		return columns(rows) + "\n"
 	}
-	return columns(rows) + "\n"
+	return s.table(rows, "NAME", "TTL", "TYPE", "DATA") + "\n"
 }
 
 // negative returns an error that explains an answer without records.

@@ -46,8 +46,7 @@ func newProgress(out io.Writer, getenv func(string) string) *progress {
 	p.size = func() (int, int) { return 0, 0 }
 	// The console of Windows obeys the sequences only on request.
 	if f, ok := out.(*os.File); ok && getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || getenv("WT_SESSION") != "") {
-		info, err := f.Stat()
-		p.terminal = err == nil && info.Mode()&os.ModeCharDevice != 0
+		p.terminal = isTerminal(f)
 		p.size = func() (int, int) { return terminalSize(f) }
 	}
 	p.color = p.terminal && getenv("NO_COLOR") == ""

@@ -184,9 +184,13 @@ var intended = strings.NewReplacer(`: null`, `: []`, `"`, ``, `  primary`, ``)
 // keyringWarning is printed before the keys of Serf members are changed.
 var keyringWarning = regexp.MustCompile(`^warning: Serf members do not report whether they have a keyring file\..*\n`)
 
+// additions are the version in 'members -detailed', and the reasons of 'query'.
+var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^No response from .*\n`)
+
 // compare returns how the output of gossip differs from that of Serf; "" if it does not.
 func compare(theirs, ours ran) string {
 	ours.stderr = keyringWarning.ReplaceAllString(ours.stderr, "")
+	ours.stdout, ours.stderr = additions.ReplaceAllString(ours.stdout, ""), additions.ReplaceAllString(ours.stderr, "")
 	if ours.code != theirs.code {
 		return fmt.Sprintf("exit code %d, Serf %d\nours: %+v\nSerf: %+v", ours.code, theirs.code, ours, theirs)
 	}
@@ -272,5 +276,22 @@ func TestReachabilityIsEarly(t *testing.T) {
 	r := runProgram(t, "gossip", "query", "-rpc-addr", rpc, "-timeout", "10m", "load")
 	if r.code != 0 || time.Since(start) > 5*time.Minute {
 		t.Errorf("after %v: %+v", time.Since(start), r)
+	}
+}
+
+func TestSerfMembersHaveNoVersionAndNoReason(t *testing.T) {
+	t.Parallel()
+	needSerf(t)
+	rpc, bind := startAgent(t, "gossip", "new")
+	startAgent(t, "serf", "old", "-join", bind)
+	both := regexp.MustCompile(`^new .*  Agent: v\S+\nold .*  Agent: serf\n$`)
+	if err := within("both versions", func() bool {
+		return both.MatchString(runProgram(t, "gossip", "members", "-detailed", "-rpc-addr", rpc).stdout)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	got := runProgram(t, "gossip", "query", "-rpc-addr", rpc, "-timeout", "50ms", "-node", "old", "load")
+	if !strings.HasPrefix(got.stderr, "No response from 'old': Serf and earlier releases report no reason") {
+		t.Errorf("got %+v", got)
 	}
 }

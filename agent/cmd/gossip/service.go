@@ -299,14 +299,14 @@ including services that are published by tags. With a name, list only the instan
 							shown = append(shown, s)
 						}
 					}
-					return shown, servicesText(shown), err
+					return shown, c.servicesText(shown), err
 				})
 			}
 		},
 	}
 }
 
-func servicesText(list []memberService) string {
+func (st style) servicesText(list []memberService) string {
 	if len(list) == 0 {
 		return ""
 	}
@@ -321,7 +321,11 @@ func servicesText(list []memberService) string {
 		}
 		rows[i] = row
 	}
-	return columns(rows) + "\n"
+	header := []string{"MEMBER", "SERVICE", "ID", "ADDRESS", "TAGS", "STATUS", "OUTPUT"}
+	if list[0].Node == "" {
+		header = header[1:]
+	}
+	return st.table(rows, header...) + "\n"
 }
 
 // serviceState describes the state of a service, such as "web: critical for 12s: Service 'web' check: connection refused".
@@ -372,7 +376,7 @@ no traffic, the exit code is 1.`,
 						if decided[i].Traffic != service.TrafficActive {
 							err = errSilent
 						}
-						return services[i], serviceText(decided[i], services[i]), err
+						return services[i], c.serviceText(decided[i], services[i]), err
 					}
 					return nil, "", fmt.Errorf("there is no service %q on this agent ('gossip service ls' lists all)", args[0])
 				})
@@ -381,9 +385,9 @@ no traffic, the exit code is 1.`,
 	}
 }
 
-func serviceText(s memberService, local api.LocalService) string {
+func (st style) serviceText(s memberService, local api.LocalService) string {
 	var b strings.Builder
-	b.WriteString(servicesText([]memberService{s}))
+	b.WriteString(st.servicesText([]memberService{s}))
 	if keep := time.Duration(local.KeepCriticalFor); s.KeepCritical && keep > 0 {
 		fmt.Fprintf(&b, "keep_critical: %v; until %s it gets traffic if no other instance can serve\n", keep, clock(s.Since.Add(keep)))
 	} else if keep > 0 {

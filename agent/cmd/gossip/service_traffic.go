@@ -149,7 +149,7 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 	return r, err
 }
 
-func (r serviceReport) text() string {
+func (r serviceReport) text(st style) string {
 	note := ""
 	if r.Distrust != "" {
 		note = "This may be wrong: " + clean(r.Distrust) + ".\n"
@@ -165,7 +165,8 @@ func (r serviceReport) text() string {
 		}
 		rows[i] = []string{clean(s.Node), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
 	}
-	return fmt.Sprintf("Service %s: traffic goes to %d of %d instances.\n%s\n%s\n", clean(r.Service), active, len(rows), note, columns(rows))
+	return fmt.Sprintf("Service %s: traffic goes to %d of %d instances.\n%s\n%s\n", clean(r.Service), active, len(rows), note,
+		st.table(rows, "MEMBER", "ID", "ADDRESS", "TRAFFIC", "REASON"))
 }
 
 func serviceUndampCommand() *command {

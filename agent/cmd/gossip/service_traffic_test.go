@@ -23,7 +23,7 @@ func TestSituations(t *testing.T) {
 		if len(list) != len(s.Want) {
 			t.Fatalf("%s: got %+v", s.Name, list)
 		}
-		why := strings.Split(serviceReport{Instances: list}.text(), "\n")[2:]
+		why := strings.Split(serviceReport{Instances: list}.text(style{}), "\n")[2:]
 		for i, want := range s.Want {
 			got, active := list[i], want.Traffic == service.TrafficActive
 			if got.Node != want.Node || got.ID != want.ID || got.State != want.State || got.Traffic != want.Traffic {
@@ -40,7 +40,7 @@ func TestServiceTextHasKeepCritical(t *testing.T) {
 	t.Parallel()
 	local := api.LocalService{KeepCriticalFor: api.Duration(5 * time.Minute)}
 	for kept, want := range map[bool]string{false: "keep_critical: 5m0s\n", true: "keep_critical: 5m0s; until "} {
-		if got := serviceText(memberService{Instance: service.Instance{KeepCritical: kept}}, local); !strings.Contains(got, want) {
+		if got := (style{}).serviceText(memberService{Instance: service.Instance{KeepCritical: kept}}, local); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -16,3 +16,8 @@ func terminalSize(f *os.File) (columns, rows int) {
 	}
 	return int(size.Col), int(size.Row)
 }
+
+func isTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	return err == nil
+}

@@ -37,7 +37,11 @@ func tokenListCommand() *command {
 				for _, t := range tokens {
 					rows = append(rows, []string{t.Name, t.Level.String()})
 				}
-				return c.printf("%s", columns(rows))
+				text := c.table(rows, "NAME", "LEVEL")
+				if c.terminal && text != "" {
+					text += "\n"
+				}
+				return c.printf("%s", text)
 			}
 		},
 	}
@@ -53,7 +57,7 @@ Levels:
 
     read      see members, services and entries
     write     also register services, and change entries and tags
-    operate   also send events and queries, join, leave, change keys, and read the log`,
+    operate   also send events and queries, join, leave, reload, change keys, and read the log`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			path := tokensFile(c, fs)
 			name := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")

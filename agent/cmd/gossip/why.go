@@ -37,9 +37,9 @@ exit code is 1.`,
 				return r.run(ctx, "Error asking agent", func(cl *client.Client) (any, string, error) {
 					if *onlyService {
 						report, err := explainService(ctx, cl, args[0])
-						return report, report.text(), err
+						return report, report.text(c.style), err
 					}
-					return explainName(ctx, cl, args[0], *all)
+					return c.explainName(ctx, cl, args[0], *all)
 				})
 			}
 		},
@@ -47,23 +47,23 @@ exit code is 1.`,
 }
 
 // explainName returns the history of a member. If there is none, it explains the service with the name.
-func explainName(ctx context.Context, cl *client.Client, name string, all bool) (any, string, error) {
+func (c *cli) explainName(ctx context.Context, cl *client.Client, name string, all bool) (any, string, error) {
 	resp, err := cl.Why(ctx, api.WhyRequest{Node: name, All: all})
-	text := whyText(name, all, resp, time.Now())
+	text := c.whyText(name, all, resp, time.Now())
 	if err != nil || resp.Known || len(resp.Entries) > 0 {
 		return whyJSON(name, resp), text, err
 	}
 	report, err := explainService(ctx, cl, name)
 	if err != nil {
-		return whyJSON(name, resp), report.text() + text, err
+		return whyJSON(name, resp), report.text(c.style) + text, err
 	}
-	return report, report.text(), nil
+	return report, report.text(c.style), nil
 }
 
 // clock writes a time of this host.
 func clock(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") }
 
-func whyText(node string, all bool, resp api.WhyResponse, now time.Time) string {
+func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Time) string {
 	var b strings.Builder
 	node = clean(node)
 	switch {
@@ -96,7 +96,11 @@ func whyText(node string, all bool, resp api.WhyResponse, now time.Time) string 
 		}
 	}
 	if rows := whyRows(all, resp.Entries); len(rows) > 0 {
-		fmt.Fprintf(&b, "\n%s\n", columns(rows))
+		header := []string{"TIME", "GAP", "EVENT", "DETAILS"}
+		if all {
+			header = slices.Insert(header, 3, "SEEN BY")
+		}
+		fmt.Fprintf(&b, "\n%s\n", st.table(rows, header...))
 	}
 	b.WriteString(observersText(resp))
 	return b.String()

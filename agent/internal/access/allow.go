@@ -39,6 +39,7 @@ const (
 	Store    Kind = "the whole store"
 	Events   Kind = "events and queries"
 	Keys     Kind = "gossip keys"
+	Settings Kind = "the configuration"
 	Log      Kind = "the log" // has the commands and the output of handlers
 )
 

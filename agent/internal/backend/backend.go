@@ -32,6 +32,8 @@ type Config struct {
 	Self, ClusterName, Version string
 	// EnableScripts allows clients to register checks that run commands on this host.
 	EnableScripts bool
+	// Reload reads and applies the configuration; nil if the program cannot do that.
+	Reload func(context.Context) (api.ReloadResponse, error)
 
 	Cluster   *cluster.Cluster
 	View      *view.Store
@@ -75,6 +77,7 @@ func New(ctx context.Context, cfg Config) *Backend {
 // AnswerMembers registers the requests of other agents. Call it before the cluster listens.
 func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindReceipt, b.answerReceipt)
+	b.cfg.Cluster.Handle(peer.KindQueryReceipt, b.answerReceipt)
 	b.cfg.Cluster.Handle(peer.KindUndamp, b.answerUndamp)
 	b.cfg.Cluster.Handle(peer.KindHistory, b.answerHistory)
 	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)

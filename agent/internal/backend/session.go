@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -99,6 +100,17 @@ func (s Session) Leave(ctx context.Context) error {
 	return s.b.leave(ctx)
 }
 
+// Reload reads the configuration again.
+func (s Session) Reload(ctx context.Context, _ api.ReloadRequest) (api.ReloadResponse, error) {
+	if err := access.Allow(s.caller, access.Change, access.Settings, ""); err != nil {
+		return api.ReloadResponse{}, err
+	}
+	if s.b.cfg.Reload == nil {
+		return api.ReloadResponse{}, errors.New("this agent is part of another program, which does not reload on request")
+	}
+	return s.b.cfg.Reload(ctx)
+}
+
 // ForceLeave marks a failed member as left.
 func (s Session) ForceLeave(ctx context.Context, node string, prune bool) error {
 	if err := access.Allow(s.caller, access.Change, access.Members, node); err != nil {
@@ -178,7 +190,7 @@ func (s Session) Query(ctx context.Context, req api.QueryRequest) (<-chan api.Qu
 	if err := access.Allow(s.caller, access.Change, access.Events, req.Name); err != nil {
 		return nil, err
 	}
-	return s.b.cfg.Cluster.Query(ctx, req)
+	return s.b.query(ctx, req)
 }
 
 // Respond answers a query of Subscribe. q is nil if the client has named an unknown one.

@@ -34,14 +34,14 @@ func (c *Cluster) ForceLeave(ctx context.Context, node string, prune bool) error
 }
 
 // Query sends a query and returns the answers of the members. The last record has type done. The
-// query ends with ctx.
-func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
+// query ends with ctx. sent has its Lamport time and ID.
+func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.Query, _ <-chan api.QueryRecord, _ error) {
 	q, err := c.core.Query(ctx, state.Query{
 		Name: req.Name, Payload: req.Payload, FilterNodes: req.FilterNodes, FilterTags: req.FilterTags,
 		WantAck: req.RequestAck, RelayFactor: req.RelayFactor, Timeout: req.Timeout,
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	records := make(chan api.QueryRecord)
 	started := c.life.Go(func() {
@@ -62,9 +62,9 @@ func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 	})
 	if !started {
 		q.Cancel()
-		return nil, core.ErrStopped
+		return nil, nil, core.ErrStopped
 	}
-	return records, nil
+	return q.Event(), records, nil
 }
 
 // queryRecord converts an answer for RPC. It returns false when the query is over.

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ const (
 
 const usage = `gossip-lbsync keeps load balancers in sync with the members of a gossip or Serf cluster.
 
-Usage: gossip-lbsync COMMAND -config PATH [flags] [arguments]
+Usage: gossip-lbsync COMMAND [flags] [arguments]
 
 Commands:
   run                     update the load balancers until SIGTERM or SIGINT
@@ -48,7 +49,8 @@ Commands:
 TARGET is KIND/NAME, for example haproxy/edge.
 
 Flags:
-  -config PATH        configuration file (.json: JSON, others: HCL) or directory; may be repeated
+  -config PATH        configuration file (.json: JSON, others: HCL) or directory; may be repeated;
+                      default /etc/gossip/lbsync.hcl
   -format FORMAT      once, diff, check, status, why: output format, text or json; default text
   -timeout DURATION   once, diff, render, why, check -live: maximum time to wait for the agent; default 1m
   -target TARGET      once, diff, check: use only this target
@@ -75,6 +77,9 @@ Exit codes:
   4   another gossip-lbsync uses the state directory or a file
   64  invalid command line
 `
+
+// packageConfig is the configuration that the unit of the package uses.
+const packageConfig = "/etc/gossip/lbsync.hcl"
 
 // options are the flags and arguments of all commands.
 type options struct {
@@ -155,6 +160,9 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int
 	case "version":
 		return write(stdout, "gossip-lbsync "+thisBuild().String()+"\n")
 	}
+	if opt.config, err = configPaths(name, opt.config, packageConfig); err != nil {
+		return exitError, err
+	}
 	cfg, err := config.Load(opt.config...)
 	if err != nil {
 		return exitError, err
@@ -165,6 +173,17 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int
 		}
 	}
 	return commands[name].run(ctx, invocation{cfg, opt, stdout, stderr})
+}
+
+// configPaths returns the values of -config, or else the fallback if it exists.
+func configPaths(command string, given []string, fallback string) ([]string, error) {
+	if len(given) > 0 {
+		return given, nil
+	}
+	if _, err := os.Stat(fallback); errors.Is(err, os.ErrNotExist) {
+		return nil, usagef("%s requires -config PATH, because %s does not exist", command, fallback)
+	}
+	return []string{fallback}, nil
 }
 
 // parse reads the command line.
@@ -209,8 +228,6 @@ func parse(args []string) (string, options, error) {
 		return "", opt, usagef("unexpected argument %q; see: gossip-lbsync help", opt.args[cmd.max])
 	case len(opt.args) < cmd.min:
 		return "", opt, usagef("%s requires %d arguments; see: gossip-lbsync help", name, cmd.min)
-	case len(opt.config) == 0:
-		return "", opt, usagef("%s requires -config PATH", name)
 	case opt.format != "text" && opt.format != "json":
 		return "", opt, usagef("-format is %q; want text or json", opt.format)
 	case opt.logFormat != "text" && opt.logFormat != "json":

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -28,6 +29,25 @@ func command(ctx context.Context, args ...string) result {
 	return result{code, out.String(), err.String()}
 }
 
+func TestDefaultConfiguration(t *testing.T) {
+	t.Parallel()
+	unit, err := os.ReadFile("../../../.ci/release/packages/gossip-lbsync.service")
+	if err != nil || !strings.Contains(string(unit), " run -config "+packageConfig+"\n") || !strings.Contains(usage, packageConfig) {
+		t.Errorf("the unit or the help does not use %s: %v", packageConfig, err)
+	}
+	exists := t.TempDir()
+	for given, want := range map[string]string{"": exists, "a b": "a b"} {
+		if got, err := configPaths("run", strings.Fields(given), exists); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("with %q: got %q, %v; want %q", given, got, err, want)
+		}
+	}
+	missing := filepath.Join(exists, "lbsync.hcl")
+	_, err = configPaths("run", nil, missing)
+	if !errors.As(err, &usageError{}) || err.Error() != "run requires -config PATH, because "+missing+" does not exist" {
+		t.Errorf("without a file: got %v", err)
+	}
+}
+
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -41,7 +61,6 @@ func TestUsage(t *testing.T) {
 		{"version", 0, "gossip-lbsync v0.0.0-dev"},
 		{"", 64, "no command given; see: gossip-lbsync help"},
 		{"sync", 64, `unknown command "sync"; see: gossip-lbsync help`},
-		{"run", 64, "run requires -config PATH"},
 		{"run -config", 64, "flag needs an argument: -config; see: gossip-lbsync help"},
 		{"run -konfig x", 64, "flag provided but not defined: -konfig; see: gossip-lbsync help"},
 		{"run -config x y", 64, `unexpected argument "y"; see: gossip-lbsync help`},

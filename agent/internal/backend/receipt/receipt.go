@@ -1,5 +1,5 @@
-// Package receipt records how this agent handled recent user events: whether an event arrived, and
-// the result of each handler. The core and package handler report to it.
+// Package receipt records how this agent handled recent user events and queries: whether one
+// arrived, and the result of each handler. The core and package handler report to it.
 package receipt
 
 import (
@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -43,7 +44,8 @@ func Final(r api.EventReceipt) bool {
 
 // Store holds the receipts. Safe for concurrent use; no method blocks for long.
 type Store struct {
-	size int
+	size    int
+	queries queries
 
 	mu      sync.Mutex
 	byID    map[ID]*record
@@ -124,6 +126,9 @@ func (t *Store) Superseded(e *event.User) {
 
 // Handed implements handler.Watch.
 func (t *Store) Handed(e event.Event, commands []string) {
+	if q, ok := e.(*event.Query); ok {
+		t.queries.handed(q, commands)
+	}
 	u, ok := e.(*event.User)
 	if !ok {
 		return
@@ -158,11 +163,11 @@ func (t *Store) Dropped(e event.Event, command string) {
 // Ended implements handler.Watch.
 func (t *Store) Ended(e event.Event, command string, took time.Duration, err error, said string) {
 	t.change(e, command, api.HandlerRunning, func(r *api.HandlerRun) {
-		r.State, r.Took = api.HandlerOK, api.Duration(took)
+		r.State, r.Took, r.Output = api.HandlerOK, api.Duration(took), strings.Clone(shorten(said))
 		if err == nil {
 			return
 		}
-		r.State, r.Error, r.Output = api.HandlerFailed, err.Error(), said
+		r.State, r.Error = api.HandlerFailed, err.Error()
 		var exit interface{ ExitCode() int }
 		if errors.As(err, &exit) {
 			r.Exit = exit.ExitCode()
@@ -172,26 +177,34 @@ func (t *Store) Ended(e event.Event, command string, took time.Duration, err err
 
 // change updates the first run of the command that is in the given state.
 func (t *Store) change(e event.Event, command, in string, f func(*api.HandlerRun)) {
+	if q, ok := e.(*event.Query); ok {
+		t.queries.change(q, command, in, f)
+	}
 	u, ok := e.(*event.User)
 	if !ok {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	rec := t.byID[IDOf(u)]
-	if rec == nil {
-		return
+	if rec := t.byID[IDOf(u)]; rec != nil {
+		changeRun(rec.runs, command, in, f)
 	}
-	for i := range rec.runs {
-		if r := &rec.runs[i]; r.Command == command && r.State == in {
+}
+
+func changeRun(runs []api.HandlerRun, command, in string, f func(*api.HandlerRun)) {
+	for i := range runs {
+		if r := &runs[i]; r.Command == command && r.State == in {
 			f(r)
 			return
 		}
 	}
 }
 
-// Find returns the receipt of an event, without the name of the member.
+// Find returns the receipt of an event or a query, without the name of the member.
 func (t *Store) Find(id ID) api.EventReceipt {
+	if r, ok := t.queries.find(id); ok {
+		return r
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	rec := t.byID[id]

@@ -104,6 +104,9 @@ func (c *Core) Query(ctx context.Context, in state.Query) (*Query, error) {
 	return r.query, nil
 }
 
+// Event returns the Lamport time and the ID under which the members know the query.
+func (q *Query) Event() *event.Query { return &event.Query{LTime: q.id.ltime, ID: q.id.id} }
+
 // Cancel ends the query early. It may be called at any time, more than once.
 func (q *Query) Cancel() { q.core.Post(state.QueryCancel{LTime: q.id.ltime, ID: q.id.id}) }
 

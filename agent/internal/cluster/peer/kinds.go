@@ -12,7 +12,8 @@ const (
 	KindConnect uint8 = 8 // whether a member refuses connections: package crash
 	KindUndamp  uint8 = 9 // forget the failures of a member: name, nothing
 
-	KindVersion uint8 = 12 // version of the agent: nothing, text
+	KindVersion      uint8 = 12 // version of the agent: nothing, text
+	KindQueryReceipt uint8 = 13 // KindReceipt for a query
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
 	KindOrigin    uint8 = 17 // which cluster a store belongs to: origin.Claim in both directions

@@ -1,8 +1,10 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -60,7 +62,8 @@ type Watch interface {
 	// Started is called before a command runs.
 	Started(e event.Event, command string)
 	// Ended is called after a command has run or could not be started; err is that of package os/exec. If the
-	// command failed, said is the last line that it printed.
+	// command failed or has responded to a query, said is the last line that it printed. A response
+	// that cannot be sent is an error, too.
 	Ended(e event.Event, command string, took time.Duration, err error, said string)
 	// Dropped is called if a command will not run: the queue was full, a reload removed the handler,
 	// or the agent stops.
@@ -342,13 +345,15 @@ func (r *Runner) execute(command string, e event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.Run++
-	if err != nil {
+	if err != nil && !errors.Is(err, errUnsent) {
 		r.stats.Failed++
 	}
 }
 
-// invoke runs command for e and handles its output as described in the Serf reference, 3.4. If the command fails,
-// said is the last line that it printed.
+var errUnsent = errors.New("its output was not sent")
+
+// invoke runs command for e and handles its output as described in the Serf reference, 3.4. The results
+// are those of Watch.Ended.
 func (r *Runner) invoke(command string, e event.Event) (said string, err error) {
 	start := time.Now()
 	p, err := r.cfg.Shell.run(context.Background(), command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
@@ -379,7 +384,9 @@ func (r *Runner) invoke(command string, e event.Event) (said string, err error) 
 	if query != nil && len(output) > 0 && query.Respond != nil {
 		if err := query.Respond(output); err != nil {
 			r.cfg.Logger.Warn("Failed to respond to query '" + e.String() + "': " + err.Error())
+			return "", fmt.Errorf("%w: %w", errUnsent, cmp.Or(errors.Unwrap(err), err)) // without Serf's prefix
 		}
+		return lastLine(output), nil
 	}
 	return "", nil
 }

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func reloadCommand() *command {
+	return &command{
+		name:     "reload",
+		args:     onlyOptions,
+		synopsis: "Make the agent read its configuration again",
+		help: `Make a running agent read its configuration files again, as SIGHUP does, and wait for the result.
+If the agent refuses the new configuration, it keeps the old one, and the exit code is 1. Changed
+settings that require a restart are named in a warning. A token needs the level operate.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error reloading the configuration", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.Reload(ctx, api.ReloadRequest{})
+					for _, w := range resp.Warnings {
+						fmt.Fprintln(c.stderr, clean(w))
+					}
+					if len(resp.Restart) > 0 {
+						fmt.Fprintf(c.stderr, "Warning: these settings take effect only after a restart: %s\n", clean(strings.Join(resp.Restart, ", ")))
+					}
+					return resp, "Configuration reloaded\n", err
+				})
+			}
+		},
+	}
+}
+
+// reloads passes the requests of clients to the goroutine that also handles SIGHUP.
+type reloads chan chan<- reloaded
+
+// reloaded is the result of a reload.
+type reloaded struct {
+	resp api.ReloadResponse
+	err  error
+}
+
+// Reload implements agent.Reloader.
+func (requests reloads) Reload(ctx context.Context) (api.ReloadResponse, error) {
+	reply := make(chan reloaded, 1)
+	select {
+	case requests <- reply:
+		r := <-reply
+		return r.resp, r.err
+	case <-ctx.Done():
+		return api.ReloadResponse{}, ctx.Err()
+	}
+}

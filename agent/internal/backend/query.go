@@ -1,0 +1,114 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/receipt"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/wire"
+)
+
+// reasonsWait is how long members may take to report why they have not responded to a query.
+const reasonsWait = 2 * time.Second
+
+// query sends a query. Serf's protocol has no negative response, so if the client wants reasons, the
+// agent asks the silent members for their receipts after the timeout.
+func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
+	snap := b.cfg.View.Load()
+	sent, answers, err := b.cfg.Cluster.Query(ctx, req)
+	if err != nil || !req.Reasons || req.Name == wire.Ping {
+		return answers, err
+	}
+	records := make(chan api.QueryRecord)
+	go func() {
+		defer close(records)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(b.life, cancel)()
+		responded := map[string]bool{}
+		for r := range answers {
+			next := []api.QueryRecord{r}
+			switch r.Type {
+			case api.QueryRecordResponse:
+				responded[r.From] = true
+			case api.QueryRecordDone:
+				silent := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
+					return m.Status != view.StatusAlive || responded[m.Name] || !req.Selects(m.Name, m.Tags)
+				})
+				next = append(b.askReasons(ctx, receipt.QueryID(sent), silent), r)
+			}
+			for _, r := range next {
+				select {
+				case records <- r:
+				case <-ctx.Done():
+					return
+				}
+			}
+		}
+	}()
+	return records, nil
+}
+
+// askReasons returns a record for each member with the reason why it has not responded.
+func (b *Backend) askReasons(ctx context.Context, id receipt.ID, members []*view.Member) []api.QueryRecord {
+	ctx, cancel := context.WithTimeout(ctx, reasonsWait)
+	defer cancel()
+	records := make([]api.QueryRecord, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() {
+			var r api.EventReceipt
+			reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindQueryReceipt, id.Encode(), peer.Options{Tries: 2})
+			if err == nil {
+				r, err = receipt.Decode(reply.Body)
+			}
+			records[i] = api.QueryRecord{Type: api.QueryRecordSilent, From: m.Name, Payload: []byte(silenceReason(r, err))}
+		})
+	}
+	asking.Wait()
+	return records
+}
+
+// silenceReason explains the receipt of a query without a response, or the error of asking for it.
+func silenceReason(r api.EventReceipt, err error) string {
+	switch {
+	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+		return "Serf and earlier releases report no reason; see the log of the member"
+	case err != nil:
+		return "the member does not answer"
+	case r.Status == api.ReceiptMissing:
+		return "the query has not reached its handlers"
+	case r.Status == api.ReceiptNoHandler:
+		return "no handler for this query"
+	}
+	var reasons []string
+	for _, h := range r.Handlers {
+		what := "succeeded and printed nothing"
+		switch {
+		case h.State == api.HandlerQueued:
+			what = "still waits for other handlers; raise the timeout, or make it parallel"
+		case h.State == api.HandlerRunning:
+			what = "is still running; raise the timeout"
+		case h.State == api.HandlerDropped:
+			what = "did not run: too many events, or a reload removed it"
+		case h.State == api.HandlerFailed:
+			what = strings.TrimSuffix("failed: "+cmp.Or(h.Error, "unknown error")+": "+h.Output, ": ")
+		case h.Output != "":
+			what = "responded, but the response was lost or late"
+		}
+		reasons = append(reasons, fmt.Sprintf("handler '%s' %s", h.Command, what))
+	}
+	if r.More > 0 {
+		reasons = append(reasons, fmt.Sprintf("and %d more", r.More))
+	}
+	return strings.Join(reasons, "; ")
+}
