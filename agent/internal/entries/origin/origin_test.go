@@ -2,6 +2,7 @@ package origin
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,6 +104,24 @@ func TestEqualStrangers(t *testing.T) {
 			if want := ids[0] == "1" && wait == time.Hour; (g.Doubt() == None) != want {
 				t.Errorf("ID %s after %v: got %d", ids[0], wait, g.Doubt())
 			}
+		}
+	}
+}
+
+func TestAwaited(t *testing.T) {
+	t.Parallel()
+	saved := Record{Shared: true, Unmet: []string{"a", "b"}}
+	for name, tt := range map[string]struct {
+		settings    Record
+		seeds, want []string
+	}{
+		"same seeds":     {Record{}, []string{"a", "b", "met"}, []string{"a", "b"}},
+		"one is removed": {Record{}, []string{"b", "new"}, []string{"b"}},
+		"other name":     {Settings("y", nil), []string{"a", "b"}, nil},
+	} {
+		g := Start(saved, tt.settings, true)
+		if got := g.Awaited(tt.seeds); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
 	}
 }
