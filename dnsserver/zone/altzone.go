@@ -15,12 +15,9 @@ import (
 //	_SERVICE._TAG.service         SRV             _tcp: all tags; "service" may be missing
 //	ADDRESS.addr                  A, AAAA         targets of SRV records
 //
-// The datacenter dc1 may follow: web.service.dc1 or web.service.dc1.dc. If no instance of a
+// Config.Datacenter may follow: web.service.dc1 or web.service.dc1.dc. If no instance of a
 // service can be in an answer, the answer is NXDOMAIN. The zones are not transferred, signed or
 // stored: a query is translated to the name in the main zone.
-
-// datacenter is Consul's default. A gossip cluster has no datacenters.
-const datacenter = "dc1"
 
 // newAltZones returns the alternative zones.
 func newAltZones(main *Zone, origins []string) ([]*Zone, error) {
@@ -89,11 +86,11 @@ func (z *Zone) altName(in *Zone, rel []byte) (n Name, exists bool) {
 	}
 	labels := bytes.Split(rel[:len(rel)-1], []byte{0})
 	if string(labels[0]) == "dc" {
-		if labels = labels[1:]; len(labels) > 0 && string(labels[0]) != datacenter {
+		if labels = labels[1:]; len(labels) > 0 && string(labels[0]) != z.cfg.datacenter {
 			return Name{}, false
 		}
 	}
-	if len(labels) > 0 && string(labels[0]) == datacenter {
+	if len(labels) > 0 && string(labels[0]) == z.cfg.datacenter {
 		labels = labels[1:]
 	}
 	if len(labels) == 0 {

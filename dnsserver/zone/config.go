@@ -1,9 +1,11 @@
 package zone
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/netip"
+	"strings"
 	"time"
 )
 
@@ -28,6 +30,8 @@ type Config struct {
 	Reverse []netip.Prefix
 	// Alt lists further zones that show the members as Consul's DNS does.
 	Alt []string
+	// Datacenter is the label that may follow the names in these zones; "" means dc1.
+	Datacenter string
 	// Serial is the initial serial. The first Update increments it.
 	Serial uint32
 }
@@ -62,6 +66,7 @@ const MaxStaleTTL = 5
 type settings struct {
 	origin        *origin
 	self          string
+	datacenter    string
 	fallbackNS    *Host // the primary if no member serves the zone
 	nodeTTL       uint32
 	negativeTTL   uint32
@@ -99,7 +104,7 @@ func New(cfg Config) (*Zone, error) {
 	if len(wire) > maxOrigin {
 		return nil, fmt.Errorf("zone %q: the name has %d octets; at most %d leave room for names below it", cfg.Origin, len(wire), maxOrigin)
 	}
-	s := &settings{self: cfg.Self, services: map[string]*policy{}}
+	s := &settings{self: cfg.Self, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), services: map[string]*policy{}}
 	if s.origin, err = newOrigin(cfg.Origin); err != nil {
 		return nil, fmt.Errorf("zone: %w", err)
 	}

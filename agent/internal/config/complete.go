@@ -27,7 +27,7 @@ const minInterval = time.Second
 
 // Clone returns a copy that shares no map or slice with c.
 func (c Config) Clone() Config {
-	c.Tags = maps.Clone(c.Tags)
+	c.Tags, c.NodeMeta = maps.Clone(c.Tags), maps.Clone(c.NodeMeta)
 	c.EventHandlers = slices.Clone(c.EventHandlers)
 	c.StartJoin = slices.Clone(c.StartJoin)
 	c.RetryJoin = slices.Clone(c.RetryJoin)
@@ -63,6 +63,10 @@ func (c *Config) Complete() (warnings []string, err error) {
 		c.Role = ""
 	}
 	c.Tags = tags
+	moved, err := c.completeSite()
+	if warnings = append(warnings, moved...); err != nil {
+		return warnings, err
+	}
 	if c.RetryInterval < minInterval {
 		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
 		c.RetryInterval = minInterval

@@ -59,6 +59,9 @@ type Config struct {
 	Tags     map[string]string // nil is allowed before Complete
 	TagsFile string
 
+	Datacenter string            // Complete makes it lower case
+	NodeMeta   map[string]string // Complete moves it into Tags
+
 	Bind      string // see Addresses
 	Interface string
 	Advertise string

@@ -118,6 +118,8 @@ var keyCases = map[string]keyCase{
 	"skip_leave_on_interrupt": {`true`, `true`, nil,
 		func(c *Config) { c.SkipLeaveOnInterrupt = true }},
 	"reconnect_interval":      {`"1s"`, `"1s"`, nil, func(c *Config) { c.ReconnectInterval = time.Second }},
+	"datacenter":              {`"eu"`, `"eu"`, []string{"-datacenter", "eu"}, func(c *Config) { c.Datacenter = "eu" }},
+	"node_meta":               {`{"rack":"r1"}`, `{rack = "r1"}`, []string{"-node-meta", "rack=r1"}, func(c *Config) { c.NodeMeta = map[string]string{"rack": "r1"} }},
 	"cluster":                 {`"prod"`, `"prod"`, []string{"-cluster", "prod"}, func(c *Config) { c.Cluster = "prod" }},
 	"heal_interval":           {`"0s"`, `"0s"`, nil, func(c *Config) { c.HealInterval = 0 }},
 	"restart_grace":           {`"2s"`, `"2s"`, nil, func(c *Config) { c.RestartGrace = 2 * time.Second }},

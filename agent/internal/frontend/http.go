@@ -31,7 +31,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
 				Open:    func(c access.Caller) consulapi.Backend { return f.cfg.Backend.As(c) },
-				DNSAddr: dnsAddr, Version: f.cfg.Version,
+				DNSAddr: dnsAddr, Version: f.cfg.Version, Datacenter: f.cfg.Settings.Datacenter,
 			}),
 			"/metrics": status, "/healthz": status, "/readyz": status,
 			webapi.Prefix: webapi.New(func(c access.Caller) webapi.Backend { return f.cfg.Backend.As(c) }),

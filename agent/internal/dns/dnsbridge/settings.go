@@ -35,6 +35,7 @@ func Settings(c config.Config, version string) (Config, error) {
 			Services:    services,
 			Reverse:     reverse,
 			Alt:         c.DNS.AltZones,
+			Datacenter:  c.Datacenter,
 		},
 		Server: dnsserver.Config{
 			Addr:            c.DNSAddr,

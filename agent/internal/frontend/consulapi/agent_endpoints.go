@@ -65,7 +65,7 @@ func (s *Server) self(q *query) (answer, error) {
 	coord.Vec = notNil(coord.Vec)
 	return answer{body: map[string]any{
 		"Config": map[string]any{
-			"Datacenter": Datacenter, "PrimaryDatacenter": Datacenter, "NodeName": m.Name, "NodeID": nodeID(m.Name),
+			"Datacenter": q.datacenter, "PrimaryDatacenter": q.datacenter, "NodeName": m.Name, "NodeID": nodeID(m.Name),
 			"Revision": "", "Server": false, "Version": consulVersion, "BuildDate": "2024-01-01T00:00:00Z",
 		},
 		"DebugConfig": map[string]any{
@@ -86,11 +86,11 @@ func (s *Server) members(q *query) (answer, error) {
 }
 
 // localService returns a service of this agent as it was registered. Clients compare it with what they have sent.
-func localService(r backend.LocalService) serviceShape {
+func (q *query) localService(r backend.LocalService) serviceShape {
 	ip, _ := netip.ParseAddr(r.Address) // a host name is no address
 	s := serviceShape{
 		ID: r.ID, Service: r.Name, Tags: notNil(r.Tags), Address: r.Address, TaggedAddresses: taggedAddresses(ip, r.Port, r.TaggedAddresses),
-		Meta: notNilMap(r.Meta), Port: int(r.Port), Weights: weightsShape(r.Weights), EnableTagOverride: r.EnableTagOverride, Datacenter: Datacenter,
+		Meta: notNilMap(r.Meta), Port: int(r.Port), Weights: weightsShape(r.Weights), EnableTagOverride: r.EnableTagOverride, Datacenter: q.datacenter,
 	}
 	s.ContentHash = contentHash(s)
 	return s
@@ -122,7 +122,7 @@ func (s *Server) agentServices(q *query) (answer, error) {
 		return answer{}, err
 	}
 	for _, r := range local {
-		one := localService(r)
+		one := q.localService(r)
 		one.ContentHash = ""
 		services[r.ID] = one
 	}
@@ -148,7 +148,7 @@ func unknown(what, id string) error {
 
 func (s *Server) agentService(q *query) (answer, error) {
 	r, err := q.find(q.arg)
-	return answer{body: localService(r)}, err
+	return answer{body: q.localService(r)}, err
 }
 
 func (s *Server) agentChecks(q *query) (answer, error) {
@@ -179,7 +179,7 @@ type localHealth struct {
 }
 
 func (q *query) localHealth(r backend.LocalService) localHealth {
-	h := localHealth{AggregatedStatus: r.Instance.Status, Service: localService(r), Checks: []checkShape{}}
+	h := localHealth{AggregatedStatus: r.Instance.Status, Service: q.localService(r), Checks: []checkShape{}}
 	for _, c := range r.Checks {
 		h.Checks = append(h.Checks, q.localCheck(c, &r))
 	}

@@ -21,6 +21,8 @@ import (
 // Most clients follow a few services. So it has only the services that were asked for, until a client
 // asks for all, or for more than maxFollowed.
 type catalog struct {
+	datacenter string
+
 	mu       sync.Mutex
 	snap     *view.Snapshot
 	index    uint64          // of the last change
@@ -213,7 +215,7 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 	if old != nil {
 		was = old.host
 	}
-	n := &node{host: newHost(m, c.snap.Marks.Of(m.Name), was, index)}
+	n := &node{host: c.newHost(m, c.snap.Marks.Of(m.Name), was, index)}
 	var registered []service.Instance
 	for i := range m.Registered {
 		if c.follows(m.Registered[i].Name) {
@@ -240,7 +242,7 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 }
 
 // newHost returns old, which may be nil, if clients would see no difference.
-func newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
+func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
 	status, output := service.Passing, "Agent alive and reachable"
 	switch {
 	case mark.Held:
@@ -261,7 +263,7 @@ func newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
 	return &host{
 		member: member, addr: addr,
 		shape: nodeShape{
-			ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: Datacenter,
+			ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: c.datacenter,
 			TaggedAddresses: map[string]string{"lan": address, "wan": address}, Meta: m.Tags, CreateIndex: create, ModifyIndex: index,
 		},
 		check: checkShape{

@@ -14,7 +14,7 @@ import (
 var catalogEndpoints = map[string]endpoint{
 	"GET status/leader":       func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
 	"GET status/peers":        func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
-	"GET catalog/datacenters": func(*Server, *query) (answer, error) { return answer{body: []string{Datacenter}}, nil },
+	"GET catalog/datacenters": func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.datacenter}}, nil },
 	"GET catalog/nodes":       (*Server).nodes,
 	"GET catalog/services":    (*Server).services,
 	"GET catalog/service/":    (*Server).catalogService,

@@ -87,7 +87,7 @@ func newFixture(t testing.TB) *fixture {
 	t.Cleanup(func() { _ = f.entries.Stop(context.Background()) })
 	b := backend.New(t.Context(), backend.Config{View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
 	open := func(access.Caller) Backend { return session{b.As(access.Caller{Level: access.Operate})} }
-	f.Server = New(Config{Open: open, DNSAddr: "127.0.0.1:8600", Version: "1"})
+	f.Server = New(Config{Open: open, DNSAddr: "127.0.0.1:8600", Version: "1", Datacenter: "dc1"})
 	f.member("n1", view.StatusAlive, nil)
 	return f
 }

@@ -49,21 +49,23 @@ type query struct {
 	values  url.Values
 	arg     string // the end of the path, such as the name of a service
 
+	datacenter string
+
 	index uint64 // of a blocking query; 0 if it does not block
 	wait  time.Duration
 }
 
 // newQuery checks the parameters that all endpoints take.
-func newQuery(r *http.Request, arg string) (*query, error) {
+func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, badRequest("Invalid query parameters")
 	}
-	q := &query{Request: r, values: values, arg: arg, wait: defaultWait}
+	q := &query{Request: r, values: values, arg: arg, datacenter: datacenter, wait: defaultWait}
 	if q.has("stale") && q.has("consistent") {
 		return nil, badRequest("Cannot specify ?stale with ?consistent, conflicting semantics.")
 	}
-	if dc := values.Get("dc"); dc != "" && dc != Datacenter {
+	if dc := values.Get("dc"); dc != "" && dc != datacenter {
 		return nil, &statusError{http.StatusInternalServerError, "No path to datacenter"}
 	}
 	for _, scope := range [][2]string{{"ns", "X-Consul-Namespace"}, {"partition", "X-Consul-Partition"}} {

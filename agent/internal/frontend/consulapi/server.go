@@ -21,9 +21,6 @@ import (
 // Prefix is where the API is served.
 const Prefix = "/v1/"
 
-// Datacenter is the name that clients see. A gossip cluster has no datacenters, and most clients expect Consul's default.
-const Datacenter = "dc1"
-
 // Backend is a backend.Session.
 type Backend interface {
 	View() (*view.Store, error)
@@ -45,9 +42,10 @@ type Backend interface {
 // Config sets up a Server.
 type Config struct {
 	// Open returns the operations for a client.
-	Open    func(access.Caller) Backend
-	DNSAddr string // "" without DNS
-	Version string // of this program
+	Open       func(access.Caller) Backend
+	DNSAddr    string // "" without DNS
+	Version    string // of this program
+	Datacenter string
 }
 
 // Server answers requests. It needs memory only after the first one. Safe for concurrent use.
@@ -57,7 +55,11 @@ type Server struct {
 }
 
 // New returns a Server.
-func New(cfg Config) *Server { return &Server{cfg: cfg, catalog: newCatalog()} }
+func New(cfg Config) *Server {
+	s := &Server{cfg: cfg, catalog: newCatalog()}
+	s.catalog.datacenter = cfg.Datacenter
+	return s
+}
 
 // endpoint answers the requests of one path and method.
 type endpoint func(*Server, *query) (answer, error)
@@ -197,7 +199,7 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 		return answer{allow: strings.Join(slices.Sorted(maps.Keys(methods)), ", ")},
 			&statusError{http.StatusMethodNotAllowed, "method " + r.Method + " not allowed"}
 	}
-	q, err := newQuery(r, arg)
+	q, err := newQuery(r, arg, s.cfg.Datacenter)
 	if err != nil {
 		return answer{}, err
 	}

@@ -1,0 +1,49 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+// DefaultDatacenter is Consul's default, which most of its clients expect.
+const DefaultDatacenter = "dc1"
+
+var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+
+// checkDatacenter accepts the names that can be a label in Consul's DNS names.
+func checkDatacenter(value any) error {
+	switch name := value.(string); {
+	case !datacenterName.MatchString(name):
+		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
+	case slices.Contains([]string{"addr", "dc", "node", "query", "service"}, name):
+		return fmt.Errorf("%q has another meaning in DNS names", name)
+	}
+	return nil
+}
+
+// completeSite normalizes Datacenter, and moves NodeMeta into Tags, which must not be nil.
+func (c *Config) completeSite() (warnings []string, err error) {
+	c.Datacenter = strings.ToLower(cmp.Or(c.Datacenter, DefaultDatacenter))
+	if len(c.NodeMeta) > 0 && c.TagsFile != "" {
+		return nil, errors.New("node_meta sets tags, so it cannot be combined with tags_file")
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.NodeMeta)) {
+		if tag, ok := c.Tags[key]; ok && tag != c.NodeMeta[key] {
+			return nil, fmt.Errorf("node_meta and tags have different values for %q; keep one of them", key)
+		}
+	}
+	published, _ := service.FromTags(c.NodeMeta) // the DNS server logs tags that cannot be read
+	for _, s := range published {
+		warnings = append(warnings, fmt.Sprintf("Warning: node_meta publishes the service %q, as tags do; rename the key if that is not wanted", s.Name))
+	}
+	maps.Copy(c.Tags, c.NodeMeta)
+	c.NodeMeta = nil
+	return warnings, nil
+}
