@@ -5,30 +5,43 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/gossip/gossip/agent/internal/config"
 )
 
 // Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
 // It does not listen, write, or contact other members, so it can run beside an agent with the same configuration. It takes the place of Start.
 func (a *Agent) Check(ctx context.Context) error {
 	defer func() { _ = a.life.Stop(ctx) }() // nothing was started
+	var errs config.Errors
+	add := func(err error) {
+		if err != nil {
+			errs = append(errs, err)
+		}
+	}
 	var err error
-	if a.addrs, err = a.cfg.Addresses(ctx); err != nil {
-		return err
-	}
-	if err := a.cluster.Check(); err != nil {
-		return err
-	}
+	a.addrs, err = a.cfg.Addresses(ctx)
+	add(err)
+	add(a.cluster.Check())
 	for _, file := range []struct{ setting, path string }{{"snapshot_path", a.cfg.SnapshotPath}, {"tags_file", a.cfg.TagsFile}} {
 		if file.path == "" {
 			continue
 		}
 		if _, err := os.Stat(filepath.Dir(file.path)); err != nil {
-			return fmt.Errorf("the folder of %s must exist: %w", file.setting, err)
+			add(fmt.Errorf("the folder of %s must exist: %w", file.setting, err))
 		}
 	}
-	if err := a.openFrontend(); err != nil {
-		return err
+	if err == nil { // these parts need the addresses
+		add(a.openFrontend())
+		add(a.checkDNS())
 	}
+	if len(errs) > 0 {
+		return errs
+	}
+	return nil
+}
+
+func (a *Agent) checkDNS() error {
 	if a.addrs.DNS == "" {
 		return nil
 	}

@@ -109,3 +109,23 @@ func TestWaitForEventDuringFailures(t *testing.T) {
 		}
 	})
 }
+
+// Gossip cannot carry a query that is larger than a packet, and Serf's profiles have no eager push.
+func TestQueryLargerThanAPacket(t *testing.T) {
+	change := func(c *Config) { c.Profile, c.QuerySizeLimit = "serf-lan", 8192 }
+	withCluster(t, 3, change, func(t *testing.T, b *bubble) {
+		records, err := b.agents[nthName(0)].cluster.Query(t.Context(), api.QueryRequest{Name: "q", Payload: make([]byte, 4000), RequestAck: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		acks := 0
+		for r := range records {
+			if r.Type == "ack" {
+				acks++
+			}
+		}
+		if acks != 3 {
+			t.Errorf("%d of 3 members have received the query", acks)
+		}
+	})
+}

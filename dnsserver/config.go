@@ -92,6 +92,8 @@ type Config struct {
 	// Report receives errors that no client sees, such as a new certificate file that is invalid.
 	// It may be called by several goroutines; nil discards them.
 	Report func(error)
+	// ReadFile reads TLSCert, TLSKey and CookieFile; nil means os.ReadFile.
+	ReadFile func(path string) ([]byte, error)
 
 	// PacketConn and Listener replace Addr if both are set. The server closes them.
 	PacketConn net.PacketConn

@@ -2,7 +2,6 @@ package dnsserver
 
 import (
 	"fmt"
-	"os"
 	"sync/atomic"
 
 	"github.com/gossip/gossip/dnsserver/dnssec"
@@ -78,7 +77,7 @@ func (s *Server) readSecrets(file string) ([]cookie.Secret, error) {
 	case file == "":
 		return []cookie.Secret{cookie.RandomSecret()}, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := s.cfg.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("secrets of dns cookies: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,9 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
+	if cfg.ReadFile == nil {
+		cfg.ReadFile = os.ReadFile
+	}
 	s := &Server{cfg: cfg, conns: newConns(cfg.MaxTCP, cfg.MaxTCPPerClient), done: make(chan struct{})}
 	if cfg.PacketConn != nil {
 		s.udp, s.listener = packetServer{cfg.PacketConn}, cfg.Listener
@@ -67,7 +71,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.hasTLS() {
 		s.tls = cfg.TLSListener
 		var err error
-		if s.cert, err = certfile.Load(cfg.TLSCert, cfg.TLSKey, cfg.Report); err != nil {
+		if s.cert, err = certfile.LoadWith(cfg.ReadFile, cfg.TLSCert, cfg.TLSKey, cfg.Report); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrTLS, err)
 		}
 	}

@@ -1,16 +1,16 @@
 package client
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // ListedMember is a member as 'gossip members -format json' and Serf print it.
@@ -36,22 +36,36 @@ type ListedMember struct {
 	Version  string             `json:"version,omitempty"` // see api.VersionsResponse
 }
 
+// ReadMembers reads a file for [ParseMembers], in any encoding of package textfile. Errors name the
+// file.
+func ReadMembers(path string) ([]api.Member, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	var list []api.Member
+	text, err := textfile.Read(f, maxMembersFile)
+	if err == nil {
+		list, err = ParseMembers(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return list, nil
+}
+
+// maxMembersFile is the limit of ReadMembers in bytes: all services of a cluster, indented.
+const maxMembersFile = 128 << 20
+
 // ParseMembers reads a list of members. An empty or incomplete list is an error, because it would remove
 // members.
 func ParseMembers(text []byte) ([]api.Member, error) {
 	var f struct {
 		Members []ListedMember `json:"members"`
 	}
-	if err := json.Unmarshal(text, &f); err != nil {
-		var syntax *json.SyntaxError
-		if errors.As(err, &syntax) {
-			line := 1 + bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n"))
-			return nil, fmt.Errorf("line %d: it is not JSON: %w", line, err)
-		}
-		if kind := (*json.UnmarshalTypeError)(nil); errors.As(err, &kind) {
-			err = fmt.Errorf("no %s belongs at %s", kind.Value, cmp.Or(kind.Field, "its top"))
-		}
-		return nil, fmt.Errorf("it is not a list of members: %w; write it with 'gossip members -format json'", err)
+	if err := jsontext.Unmarshal(text, &f); err != nil {
+		return nil, fmt.Errorf("%w; write the list with 'gossip members -format json'", err)
 	}
 	if len(f.Members) == 0 {
 		return nil, errors.New("it lists no members; write it with 'gossip members -format json'")

@@ -1,13 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
+
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // TLSFiles are the paths of PEM files. Dial reads them for each connection, so they can be renewed.
@@ -34,7 +36,7 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
 	if f.CA != "" {
-		text, err := os.ReadFile(f.CA)
+		text, err := textfile.ReadFile(f.CA)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the CA certificates: %w", err)
 		}
@@ -43,8 +45,10 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 		}
 	}
 	if f.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
-		if err != nil {
+		chain, errChain := textfile.ReadFile(f.Cert)
+		key, errKey := textfile.ReadFile(f.Key)
+		pair, err := tls.X509KeyPair(chain, key)
+		if err := cmp.Or(errChain, errKey, err); err != nil {
 			return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
 		// With Certificates, a certificate of another authority is not sent, and is reported as missing.

@@ -3,8 +3,10 @@
 package certfile
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 )
@@ -15,6 +17,7 @@ const checkInterval = time.Second
 
 // Pair is a certificate with its key. It is safe for concurrent use.
 type Pair struct {
+	read   func(path string) ([]byte, error)
 	report func(error)
 
 	mu      sync.Mutex
@@ -28,7 +31,12 @@ type Pair struct {
 // files become invalid, report is called once for each error, and the last valid certificate stays
 // in use.
 func Load(certFile, keyFile string, report func(error)) (*Pair, error) {
-	p := &Pair{report: report}
+	return LoadWith(os.ReadFile, certFile, keyFile, report)
+}
+
+// LoadWith is Load with another function than os.ReadFile.
+func LoadWith(read func(path string) ([]byte, error), certFile, keyFile string, report func(error)) (*Pair, error) {
+	p := &Pair{read: read, report: report}
 	commit, err := p.Prepare(certFile, keyFile)
 	if err != nil {
 		return nil, err
@@ -41,7 +49,7 @@ func Load(certFile, keyFile string, report func(error)) (*Pair, error) {
 // there is an error, nothing changes.
 func (p *Pair) Prepare(certFile, keyFile string) (commit func(), err error) {
 	files := [2]string{certFile, keyFile}
-	cert, err := load(files)
+	cert, err := p.load(files)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +66,7 @@ func (p *Pair) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	defer p.mu.Unlock()
 	if now := time.Now(); now.Sub(p.checked) >= checkInterval {
 		p.checked = now
-		if cert, err := load(p.files); err == nil {
+		if cert, err := p.load(p.files); err == nil {
 			p.cert, p.failure = cert, ""
 		} else if err.Error() != p.failure {
 			p.failure = err.Error()
@@ -68,9 +76,15 @@ func (p *Pair) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return p.cert, nil
 }
 
-func load(files [2]string) (*tls.Certificate, error) {
-	cert, err := tls.LoadX509KeyPair(files[0], files[1])
-	if err != nil {
+func (p *Pair) load(files [2]string) (*tls.Certificate, error) {
+	read := p.read
+	if read == nil { // the zero Pair
+		read = os.ReadFile
+	}
+	chain, errChain := read(files[0])
+	key, errKey := read(files[1])
+	cert, err := tls.X509KeyPair(chain, key)
+	if err := cmp.Or(errChain, errKey, err); err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", files[0], files[1], err)
 	}
 	return &cert, nil

@@ -138,8 +138,11 @@ const maxKeyFile = 64 << 10
 
 // Load reads a key pair. path is one of the files, or both without extension. It refuses a private
 // key that other users can read.
-func Load(path string) (*Key, error) {
-	k, base, err := loadPublic(path)
+func Load(path string) (*Key, error) { return LoadWith(readKeyFile, path) }
+
+// LoadWith is Load with a function that reads the files.
+func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error) {
+	k, base, err := loadPublic(read, path)
 	if err != nil {
 		return nil, err
 	}
@@ -153,9 +156,9 @@ func Load(path string) (*Key, error) {
 	}
 	text, err := read(file)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("key file: %w", err)
 	}
-	private, err := k.dnskey.NewPrivateKey(text)
+	private, err := k.dnskey.NewPrivateKey(string(text))
 	if err != nil {
 		// The library's error may contain part of the file.
 		return nil, fmt.Errorf("key file %s is not a private key in BIND's format", file)
@@ -169,35 +172,34 @@ func Load(path string) (*Key, error) {
 }
 
 // LoadPublic reads only the public key. path is as for Load.
-func LoadPublic(path string) (*Key, error) {
-	k, _, err := loadPublic(path)
+func LoadPublic(path string) (*Key, error) { return LoadPublicWith(readKeyFile, path) }
+
+// LoadPublicWith is LoadPublic with a function that reads the file.
+func LoadPublicWith(read func(path string) ([]byte, error), path string) (*Key, error) {
+	k, _, err := loadPublic(read, path)
 	return k, err
 }
 
-func loadPublic(path string) (k *Key, base string, err error) {
+func loadPublic(read func(string) ([]byte, error), path string) (k *Key, base string, err error) {
 	base = strings.TrimSuffix(strings.TrimSuffix(path, publicExt), privateExt)
 	text, err := read(base + publicExt)
 	if err != nil {
-		return nil, "", err
+		return nil, "", fmt.Errorf("key file: %w", err)
 	}
-	k, err = parsePublic(text)
+	k, err = parsePublic(string(text))
 	if err != nil {
 		return nil, "", fmt.Errorf("key file %s: %w", base+publicExt, err)
 	}
 	return k, base, nil
 }
 
-func read(path string) (string, error) {
+func readKeyFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", fmt.Errorf("key file: %w", err)
+		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
-	if err != nil {
-		return "", fmt.Errorf("key file: %w", err)
-	}
-	return string(text), nil
+	return io.ReadAll(io.LimitReader(f, maxKeyFile))
 }
 
 // parsePublic reads the DNSKEY record of a file.

@@ -36,7 +36,7 @@ const (
 	logWait = time.Second
 )
 
-const checkHelp = "validate the configuration and exit; the exit code is 1 if it is invalid"
+const checkHelp = "list the files and all errors of the configuration, and exit; the exit code is 1 if it is invalid"
 
 func agentCommand() *command {
 	return &command{
@@ -91,13 +91,7 @@ type process struct {
 
 // loadConfig reads files and flags.
 func loadConfig(src *config.Source) (cfg config.Config, warnings []string, err error) {
-	if cfg, err = src.Load(); err != nil {
-		return cfg, nil, err
-	}
-	if !cfg.DataDirSet {
-		cfg.DataDir = config.DefaultDataDir()
-	}
-	warnings, err = cfg.Complete()
+	cfg, _, warnings, err = src.Load()
 	return cfg, warnings, err
 }
 
@@ -110,12 +104,15 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
 
-	cfg, warnings, err := loadConfig(src)
+	cfg, files, warnings, err := src.Load()
+	if check {
+		p.listFiles(files)
+	}
 	for _, w := range warnings {
 		p.say("%s", w)
 	}
 	if err != nil {
-		return fatal("", err)
+		return p.refuse(err)
 	}
 	if cfg.DataDir == "" && !cfg.DataDirSet && cfg.SnapshotPath == "" {
 		p.say("Warning: this agent will not remember its cluster after a restart, because this user has no home directory (set -data-dir)")
@@ -136,8 +133,8 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	}
 	measure := telemetry.Config{StatsiteAddr: cfg.StatsiteAddr, StatsdAddr: cfg.StatsdAddr, Dump: p.stderr, Log: p.agent.Logger("metrics")}
 	if check {
-		if err := cmp.Or(measure.Validate(), p.agent.Check(ctx)); err != nil {
-			return fatal("", err)
+		if err := (config.Errors{measure.Validate(), p.agent.Check(ctx)}); cmp.Or(err...) != nil {
+			return p.refuse(err)
 		}
 		p.say("The configuration is valid")
 		return nil
@@ -159,6 +156,34 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		c.ready(p.signals)
 	}
 	return p.end(p.wait(ctx))
+}
+
+func (p *process) listFiles(files []config.File) {
+	for _, f := range files {
+		if f.Skipped == "" {
+			p.say("Read %s", quoted(clean(f.Path)))
+		} else {
+			p.say("Skipped %s: %s", quoted(clean(f.Path)), f.Skipped)
+		}
+	}
+}
+
+// refuse reports each error of a configuration on its own line. It returns the last one.
+func (p *process) refuse(err error) (last error) {
+	list, ok := errors.AsType[config.Errors](err)
+	if !ok {
+		return fatal("", err)
+	}
+	for _, err := range list {
+		if err == nil {
+			continue
+		}
+		if last != nil {
+			fmt.Fprintln(p.stderr, oneLine(last))
+		}
+		last = p.refuse(err)
+	}
+	return last
 }
 
 // say prints a status message.

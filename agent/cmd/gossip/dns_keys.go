@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 
@@ -64,7 +65,7 @@ The zone 'gossip.' has no parent zone. To make resolvers trust its key, use 'gos
 				}
 				list := []map[string]any{}
 				for _, file := range args {
-					key, err := dnssec.LoadPublic(file)
+					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
 					if err != nil {
 						return err
 					}

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
 
@@ -54,7 +55,7 @@ agent, unless you set the flags.`,
 					params.Others = append(params.Others, other)
 				}
 				for _, file := range keys {
-					key, err := dnssec.LoadPublic(file)
+					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
 					if err != nil {
 						return err
 					}

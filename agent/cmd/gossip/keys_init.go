@@ -6,12 +6,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 func keysInitCommand() *command {
@@ -45,7 +45,7 @@ func (c *cli) initKeyring(path, key string) error {
 	case "":
 		key = newKey()
 	case "-":
-		text, err := io.ReadAll(io.LimitReader(c.stdin, 1024))
+		text, err := textfile.Read(c.stdin, textfile.MaxSize)
 		if err != nil {
 			return failed("Error reading the key", err)
 		}

@@ -145,6 +145,14 @@ func (c *cli) openInput(arg string) (io.ReadCloser, error) {
 	return os.Open(strings.TrimPrefix(arg, "@"))
 }
 
+// inputName names the input of openInput in errors.
+func inputName(arg string) string {
+	if arg == "-" {
+		return "standard input"
+	}
+	return strings.TrimPrefix(arg, "@")
+}
+
 // kvWriteOptions are the options of commands that change a key.
 type kvWriteOptions struct {
 	wait    *time.Duration

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/export"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // progressLog prints at most one line a second.
@@ -120,8 +122,10 @@ If the import is interrupted, run it again.`,
 
 const (
 	nothingImported = "Nothing was imported"
-	// maxImport bounds the memory for a wrong input, such as /dev/zero.
-	maxImport = 1 << 30
+	// maxImport is the maximum size of a file. Other input has a lower limit, because it may be
+	// endless, and fills the memory before that is known.
+	maxImport      = 1 << 30
+	maxPipedImport = 128 << 20
 	// Limits of one request. Agents accept 1 MiB, and each write has about 60 bytes of field names.
 	batchCount    = 2000
 	batchBytes    = 900 << 10
@@ -129,19 +133,30 @@ const (
 )
 
 func (c *cli) readExport(arg string) ([]api.Entry, error) {
-	in, err := c.openInput(arg)
+	in, name := c.stdin, inputName(arg)
+	if arg != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = f.Close() }()
+		in = f
+	}
+	limit := maxPipedImport
+	if f, ok := in.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			limit = maxImport
+		}
+	}
+	var entries []api.Entry
+	text, err := textfile.Read(in, limit)
+	if err == nil {
+		entries, err = export.Parse(text)
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	defer func() { _ = in.Close() }()
-	data, err := io.ReadAll(io.LimitReader(in, maxImport+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > maxImport {
-		return nil, errors.New("the input is larger than 1 GiB; export and import one prefix at a time")
-	}
-	return export.Parse(data)
+	return entries, nil
 }
 
 // batches splits entries into parts that fit into a request.

@@ -7,11 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // request has the flags of a command that sends a request to the agent and prints the response.
@@ -64,7 +64,7 @@ func (o *rpcOptions) config() (client.Config, error) {
 		AuthKey: cmp.Or(o.auth, env("GOSSIP_RPC_AUTH"), env("SERF_RPC_AUTH")),
 	}
 	if path := cmp.Or(o.tokenFile, env("GOSSIP_TOKEN_FILE")); path != "" && o.auth == "" {
-		token, err := os.ReadFile(path)
+		token, err := textfile.ReadFile(path)
 		if cfg.AuthKey = strings.TrimSpace(string(token)); cfg.AuthKey == "" {
 			return cfg, fmt.Errorf("cannot read the token: %w", cmp.Or(err, fmt.Errorf("%s is empty", path)))
 		}

@@ -14,7 +14,9 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 func serviceCommand() *command {
@@ -115,7 +117,7 @@ file, edit that file.`,
 
 // readDefinition reads a service from a configuration file in HCL, or from JSON with or without the outer "service".
 func (c *cli) readDefinition(path string) (any, error) {
-	if strings.HasSuffix(path, ".hcl") {
+	if config.IsHCL(path) {
 		file := config.Default()
 		err := config.Load(&file, path)
 		if err == nil && (len(file.Services) != 1 || len(file.Checks) > 0) {
@@ -132,8 +134,12 @@ func (c *cli) readDefinition(path string) (any, error) {
 	}
 	defer func() { _ = in.Close() }()
 	var object map[string]any
-	if err := json.NewDecoder(in).Decode(&object); err != nil {
-		return nil, fmt.Errorf("the definition is not a JSON object: %w", err)
+	text, err := textfile.Read(in, textfile.MaxSize)
+	if err == nil {
+		err = jsontext.Unmarshal(text, &object)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the definition in %s: %w", inputName(path), err)
 	}
 	if inner, ok := object["service"].(map[string]any); ok && len(object) == 1 {
 		return inner, nil

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
@@ -9,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 130 random bits, so a plain hash
@@ -46,9 +45,10 @@ func version(data []byte) int {
 // parse reads a tokens file.
 func parse(data []byte) ([]Token, error) {
 	var tokens []Token
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
+	n := 0
+	for line := range strings.Lines(string(data)) {
+		n++
+		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -69,7 +69,7 @@ func parse(data []byte) ([]Token, error) {
 		}
 		tokens = append(tokens, t)
 	}
-	return tokens, lines.Err()
+	return tokens, nil
 }
 
 func write(path string, tokens []Token) error {
@@ -84,12 +84,10 @@ func write(path string, tokens []Token) error {
 
 // ReadFile returns the tokens in a file, in their order.
 func ReadFile(path string) ([]Token, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the tokens: %w", err)
 	}
-	// Otherwise a file with CR line ends is one comment, and the next change drops all tokens.
-	data = []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)))
 	if err := format.Check(path, version(data), formatVersion); err != nil {
 		return nil, err
 	}

@@ -39,18 +39,24 @@ func (c Config) Clone() Config {
 	return c
 }
 
-// Complete sets the host name, moves Role into Tags, normalizes LogLevel and DNSZone, and increases
-// intervals that are too short. Then it validates all settings, without opening files or using the
-// network.
+// Complete sets the host name, moves Role into Tags, normalizes LogLevel and DNSZone, increases
+// intervals that are too short, and lowers query limits that are too high. Then it validates all
+// settings, without opening files or using the network.
 //
 // Each warning is one line for the user. The agent can run in spite of them. A second call changes
 // nothing and returns no warnings.
 func (c *Config) Complete() (warnings []string, err error) {
+	warnings, errs := c.complete()
+	return warnings, errs.orNil()
+}
+
+func (c *Config) complete() (warnings []string, errs Errors) {
+	var err error
 	warnings, c.warnings = c.warnings, nil
 	c.applyOutward()
 	if c.NodeName == "" {
 		if c.NodeName, err = os.Hostname(); err != nil {
-			return warnings, fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
+			errs.add(fmt.Errorf("cannot read the host name (set a name with -node): %w", err))
 		}
 	}
 	tags := maps.Clone(c.Tags)
@@ -78,6 +84,15 @@ func (c *Config) Complete() (warnings []string, err error) {
 	if c.RejoinAfterLeave && c.SnapshotPath == "" && c.DataDir == "" {
 		warnings = append(warnings, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
 	}
+	for _, limit := range []struct {
+		key   string
+		value *int
+	}{{"query_size_limit", &c.QuerySizeLimit}, {"query_response_size_limit", &c.QueryResponseSizeLimit}} {
+		if *limit.value > querySizeMax {
+			warnings = append(warnings, fmt.Sprintf("Warning: '%s' is larger than a UDP datagram. Setting to %d", limit.key, querySizeMax))
+			*limit.value = querySizeMax
+		}
+	}
 	for _, check := range c.Checks {
 		exists := func(s definition.Service) bool { return s.ID == check.ServiceID }
 		if check.ServiceID != "" && !slices.ContainsFunc(c.Services, exists) {
@@ -88,16 +103,16 @@ func (c *Config) Complete() (warnings []string, err error) {
 	if c.Protocol <= 0 {
 		c.Protocol = ProtocolDefault
 	}
-	if c.LogLevel, err = ParseLogLevel(c.LogLevel); err != nil {
-		return warnings, err
-	}
+	c.LogLevel, err = ParseLogLevel(c.LogLevel)
+	errs.add(about("log_level", err))
 	if !strings.HasSuffix(c.DNSZone, ".") {
 		c.DNSZone += "."
 	}
 	if c.DNS.TLSAddr != "" && c.DNS.TLSCert == "" && c.DNS.TLSKey == "" {
 		c.DNS.TLSCert, c.DNS.TLSKey = c.TLSCert, c.TLSKey
 	}
-	return warnings, c.validate()
+	c.validate(&errs)
+	return warnings, errs
 }
 
 // ParseLogLevel returns the name of a level as in logs.LevelNames. It ignores case, and accepts
@@ -134,69 +149,68 @@ func (c Config) SecretKey() ([]byte, error) {
 	return nil, fmt.Errorf("invalid encryption key: %w, not %d (create a key with 'gossip keygen')", ErrKeySize, len(key))
 }
 
-// validate returns the first error of a completed configuration. If Serf has the same check, the
+// validate adds the errors of a completed configuration. If Serf has the same check, the
 // error has Serf's text (Serf reference 3.1).
-func (c *Config) validate() error {
+func (c *Config) validate(errs *Errors) {
 	for key := range c.Tags {
 		if key == "" {
-			return errors.New("invalid tag: the key is empty")
+			errs.add(errors.New("invalid tag: the key is empty"))
 		}
 	}
 	if c.TagsFile != "" && len(c.Tags) > 0 {
-		return errors.New("tags config not allowed while using tag files (drop the tags or -tags-file)")
+		errs.add(errors.New("tags config not allowed while using tag files (drop the tags or -tags-file)"))
 	}
 	if c.KeyringFile != "" && c.EncryptKey != "" {
-		return errors.New("encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)")
+		errs.add(errors.New("encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)"))
 	}
 	if c.AcceptsPlaintext() && c.KeyringFile == "" && c.EncryptKey == "" {
-		return fmt.Errorf("encrypt_mode %q requires a key (set keyring_file)", c.EncryptMode)
+		errs.add(fmt.Errorf("encrypt_mode %q requires a key (set keyring_file)", c.EncryptMode))
 	}
-	if _, err := c.SecretKey(); err != nil {
-		return err
-	}
+	_, err := c.SecretKey()
+	errs.add(about("encrypt_key", err))
 	switch { // these errors have Serf's text
 	case c.Protocol > ProtocolMax:
-		return fmt.Errorf("protocol version '%d' too high. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)
+		errs.add(about("protocol", fmt.Errorf("protocol version '%d' too high. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)))
 	case c.Protocol < ProtocolMin:
-		return fmt.Errorf("protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)
+		errs.add(about("protocol", fmt.Errorf("protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)))
 	}
 	_, events, err := kvhandler.Split(c.EventHandlers)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = handler.ParseAll(events)
 	}
-	if _, err := handler.ParseAll(events); err != nil {
-		return err
-	}
+	errs.add(about("", err)) // several files can add to the list
 	if (c.TLSCert == "") != (c.TLSKey == "") || (c.HTTPSAddr != "" || c.RPCTLSAddr != "") && c.TLSCert == "" {
-		return errors.New("TLS needs both a certificate and its key (set tls_cert and tls_key)")
+		errs.add(errors.New("TLS needs both a certificate and its key (set tls_cert and tls_key)"))
 	}
 	if c.MDNS.Interface != "" {
 		if c.Discover == "" {
-			return errors.New("mDNS interface specified without enabling mDNS discovery (add -discover)")
+			errs.add(errors.New("mDNS interface specified without enabling mDNS discovery (add -discover)"))
 		}
 	}
 	if c.Discover != "" && c.MDNS.DisableIPv4 && c.MDNS.DisableIPv6 {
-		return errors.New("invalid mDNS configuration: both IPv4 and IPv6 are disabled")
+		errs.add(errors.New("invalid mDNS configuration: both IPv4 and IPv6 are disabled"))
 	}
 	if c.ValidateNodeNames {
-		if err := CheckNodeName(c.NodeName); err != nil {
-			return err
-		}
+		errs.add(about("node_name", CheckNodeName(c.NodeName)))
 	}
 	for _, s := range settings {
 		if s.key != "" {
-			if err := s.validate(c); err != nil {
-				return err
-			}
+			errs.add(about(s.key, s.validate(c)))
 		}
 	}
-	if _, err := c.DNSServicePolicies(); err != nil {
-		return err
+	_, err = c.DNSServicePolicies()
+	errs.add(about("", err))
+	_, err = c.DNSReverseNetworks()
+	errs.add(about("", err))
+	errs.add(c.validateReplication())
+}
+
+// checkNameLength refuses names that leave no room in a packet for tags and the cluster name.
+func checkNameLength(value any) error {
+	if name := value.(string); len(name) > maxNodeName {
+		return fmt.Errorf("%d bytes are too long: the maximum is %d", len(name), maxNodeName)
 	}
-	if _, err := c.DNSReverseNetworks(); err != nil {
-		return err
-	}
-	return c.validateReplication()
+	return nil
 }
 
 // checkCluster checks the cluster name.

@@ -32,8 +32,15 @@ const (
 // UserEventSizeMax is the maximum of UserEventSizeLimit in bytes (Serf reference 6).
 const UserEventSizeMax = 9 * 1024
 
+// querySizeMax is the maximum of QuerySizeLimit and QueryResponseSizeLimit in bytes. A message must
+// fit into a UDP datagram, with its headers.
+const querySizeMax = 60 << 10
+
 // ClusterMax is the maximum length of Cluster in bytes. Every packet contains the name.
 const ClusterMax = 255
+
+// maxNodeName is the maximum length of NodeName in bytes. Every host name fits.
+const maxNodeName = 255
 
 // Secret is a text that must not appear in logs and errors. Printing it shows only whether it is
 // set. To use it, convert it to a string.

@@ -157,7 +157,8 @@ func parse(args ...string) (Config, error) {
 	if err := fs.Parse(args); err != nil {
 		return Config{}, err
 	}
-	return src.Load()
+	l := src.load()
+	return l.cfg, l.errs.orNil()
 }
 
 // TestEverySetting sets each key in JSON, in HCL, in upper case, and as a flag.
@@ -250,7 +251,11 @@ func TestDirectory(t *testing.T) {
 		"20.json":         `{"start_join": ["20"]}`,
 		"10.hcl":          `start_join = ["10"]`,
 		"30.conf":         `not read`,
-		"40.JSON":         `not read`,
+		"40.JSON":         `{"start_join": ["40"]}`,
+		"50.Hcl":          "# a\rstart_join = [\"50\"]\r",
+		".05.json":        `{"start_join": ["05"]}`,
+		".#20.json":       `not read`,
+		"._20.json":       "\x00\x05\x16\x07",
 		"sub.json/x.json": `{"start_join": ["never"]}`,
 	} {
 		path := filepath.Join(dir, name)
@@ -265,7 +270,7 @@ func TestDirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"10", "20"}; !slices.Equal(got.StartJoin, want) {
+	if want := []string{"05", "10", "20", "40", "50"}; !slices.Equal(got.StartJoin, want) {
 		t.Errorf("got %v, want %v", got.StartJoin, want)
 	}
 }
@@ -339,7 +344,10 @@ func TestFileErrors(t *testing.T) {
 		"hcl character":        {"c.hcl", "bind = 'a'", "line 1: illegal char"},
 		"hcl no text":          {"c.hcl", "bind = \"\xff\"", "line 1: illegal UTF-8 encoding"},
 		"hcl open comment":     {"c.hcl", "/* x", "line 1: comment not terminated"},
-		"hcl depth":            {"c.hcl", "start_join = " + strings.Repeat("[", 1e6), "line 1: lists and objects are nested more than 16 deep"},
+		"hcl depth":            {"c.hcl", "start_join = " + strings.Repeat("[", 1e6), "line 1: lists and objects are nested more than 100 deep"},
+		"json depth":           {"c.json", "{\n\"service\": " + strings.Repeat("[", 1e6), "line 2: lists and objects are nested more than 100 deep"},
+		"json huge number":     {"c.json", `{"protocol": 1e999}`, "line 1: a number is too large"},
+		"json late comma":      {"c.json", "{\n\"tags\": {\n\"a\": \"b\",\n}}", "line 3: JSON allows no comma before }"},
 		"hcl block for a text": {"c.hcl", "bind {\n}", "line 1: 'bind' expected a string, got an object"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -382,6 +390,7 @@ func TestFilesOfSerf(t *testing.T) {
 		"wrong at first": {`{"protocol": "4", "protocol": 4}`, func(c *Config) { c.Protocol = 4 }, "line 1: 'protocol' is given twice; this value replaces the one in line 1"},
 		"null in list":   {`{"start_join": ["a", null]}`, func(c *Config) { c.StartJoin = []string{"a"} }, "line 1: 'start_join' contains null, which counts as empty"},
 		"null as tag":    {`{"tags": {"a": null}}`, func(c *Config) { c.Tags = map[string]string{"a": ""} }, "line 1: 'tags' contains null, which counts as empty"},
+		"Latin-1":        {"{\n\"bind\": \"\xe9\"}", func(c *Config) { c.Bind = "\uFFFD" }, "line 2: a character is not in UTF-8; save the file as UTF-8"},
 		"null":           {`null`, func(*Config) {}, ""},
 		"text behind":    {`{"bind": "a"} x`, func(c *Config) { c.Bind = "a" }, ""},
 	} {
@@ -499,6 +508,7 @@ func TestCompleteErrors(t *testing.T) {
 		"dns_services: web: ttl: 1.5s must be whole seconds from 0s to 2147483647s (RFC 2181 section 8)": func(c *Config) { c.DNSServices["web"] = "ttl=1.5s" },
 		"dns_services: web: order is \"far\", but must be one of random, stable, nearest":                func(c *Config) { c.DNSServices["web"] = "order=far" },
 		"dns_reverse: \"10.0.0.0\" is not a network such as 10.0.0.0/8":                                  func(c *Config) { c.DNSReverse = []string{"10.0.0.0"} },
+		"node_name: 256 bytes are too long: the maximum is 255":                                          func(c *Config) { c.NodeName = strings.Repeat("x", 256) },
 		"node name is 200 characters. Valid length is between 1 and 128 characters":                      func(c *Config) { c.ValidateNodeNames, c.NodeName = true, strings.Repeat("x", 200) },
 		`node name contains invalid characters "a b". Valid characters include all alpha-numerics, dashes and '.'`: func(c *Config) {
 			c.ValidateNodeNames, c.NodeName = true, "a b"

@@ -26,14 +26,14 @@ type entryError struct {
 func (e *entryError) Error() string { return e.err.Error() }
 func (e *entryError) Unwrap() error { return e.err }
 
-// apply sets the entries of a file in c. If one of them is invalid, it changes nothing. serf is
-// true for JSON files, which Serf reads, too. If a key occurs twice in such a file, the last value
-// is used, as in Serf, and there is a warning.
-func apply(c *Config, file string, serf bool, entries []entry) error {
-	next := c.Clone()
-	warn := func(line int, format string, args ...any) {
-		next.warnings = append(next.warnings, fmt.Sprintf("Warning: '%s' line %d: %s", file, line, fmt.Sprintf(format, args...)))
-	}
+func (l *loader) warn(file string, line int, format string, args ...any) {
+	l.cfg.warnings = append(l.cfg.warnings, fmt.Sprintf("Warning: '%s' line %d: %s", file, line, fmt.Sprintf(format, args...)))
+}
+
+// apply sets the valid entries of a file, and returns the errors of the others. serf is true for
+// JSON files, which Serf reads, too. If a key occurs twice in such a file, the last value is used,
+// as in Serf, and there is a warning.
+func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 	entries = flatten(entries)
 	last := map[string]int{} // the index of the last entry of each setting
 	for i, e := range entries {
@@ -44,23 +44,22 @@ func apply(c *Config, file string, serf bool, entries []entry) error {
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}
 		if isDefinition(e.key) {
-			if e.value == nil {
-				continue
-			}
-			if err := next.define(e); err != nil {
-				return err
+			if e.value != nil {
+				l.cfg.define(e, &errs)
 			}
 			continue
 		}
 		s, ok := find(e.key)
 		if !ok {
-			return &entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)}
+			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)})
+			continue
 		}
 		if again := last[strings.ToLower(e.key)]; again != i {
 			if !serf {
-				return &entryError{entries[again].line, fmt.Errorf("'%s' is given twice", entries[again].key)}
+				errs.add(&entryError{entries[again].line, fmt.Errorf("'%s' is given twice", entries[again].key)})
+				continue
 			}
-			warn(entries[again].line, "'%s' is given twice; this value replaces the one in line %d", e.key, e.line)
+			l.warn(file, entries[again].line, "'%s' is given twice; this value replaces the one in line %d", e.key, e.line)
 			continue
 		}
 		if e.value == nil { // null in JSON means that the setting is not given
@@ -68,16 +67,17 @@ func apply(c *Config, file string, serf bool, entries []entry) error {
 		}
 		if value, found := withoutNull(e.value); serf && found {
 			e.value = value
-			warn(e.line, "'%s' contains null, which counts as empty", e.key)
+			l.warn(file, e.line, "'%s' contains null, which counts as empty", e.key)
 		}
 		v, err := s.convert(e)
 		if err != nil {
-			return &entryError{e.line, err}
+			errs.add(&entryError{e.line, err})
+			continue
 		}
-		s.set(&next, v)
+		s.set(&l.cfg, v)
+		l.origins[s.key] = fmt.Sprintf("'%s' line %d", file, e.line)
 	}
-	*c = next
-	return nil
+	return errs
 }
 
 // withoutNull removes nulls from a list and replaces nulls in an object by empty strings, as Serf

@@ -17,8 +17,8 @@ func isDefinition(key string) bool {
 	return slices.Contains([]string{"service", "services", "check", "checks"}, strings.ToLower(key))
 }
 
-// define adds the services or checks of an entry.
-func (c *Config) define(e entry) error {
+// define adds the services or checks of an entry, and the errors of invalid ones to errs.
+func (c *Config) define(e entry, errs *Errors) {
 	items, ok := e.value.([]any)
 	if !ok {
 		items = []any{e.value}
@@ -26,7 +26,8 @@ func (c *Config) define(e entry) error {
 	for i, item := range items {
 		object, ok := item.(map[string]any)
 		if !ok {
-			return &entryError{e.lineOf(fmt.Sprintf("[%d]", i)), fmt.Errorf("'%s' expected an object, got %s", e.key, describe(item))}
+			errs.add(&entryError{e.lineOf(fmt.Sprintf("[%d]", i)), fmt.Errorf("'%s' expected an object, got %s", e.key, describe(item))})
+			continue
 		}
 		var err error
 		if strings.HasPrefix(strings.ToLower(e.key), "service") {
@@ -39,10 +40,9 @@ func (c *Config) define(e entry) error {
 			if mistake := (*definition.FieldError)(nil); errors.As(err, &mistake) && mistake.Path != "" {
 				at += "." + mistake.Path
 			}
-			return &entryError{e.lineOf(at), err}
+			errs.add(&entryError{e.lineOf(at), err})
 		}
 	}
-	return nil
 }
 
 func (c *Config) addService(object map[string]any) error {

@@ -5,92 +5,139 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // Load sets the settings of files in c, in the given order. In a directory, it reads the files that
 // end in .json or .hcl, sorted by name, but no subdirectories. Files that end in .hcl are HCL, all
-// others JSON. An error contains the file, the line and the key. A file with an error changes
-// nothing.
+// others JSON. The error is [Errors], each with the file, the line and the key. With an error, c
+// does not change.
 func Load(c *Config, paths ...string) error {
+	l := newLoader(c.Clone())
+	l.load(paths)
+	if len(l.errs) == 0 {
+		*c = l.cfg
+	}
+	return l.errs.orNil()
+}
+
+// loader applies the valid entries of files, and collects the errors of the others.
+type loader struct {
+	cfg     Config
+	files   []File
+	errs    Errors
+	origins map[string]string // file and line of the last value of each setting, by key
+}
+
+func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }
+
+func (l *loader) load(paths []string) {
 	for _, path := range paths {
 		files, err := expand(path)
 		if err != nil {
-			return err
+			l.errs.add(unreadable(path, err))
 		}
+		l.files = append(l.files, files...)
 		for _, file := range files {
-			src, err := os.ReadFile(file)
-			if err != nil {
-				return unreadable(file, err)
+			if file.Skipped != "" {
+				continue
 			}
-			err = loadFile(c, file, src)
-			if errors.Is(err, errNoObject) && file != path {
-				return fmt.Errorf("%w; every .json and .hcl file in -config-dir %s is read as configuration: move keyring and tags files to another directory", err, path)
-			}
+			src, err := textfile.ReadFile(file.Path)
 			if err != nil {
-				return err
+				l.errs.add(unreadable(file.Path, err))
+				continue
+			}
+			for _, err := range l.loadFile(file.Path, src) {
+				if errors.Is(err, errNoObject) && file.Path != path {
+					err = fmt.Errorf("%w; every .json and .hcl file in -config-dir %s is read as configuration: move keyring and tags files to another directory", err, path)
+				}
+				l.errs.add(err)
 			}
 		}
 	}
-	return nil
 }
 
-// loadFile sets the settings of one file in c.
-func loadFile(c *Config, file string, src []byte) error {
+// loadFile applies one file, and returns its errors.
+func (l *loader) loadFile(file string, src []byte) (errs Errors) {
 	parse, serf := parseJSON, true // Serf reads JSON only
-	if isHCL(file) {
+	if IsHCL(file) {
 		parse, serf = parseHCL, false
 	}
 	entries, err := parse(src)
-	if err == nil {
-		err = apply(c, file, serf, entries)
+	if err != nil {
+		errs.add(err)
+	} else {
+		errs = l.apply(file, serf, entries)
 	}
-	if err == nil {
-		return nil
+	if bad := jsontext.CheckEncoding(src); bad != nil && err == nil { // Serf accepts that
+		l.warn(file, bad.Line, "%s", bad.Cause)
 	}
-	if at := (*entryError)(nil); errors.As(err, &at) && at.line > 0 {
-		return fmt.Errorf("error decoding '%s': line %d: %w", file, at.line, err)
+	for i, err := range errs {
+		if at := (*entryError)(nil); errors.As(err, &at) && at.line > 0 {
+			err = fmt.Errorf("line %d: %w", at.line, err)
+		}
+		errs[i] = fmt.Errorf("error decoding '%s': %w", file, err)
 	}
-	return fmt.Errorf("error decoding '%s': %w", file, err)
+	return errs
 }
 
-// expand returns the configuration files in a directory. If path is a file, it returns path.
-func expand(path string) ([]string, error) {
+// File is a configuration file, or another item of a configuration directory.
+type File struct {
+	Path    string
+	Skipped string // why it is not read; "" if it is
+}
+
+// expand returns the items of a directory. If path is a file, it returns path.
+func expand(path string) ([]File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, unreadable(path, err)
+		return nil, err
 	}
 	if !info.IsDir() {
-		return []string{path}, nil
+		return []File{{Path: path}}, nil
 	}
 	items, err := os.ReadDir(path) // sorted by name
 	if err != nil {
-		return nil, unreadable(path, err)
+		return nil, err
 	}
-	var files []string
-	for _, item := range items {
-		file := filepath.Join(path, item.Name())
-		if !strings.HasSuffix(file, ".json") && !isHCL(file) {
-			continue
-		}
-		if info, err := os.Stat(file); err != nil || info.IsDir() { // follows symbolic links
-			if err != nil {
-				return nil, unreadable(file, err)
-			}
-			continue
-		}
-		files = append(files, file)
+	files := make([]File, len(items))
+	for i, item := range items {
+		files[i].Path = filepath.Join(path, item.Name())
+		files[i].Skipped = whySkipped(files[i].Path)
 	}
 	return files, nil
 }
 
-func isHCL(file string) bool { return strings.HasSuffix(file, ".hcl") }
+// whySkipped returns why an item of a directory is not read, or "". As in Serf, other hidden files
+// than those of editors and macOS are read.
+func whySkipped(path string) string {
+	name := filepath.Base(path)
+	info, err := os.Stat(path) // follows symbolic links; reading the file reports the error
+	switch {
+	case strings.HasPrefix(name, ".#"), strings.HasPrefix(name, "~$"):
+		return "it is the lock file of an editor"
+	case strings.HasPrefix(name, "._"):
+		return "it has the metadata of macOS"
+	case err == nil && info.IsDir():
+		return "it is a directory"
+	case !IsHCL(name) && !strings.EqualFold(filepath.Ext(name), ".json"):
+		return "the name does not end in .json or .hcl"
+	case err == nil && !info.Mode().IsRegular():
+		return "it is not a regular file"
+	}
+	return ""
+}
+
+// IsHCL reports whether a file is read as HCL.
+func IsHCL(file string) bool { return strings.EqualFold(filepath.Ext(file), ".hcl") }
 
 func unreadable(path string, err error) error {
 	return fmt.Errorf("error reading '%s': %w (check -config-file and -config-dir)", path, bare(err))
@@ -109,17 +156,23 @@ var errNoObject = errors.New("expected a JSON object")
 
 // parseJSON reads a JSON object. As in Serf, text after the object is ignored.
 func parseJSON(src []byte) ([]entry, error) {
+	if deep := jsontext.CheckDepth(src); deep != nil {
+		return nil, &entryError{deep.Line, errors.New(deep.Cause)}
+	}
 	dec := json.NewDecoder(bytes.NewReader(src))
-	line := func() int { return 1 + bytes.Count(src[:min(int(dec.InputOffset()), len(src))], []byte("\n")) }
+	at, seen := 1, 0 // at includes the line feeds before this offset
+	line := func() int {
+		end := int(dec.InputOffset())
+		at, seen = at+bytes.Count(src[seen:end], []byte("\n")), end
+		return at
+	}
 	fault := func(err error) error {
-		at := line()
-		if se := (*json.SyntaxError)(nil); errors.As(err, &se) {
-			at = 1 + bytes.Count(src[:min(int(se.Offset), len(src))], []byte("\n"))
+		if errors.As(err, new(*json.UnmarshalTypeError)) {
+			err = errors.New("a number is too large")
+		} else if syntax := jsontext.CheckSyntax(src); syntax != nil && !errors.Is(err, errNoObject) {
+			return &entryError{syntax.Line, errors.New(syntax.Cause)}
 		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = errors.New("unexpected end of JSON input")
-		}
-		return &entryError{at, err}
+		return &entryError{line(), err}
 	}
 	open, err := dec.Token()
 	if err != nil {

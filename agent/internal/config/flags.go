@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -11,7 +12,7 @@ import (
 // repeatedly, to read changed files again.
 type Source struct {
 	paths []string // files and directories in the order given
-	flags []func(*Config)
+	flags []func(*loader)
 }
 
 // Flags defines -config-file, -config-dir and the flags of settings. wanted selects settings by
@@ -50,22 +51,45 @@ func (f *settingFlag) Placeholder() string { return f.arg }
 func (f *settingFlag) Set(text string) error {
 	v, err := f.parse(text)
 	if err == nil {
-		f.src.flags = append(f.src.flags, func(c *Config) { f.set(c, v) })
+		f.src.flags = append(f.src.flags, func(l *loader) {
+			f.set(&l.cfg, v)
+			delete(l.origins, f.key)
+		})
 	}
 	return err
 }
 
-// Load reads the files again. Files replace defaults, and flags replace files. Call Complete on the
-// result.
-func (src *Source) Load() (Config, error) {
-	c := Default()
-	if err := Load(&c, src.paths...); err != nil {
-		return Config{}, err
-	}
+// load reads the files again. Files replace defaults, and flags replace files.
+func (src *Source) load() *loader {
+	l := newLoader(Default())
+	l.load(src.paths)
 	for _, set := range src.flags {
-		set(&c)
+		set(l)
 	}
-	return c, nil
+	return l
+}
+
+// Load reads the files again, and returns the complete configuration of the gossip command. files
+// are those that were read or skipped. The error is [Errors].
+func (src *Source) Load() (c Config, files []File, warnings []string, err error) {
+	l := src.load()
+	if !l.cfg.DataDirSet {
+		l.cfg.DataDir = DefaultDataDir()
+	}
+	warnings, invalid := l.cfg.complete()
+	whole := len(l.errs) == 0
+	if !whole {
+		warnings = nil
+	}
+	for _, err := range invalid {
+		switch bad, single := errors.AsType[*settingError](err); {
+		case single && l.origins[bad.key] != "":
+			l.errs.add(fmt.Errorf("%w (in %s)", err, l.origins[bad.key]))
+		case single || whole: // else the cause may be a setting that could not be read
+			l.errs.add(err)
+		}
+	}
+	return l.cfg, l.files, warnings, l.errs.orNil()
 }
 
 // filesGroup is the group of options that -config-file and -config-dir belong to.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"reflect"
 	"strings"
 	"testing"
 )
@@ -23,20 +22,14 @@ func FuzzHCL(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src []byte) { checkFile(t, "x.hcl", src) })
 }
 
-// checkFile loads any text as a file. If it is rejected, the error is one line, and nothing
-// changes.
+// checkFile loads any text as a file. Each error is one line that names the file.
 func checkFile(t *testing.T, name string, src []byte) {
-	c := Default()
-	c.NodeName = "n"
-	before := c.Clone()
-	if err := loadFile(&c, name, src); err != nil {
+	l := newLoader(Default())
+	l.cfg.NodeName = "n"
+	for _, err := range l.loadFile(name, src) {
 		if !strings.HasPrefix(err.Error(), "error decoding '"+name+"': ") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("unclear error: %v", err)
 		}
-		if !reflect.DeepEqual(c, before) {
-			t.Errorf("an error changed the configuration: %v", err)
-		}
-		return
 	}
-	_, _ = c.Complete() // may return an error, but must not panic
+	_, _ = l.cfg.Complete() // may return an error, but must not panic
 }

@@ -9,10 +9,9 @@ import (
 	"github.com/hashicorp/hcl/hcl/scanner"
 	"github.com/hashicorp/hcl/hcl/strconv"
 	"github.com/hashicorp/hcl/hcl/token"
-)
 
-// maxDepth is the maximum nesting of lists and objects. Settings need much less.
-const maxDepth = 16
+	"github.com/gossip/gossip/agent/textfile"
+)
 
 // parseHCL reads an HCL 1 file, and returns the same entries as for JSON. "key { ... }" means "key
 // = { ... }". Repeated blocks in an object become a list. Comments start with # or //, or are
@@ -124,8 +123,8 @@ func (p *hclParser) newPath(path string) string {
 
 // value reads a value. It has the same Go type as from encoding/json.
 func (p *hclParser) value(depth int) (v any, err error) {
-	if depth == maxDepth {
-		return nil, p.errorf("lists and objects are nested more than %d deep", maxDepth)
+	if depth == textfile.MaxDepth {
+		return nil, p.errorf("lists and objects are nested more than %d deep", textfile.MaxDepth)
 	}
 	switch p.tok.Type {
 	case token.LBRACE:

@@ -20,8 +20,9 @@ const (
 
 // settings lists every setting, in the order of the help.
 var settings = []setting{
-	{group: "Common options", key: "node_name", flag: "node", arg: "NAME", field: func(c *Config) any { return &c.NodeName },
-		help: "name of this node, unique in the cluster (default: the host name)"},
+	{group: "Common options", key: "node_name", flag: "node", arg: "NAME", check: checkNameLength,
+		field: func(c *Config) any { return &c.NodeName },
+		help:  "name of this node, unique in the cluster (default: the host name)"},
 	{key: "bind", flag: "bind", arg: "HOST[:PORT]", initial: DefaultBind, field: func(c *Config) any { return &c.Bind },
 		help: "gossip address, UDP and TCP; may be a template such as '{{ GetPrivateIP }}'"},
 	{key: "start_join", flag: "join", arg: "HOST[:PORT]", check: checkSeeds, field: func(c *Config) any { return &c.StartJoin },

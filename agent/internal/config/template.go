@@ -174,7 +174,20 @@ func convert(arg any, want reflect.Type) (reflect.Value, error) {
 	}
 	v := reflect.ValueOf(arg)
 	if !v.IsValid() || !v.Type().AssignableTo(want) {
-		return reflect.Value{}, fmt.Errorf("should be of type %s, not %T", want, arg)
+		return reflect.Value{}, fmt.Errorf("must be %s", kindName(want))
 	}
 	return v, nil
+}
+
+func kindName(t reflect.Type) string {
+	switch t.Kind() {
+	case reflect.String:
+		return "a string"
+	case reflect.Int, reflect.Uint:
+		return "a number"
+	case reflect.Slice:
+		return "a list of addresses"
+	default:
+		return "an address"
+	}
 }

@@ -199,7 +199,7 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 		return nil, t.fail(StageWrite, err)
 	}
 	if a, ok := t.adapter.(adapter.Adopter); ok && (len(p.rec.Written) == 0 || p.foreign()) {
-		a.Adopt(ctx, p.old, pools)
+		a.Adopt(ctx, asText(p.old), pools)
 	}
 	if p.rendered, err = t.adapter.Render(pools); err != nil {
 		return nil, t.fail(StageRender, err)

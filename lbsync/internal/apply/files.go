@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -226,7 +227,7 @@ func (p *pass) mayWrite() error {
 		}
 	}
 	if a, ok := p.t.adapter.(adapter.Adopter); ok && p.foreign() {
-		return a.Replace(p.old, p.rendered.Files)
+		return a.Replace(asText(p.old), p.rendered.Files)
 	}
 	return nil
 }
@@ -239,7 +240,7 @@ func (p *pass) foreign() bool {
 // managed reports whether the first line names gossip-lbsync, as in all files with a built-in
 // format.
 func managed(data []byte) bool {
-	line, _, _ := bytes.Cut(data, []byte("\n"))
+	line, _, _ := bytes.Cut(asText([][]byte{data})[0], []byte("\n"))
 	return bytes.Contains(line, []byte("gossip-lbsync"))
 }
 
@@ -247,7 +248,7 @@ func managed(data []byte) bool {
 func (t *Updater) read() ([][]byte, error) {
 	files := make([][]byte, len(t.cfg.Files))
 	for i, f := range t.cfg.Files {
-		data, err := os.ReadFile(f.Dest)
+		data, err := readDest(f.Dest)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -260,6 +261,35 @@ func (t *Updater) read() ([][]byte, error) {
 		files[i] = data
 	}
 	return files, nil
+}
+
+// maxDest is the maximum size of a file that is replaced, in bytes.
+const maxDest = 128 << 20
+
+// readDest returns the exact bytes of a file, so that it can be compared and restored.
+func readDest(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a regular file; choose another dest", path)
+	case info.Size() > maxDest:
+		return nil, fmt.Errorf("%s is larger than the limit of %d MiB; choose another dest", path, maxDest>>20)
+	}
+	return os.ReadFile(path)
+}
+
+// asText returns files as adapters read them. A file that is no text stays as it is: the adapter
+// refuses it.
+func asText(files [][]byte) [][]byte {
+	texts := slices.Clone(files)
+	for i, data := range files {
+		if text, err := textfile.Read(bytes.NewReader(data), maxDest); err == nil && data != nil {
+			texts[i] = text
+		}
+	}
+	return texts
 }
 
 func missing(files [][]byte) bool {

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"math"
 	"net"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -17,6 +16,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/convert"
+
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // decoder collects all errors of a configuration, so that they are reported together.
@@ -276,7 +277,7 @@ func (b block) secret(name, path string) (string, bool) {
 	if path == "" {
 		return "", true
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	secret := strings.TrimSpace(string(data))
 	if err != nil {
 		b.fault(name, "%s: %v", name, err)

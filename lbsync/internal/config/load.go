@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclparse"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // labelPattern matches valid labels. They become names of files in the state directory.
@@ -29,12 +31,16 @@ func Load(paths ...string) (*Config, error) {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
 	var all []text
+	var errs []error
 	for _, path := range files {
-		src, err := os.ReadFile(path)
+		src, err := textfile.ReadFile(path)
 		if err != nil {
-			return nil, fmt.Errorf("configuration: %w", err)
+			errs = append(errs, fmt.Errorf("configuration: %w", err))
 		}
 		all = append(all, text{path, src})
+	}
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
 	cfg, err := parse(all)
 	if cfg != nil && len(paths) > 0 {
@@ -58,8 +64,8 @@ func list(paths []string) ([]string, error) {
 		}
 		found := 0
 		for _, e := range entries { // sorted by name
-			if ext := filepath.Ext(e.Name()); !e.IsDir() && (ext == ".hcl" || ext == ".json") && !strings.HasPrefix(e.Name(), ".") {
-				out = append(out, filepath.Join(path, e.Name()))
+			if file := filepath.Join(path, e.Name()); isConfig(file) {
+				out = append(out, file)
 				found++
 			}
 		}
@@ -70,6 +76,19 @@ func list(paths []string) ([]string, error) {
 	return out, nil
 }
 
+// isConfig reports whether an item of a directory is read. Hidden files and the lock files of editors
+// are not.
+func isConfig(path string) bool {
+	name := filepath.Base(path)
+	if strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || !isJSON(name) && !strings.EqualFold(filepath.Ext(name), ".hcl") {
+		return false
+	}
+	info, err := os.Stat(path)
+	return err != nil || info.Mode().IsRegular() // reading it reports the error
+}
+
+func isJSON(path string) bool { return strings.EqualFold(filepath.Ext(path), ".json") }
+
 // text is the content of a file.
 type text struct {
 	path string
@@ -79,16 +98,24 @@ type text struct {
 func parse(texts []text) (*Config, error) {
 	parser := hclparse.NewParser()
 	var files []*hcl.File
+	var errs []error
 	for _, t := range texts {
+		if err := cmp.Or(checkNesting(t), checkEncoding(t)); err != nil {
+			errs = append(errs, err)
+			continue
+		}
 		read := parser.ParseHCL
-		if strings.HasSuffix(t.path, ".json") {
+		if isJSON(t.path) {
 			read = parser.ParseJSON
 		}
 		file, diags := read(t.src, t.path)
 		if diags.HasErrors() {
-			return nil, describe(first(diags)) // further errors are caused by the first one
+			errs = append(errs, describe(first(diags))) // further errors are caused by the first one
 		}
 		files = append(files, file)
+	}
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
 	d := &decoder{}
 	cfg := d.config(hcl.MergeFiles(files), texts[0].path)

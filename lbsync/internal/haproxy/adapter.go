@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/generic"
@@ -241,7 +242,7 @@ func (m *mainFile) read() {
 	if m.path == "" || err != nil || info.ModTime().Equal(m.modified) {
 		return
 	}
-	text, err := os.ReadFile(m.path)
+	text, err := textfile.ReadFile(m.path)
 	if err != nil {
 		return
 	}
@@ -268,7 +269,7 @@ func health(s plan.Server) adapter.Health {
 
 // Lint returns advice about the main configuration.
 func (a *Adapter) Lint() []string {
-	text, err := os.ReadFile(a.cfg.HAProxy.Main)
+	text, err := textfile.ReadFile(a.cfg.HAProxy.Main)
 	if a.cfg.HAProxy.Main == "" || err != nil {
 		return nil // the check reports it
 	}

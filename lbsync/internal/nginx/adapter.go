@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/command"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -138,7 +139,7 @@ func (a *Adapter) errorLog(ctx context.Context) string {
 	if main == "" {
 		main = b.main
 	}
-	if text, err := os.ReadFile(main); err == nil {
+	if text, err := textfile.ReadFile(main); err == nil {
 		if m := errorLogPattern.FindSubmatch(text); m != nil {
 			path = string(m[1])
 		}

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // ErrNotRunning means that there is no process to reload. It loads the files when it starts.
@@ -103,7 +104,7 @@ func familiar(pid int, pidFile, signal string) error {
 
 // readPID reads the ID of a running process.
 func readPID(path string) (int, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, fmt.Errorf("%w: %s does not exist", ErrNotRunning, path)
 	}

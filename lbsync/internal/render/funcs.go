@@ -16,6 +16,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
@@ -178,18 +179,23 @@ var words = template.FuncMap{
 	"print":      func(args ...any) (string, error) { return bound(fmt.Sprint(args...)) },
 	"printf":     func(format string, args ...any) (string, error) { return bound(fmt.Sprintf(format, args...)) },
 	"println":    func(args ...any) (string, error) { return bound(fmt.Sprintln(args...)) },
+	"html":       func(args ...any) (string, error) { return bound(template.HTMLEscaper(args...)) },
+	"js":         func(args ...any) (string, error) { return bound(template.JSEscaper(args...)) },
+	"urlquery":   func(args ...any) (string, error) { return bound(template.URLQueryEscaper(args...)) },
 	"trim":       strings.TrimSpace,
 	"regexMatch": regexp.MatchString,
 	// indent N TEXT: with N spaces before each line that is not empty.
-	"indent": func(n int, text string) string {
+	"indent": func(n int, text string) (string, error) {
 		var b strings.Builder
 		for line := range strings.Lines(text) {
 			if strings.TrimSpace(line) != "" {
 				b.WriteString(strings.Repeat(" ", max(0, min(n, 100))))
 			}
-			b.WriteString(line)
+			if b.WriteString(line); b.Len() > MaxSize {
+				break
+			}
 		}
-		return b.String()
+		return bound(b.String())
 	},
 	// hashID TEXT: a number from 1 to 2^31-1 that depends only on the text, as the IDs of servers
 	// do.
@@ -198,7 +204,7 @@ var words = template.FuncMap{
 		pool.AssignIDs(one)
 		return one[0].ID
 	},
-	"hostport": func(host string, port any) string { return net.JoinHostPort(host, fmt.Sprint(port)) },
+	"hostport": func(host string, port any) (string, error) { return bound(net.JoinHostPort(host, fmt.Sprint(port))) },
 	// env NAME: an environment variable with the prefix LBSYNC_; others may contain secrets.
 	"env": func(name string) (string, error) {
 		if !strings.HasPrefix(name, "LBSYNC_") {
@@ -261,7 +267,7 @@ var quoting = template.FuncMap{
 	"toJSON":    toJSON,
 	"toYAML":    toJSON, // JSON is also valid YAML
 	"yamlQuote": func(text string) (string, error) { return toJSON(text) },
-	"quote":     strconv.Quote,
+	"quote":     func(text string) (string, error) { return bound(strconv.Quote(text)) },
 	// haTok TEXT: a word for HAProxy without quotes; an error if it needs them.
 	"haTok": func(text string) (string, error) {
 		if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'\#$;{}`, r) }) {
@@ -274,20 +280,23 @@ var quoting = template.FuncMap{
 		if control(text) {
 			return "", fmt.Errorf("haQuote: %q has a control character", text)
 		}
-		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'", nil
+		return bound("'" + strings.ReplaceAll(text, "'", `'\''`) + "'")
 	},
 	// ngxQuote TEXT: a word for nginx in quotes. A dollar sign would begin a variable.
 	"ngxQuote": func(text string) (string, error) {
 		if control(text) || strings.Contains(text, "$") {
 			return "", fmt.Errorf("ngxQuote: %q has a control character or a dollar sign", text)
 		}
-		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`, nil
+		return bound(`"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`)
 	},
 }
 
 func toJSON(v any) (string, error) {
 	out, err := json.Marshal(v)
-	return string(out), err
+	if err != nil {
+		return "", err
+	}
+	return bound(string(out))
 }
 
 func control(text string) bool {
@@ -301,16 +310,14 @@ func include(dir, name string) (string, error) {
 		return "", fmt.Errorf("file: %w", err)
 	}
 	defer func() { _ = root.Close() }()
-	info, err := root.Stat(filepath.FromSlash(name))
-	if err == nil && info.Size() > maxInclude {
-		err = fmt.Errorf("%s is larger than %d bytes", name, maxInclude)
-	}
+	f, err := root.Open(filepath.FromSlash(name))
 	if err != nil {
 		return "", fmt.Errorf("file: %w", err)
 	}
-	data, err := root.ReadFile(filepath.FromSlash(name))
+	defer func() { _ = f.Close() }()
+	text, err := textfile.Read(f, maxInclude)
 	if err != nil {
-		return "", fmt.Errorf("file: %w", err)
+		return "", fmt.Errorf("file: %s: %w", name, err)
 	}
-	return string(data), nil
+	return string(text), nil
 }

@@ -1,23 +1,21 @@
 // Package render executes templates of users, for files without a built-in format. They are
 // text/template with [Data] and [Funcs]. There is no clock and no random number, and templates
-// cannot run programs: the same servers give the same file. The size of the result is limited.
+// cannot run programs: the same servers give the same file. limits.go bounds size and work.
 package render
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"strings"
 	"text/template"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
-
-// MaxSize is the maximum size of a result, in bytes.
-const MaxSize = 16 << 20
 
 // Data is the data for templates.
 type Data struct {
@@ -58,11 +56,13 @@ type Template struct {
 	tmpl     *template.Template
 	prefixes []string
 	entries  []api.Entry // of the current execution, sorted by key
+
+	checkpoints map[*byte]checkpoint
 }
 
 // Load reads and parses the template file.
 func Load(path string) (*Template, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("template: %w", err)
 	}
@@ -74,12 +74,16 @@ func Load(path string) (*Template, error) {
 func Parse(name, text string) (*Template, error) { return newTemplate(name, text, ".") }
 
 func newTemplate(name, text, dir string) (*Template, error) {
+	if err := checkNesting(name, text); err != nil {
+		return nil, err
+	}
 	t := &Template{}
 	var err error
 	if t.tmpl, err = template.New(name).Option("missingkey=error").Funcs(Funcs(dir)).Funcs(t.entryFuncs()).Parse(text); err != nil {
 		return nil, err // says "template: name:line: what" itself
 	}
 	t.prefixes, err = findPrefixes(t.tmpl)
+	t.checkpoints = addCheckpoints(t.tmpl)
 	return t, err
 }
 
@@ -87,33 +91,21 @@ func newTemplate(name, text, dir string) (*Template, error) {
 // without one.
 func (t *Template) Execute(data Data) ([]byte, error) {
 	t.entries = data.entries
-	var out bounded
-	if err := t.tmpl.Execute(&out, data); err != nil {
-		return nil, err
+	out := t.newOutput(data)
+	if err := t.tmpl.Execute(out, data); err != nil {
+		return nil, errors.New(typeNames.Replace(err.Error()))
 	}
-	text := out.Bytes()
+	text := out.text.Bytes()
 	if len(text) > 0 && text[len(text)-1] != '\n' {
 		text = append(text, '\n')
 	}
 	return text, nil
 }
 
-var errTooLarge = fmt.Errorf("the result is larger than %d bytes", MaxSize)
-
-// bound returns an error if a text is larger than MaxSize.
-func bound(text string) (string, error) {
-	if len(text) > MaxSize {
-		return "", errTooLarge
-	}
-	return text, nil
-}
-
-// bounded is a buffer of at most MaxSize.
-type bounded struct{ bytes.Buffer }
-
-func (b *bounded) Write(p []byte) (int, error) {
-	if b.Len()+len(p) > MaxSize {
-		return 0, errTooLarge
-	}
-	return b.Buffer.Write(p)
-}
+// typeNames replaces the Go types in errors of text/template by the terms of the manual.
+var typeNames = strings.NewReplacer(
+	"[]pool.Server", "list of servers", "pool.Server", "server", "pool.Service", "service", "pool.Node", "node", "pool.State", "text",
+	"adapter.Services", "services", "render.Data", "template data", "[]render.", "list of ", "render.Backend", "Backend",
+	"render.Group", "Group", "render.Entry", "Entry", "struct { Kind string; Name string }", "target", "netip.Addr", "address",
+	"map[string]string", "map of strings", "[]string", "list of strings", "interface {}", "value", "type uint16", "type number", "type uint32", "type number",
+)

@@ -67,6 +67,12 @@ func TestExecute(t *testing.T) {
 		"doubles":          {`{{$x := "aaaaaaaa"}}{{range split "," ",,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,,"}}{{$x = printf "%s%s" $x $x}}{{end}}`, "", "larger than"},
 		"squares":          {`{{$x := "aaaaaaaa"}}{{range split "," ",,,,,,,"}}{{$x = replace "a" $x $x}}{{end}}`, "", "larger than"},
 		"many turns":       {"{{range 100000}}{{end}}{{range $i := 3}}{{$i}}{{if eq $i 1}}{{break}}{{end}}{{else}}x{{end}}{{block \"b\" .}}y{{end}}", "01y\n", ""},
+		"endless loop":     {"\n{{range 1000000000}}{{range 1000000000}}{{continue}}{{end}}{{end}}", "", "t.tmpl:2:28: it takes more than 1030000 steps"},
+		"endless calls":    {"\n{{define `a`}}{{template `a`}}{{end}}{{template `a`}}", "", "t.tmpl:2:14: templates call each other more than 10000 deep"},
+		"many calls":       {"{{define `a`}}{{end}}{{range 20000}}{{template `a`}}{{end}}", "", ""},
+		"address doubles":  {"{{$x := ``}}{{range 99}}{{$x = hostport $x $x}}{{end}}", "", "larger than"},
+		"no such field":    {"{{.Node.Nam}}", "", "field Nam in type node"},
+		"wrong type":       {"{{first .Services.web}}", "", "expected list of servers; got service"},
 		"too large":        {`{{range split "," ",,,,,,,,,,,,,,,,,,,"}}{{printf "%999999d" 1}}{{end}}`, "", "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,5 +100,11 @@ func TestParseError(t *testing.T) {
 	t.Parallel()
 	if _, err := render.Parse("t.tmpl", "ok\n{{nonsense}}"); err == nil || !strings.Contains(err.Error(), "t.tmpl:2") {
 		t.Errorf("got %v", err)
+	}
+	for _, action := range []string{"{{if 1}}", "{{- else if 1}}", "{{with 1}}{{range 1}}{{end}}"} {
+		_, err := render.Parse("t.tmpl", "{{if 1}}\n"+strings.Repeat(action, 10_001))
+		if err == nil || !strings.Contains(err.Error(), "t.tmpl:2: actions are nested more than 10000 deep") {
+			t.Errorf("%s: got %v", action, err)
+		}
 	}
 }

@@ -70,8 +70,8 @@ type settings struct {
 
 func parsePool(name string, body *yaml.Node) (Pool, error) {
 	s := settings{Hash: "fnv1a_64", Distribution: "ketama"}
-	if err := body.Decode(&s); err != nil {
-		return Pool{}, err
+	if err := body.Decode(&s); err != nil { // its text has Go types, and may have the password
+		return Pool{}, fmt.Errorf("want settings that each appear once, with servers as a list of texts: %s", yamlPlace(err))
 	}
 	p := Pool{Name: name, Hash: s.Hash, HashTag: s.HashTag, Distribution: s.Distribution}
 	switch {

@@ -93,11 +93,11 @@ var files = map[string]struct{ text, why string }{
 	"empty":             {"", "no pools"},
 	"comment":           {"# nothing\n", "no pools"},
 	"no pools":          {"- a\n", "no pools"},
-	"no pool":           {"mc: 5\n", "cannot unmarshal"},
+	"no pool":           {"mc: 5\n", "servers as a list of texts: line"},
 	"no servers":        {poolHead, "no servers"},
 	"empty servers":     {poolHead + "  servers:\n", "no servers"},
-	"servers not list":  {poolHead + "  servers: 10.0.0.1:11211:1\n", "cannot unmarshal"},
-	"server a mapping":  {poolHead + "  servers:\n  - a: b\n", "cannot unmarshal"},
+	"servers not list":  {poolHead + "  servers: 10.0.0.1:11211:1\n", "servers as a list of texts: line"},
+	"server a mapping":  {poolHead + "  servers:\n  - a: b\n", "servers as a list of texts: line"},
 	"no listen":         {"mc:\n  servers:\n  - 10.0.0.1:11211:1 a\n", "no listen address"},
 	"listen port":       {"mc:\n  listen: 127.0.0.1:99999\n  servers:\n  - 10.0.0.1:1:1 a\n", "port from 1 to 65535"},
 	"listen no port":    {"mc:\n  listen: localhost\n  servers:\n  - 10.0.0.1:1:1 a\n", "want host:port"},
@@ -128,7 +128,7 @@ var files = map[string]struct{ text, why string }{
 	"brackets":          {poolHead + "  servers:\n  - [fd00::1]:11211:1 a\n", "yaml"},
 	"anchor":            {poolHead + "  servers: &s\n  - 10.0.0.1:1:1 a\n", unexplained},
 	"tag":               {poolHead + "  timeout: !!int 5\n  servers:\n  - 10.0.0.1:1:1 a\n", unexplained},
-	"setting is a list": {poolHead + "  hash:\n  - md5\n", "cannot unmarshal"},
+	"setting is a list": {poolHead + "  hash:\n  - md5\n", "servers as a list of texts: line"},
 }
 
 // TestReasons compares Parse with nutcracker, which accepts or refuses a file without a reason.

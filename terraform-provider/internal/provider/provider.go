@@ -29,6 +29,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
@@ -250,7 +251,7 @@ func (m providerModel) session(ctx context.Context, diags *diag.Diagnostics) ses
 
 	switch {
 	case !m.TokenFile.IsNull():
-		text, err := os.ReadFile(m.TokenFile.ValueString())
+		text, err := textfile.ReadFile(m.TokenFile.ValueString())
 		if err != nil {
 			diags.AddAttributeError(path.Root("token_file"), "The token file cannot be read", err.Error()+".")
 			return cfg

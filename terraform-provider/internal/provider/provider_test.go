@@ -136,7 +136,7 @@ func TestAccProviderToken(t *testing.T) {
 	t.Parallel()
 	agent := newFakeAgent(t, "n1", "open-sesame")
 	file := t.TempDir() + "/token"
-	if err := os.WriteFile(file, []byte("open-sesame\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\uFEFFopen-sesame\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	with := func(attribute string) string {

@@ -3,7 +3,6 @@ package provider
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"os"
 	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/providervalidator"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
@@ -73,7 +73,7 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 			return nil, path.Empty()
 		}
 		from := path.Root(name + "_file")
-		text, err := os.ReadFile(file.ValueString())
+		text, err := textfile.ReadFile(file.ValueString())
 		if err != nil {
 			diags.AddAttributeError(from, "The TLS file cannot be read", err.Error()+".")
 		}

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // Keyring is the set of gossip keys, the first of which encrypts; all of them decrypt. Changes are written
@@ -41,7 +42,7 @@ func NewKeyring(key []byte) (*Keyring, error) {
 // Errors name the file and never a key. If a crash cut the file off, the keys before that place are used: the key that
 // encrypts is the first.
 func LoadKeyring(path string) (*Keyring, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read keyring file: %w; copy the file of another member, or create the first one with 'gossip keys init FILE'", err)
 	}
@@ -50,9 +51,9 @@ func LoadKeyring(path string) (*Keyring, error) {
 	}
 	var texts []string
 	cut := false
-	if err := json.Unmarshal(data, &texts); err != nil {
+	if err := jsontext.Unmarshal(data, &texts); err != nil {
 		if texts, cut = atomicfile.Salvage(data, '['); !cut {
-			return nil, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, withoutValue(err))
+			return nil, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, err)
 		}
 		if len(texts) == 0 {
 			return nil, fmt.Errorf("keyring file %s: %w", path, ErrKeyringDamaged)
@@ -82,15 +83,6 @@ func (k *Keyring) Damaged() bool { return k.cut }
 
 // InMemory reports whether changes of the keys are lost at a restart, and the only key that the agent has then.
 func (k *Keyring) InMemory() (start []byte, ok bool) { return k.key, k.path == "" }
-
-// withoutValue drops from a JSON error what might quote the content of a file of secrets.
-func withoutValue(err error) error {
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
-		return fmt.Errorf("syntax error at byte %d", syntax.Offset)
-	}
-	return errors.New("an element is not a string")
-}
 
 // Keys returns all keys, the primary first.
 func (k *Keyring) Keys() [][]byte { return k.ring.GetKeys() }

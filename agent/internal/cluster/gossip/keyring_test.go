@@ -65,8 +65,8 @@ func TestLoadKeyringErrors(t *testing.T) {
 	short := base64.StdEncoding.EncodeToString([]byte("short"))
 	tests := []struct{ name, content, want string }{
 		{"no keys", `[]`, "contains no keys"},
-		{"not JSON", `secret-text`, "syntax error at byte 1"},
-		{"not strings", `[12345]`, "an element is not a string"},
+		{"not JSON", `secret-text`, "line 1: expected a JSON value"},
+		{"not strings", `[12345]`, "line 1: expected a string, got a number"},
 		{"not base64", `["%%%secret%%%"]`, "key 1"},
 		{"bad size", `["` + short + `"]`, "key size"},
 		{"empty", "", "the keys are lost"},

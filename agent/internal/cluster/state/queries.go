@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
@@ -137,7 +138,19 @@ func (s *State) startQuery(in Query) (*ownQuery, error) {
 func (s *State) sendQuery(q *ownQuery) {
 	s.query(q.msg)
 	s.emit(Broadcast{Queue: QueueQuery, Msg: q.raw})
+	if len(q.raw) <= maxGossiped {
+		return
+	}
+	for _, m := range s.members.sorted {
+		if m.Status == view.StatusAlive && m.Name != s.name {
+			s.emit(Send{To: m.AddrPort(), Node: m.Name, Msg: q.raw})
+		}
+	}
 }
+
+// maxGossiped is the size in bytes of a message that fits into a gossip packet with any cluster name
+// and with encryption. Gossip may not carry a larger query, so its sender sends it to each member.
+const maxGossiped = 1100
 
 // query handles a received query and reports whether to pass it on. Queries whose filters exclude
 // this agent are passed on too.

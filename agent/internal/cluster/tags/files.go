@@ -11,6 +11,8 @@ import (
 
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 const (
@@ -88,7 +90,7 @@ func (s *Set) readTagsFile() error {
 	if path == "" {
 		return nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -96,7 +98,7 @@ func (s *Set) readTagsFile() error {
 		return fmt.Errorf("failed to read tags file: %w", err)
 	}
 	var tags map[string]string
-	if err := json.Unmarshal(data, &tags); err != nil {
+	if err := jsontext.Unmarshal(data, &tags); err != nil {
 		texts, cutOff := atomicfile.Salvage(data, '{')
 		if !cutOff {
 			return fmt.Errorf("failed to decode tags file %s: want a JSON object of strings: %w", path, err)

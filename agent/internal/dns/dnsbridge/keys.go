@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -21,7 +22,7 @@ func newSigner(files []string, z *zone.Zone) (*dnssec.Signer, error) {
 	}
 	var keys []*dnssec.Key
 	for _, file := range files {
-		k, err := dnssec.Load(file)
+		k, err := dnssec.LoadWith(textfile.ReadFile, file)
 		if err != nil {
 			return nil, err
 		}

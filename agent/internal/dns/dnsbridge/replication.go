@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver/notify"
 	"github.com/gossip/gossip/dnsserver/transfer"
 	"github.com/gossip/gossip/dnsserver/tsig"
@@ -65,7 +66,7 @@ func newReplication(b *Bridge) (*replication, error) {
 
 func newPeers(cfg config.Replication) (p peers, err error) {
 	if p.file = cfg.Keys; p.file != "" {
-		if p.keys, err = tsig.Load(cfg.Keys); err != nil {
+		if p.keys, err = tsig.LoadWith(textfile.ReadFile, cfg.Keys); err != nil {
 			return p, err
 		}
 	}

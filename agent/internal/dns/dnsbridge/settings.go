@@ -2,6 +2,7 @@ package dnsbridge
 
 import (
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
@@ -47,6 +48,7 @@ func Settings(c config.Config, version string) (Config, error) {
 			MaxTCPPerClient: c.DNS.MaxConnectionsPerClient,
 			IdleTimeout:     c.DNS.IdleTimeout,
 			Cookies:         dnsserver.CookiePolicy(c.DNS.Cookies),
+			ReadFile:        textfile.ReadFile,
 			CookieFile:      c.DNS.CookieFile,
 			RateLimit:       c.DNS.RateLimit,
 			RateSlip:        c.DNS.RateSlip,

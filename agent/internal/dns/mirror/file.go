@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
@@ -17,8 +17,6 @@ const (
 	poll = time.Second
 	// fresh is the minimum age of a file at which its time shows every change.
 	fresh = 2 * time.Second
-	// maxFile is the maximum size of a file in bytes: about 200,000 members with tags.
-	maxFile = 64 << 20
 )
 
 // File is a saved list of members that is read again when it changes. It is not safe for concurrent
@@ -47,26 +45,14 @@ func (f *File) changed() bool {
 
 // Read reads the file.
 func (f *File) Read() ([]api.Member, error) {
-	in, err := os.Open(f.path)
-	if err != nil {
-		f.info = nil
-		return nil, fmt.Errorf("members file: %w", err) // names the file
-	}
-	defer func() { _ = in.Close() }() // only read
 	f.read = time.Now()
-	if f.info, err = in.Stat(); err != nil {
-		return nil, fmt.Errorf("members file: %w", err)
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxFile+1))
+	f.info, _ = os.Stat(f.path) // first, so that a later change is noticed; reading reports the error
+	list, err := client.ReadMembers(f.path)
 	if err != nil {
+		if errors.As(err, new(*os.PathError)) {
+			f.info = nil
+		}
 		return nil, fmt.Errorf("members file: %w", err)
-	}
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("members file %s: it has more than %d MiB", f.path, maxFile>>20)
-	}
-	list, err := client.ParseMembers(text)
-	if err != nil {
-		return nil, fmt.Errorf("members file %s: %w", f.path, err)
 	}
 	return list, nil
 }

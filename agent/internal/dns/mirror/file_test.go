@@ -27,14 +27,14 @@ func TestParse(t *testing.T) {
 		t.Errorf("got %+v", list)
 	}
 	for text, want := range map[string]string{
-		"":                            "not JSON",
-		oneMember[:60]:                "not JSON",
+		"":                            "line 1: unexpected end of JSON input",
+		oneMember[:60]:                "line 1: unexpected end of JSON input",
 		"{\n\n\"members\": x}":        "line 3",
 		`{"members": null}`:           "lists no members",
 		`{"members": []}`:             "lists no members",
 		`{"nodes": [{}]}`:             "lists no members",
-		`[]`:                          "not a list of members: no array belongs at its top; write it with",
-		`{"members": [{"tags": []}]}`: "no array belongs at members.tags",
+		`[]`:                          "line 1: expected an object, got a list; write the list with",
+		`{"members": [{"tags": []}]}`: "line 1: members.tags: expected an object, got a list",
 		`{"members": [{"x": 1}]}`:     `member 1 ("")`,
 		`{"members": [{"name": "a", "addr": "10.0.0.1", "status": "alive"}, {"name": "a", "addr": "10.0.0.1", "status": "alive"}]}`: `member 2 ("a"): the name comes twice`,
 		`{"members": [{"name": "a", "addr": "host:7946", "status": "alive"}]}`:                                                      `addr "host:7946" is not`,

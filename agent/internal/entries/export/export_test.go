@@ -2,14 +2,12 @@ package export
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -28,14 +26,6 @@ func written(tb testing.TB, entries []api.Entry) string {
 	return out.String()
 }
 
-func inUTF16(order binary.AppendByteOrder, text string) string {
-	var out []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		out = order.AppendUint16(out, unit)
-	}
-	return string(out)
-}
-
 func TestWrite(t *testing.T) {
 	t.Parallel()
 	got := written(t, []api.Entry{{Key: "_freeze"}, {Key: "a"}, {Key: "b", Deleted: true}})
@@ -47,18 +37,14 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-func TestEncodings(t *testing.T) {
+func TestSpellings(t *testing.T) {
 	t.Parallel()
 	text := written(t, sample)
 	for name, input := range map[string]string{
-		"plain":         text,
-		"BOM":           "\uFEFF" + text,
-		"PowerShell":    inUTF16(binary.LittleEndian, "\uFEFF"+strings.ReplaceAll(text, "\n", "\r\n")),
-		"big endian":    inUTF16(binary.BigEndian, "\uFEFF"+text),
-		"without a BOM": inUTF16(binary.LittleEndian, text),
-		"escaped pair":  strings.Replace(text, "😀", `\ud83d\ude00`, 1),
-		"null":          strings.Replace(text, `""`, "null", 1),
-		"capitals":      strings.ReplaceAll(text, `"key"`, `"namespace": "default", "Key"`),
+		"plain":        text,
+		"escaped pair": strings.Replace(text, "😀", `\ud83d\ude00`, 1),
+		"null":         strings.Replace(text, `""`, "null", 1),
+		"capitals":     strings.ReplaceAll(text, `"key"`, `"namespace": "default", "Key"`),
 	} {
 		if got, err := Parse([]byte(input)); err != nil || !reflect.DeepEqual(got, sample) {
 			t.Errorf("%s: got %v, %v", name, got, err)
@@ -75,7 +61,7 @@ var mistakes = []struct{ input, want string }{
 	{good, "line 1: the export is incomplete"},
 	{good + `{"key": "b", "value": "YQ`, `line 2, key "b": the export is incomplete`},
 	{good + `{"key": "b", "value": ""}`, `line 2: the export is incomplete`},
-	{good + "]", "line 2: invalid JSON"},
+	{good + "]", "line 1: invalid JSON: JSON allows no comma before ]"},
 	{good + "{\"key\": \"b\"\n\"value\": \"\"}]", `line 3, key "b": invalid JSON`},
 	{good + `7]`, `line 2: want an object`},
 	{good + "{\n\"valeu\": \"\",\n\"key\": \"b\"}]", `line 3, key "b": unknown field "valeu"`},
@@ -93,7 +79,6 @@ var mistakes = []struct{ input, want string }{
 	{good + `{"key": "b", "value": [1]}]`, `a string in base64`},
 	{good + `{"key": "b", "value": "", "flags": -1}]`, `the flags must be`},
 	{good + `{"key": "b", "value": "", "namespace": "x"}]`, `only the default namespace`},
-	{inUTF16(binary.LittleEndian, good) + "x", `line 2: the input is damaged`},
 }
 
 func TestMistakes(t *testing.T) {

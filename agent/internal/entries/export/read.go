@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
 )
 
 // Error is a mistake in an export.
@@ -32,11 +33,10 @@ func (e *Error) Error() string {
 func (e *Error) Unwrap() error { return e.Err }
 
 // Parse returns the entries of an export with their Key, Value and Flags. It accepts only what can be
-// imported without loss. The text is UTF-8 or UTF-16. The error is an *Error.
-func Parse(data []byte) ([]api.Entry, error) {
-	text, err := toUTF8(data)
-	if err != nil {
-		return nil, &Error{Line: lineAt(text, len(text)), Err: err}
+// imported without loss. The text comes from package textfile. The error is an *Error.
+func Parse(text []byte) ([]api.Entry, error) {
+	if deep := jsontext.CheckDepth(text); deep != nil {
+		return nil, &Error{Line: deep.Line, Err: errors.New(deep.Cause)}
 	}
 	p := parser{text: text, dec: json.NewDecoder(bytes.NewReader(text)), seen: map[string]int{}}
 	entries, err := p.list()
@@ -44,9 +44,8 @@ func Parse(data []byte) ([]api.Entry, error) {
 		return entries, nil
 	}
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		// A decoder that reads tokens reports no reliable offset.
-		if whole, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
-			p.at, err = int(whole.Offset)-1, whole
+		if whole := jsontext.CheckSyntax(text); whole != nil {
+			return nil, &Error{Line: whole.Line, Key: p.key, Err: errors.New("invalid JSON: " + whole.Cause)}
 		}
 		err = fmt.Errorf("invalid JSON: %w", err)
 	} else if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -59,7 +58,7 @@ const space = " \t\r\n"
 
 func lineAt(text []byte, offset int) int {
 	text = text[:min(max(offset, 0), len(text))]
-	return 1 + max(bytes.Count(text, []byte("\n")), bytes.Count(text, []byte("\r")))
+	return 1 + bytes.Count(text, []byte("\n"))
 }
 
 type parser struct {
@@ -227,4 +226,23 @@ func decodeValue(raw json.RawMessage) ([]byte, error) {
 		return nil, kv.ErrValueSize
 	}
 	return value, nil
+}
+
+// hasLoneSurrogate reports whether a valid JSON string has half of an escaped UTF-16 pair.
+func hasLoneSurrogate(quoted []byte) bool {
+	open := false // the last character was a first half
+	for i := 0; i < len(quoted); i++ {
+		var unit uint64
+		if quoted[i] == '\\' {
+			if i++; quoted[i] == 'u' {
+				unit, _ = strconv.ParseUint(string(quoted[i+1:i+5]), 16, 16)
+				i += 4
+			}
+		}
+		if open != (unit&0xFC00 == 0xDC00) {
+			return true
+		}
+		open = unit&0xFC00 == 0xD800
+	}
+	return false
 }

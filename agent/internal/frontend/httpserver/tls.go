@@ -4,10 +4,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver/certfile"
 )
 
@@ -15,7 +15,7 @@ import (
 // that an authority in this file has signed. All are PEM files that are read again when they
 // change. report receives their later errors.
 func LoadTLS(cert, key, clientCA string, report func(error)) (*tls.Config, error) {
-	pair, err := certfile.Load(cert, key, report)
+	pair, err := certfile.LoadWith(textfile.ReadFile, cert, key, report)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (a *authorities) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 
 func (a *authorities) load() error {
 	a.read = time.Now()
-	text, err := os.ReadFile(a.path)
+	text, err := textfile.ReadFile(a.path)
 	if err != nil {
 		return fmt.Errorf("cannot read the authorities of clients: %w", err)
 	}

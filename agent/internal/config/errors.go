@@ -1,0 +1,57 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+)
+
+// maxErrors limits the errors of a file that is no configuration at all.
+const maxErrors = 100
+
+// Errors are the mistakes of a configuration, so that the user can repair all of them at once.
+type Errors []error
+
+func (e Errors) Error() string {
+	texts := make([]string, len(e))
+	for i, err := range e {
+		texts[i] = err.Error()
+	}
+	return strings.Join(texts, "; ")
+}
+
+func (e Errors) Unwrap() []error { return e }
+
+// add appends err unless it is nil.
+func (e *Errors) add(err error) {
+	switch {
+	case err == nil:
+	case len(*e) < maxErrors:
+		*e = append(*e, err)
+	case len(*e) == maxErrors:
+		*e = append(*e, fmt.Errorf("there are more than %d errors", maxErrors))
+	}
+}
+
+func (e Errors) orNil() error {
+	if len(e) == 0 {
+		return nil
+	}
+	return e
+}
+
+// settingError is an invalid value of one setting. [Source] adds where the value comes from.
+type settingError struct {
+	key string
+	err error
+}
+
+func (e *settingError) Error() string { return e.err.Error() }
+func (e *settingError) Unwrap() error { return e.err }
+
+// about returns err as an error of a setting, or nil.
+func about(key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &settingError{key, err}
+}

@@ -1,0 +1,92 @@
+package textfile_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/iotest"
+	"unicode/utf16"
+
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+func inUTF16(order binary.AppendByteOrder, text string) string {
+	var out []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		out = order.AppendUint16(out, unit)
+	}
+	return string(out)
+}
+
+func TestSameText(t *testing.T) {
+	t.Parallel()
+	for _, want := range []string{"", "a\n", "# é 😀\n\nb \uFEFF\nc", strings.Repeat("long\n", 3000)} {
+		for _, end := range []string{"\n", "\r\n", "\r"} {
+			for _, mark := range []string{"", "\uFEFF"} {
+				text := mark + strings.ReplaceAll(want, "\n", end)
+				for _, input := range []string{text, inUTF16(binary.LittleEndian, text), inUTF16(binary.BigEndian, text)} {
+					got, err := textfile.Read(iotest.HalfReader(strings.NewReader(input)), len(input))
+					if err != nil || string(got) != want {
+						t.Errorf("%.40q: got %.40q, %v", input, got, err)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestOtherInput(t *testing.T) {
+	t.Parallel()
+	for input, want := range map[string]string{
+		"a\r\nb\rc\n":                   "a\nb\nc\n",
+		"# caf\xe9\n":                   "# caf\xe9\n",
+		"[\x00\x00\x00\x00":             "[\x00\x00\x00\x00",
+		"ab\rc\x00d\x00":                "line 2: there is a zero byte",
+		"\xff\xfe\x00\x00a\x00\x00\x00": "line 1: the text is UTF-32",
+		inUTF16(binary.LittleEndian, "a\r\nb") + "x": "line 2: the text is damaged",
+		"\xff\xfe\x3d\xd8a\x00":                      "line 1: the text is damaged",
+		strings.Repeat("x", 21):                      "it is larger than the limit of 20 bytes",
+	} {
+		got, err := textfile.Read(strings.NewReader(input), 20)
+		if err == nil && string(got) != want || err != nil && !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: got %q, %v, want %q", input, got, err, want)
+		}
+	}
+}
+
+type endless struct{}
+
+func (endless) Read(p []byte) (int, error) { return len(p), nil }
+
+func TestLimit(t *testing.T) {
+	t.Parallel()
+	if _, err := textfile.Read(endless{}, 2<<20); err == nil || err.Error() != "it is larger than the limit of 2 MiB" {
+		t.Errorf("endless input: %v", err)
+	}
+	path := filepath.Join(t.TempDir(), "large")
+	if _, err := textfile.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("missing file: %v", err)
+	}
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, textfile.MaxSize+1)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := textfile.ReadFile(path); err == nil || err.Error() != "read "+path+": it is larger than the limit of 16 MiB" {
+		t.Errorf("large file: %v", err)
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add([]byte("\xff\xfea\x00\r\x00\x3d\xd8\x00\xde"))
+	f.Add([]byte("\xef\xbb\xbfa\r\r\nb"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		text, err := textfile.Read(bytes.NewReader(data), len(data))
+		if err != nil && !strings.HasPrefix(err.Error(), "line ") || bytes.Contains(text, []byte("\r")) {
+			t.Errorf("got %q, %v", text, err)
+		}
+	})
+}

@@ -1,0 +1,164 @@
+package render
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+	"text/template/parse"
+	"time"
+)
+
+const (
+	// MaxSize is the maximum size of a result, in bytes.
+	MaxSize = 16 << 20
+	// maxNesting limits nested actions, and calls of templates by templates.
+	maxNesting = 10_000
+	// An execution may take baseSteps, and itemSteps for each server and entry: enough to compare
+	// each of 1,000 servers with all others. Unlike a time, this gives the same result on a busy host.
+	baseSteps = 1_000_000
+	itemSteps = 10_000
+	// maxTime ends executions with few, but slow steps.
+	maxTime = time.Minute
+)
+
+var errTooLarge = fmt.Errorf("the result is larger than %d bytes", MaxSize)
+
+// bound returns an error if a text is larger than MaxSize.
+func bound(text string) (string, error) {
+	if len(text) > MaxSize {
+		return "", errTooLarge
+	}
+	return text, nil
+}
+
+var controlPattern = regexp.MustCompile(`\{\{-?\s*(else\s+)?(if|range|with|block|define|end)\b`)
+
+// checkNesting refuses a text that would overflow the stack of the parser.
+func checkNesting(name, text string) error {
+	var outer []int // the depth before each open action; "else if" nests, but shares its end
+	for depth, at := 0, 0; ; {
+		m := controlPattern.FindStringSubmatchIndex(text[at:])
+		if m == nil {
+			return nil
+		}
+		word := text[at+m[4] : at+m[5]]
+		at += m[1]
+		switch {
+		case word != "end":
+			if m[2] < 0 {
+				outer = append(outer, depth)
+			}
+			depth++
+		case len(outer) > 0:
+			depth, outer = outer[len(outer)-1], outer[:len(outer)-1]
+		}
+		if depth > maxNesting {
+			return fmt.Errorf("template: %s:%d: actions are nested more than %d deep", name, 1+strings.Count(text[:at], "\n"), maxNesting)
+		}
+	}
+}
+
+// checkpoint is a place where an execution can be stopped. text/template has no hook for that, so
+// each loop and template gets a text of its own, which output recognises by its address.
+type checkpoint struct {
+	tmpl  *template.Template
+	node  parse.Node
+	steps int // commands until the next checkpoint, at most
+	depth int // 1 at the start of a template, -1 at its end
+}
+
+func addCheckpoints(t *template.Template) map[*byte]checkpoint {
+	all := map[*byte]checkpoint{}
+	mark := func(c checkpoint) parse.Node {
+		text := []byte{0}
+		all[&text[0]] = c
+		return &parse.TextNode{NodeType: parse.NodeText, Text: text}
+	}
+	for _, tmpl := range t.Templates() {
+		if tmpl.Tree == nil {
+			continue
+		}
+		var steps func(*parse.ListNode) int
+		steps = func(list *parse.ListNode) (n int) {
+			if list == nil {
+				return 0
+			}
+			for _, node := range list.Nodes {
+				switch node := node.(type) {
+				case *parse.IfNode:
+					n += commands(node.Pipe) + max(steps(node.List), steps(node.ElseList))
+				case *parse.WithNode:
+					n += commands(node.Pipe) + max(steps(node.List), steps(node.ElseList))
+				case *parse.RangeNode:
+					n += commands(node.Pipe) + steps(node.ElseList)
+					node.List.Nodes = slices.Insert(node.List.Nodes, 0, mark(checkpoint{tmpl, node.Pipe, 1 + steps(node.List), 0}))
+				default:
+					n += commands(node)
+				}
+			}
+			return n
+		}
+		root := tmpl.Root
+		first, last := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, 1 + steps(root), 1}, checkpoint{depth: -1}
+		root.Nodes = slices.Concat([]parse.Node{mark(first)}, root.Nodes, []parse.Node{mark(last)})
+	}
+	return all
+}
+
+func commands(node parse.Node) (n int) {
+	eachPipe(reflect.ValueOf(node), func(pipe *parse.PipeNode) { n += len(pipe.Cmds) })
+	return n
+}
+
+// output collects the result of an execution, and ends it at a limit.
+type output struct {
+	text         bytes.Buffer
+	name         string
+	checkpoints  map[*byte]checkpoint
+	steps, limit int
+	depth        int
+	start        time.Time
+}
+
+func (t *Template) newOutput(data Data) *output {
+	items := int64(len(data.entries))
+	for _, s := range data.Services {
+		items += int64(1 + len(s.Servers))
+	}
+	return &output{name: t.tmpl.Name(), checkpoints: t.checkpoints, limit: int(min(baseSteps+itemSteps*items, 1<<30)), start: time.Now()}
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	if len(p) == 1 {
+		if c, ok := o.checkpoints[&p[0]]; ok {
+			return 1, o.pass(c)
+		}
+	}
+	if o.text.Len()+len(p) > MaxSize {
+		return 0, fmt.Errorf("template: %s: %w", o.name, errTooLarge)
+	}
+	return o.text.Write(p)
+}
+
+func (o *output) pass(c checkpoint) error {
+	o.steps, o.depth = o.steps+c.steps, o.depth+c.depth
+	var cause string
+	switch {
+	case c.depth < 0:
+		return nil
+	case o.depth > maxNesting:
+		cause = fmt.Sprintf("templates call each other more than %d deep", maxNesting)
+	case o.steps > o.limit:
+		cause = fmt.Sprintf("it takes more than %d steps", o.limit)
+	case time.Since(o.start) > maxTime:
+		cause = fmt.Sprintf("it runs for more than %v", maxTime)
+	default:
+		return nil
+	}
+	at, _ := c.tmpl.ErrorContext(c.node)
+	return fmt.Errorf("template: %s: %s; look for an endless loop", at, cause)
+}
