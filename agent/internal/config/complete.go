@@ -205,7 +205,6 @@ func (c *Config) validate(errs *Errors) {
 	errs.add(c.validateReplication())
 }
 
-// checkNameLength refuses names that leave no room in a packet for tags and the cluster name.
 func checkNameLength(value any) error {
 	if name := value.(string); len(name) > maxNodeName {
 		return fmt.Errorf("%d bytes are too long: the maximum is %d", len(name), maxNodeName)

@@ -39,8 +39,9 @@ const querySizeMax = 60 << 10
 // ClusterMax is the maximum length of Cluster in bytes. Every packet contains the name.
 const ClusterMax = 255
 
-// maxNodeName is the maximum length of NodeName in bytes. Every host name fits.
-const maxNodeName = 255
+// maxNodeName is the maximum length of NodeName in bytes. Other members cannot read the requests
+// and entries of a member with a longer name.
+const maxNodeName = 512
 
 // Secret is a text that must not appear in logs and errors. Printing it shows only whether it is
 // set. To use it, convert it to a string.

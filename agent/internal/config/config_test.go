@@ -508,7 +508,7 @@ func TestCompleteErrors(t *testing.T) {
 		"dns_services: web: ttl: 1.5s must be whole seconds from 0s to 2147483647s (RFC 2181 section 8)": func(c *Config) { c.DNSServices["web"] = "ttl=1.5s" },
 		"dns_services: web: order is \"far\", but must be one of random, stable, nearest":                func(c *Config) { c.DNSServices["web"] = "order=far" },
 		"dns_reverse: \"10.0.0.0\" is not a network such as 10.0.0.0/8":                                  func(c *Config) { c.DNSReverse = []string{"10.0.0.0"} },
-		"node_name: 256 bytes are too long: the maximum is 255":                                          func(c *Config) { c.NodeName = strings.Repeat("x", 256) },
+		"node_name: 513 bytes are too long: the maximum is 512":                                          func(c *Config) { c.NodeName = strings.Repeat("x", 513) },
 		"node name is 200 characters. Valid length is between 1 and 128 characters":                      func(c *Config) { c.ValidateNodeNames, c.NodeName = true, strings.Repeat("x", 200) },
 		`node name contains invalid characters "a b". Valid characters include all alpha-numerics, dashes and '.'`: func(c *Config) {
 			c.ValidateNodeNames, c.NodeName = true, "a b"
