@@ -71,7 +71,10 @@ type settings struct {
 func parsePool(name string, body *yaml.Node) (Pool, error) {
 	s := settings{Hash: "fnv1a_64", Distribution: "ketama"}
 	if err := body.Decode(&s); err != nil { // its text has Go types, and may have the password
-		return Pool{}, fmt.Errorf("want settings that each appear once, with servers as a list of texts: %s", yamlPlace(err))
+		if strings.Contains(err.Error(), "already") {
+			return Pool{}, fmt.Errorf("%s: the pool already has this setting", yamlPlace(err))
+		}
+		return Pool{}, fmt.Errorf("want settings with one value each, and servers as a list of texts: %s", yamlPlace(err))
 	}
 	p := Pool{Name: name, Hash: s.Hash, HashTag: s.HashTag, Distribution: s.Distribution}
 	switch {
