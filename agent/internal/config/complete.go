@@ -70,9 +70,8 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 	}
 	c.Tags = tags
 	moved, err := c.completeSite()
-	if warnings = append(warnings, moved...); err != nil {
-		return warnings, err
-	}
+	warnings = append(warnings, moved...)
+	errs.add(about("", err))
 	if c.RetryInterval < minInterval {
 		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
 		c.RetryInterval = minInterval
