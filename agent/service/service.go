@@ -71,6 +71,10 @@ type Instance struct {
 	Flapping bool `json:"flapping,omitempty"`
 	// KeepCritical means that it is critical, but passed within the time keep_critical of its service.
 	KeepCritical bool `json:"keep_critical,omitempty"`
+
+	// Detail and Results are known only to agents: RPC and JSON leave them out. Both may be nil.
+	Detail  *Detail  `json:"-"`
+	Results *Results `json:"-"`
 }
 
 // Weights are the weights of a registration for each status. 1 equals DefaultWeight.
@@ -106,7 +110,7 @@ func (i Instance) Equal(o Instance) bool {
 		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
 		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && slices.Equal(i.Resolved, o.Resolved) &&
 		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
-		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta)
+		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta) && i.Detail.Equal(o.Detail) && i.Results.Equal(o.Results)
 }
 
 // Instances returns the instances that a member offers, sorted by service and ID: those that its agent has registered, and those

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -35,6 +36,17 @@ const maxPublished = 1024
 // a marker, so that an upgrade neither rewrites the entries nor needs more room in the store.
 func checkInstanceFormat(value []byte) error {
 	return format.CheckJSON("the entry of the service", value, 1)
+}
+
+// record is the JSON form of an entry. That with an empty ID has the checks of the node.
+type record struct {
+	Detail *service.Detail `json:"detail,omitempty"`
+	service.Instance
+	Results *service.Results `json:"results,omitempty"`
+}
+
+func encodeInstance(i service.Instance) ([]byte, error) {
+	return json.Marshal(record{i.Detail, i, i.Results})
 }
 
 // parser reads the entries of services. An entry is a JSON object with the definition first, and then
@@ -73,12 +85,14 @@ func (p *parser) parse(id string, value []byte) (service.Instance, error) {
 	}
 	i := *state
 	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = defined.ID, defined.Name, defined.Address, defined.Port, defined.Tags, defined.Meta
+	i.Detail = defined.Detail
 	return i, nil
 }
 
 // stateOf returns an instance without its definition.
 func stateOf(i service.Instance) service.Instance {
 	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = "", "", "", 0, nil, nil
+	i.Detail = nil
 	return i
 }
 
@@ -109,18 +123,27 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 	}
 	i.ID = id
 	return i, definition.Service{
-		ID: i.ID, Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},
+		ID: cmp.Or(i.ID, "node"), Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},
 	}.Validate()
 }
 
 // decode reads an entry, and checks its state.
 func decode(value []byte) (service.Instance, error) {
-	var i service.Instance
+	var r record
 	if err := checkInstanceFormat(value); err != nil {
-		return i, err
+		return r.Instance, err
 	}
-	if err := json.Unmarshal(value, &i); err != nil {
-		return i, err
+	if err := json.Unmarshal(value, &r); err != nil {
+		return r.Instance, err
+	}
+	i := r.Instance
+	if i.Detail, i.Results = r.Detail, r.Results; r.Results != nil {
+		for n, result := range r.Results.Checks {
+			if result.Status != service.Passing && result.Status != service.Warning {
+				result.Status = service.Critical
+			}
+			r.Results.Checks[n] = service.Result{Status: result.Status, Output: definition.Printable(check.Shorten(result.Output, maxPublished))}
+		}
 	}
 	i.Output = definition.Printable(check.Shorten(i.Output, maxPublished))
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}, i.Status) {

@@ -80,3 +80,23 @@ func TestParserEqualsParseInstance(t *testing.T) {
 		}
 	}
 }
+
+// TestRecordHasChecks: an entry carries the details, and releases without them read the rest.
+func TestRecordHasChecks(t *testing.T) {
+	t.Parallel()
+	plain := service.Instance{ID: "a", Name: "web", Weight: 100, Status: service.Critical, Output: "x: down"}
+	full := plain
+	full.Detail = &service.Detail{
+		TaggedAddresses: map[string]service.TaggedAddress{"weight": {Address: "grpc://h:1"}}, EnableTagOverride: true,
+		Checks: []service.Check{{ID: "x", Name: "x"}, {Type: "ttl"}},
+	}
+	full.Results = &service.Results{Checks: []service.Result{{Status: service.Critical, Output: "down"}, {Status: service.Warning}}}
+	value, err := encodeInstance(full)
+	if got, bad := new(parser).parse("a", value); err != nil || bad != nil || !reflect.DeepEqual(got, full) {
+		t.Errorf("%s: got %+v, %v, %v", value, got, err, bad)
+	}
+	var earlier service.Instance
+	if err := json.Unmarshal(value, &earlier); err != nil || !reflect.DeepEqual(earlier, plain) {
+		t.Errorf("an earlier release reads %+v, %v", earlier, err)
+	}
+}

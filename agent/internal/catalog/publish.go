@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -35,11 +34,13 @@ func (c *Catalog) Admit(instances []service.Instance) error {
 	if err != nil {
 		return err
 	}
-	for key, value := range values {
+	for _, i := range instances {
+		key := serviceKey(c.cfg.Self, i.ID)
+		value := values[key]
 		if err := kv.CheckKey(key); err != nil {
 			return fmt.Errorf("shorten the ID of the service or the name of the node: %w", err)
 		}
-		if limit := kv.MaxValue - statusRoom; len(value) > max(limit, len(c.own[key])) {
+		if limit := kv.MaxValue - roomFor(i); len(value) > max(limit, len(c.own[key])) {
 			return fmt.Errorf("the service has %d bytes, and the limit is %d; shorten its tags and meta", len(value), limit)
 		}
 	}
@@ -51,6 +52,15 @@ func (c *Catalog) Admit(instances []service.Instance) error {
 		return kv.ErrReservedFull
 	}
 	return nil
+}
+
+// roomFor returns how many bytes an instance may grow by the results of its checks.
+func roomFor(i service.Instance) int {
+	if i.Detail == nil {
+		return statusRoom
+	}
+	const outputs, perCheck = 4, 32 // the registry publishes no more outputs
+	return statusRoom*(1+min(len(i.Detail.Checks), outputs)) + perCheck*len(i.Detail.Checks)
 }
 
 func size(values map[string][]byte) (n int) {
@@ -69,7 +79,7 @@ func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte
 			values[key] = c.own[key]
 			continue
 		}
-		value, err := json.Marshal(i)
+		value, err := encodeInstance(i)
 		if err != nil {
 			failed = fmt.Errorf("service %q: %w", i.ID, err)
 			continue
@@ -105,7 +115,7 @@ func (c *Catalog) writeChanged(instances []service.Instance) bool {
 	var writes []kv.Write
 	for at := range instances {
 		if i := &instances[at]; !i.Equal(c.published[at]) {
-			value, err := json.Marshal(i)
+			value, err := encodeInstance(*i)
 			if err != nil || i.ID != c.published[at].ID {
 				return false
 			}

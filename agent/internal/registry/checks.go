@@ -56,8 +56,7 @@ func (r *Registry) RegisterCheck(c definition.Check) error {
 		}
 		if c.ServiceID == "" {
 			r.runtimeChecks[c.ID] = c
-			r.renew(c)
-			return nil
+			return r.admitCheck(c)
 		}
 		if _, ok := r.configured[c.ServiceID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; add the check there", c.ServiceID)
@@ -67,10 +66,18 @@ func (r *Registry) RegisterCheck(c definition.Check) error {
 			return fmt.Errorf("%w: there is no service %q on this agent", ErrUnknown, c.ServiceID)
 		}
 		s.Checks = append(without(s.Checks, c.ID), c)
-		r.renew(c)
 		r.registered[s.ID] = s
-		return nil
+		return r.admitCheck(c)
 	})
+}
+
+// admitCheck completes the registration of a check. The caller holds mu.
+func (r *Registry) admitCheck(c definition.Check) error {
+	if err := r.admitAll(); err != nil {
+		return err
+	}
+	r.renew(c)
+	return nil
 }
 
 // available returns an error if a check cannot be registered, because its ID belongs to another one. The caller holds mu.

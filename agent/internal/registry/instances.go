@@ -122,6 +122,7 @@ func (r *Registry) refresh() {
 	r.mu.Lock()
 	checks := r.results()
 	services := r.servicesWith(checks)
+	node, hasNode := r.nodeRecord(checks)
 	r.mu.Unlock()
 	r.reported = make(map[string]reported, len(checks))
 	for i := range checks {
@@ -133,6 +134,9 @@ func (r *Registry) refresh() {
 	last := make(map[string]service.Instance, len(services))
 	r.refreshAt(r.damp(time.Now(), services))
 	r.trackHosts(services)
+	if hasNode {
+		instances, last[""] = append(instances, node), node
+	}
 	for _, s := range services {
 		instances = append(instances, s.Instance)
 		last[s.ID] = s.Instance
@@ -153,7 +157,7 @@ func (r *Registry) restate(c Check) bool {
 	at, found := sort.Find(len(r.published), func(i int) int { return strings.Compare(c.ServiceID, r.published[i].ID) })
 	r.mu.Lock()
 	s, _ := r.service(c.ServiceID)
-	if !found || r.closed || s.KeepCritical > 0 { // keep_critical needs a timer
+	if !found || c.ServiceID == "" || r.closed || s.KeepCritical > 0 { // keep_critical needs a timer
 		r.mu.Unlock()
 		return false
 	}
@@ -212,6 +216,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	}
 	i.KeepCritical = known && keepCritical(s, last, i)
 	setWeights(&i, s.Weights)
+	describe(&i, s, checks, last, i.Status == service.Maintenance && !r.states[s.ID].Maintenance)
 	return i
 }
 

@@ -42,7 +42,8 @@ type Config struct {
 	// Path is the file for what is registered at run time; "" keeps it in memory. The results of
 	// checks are saved beside it.
 	Path string
-	// Publish receives the instances after each change, sorted by ID. Calls do not overlap.
+	// Publish receives the instances after each change, sorted by ID. Calls do not overlap. If the
+	// node has checks or is in maintenance, the first one has no ID and stands for the node.
 	Publish func([]service.Instance)
 	// Admit receives all instances as they would be after a registration or reload. An error refuses
 	// the change. It must not call the registry. Optional.
@@ -199,11 +200,23 @@ func (r *Registry) commit(change func() error) error {
 
 // admit asks whether the services can be published, if they differ from before. The caller holds mu.
 func (r *Registry) admit(before map[string]definition.Service) error {
-	if r.cfg.Admit == nil || r.checks == nil || reflect.DeepEqual(before, r.all()) {
+	if reflect.DeepEqual(before, r.all()) {
+		return nil
+	}
+	return r.admitAll()
+}
+
+// admitAll asks whether the services and the checks of the node can be published. The caller holds mu.
+func (r *Registry) admitAll() error {
+	if r.cfg.Admit == nil || r.checks == nil {
 		return nil
 	}
 	var instances []service.Instance
-	for _, s := range r.services() {
+	checks := r.results()
+	if node, ok := r.nodeRecord(checks); ok {
+		instances = append(instances, node)
+	}
+	for _, s := range r.servicesWith(checks) {
 		instances = append(instances, s.Instance)
 	}
 	return r.cfg.Admit(instances)

@@ -67,6 +67,9 @@ func newRig(t *testing.T, path string, before ...service.Instance) *rig {
 	r.Registry = New(Config{Path: path, Before: before, Log: hclog.NewNullLogger(), Publish: func(list []service.Instance) {
 		r.published = ""
 		for _, i := range list {
+			if i.ID == "" { // the node
+				continue
+			}
 			r.published += fmt.Sprintf("%s %s %d", i.ID, i.Status, i.Weight)
 			if i.Drain {
 				r.published += " drain"

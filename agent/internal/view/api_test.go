@@ -19,7 +19,7 @@ func TestAPI(t *testing.T) {
 	mark := Mark{Since: time.Unix(1, 0), Reason: "flapping", Suppressed: true, Held: true, Until: time.Unix(2, 0)}
 	for _, v := range []reflect.Value{reflect.ValueOf(*want), reflect.ValueOf(mark)} {
 		for i := range v.NumField() {
-			if v.Field(i).IsZero() {
+			if v.Field(i).IsZero() && v.Type().Field(i).Name != "Own" { // stays in the agent
 				t.Errorf("the test leaves out %s.%s", v.Type(), v.Type().Field(i).Name)
 			}
 		}

@@ -97,6 +97,8 @@ func (c *catalog) withServices(m *Member) *Member {
 		return m
 	}
 	with := *m
-	with.Registered = c.services[m.Name]
+	if with.Registered = c.services[m.Name]; with.Registered[0].ID == "" {
+		with.Own, with.Registered = &with.Registered[0], with.Registered[1:]
+	}
 	return &with
 }

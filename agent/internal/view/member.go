@@ -52,6 +52,9 @@ type Member struct {
 	Status Status
 	// Registered are the services that the member's agent has registered, sorted by ID. Use Instances.
 	Registered []service.Instance
+	// Own has the checks and the maintenance of the member itself, or is nil. They count in the status
+	// of each of Registered, so RPC leaves them out.
+	Own *service.Instance
 
 	// Versions of the memberlist protocol that the member supports and uses.
 	ProtocolMin, ProtocolMax, ProtocolCur uint8

@@ -127,7 +127,7 @@ func (st *Store) Publish(members []*Member) *Snapshot {
 }
 
 // Register sets the services that members have registered, sorted by ID, by the name of the member. nil deletes those of a member.
-// The names need not be those of members yet.
+// The names need not be those of members yet. An instance without an ID becomes Member.Own.
 func (st *Store) Register(services map[string][]service.Instance) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -91,6 +91,7 @@ func (q *query) localService(r backend.LocalService) serviceShape {
 	s := serviceShape{
 		ID: r.ID, Service: r.Name, Tags: notNil(r.Tags), Address: r.Address, TaggedAddresses: taggedAddresses(ip, r.Port, r.TaggedAddresses),
 		Meta: notNilMap(r.Meta), Port: int(r.Port), Weights: weightsShape(r.Weights), EnableTagOverride: r.EnableTagOverride, Datacenter: q.datacenter,
+		SocketPath: r.SocketPath,
 	}
 	s.ContentHash = contentHash(s)
 	return s
@@ -168,6 +169,9 @@ func (s *Server) agentChecks(q *query) (answer, error) {
 	for _, c := range all {
 		checks[c.ID] = q.localCheck(c, services[c.ServiceID])
 	}
+	for _, c := range q.localMaintenance(local...) {
+		checks[c.CheckID] = c
+	}
 	return answer{body: checks}, nil
 }
 
@@ -183,6 +187,7 @@ func (q *query) localHealth(r backend.LocalService) localHealth {
 	for _, c := range r.Checks {
 		h.Checks = append(h.Checks, q.localCheck(c, &r))
 	}
+	h.Checks = append(h.Checks, q.localMaintenance(r)...)
 	return h
 }
 
@@ -216,7 +221,7 @@ func (s *Server) healthByName(q *query) (answer, error) {
 		return answer{}, err
 	}
 	for _, r := range local {
-		if r.Name == q.arg {
+		if strings.EqualFold(r.Name, q.arg) {
 			list = append(list, q.localHealth(r))
 			if r.Instance.Status.Worse(worst) {
 				worst = r.Instance.Status

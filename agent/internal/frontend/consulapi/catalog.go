@@ -15,8 +15,8 @@ import (
 )
 
 // catalog has the nodes and services of the latest view. Each has the index of its last change, so that an answer gets a new
-// index only if its content has changed. Indexes are times in microseconds: they grow, also over a restart of the agent, and
-// fit into the numbers of JavaScript. Safe for concurrent use.
+// index only if its content has changed. Indexes are times (see indexUnit): they grow, also over a restart of the
+// agent. Names are compared without case. Safe for concurrent use.
 //
 // Most clients follow a few services. So it has only the services that were asked for, until a client
 // asks for all, or for more than maxFollowed.
@@ -27,7 +27,9 @@ type catalog struct {
 	snap     *view.Snapshot
 	index    uint64          // of the last change
 	removed  uint64          // of the last removal of a node or service
-	followed map[string]bool // by name; nil means all
+	hosts    uint64          // of the last change of a node, apart from its health
+	defined  uint64          // likewise of a node or an instance
+	followed map[string]bool // by name in lower case, as services; nil means all
 	nodes    map[string]*node
 	services map[string]serviceNodes
 }
@@ -45,7 +47,8 @@ type host struct {
 	member service.Node
 	addr   netip.Addr
 	shape  nodeShape
-	check  checkShape // serfHealth
+	check  checkShape        // serfHealth
+	own    *service.Instance // see view.Member
 }
 
 // node is a member with its instances, sorted by service and ID. It is immutable.
@@ -78,6 +81,7 @@ type instance struct {
 	node   *host  // not the node, which would keep old versions of its other instances
 	index  uint64
 	create uint64
+	modify uint64 // index of the last change of the definition
 
 	once   sync.Once
 	health []byte // JSON of healthShape
@@ -86,13 +90,16 @@ type instance struct {
 func newCatalog() *catalog {
 	now := newIndex(0)
 	return &catalog{
-		index: now, removed: now,
+		index: now, removed: now, hosts: now, defined: now,
 		snap: &view.Snapshot{}, followed: map[string]bool{}, nodes: map[string]*node{}, services: map[string]serviceNodes{},
 	}
 }
 
+// indexUnit is the unit of indexes in microseconds. It keeps them within the 14 digits that Lua prints.
+const indexUnit = 100
+
 func newIndex(last uint64) uint64 {
-	return max(last+1, uint64(max(1, time.Now().UnixMicro()))) //nolint:gosec // above zero
+	return max(last+1, uint64(max(1, time.Now().UnixMicro()/indexUnit))) //nolint:gosec // above zero
 }
 
 // update applies a newer view.
@@ -120,22 +127,24 @@ func (c *catalog) follow(name string) {
 	case name == "" || len(c.followed) == maxFollowed:
 		c.followed = nil
 	default:
-		c.followed[name] = true
+		c.followed[strings.ToLower(name)] = true
 	}
 	var names []string
 	for _, m := range c.snap.Members {
-		if c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return i.Name == name }) {
+		if c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.follows(i.Name) }) {
 			names = append(names, m.Name)
 		}
 	}
 	c.refresh(names)
 }
 
-func (c *catalog) follows(name string) bool { return c.followed == nil || c.followed[name] }
+func (c *catalog) follows(name string) bool {
+	return c.followed == nil || c.followed[strings.ToLower(name)]
+}
 
 // mayOffer reports whether a member may have a service that is followed. Other nodes are left out.
 func (c *catalog) mayOffer(m *view.Member) bool {
-	return c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.followed[i.Name] })
+	return c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.follows(i.Name) })
 }
 
 // refresh updates the nodes of members.
@@ -158,14 +167,21 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 	if old == nil && next == nil {
 		return
 	}
-	changed := old == nil || next == nil || next.shape.ModifyIndex == index
+	if old == nil || next == nil || next.shape.ModifyIndex != old.shape.ModifyIndex {
+		c.hosts, c.defined = index, index
+	}
+	changed := old == nil || next == nil || next.host != old.host
 	for _, pair := range [][2]*node{{old, next}, {next, old}} {
 		if pair[0] == nil {
 			continue
 		}
 		for _, i := range pair[0].instances {
-			if pair[1].find(i.Name, i.ID) != i {
-				services[i.Name], changed = true, true
+			other := pair[1].find(i.Name, i.ID)
+			if other != i {
+				services[strings.ToLower(i.Name)], changed = true, true
+			}
+			if other == nil || other.modify != i.modify {
+				c.defined = index
 			}
 		}
 	}
@@ -189,7 +205,8 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 	for name := range nodes {
 		if n := c.nodes[name]; n != nil {
 			for _, i := range n.instances {
-				added[i.Name] = append(added[i.Name], i)
+				name := strings.ToLower(i.Name)
+				added[name] = append(added[name], i)
 			}
 		}
 	}
@@ -229,16 +246,29 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 		}
 		i := old.find(s.Name, s.ID)
 		if i == nil || n.host != was || !i.Equal(s) {
-			create := index
+			create, modify := index, index
 			if i != nil {
-				create = i.create
+				if create = i.create; sameDefinition(i.Instance, s) {
+					modify = i.modify
+				}
 			}
-			i = &instance{Instance: s, node: n.host, index: index, create: create, standing: standing{unit: service.DefaultWeight}}
+			i = &instance{Instance: s, node: n.host, index: index, create: create, modify: modify, standing: standing{unit: service.DefaultWeight}}
 			i.state, i.reason = service.Classify(n.member, s)
 		}
 		n.instances = append(n.instances, i)
 	}
 	return n
+}
+
+// sameDefinition reports whether two versions of an instance differ only in their health.
+func sameDefinition(a, b service.Instance) bool {
+	for _, i := range []*service.Instance{&a, &b} {
+		if i.Weights != nil {
+			i.Weight = 0 // follows the status
+		}
+		i.Status, i.Since, i.Output, i.Results, i.Drain, i.Flapping, i.KeepCritical = "", time.Time{}, "", nil, false, false, false
+	}
+	return a.Equal(b)
 }
 
 // newHost returns old, which may be nil, if clients would see no difference.
@@ -252,19 +282,31 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 	case m.Status == view.StatusLeaving:
 		status, output = service.Critical, "the agent is leaving the cluster"
 	}
-	member, addr, create := m.Node(mark), m.Addr.Unmap(), index
+	member, addr, create, modify := m.Node(mark), m.Addr.Unmap(), index, index
+	var own *service.Instance
+	if m.Own != nil {
+		own = new(*m.Own) // m.Own would keep old versions of the member's instances
+	}
 	if old != nil {
-		if output == old.check.Output && member.Flapping == old.member.Flapping && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) {
-			return old
+		if addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) {
+			sameChecks := own == old.own || own != nil && old.own != nil && own.Equal(*old.own)
+			if output == old.check.Output && member.Flapping == old.member.Flapping && sameChecks {
+				return old
+			}
+			modify = old.shape.ModifyIndex
 		}
 		create = old.shape.CreateIndex
 	}
-	address := addr.String()
+	address, family := addr.String(), "_ipv4"
+	if addr.Is6() {
+		family = "_ipv6"
+	}
 	return &host{
-		member: member, addr: addr,
+		member: member, addr: addr, own: own,
 		shape: nodeShape{
 			ID: nodeID(m.Name), Node: m.Name, Address: address, Datacenter: c.datacenter,
-			TaggedAddresses: map[string]string{"lan": address, "wan": address}, Meta: m.Tags, CreateIndex: create, ModifyIndex: index,
+			TaggedAddresses: map[string]string{"lan": address, "wan": address, "lan" + family: address, "wan" + family: address},
+			Meta:            m.Tags, CreateIndex: create, ModifyIndex: modify,
 		},
 		check: checkShape{
 			Node: m.Name, CheckID: "serfHealth", Name: "Serf Health Status", Status: status, Output: output,
@@ -277,7 +319,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 func (c *catalog) service(name string) serviceNodes {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s, ok := c.services[name]; ok {
+	if s, ok := c.services[strings.ToLower(name)]; ok {
 		return s
 	}
 	return serviceNodes{index: c.removed}
@@ -288,6 +330,13 @@ func (c *catalog) node(name string) (*node, uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.nodes[name]
+	if n == nil {
+		for other, candidate := range c.nodes {
+			if strings.EqualFold(other, name) && (n == nil || other < n.shape.Node) {
+				n = candidate
+			}
+		}
+	}
 	if n == nil {
 		return nil, c.removed
 	}
@@ -310,38 +359,35 @@ func (c *catalog) lastChange() uint64 {
 	return c.index
 }
 
-// maintenanceID begins the ID of the check that stands for maintenance. Clients know it.
-const maintenanceID = "_service_maintenance:"
-
-// check returns the state of the instance as one check. Members publish only the worst of their checks.
-func (i *instance) check() checkShape {
-	c := checkShape{
-		Node: i.node.shape.Node, CheckID: "service:" + i.ID, Name: "Service '" + i.Name + "' check", Status: i.Status, Output: i.Output,
-		ServiceID: i.ID, ServiceName: i.Name, ServiceTags: notNil(i.Tags), CreateIndex: i.create, ModifyIndex: i.index,
-	}
-	switch {
-	case i.Status == service.Maintenance:
-		c.CheckID, c.Name, c.Status = maintenanceID+i.ID, "Service Maintenance Mode", service.Critical
-		c.Notes, c.Output = i.Output, ""
-	case i.Status != service.Passing && i.Status != service.Warning:
-		c.Status = service.Critical
-	}
-	return c
+// lastHost returns the index of the last change of a node, apart from its health.
+func (c *catalog) lastHost() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.hosts
 }
 
-// ip returns the address of the instance, or the zero address if it is a host name.
+// lastDefinition returns the index of the last change of a node or service, apart from their health.
+func (c *catalog) lastDefinition() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.defined
+}
+
+// ip returns the own address of the instance, or the zero address if it has none or a host name.
 func (i *instance) ip() netip.Addr {
-	if i.Address == "" {
-		return i.node.addr
-	}
 	ip, _ := netip.ParseAddr(i.Address) // a host name is no address
 	return ip
 }
 
 func (i *instance) shape() serviceShape {
+	var d service.Detail
+	if i.Detail != nil {
+		d = *i.Detail
+	}
 	return serviceShape{
-		ID: i.ID, Service: i.Name, Tags: notNil(i.Tags), Address: i.Address, TaggedAddresses: taggedAddresses(i.ip(), i.Port, nil),
-		Meta: notNilMap(i.Meta), Port: int(i.Port), Weights: i.weights(), CreateIndex: i.create, ModifyIndex: i.index,
+		ID: i.ID, Service: i.Name, Tags: notNil(i.Tags), Address: i.Address, TaggedAddresses: taggedAddresses(i.ip(), i.Port, d.TaggedAddresses),
+		Meta: notNilMap(i.Meta), Port: int(i.Port), Weights: i.weights(), CreateIndex: i.create, ModifyIndex: i.modify,
+		SocketPath: d.SocketPath, EnableTagOverride: d.EnableTagOverride,
 	}
 }
 
@@ -351,5 +397,6 @@ func (i *instance) catalogShape() catalogShape {
 		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter, TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta,
 		ServiceID: s.ID, ServiceName: s.Service, ServiceTags: s.Tags, ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
 		ServiceWeights: s.Weights, ServiceMeta: s.Meta, ServicePort: s.Port, CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
+		ServiceSocketPath: s.SocketPath, ServiceEnableTagOverride: s.EnableTagOverride,
 	}
 }

@@ -68,7 +68,7 @@ func (q *query) address() string {
 }
 
 func (s *Server) nodes(q *query) (answer, error) {
-	index, err := s.view(q, "", s.catalog.lastChange)
+	index, err := s.view(q, "", s.catalog.lastHost)
 	nodes, _ := s.catalog.all()
 	list := make([]nodeShape, 0, len(nodes))
 	for _, n := range nodes {
@@ -81,7 +81,7 @@ func (s *Server) nodes(q *query) (answer, error) {
 
 // services returns the names of all services with the tags of all their instances.
 func (s *Server) services(q *query) (answer, error) {
-	index, err := s.view(q, "", s.catalog.lastChange)
+	index, err := s.view(q, "", s.catalog.lastDefinition)
 	names := map[string][]string{}
 	nodes, _ := s.catalog.all()
 	for _, n := range nodes {
@@ -165,7 +165,7 @@ func (l healthList) appendJSON(text []byte) []byte {
 
 func (i *instance) healthText() []byte {
 	i.once.Do(func() {
-		text, err := json.Marshal(healthShape{i.node.shape, i.shape(), append([]checkShape{i.node.check}, i.checks()...)})
+		text, err := json.Marshal(healthShape{i.node.shape, i.shape(), append(i.nodeChecks(), i.checks()...)})
 		if err != nil { // impossible for this type
 			text = []byte("null")
 		}
@@ -210,7 +210,7 @@ func (n *node) checks() []checkShape {
 	if n == nil {
 		return []checkShape{}
 	}
-	list := []checkShape{n.check}
+	list := n.ownChecks()
 	for _, i := range n.instances {
 		list = append(list, i.checks()...)
 	}

@@ -204,8 +204,8 @@ func TestIndexFollowsContent(t *testing.T) {
 	if got := f.get("health/service/db").index; got != db {
 		t.Errorf("db without a change: got %d, want %d", got, db)
 	}
-	if got := f.get("catalog/services").index; got <= all {
-		t.Errorf("all services: got %d, want more than %d", got, all)
+	if got := f.get("catalog/services").index; got != all {
+		t.Errorf("all services, without their health: got %d, want %d", got, all)
 	}
 	web = f.get("health/service/web").index
 	delete(f.members, "n2")

@@ -33,6 +33,7 @@ type serviceShape struct {
 	TaggedAddresses   map[string]addressShape
 	Meta              map[string]string
 	Port              int
+	SocketPath        string `json:",omitempty"`
 	Weights           weightsShape
 	EnableTagOverride bool
 	Datacenter        string `json:",omitempty"` // only of the agent's own services
@@ -83,6 +84,7 @@ type catalogShape struct {
 	ServiceWeights           weightsShape
 	ServiceMeta              map[string]string
 	ServicePort              int
+	ServiceSocketPath        string `json:",omitempty"`
 	ServiceEnableTagOverride bool
 	CreateIndex              uint64
 	ModifyIndex              uint64

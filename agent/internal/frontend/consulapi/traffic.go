@@ -21,7 +21,7 @@ type standing struct {
 
 // with returns a copy of the instance with another standing.
 func (i *instance) with(s standing) *instance {
-	return &instance{Instance: i.Instance, node: i.node, state: i.state, reason: i.reason, index: i.index, create: i.create, standing: s}
+	return &instance{Instance: i.Instance, node: i.node, state: i.state, reason: i.reason, index: i.index, create: i.create, modify: i.modify, standing: s}
 }
 
 // ranked reports whether other instances can take the traffic of this one.
@@ -94,20 +94,6 @@ func subset(list []*instance, wanted func(*instance) bool) []*instance {
 		}
 	}
 	return list
-}
-
-// checks returns the checks of the instance, without that of its node.
-func (i *instance) checks() []checkShape {
-	own, reason := i.check(), i.standby
-	if i.state == service.StateDraining {
-		reason = i.reason
-	}
-	if reason == "" {
-		return []checkShape{own}
-	}
-	extra := own
-	extra.CheckID, extra.Name, extra.Status, extra.Output = trafficID+i.ID, "Out of traffic", service.Critical, reason
-	return []checkShape{own, extra}
 }
 
 // weights returns the weights as registered, or multiples of them if the ratio to tags requires that.

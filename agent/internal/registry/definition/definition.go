@@ -31,10 +31,7 @@ type Service struct {
 }
 
 // Address is an address for a certain kind of client, such as "wan".
-type Address struct {
-	Address string `json:"address"`
-	Port    uint16 `json:"port,omitempty"`
-}
+type Address = service.TaggedAddress
 
 // Weights are the shares of traffic that an instance gets while its checks are passing or in state
 // warning.
@@ -137,13 +134,13 @@ func (s *Service) Complete() {
 			c.ServiceID = s.ID
 		}
 		if c.ID == "" { // clients rely on these IDs
-			c.ID = "service:" + s.ID
+			c.ID = service.DefaultCheck(s.ID, s.Name).ID
 			if len(s.Checks) > 1 {
 				c.ID = fmt.Sprintf("service:%s:%d", s.ID, i+1)
 			}
 		}
 		if c.Name == "" {
-			c.Name = fmt.Sprintf("Service '%s' check", s.Name)
+			c.Name = service.DefaultCheck(s.ID, s.Name).Name
 		}
 		c.Complete()
 	}

@@ -148,7 +148,7 @@ func TestMistakes(t *testing.T) {
 		{`{"name": "web", "Address": "0.0.0.0"}`, "Address", "not an address that clients can connect to"},
 		{`{"name": "web", "address": "::"}`, "address", "not an address"},
 		{`{"name": "web", "address": "a b"}`, "address", "not an IP address or host name"},
-		{`{"name": "web", "tagged_addresses": {"wan": {"address": "a/b"}}}`, "tagged_addresses", "not an IP address"},
+		{`{"name": "web", "tagged_addresses": {"wan": {"address": "a\nb"}}}`, "tagged_addresses", "cannot be printed"},
 		{`{"name": "web", "tagged_addresses": {"wan": "a"}}`, "tagged_addresses.wan", "expected an object, got a string"},
 		{`{"name": "web", "port": 1, "socket_path": "/run/web"}`, "socket_path", "not allowed together"},
 		{`{"name": "web", "weights": {"passing": 0}}`, "weights", "passing must be from 1"},

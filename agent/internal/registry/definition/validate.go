@@ -73,7 +73,7 @@ func (s Service) Validate() error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.TaggedAddresses)) {
-		if err := firstError(validateID(name), validateAddress(s.TaggedAddresses[name].Address)); err != nil {
+		if err := firstError(validateText(name), validateText(s.TaggedAddresses[name].Address)); err != nil {
 			return fault("tagged_addresses", err)
 		}
 	}

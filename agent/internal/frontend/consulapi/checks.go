@@ -1,0 +1,120 @@
+package consulapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// IDs of the checks that stand for maintenance. Clients know them.
+const (
+	maintenanceID     = "_service_maintenance:" // and the ID of the service
+	nodeMaintenanceID = "_node_maintenance"
+)
+
+// blankCheck returns the fields that all checks of an instance share. One without an ID is the node.
+func blankCheck(node string, i *service.Instance) checkShape {
+	c := checkShape{Node: node, ServiceID: i.ID, ServiceTags: notNil(i.Tags)}
+	if i.ID != "" {
+		c.ServiceName = i.Name
+	}
+	return c
+}
+
+// appendMaintenance adds the check that stands for the maintenance of an instance, if it is in its own.
+func appendMaintenance(list []checkShape, c checkShape, i *service.Instance) []checkShape {
+	if i.Status != service.Maintenance || i.Results != nil && i.Results.NodeMaintenance {
+		return list
+	}
+	what := "service"
+	if c.CheckID, c.Name = maintenanceID+i.ID, "Service Maintenance Mode"; i.ID == "" {
+		what, c.CheckID, c.Name = "node", nodeMaintenanceID, "Node Maintenance Mode"
+	}
+	c.Status, c.Type = service.Critical, "maintenance"
+	c.Notes = cmp.Or(i.Output, "Maintenance mode is enabled for this "+what+", but no reason was provided. This is a default message.")
+	return append(list, c)
+}
+
+// publishedChecks returns the checks that a member has published for an instance, or for itself.
+func publishedChecks(blank checkShape, i *service.Instance) []checkShape {
+	list := appendMaintenance(nil, blank, i)
+	for check, result := range i.EachCheck {
+		c := blank
+		c.CheckID, c.Name, c.Notes, c.Type, c.Status, c.Output = check.ID, check.Name, check.Notes, check.Type, result.Status, result.Output
+		list = append(list, c)
+	}
+	return list
+}
+
+// ownChecks returns the checks of the node that belong to no service, sorted by ID.
+func (h *host) ownChecks() []checkShape {
+	if h.own == nil {
+		return []checkShape{h.check}
+	}
+	blank := blankCheck(h.shape.Node, h.own)
+	blank.CreateIndex, blank.ModifyIndex = h.check.CreateIndex, h.check.ModifyIndex
+	list := append(publishedChecks(blank, h.own), h.check)
+	slices.SortFunc(list, func(a, b checkShape) int { return strings.Compare(a.CheckID, b.CheckID) })
+	return list
+}
+
+// nodeChecks returns the checks of the node that count for the instance. The status of the instance
+// decides: a check that is worse has arrived before it, or the instance is one of a tag.
+func (i *instance) nodeChecks() []checkShape {
+	return slices.DeleteFunc(i.node.ownChecks(), func(c checkShape) bool {
+		return c.CheckID != i.node.check.CheckID && c.Status.Worse(i.checkStatus())
+	})
+}
+
+// checkStatus returns the status of the instance as that of a check.
+func (i *instance) checkStatus() service.Status {
+	if i.Status == service.Passing || i.Status == service.Warning {
+		return i.Status
+	}
+	return service.Critical
+}
+
+// checks returns the checks of the instance, without those of its node.
+func (i *instance) checks() []checkShape {
+	blank := blankCheck(i.node.shape.Node, &i.Instance)
+	blank.CreateIndex, blank.ModifyIndex = i.create, i.index
+	list := publishedChecks(blank, &i.Instance)
+	status := i.checkStatus()
+	explained := status == service.Passing || i.node.own != nil && !i.Status.Worse(i.node.own.Status) ||
+		slices.ContainsFunc(list, func(c checkShape) bool { return c.Status == status })
+	reason := i.standby
+	if i.state == service.StateDraining {
+		reason = i.reason
+	}
+	outOfTraffic := service.Result{Status: service.Critical, Output: reason}
+	if i.Detail == nil || len(i.Detail.Checks) == 0 {
+		// Fabio and others ignore an instance without a check. Earlier releases publish only the status.
+		c, defaults := blank, service.DefaultCheck(i.ID, i.Name)
+		if c.CheckID, c.Name, c.Status = defaults.ID, defaults.Name, service.Passing; !explained {
+			c.Status, c.Output = status, i.Output
+		}
+		list = append(list, c)
+	} else if !explained && reason == "" { // the checks of the node have not arrived yet
+		outOfTraffic = service.Result{Status: status, Output: cmp.Or(i.Output, string(i.Status))}
+	}
+	if c := blank; outOfTraffic.Output != "" {
+		c.CheckID, c.Name, c.Status, c.Output = trafficID+i.ID, "Out of traffic", outOfTraffic.Status, outOfTraffic.Output
+		list = append(list, c)
+	}
+	return list
+}
+
+// localMaintenance returns the checks that stand for the maintenance of this node and of its services.
+func (q *query) localMaintenance(services ...backend.LocalService) (list []checkShape) {
+	snap := q.view.Load()
+	if m, ok := snap.Member(snap.Local); ok && m.Own != nil {
+		list = appendMaintenance(list, blankCheck(snap.Local, m.Own), m.Own)
+	}
+	for _, s := range services {
+		list = appendMaintenance(list, blankCheck(snap.Local, &s.Instance), &s.Instance)
+	}
+	return list
+}
