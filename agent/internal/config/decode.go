@@ -43,6 +43,9 @@ func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 		if !isPlain(e.key) {
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}
+		if l.consul.take(file, e, &errs) {
+			continue
+		}
 		if isDefinition(e.key) {
 			if e.value != nil {
 				l.cfg.define(e, &errs)

@@ -35,6 +35,7 @@ type loader struct {
 	files   []File
 	errs    Errors
 	origins map[string]string // file and line of the last value of each setting, by key
+	consul  consulFiles
 }
 
 func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }
@@ -63,6 +64,7 @@ func (l *loader) load(paths []string) {
 			}
 		}
 	}
+	l.applyConsul()
 }
 
 // loadFile applies one file, and returns its errors.
@@ -199,7 +201,7 @@ func parseJSON(src []byte) ([]entry, error) {
 		if err := dec.Decode(&e.value); err != nil {
 			return nil, fault(err)
 		}
-		if isDefinition(name) {
+		if isDefinition(name) || isConsulKey(name) {
 			text := bytes.Replace(src[start:dec.InputOffset()], []byte(":"), []byte(" "), 1)
 			if e.lines, err = jsonLines(text, e.line); err != nil {
 				return nil, err

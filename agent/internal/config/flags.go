@@ -79,7 +79,7 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 	warnings, invalid := l.cfg.complete()
 	whole := len(l.errs) == 0
 	if !whole {
-		warnings = nil
+		warnings = l.consul.notes
 	}
 	for _, err := range invalid {
 		switch bad, single := errors.AsType[*settingError](err); {
