@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/system/host"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // eventLog is the number of events by which a stream may be behind: two seconds at the maximum rate.
@@ -132,6 +133,10 @@ func (a *Agent) handlerSelf() handler.Self { return handler.Self{Name: a.cfg.Nod
 func (a *Agent) emit(e event.Event) {
 	user, _ := e.(*event.User)
 	if user != nil {
+		if user = user.Unwrapped(); !a.inAudience(user.Audience) {
+			return
+		}
+		e = user
 		a.receipts.Heard(user)
 	}
 	if !a.pipeline.Emit(e) {
@@ -140,6 +145,18 @@ func (a *Agent) emit(e event.Event) {
 			a.receipts.Gone(user)
 		}
 	}
+}
+
+// inAudience reports whether an event is meant for this agent.
+func (a *Agent) inAudience(audience event.Audience) bool {
+	if audience == (event.Audience{}) {
+		return true
+	}
+	var instances []service.Instance
+	if m, ok := a.View().Load().Member(a.cfg.NodeName); ok {
+		instances, _ = m.Instances() // the DNS server logs tags that cannot be read
+	}
+	return audience.Includes(a.cfg.NodeName, instances)
 }
 
 func (a *Agent) openCluster() error {

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/filter"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/textfile"
@@ -282,13 +283,21 @@ func serviceListCommand() *command {
 		args:     "[options] [name]",
 		synopsis: "List the services of this agent, or of all members",
 		help: `List the services of this agent with their state. With -all, list the services of all members,
-including services that are published by tags. With a name, list only the instances of that service.`,
+including services that are published by tags. With a name, list only the instances of that service.
+
+-filter takes an expression as in Consul, such as 'v2 in Tags and Status != passing'. The selectors
+are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with -all also Node.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			all := fs.Bool("all", false, "list the services of all members")
+			expression := fs.String("filter", "", "`EXPRESSION`: list only the instances that match")
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
 					return usagef("give one name, or none to list all services")
+				}
+				selected, err := filter.Compile[serviceSelectors](*expression)
+				if err != nil {
+					return usagef("-filter: %v", err)
 				}
 				return r.run(ctx, "Error listing services", func(cl *client.Client) (any, string, error) {
 					var list []memberService
@@ -301,7 +310,11 @@ including services that are published by tags. With a name, list only the instan
 					name := strings.Join(args, "")
 					shown := []memberService{}
 					for _, s := range list {
-						if name == "" || s.Name == name {
+						matches, err := selected.Match(s.selectors())
+						if err != nil {
+							return nil, "", err
+						}
+						if matches && (name == "" || s.Name == name) {
 							shown = append(shown, s)
 						}
 					}

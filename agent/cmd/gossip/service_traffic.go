@@ -25,6 +25,19 @@ type memberService struct {
 	Reason  string          `json:"reason"`
 }
 
+// serviceSelectors are the selectors of -filter.
+type serviceSelectors struct {
+	Node, Service, ID, Address string
+	Port                       int
+	Tags                       []string
+	Meta                       map[string]string
+	Status, State, Traffic     string
+}
+
+func (s memberService) selectors() serviceSelectors {
+	return serviceSelectors{s.Node, s.Name, s.ID, s.Address, int(s.Port), s.Tags, s.Meta, string(s.Status), string(s.State), string(s.Traffic)}
+}
+
 // decideServices returns the instances of a service, or with an empty name all, sorted by member.
 func decideServices(members []api.Member, name string) []memberService {
 	list := []memberService{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/situation"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/filter"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -43,5 +44,20 @@ func TestServiceTextHasKeepCritical(t *testing.T) {
 		if got := (style{}).serviceText(memberService{Instance: service.Instance{KeepCritical: kept}}, local); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestServiceSelectors(t *testing.T) {
+	t.Parallel()
+	s := memberService{Node: "n1", State: service.StateWarning, Traffic: service.TrafficBackup, Instance: service.Instance{
+		ID: "web-1", Name: "web", Address: "10.0.0.1", Port: 80, Tags: []string{"v2"}, Meta: map[string]string{"env": "prod"}, Status: service.Passing,
+	}}
+	f, err := filter.Compile[serviceSelectors](`Node == n1 and Service == web and ID == "web-1" and Address == "10.0.0.1" and Port == 80 and ` +
+		`v2 in Tags and Meta.env == prod and Status == passing and State == warning and Traffic == backup`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if ok, err := f.Match(s.selectors()); !ok || err != nil {
+		t.Errorf("got %v, %v", ok, err)
 	}
 }

@@ -46,7 +46,8 @@ type User struct {
 	Sent     uint64 // Unix milliseconds on the sender's clock; 0 if unknown
 	// Replayed means that it came with an exchange of state. As in Serf, such events are not held.
 	Replayed bool
-	Late     bool // a newer event of the same name was delivered before
+	Late     bool     // a newer event of the same name was delivered before
+	Audience Audience // set by Unwrapped
 }
 
 // Query is a query that this agent may answer until Deadline.

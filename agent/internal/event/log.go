@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 )
 
@@ -31,6 +32,7 @@ type Log struct {
 	next   uint64        // sequence number of the next event; ring holds the len(ring) before it
 	wake   chan struct{} // closed on the next change; nil if no reader waits
 	closed bool
+	users  []*User // see Users; only appended to, so readers can share it
 }
 
 // NewLog returns a log for the newest size events. 0 or less means DefaultLogSize.
@@ -50,7 +52,20 @@ func (l *Log) Append(e Event) {
 	}
 	l.ring[l.next%uint64(len(l.ring))] = e
 	l.next++
+	if u, ok := e.(*User); ok {
+		l.users = append(l.users[max(0, len(l.users)+1-maxUsers):], u)
+	}
 	l.changed()
+}
+
+// maxUsers is the number of events that Users returns, as in Consul.
+const maxUsers = 256
+
+// Users returns the newest user events, the oldest first. Do not modify the list.
+func (l *Log) Users() []*User {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clip(l.users)
 }
 
 // Close ends the log. Readers can still read the events in it. Close may be called more than once.

@@ -159,3 +159,18 @@ func BenchmarkLogAppendAndRead(b *testing.B) {
 		}
 	}
 }
+
+func TestLogKeepsTheLatestUserEvents(t *testing.T) {
+	t.Parallel()
+	l := event.NewLog(4)
+	first := &event.User{Name: "first"}
+	l.Append(first)
+	early := l.Users()
+	for range 256 {
+		l.Append(&event.User{Name: "later"})
+		l.Append(&event.Query{})
+	}
+	if got := l.Users(); len(got) != 256 || got[0] == first || len(early) != 1 || early[0] != first {
+		t.Errorf("got %d events from %v on; an earlier list is now %v", len(got), got[0], early)
+	}
+}

@@ -89,7 +89,9 @@ func (s *Server) services(q *query) (answer, error) {
 			continue
 		}
 		for _, i := range n.instances {
-			names[i.Name] = append(notNil(names[i.Name]), i.Tags...)
+			if q.filter == nil || q.selects(i.catalogShape()) {
+				names[i.Name] = append(notNil(names[i.Name]), i.Tags...)
+			}
 		}
 	}
 	for name, tags := range names {
@@ -125,6 +127,7 @@ func (q *query) mayDeny() error {
 
 func (s *Server) catalogService(q *query) (answer, error) {
 	instances, index, err := s.instances(q)
+	instances = filtered(q, instances, (*instance).catalogShape)
 	list := make([]catalogShape, len(instances))
 	for n, i := range instances {
 		list[n] = i.catalogShape()
@@ -139,6 +142,7 @@ func (s *Server) healthService(q *query) (answer, error) {
 		return answer{}, err
 	}
 	instances, index, err := s.instances(q)
+	instances = filtered(q, instances, (*instance).healthShape)
 	if passing && err == nil && !slices.ContainsFunc(instances, func(i *instance) bool { return i.state != service.StateDown }) {
 		err = q.mayDeny()
 	}
@@ -163,9 +167,13 @@ func (l healthList) appendJSON(text []byte) []byte {
 	return append(bytes.TrimSuffix(text, []byte(",")), ']')
 }
 
+func (i *instance) healthShape() healthShape {
+	return healthShape{i.node.shape, i.shape(), append(i.nodeChecks(), i.checks()...)}
+}
+
 func (i *instance) healthText() []byte {
 	i.once.Do(func() {
-		text, err := json.Marshal(healthShape{i.node.shape, i.shape(), append(i.nodeChecks(), i.checks()...)})
+		text, err := json.Marshal(i.healthShape())
 		if err != nil { // impossible for this type
 			text = []byte("null")
 		}
@@ -184,6 +192,7 @@ func (s *Server) catalogNode(q *query) (answer, error) {
 	for _, i := range n.instances {
 		services[i.ID] = i.shape()
 	}
+	keepValues(q, services)
 	return answer{body: struct {
 		Node     nodeShape
 		Services map[string]serviceShape

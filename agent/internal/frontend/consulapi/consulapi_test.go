@@ -24,6 +24,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
@@ -57,12 +58,21 @@ func (alone) PushEntry([]byte) {}
 func (alone) PushEntries([][]byte) {}
 func (alone) EntryRoom() int       { return 1000 }
 
-func (session) UserEvent(name string, _ []byte, _ bool) error {
-	if name == "" {
-		return fmt.Errorf("no name")
-	}
-	return nil
+func (session) FireEvent(_ context.Context, name string, payload []byte, audience event.Audience) (*event.User, error) {
+	name, payload, err := audience.Wrap(name, payload)
+	return (&event.User{Name: name, Payload: payload}).Unwrapped(), err
 }
+
+// RoundTrips places the members n1 to n8 on a line.
+func (session) RoundTrips(from string) (func(string) (time.Duration, bool), error) {
+	if from < "n1" || from > "n8" {
+		return nil, nil //nolint:nilnil // as the backend
+	}
+	return func(to string) (time.Duration, bool) {
+		return (time.Duration(to[1]) - time.Duration(from[1])).Abs(), to <= "n8"
+	}, nil
+}
+
 func (session) Coordinate(string) (api.CoordinateResponse, error) {
 	return api.CoordinateResponse{}, nil
 }
@@ -386,9 +396,9 @@ func TestRefusals(t *testing.T) {
 		"GET nothing": "404 Invalid URL path", "DELETE catalog/nodes": "405 method DELETE not allowed", "GET agent/check/pass/x": "405 method GET not allowed",
 		"GET catalog/nodes?dc=other": "500 No path to datacenter", "GET catalog/nodes?ns=team": "400 Invalid query parameter",
 		"GET catalog/nodes?index=x": "400 Invalid index", "GET catalog/nodes?index=-1": "400 Invalid index", "GET catalog/nodes?wait=x": "400 Invalid wait time",
-		"GET catalog/nodes?stale&consistent": "400 Cannot specify ?stale with ?consistent", "GET catalog/nodes?filter=a": "400 filter expressions",
+		"GET catalog/nodes?stale&consistent": "400 Cannot specify ?stale with ?consistent", "GET catalog/nodes?filter=a": "400 Failed to create boolean expression evaluator",
 		"GET health/state/bad": "400 Invalid state", "GET health/service/web?passing=maybe": "400 Invalid value for ?passing",
-		"PUT event/fire/deploy?node=x": "400 ?node is not supported",
+		"PUT event/fire/deploy?node=(": "400 Invalid node filter", "PUT event/fire/deploy?tag=x": "400 Cannot provide tag filter",
 	} {
 		method, target, _ := strings.Cut(path, " ")
 		r := f.do(method, target, "")

@@ -1,44 +1,109 @@
 package consulapi
 
 import (
-	"crypto/rand"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/event"
 )
 
 var eventEndpoints = map[string]endpoint{
 	"PUT event/fire/":      (*Server).fire,
+	"GET event/list":       (*Server).events,
 	"GET coordinate/nodes": (*Server).coordinates,
 }
 
 // maxPayload is above every limit for user events, whose error is better.
 const maxPayload = 64 << 10
 
-// fire sends a user event to all members. Filters cannot be kept, because Serf's events have none.
+type eventShape struct {
+	ID, Name                             string
+	Payload                              []byte
+	NodeFilter, ServiceFilter, TagFilter string
+	Version                              int
+	LTime                                uint64
+}
+
+// eventID returns 16 bytes that are the same on all agents.
+func eventID(e *event.User) []byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %q", e.LTime, e.Name, e.Payload, e.Audience))
+	return sum[:16]
+}
+
+func newEvent(e *event.User) eventShape {
+	id := eventID(e)
+	shape := eventShape{
+		ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), Name: e.Name,
+		NodeFilter: e.Audience.Node, ServiceFilter: e.Audience.Service, TagFilter: e.Audience.Tag, Version: 1, LTime: uint64(e.LTime),
+	}
+	if len(e.Payload) > 0 {
+		shape.Payload = e.Payload
+	}
+	return shape
+}
+
+// fire sends a user event.
 func (s *Server) fire(q *query) (answer, error) {
-	for _, name := range []string{"node", "service", "tag"} {
-		if q.values.Get(name) != "" {
-			return answer{}, badRequest("?" + name + " is not supported: events reach all members, and handlers select by their tags")
-		}
+	if q.arg == "" {
+		return answer{}, badRequest("Missing name")
 	}
 	payload, err := readBody(q, maxPayload)
 	if err != nil {
 		return answer{}, err
 	}
-	if err := q.backend.UserEvent(q.arg, payload, false); err != nil {
+	audience := event.Audience{Node: q.values.Get("node"), Service: q.values.Get("service"), Tag: q.values.Get("tag")}
+	sent, err := q.backend.FireEvent(q.Context(), q.arg, payload, audience)
+	if err != nil {
 		return answer{}, rejected(err)
 	}
-	id := make([]byte, 16)
-	_, _ = rand.Read(id) // never fails
-	return answer{body: struct {
-		ID, Name                             string
-		Payload                              []byte
-		NodeFilter, ServiceFilter, TagFilter string
-		Version                              int
-		LTime                                uint64
-	}{ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), Name: q.arg, Payload: payload, Version: 1}}, nil
+	shape := newEvent(sent)
+	shape.LTime = 0 // as in Consul
+	return answer{body: shape}, nil
+}
+
+// events lists the latest user events. Clients expect an index that is made from the ID of the last one.
+// It has no order, so a query blocks only while its index is equal.
+func (s *Server) events(q *query) (answer, error) {
+	next, err := q.backend.Subscribe()
+	if err != nil {
+		return answer{}, err
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), q.wait)
+	defer cancel()
+	for name := q.values.Get("name"); ; {
+		all, err := q.backend.UserEvents()
+		if err != nil {
+			return answer{}, err
+		}
+		list, index := []eventShape{}, uint64(1)
+		for _, e := range all {
+			if name == "" || e.Name == name {
+				id := eventID(e)
+				list, index = append(list, newEvent(e)), binary.BigEndian.Uint64(id)^binary.BigEndian.Uint64(id[8:])
+			}
+		}
+		if index != q.index || ctx.Err() != nil {
+			return answer{body: list, index: index}, nil
+		}
+		if errors.Is(awaitUser(ctx, next, name), event.ErrLogClosed) || q.Context().Err() != nil {
+			return answer{}, errGone
+		}
+	}
+}
+
+// awaitUser waits for a user event of a name; "" is any.
+func awaitUser(ctx context.Context, events *event.Cursor, name string) error {
+	for {
+		e, err := events.Next(ctx)
+		if u, ok := e.(*event.User); err != nil || ok && (name == "" || u.Name == name) {
+			return err
+		}
+	}
 }
 
 func (s *Server) coordinates(q *query) (answer, error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/filter"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -50,6 +51,8 @@ type query struct {
 	arg     string // the end of the path, such as the name of a service
 
 	datacenter string
+	filter     *filter.Filter // nil selects all
+	filterErr  error
 
 	index uint64 // of a blocking query; 0 if it does not block
 	wait  time.Duration
@@ -75,9 +78,6 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 				return nil, badRequest(`Invalid query parameter: "` + name + `" - Namespaces and partitions are a Consul Enterprise feature`)
 			}
 		}
-	}
-	if values.Get("filter") != "" {
-		return nil, badRequest("filter expressions are not supported; filter the answer, or use tag= and node-meta=")
 	}
 	if text := values.Get("index"); text != "" {
 		if q.index, err = strconv.ParseUint(text, 10, 64); err != nil {

@@ -10,10 +10,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -25,7 +27,10 @@ const Prefix = "/v1/"
 type Backend interface {
 	View() (*view.Store, error)
 	Coordinate(node string) (api.CoordinateResponse, error)
-	UserEvent(name string, payload []byte, coalesce bool) error
+	RoundTrips(from string) (func(to string) (time.Duration, bool), error)
+	FireEvent(ctx context.Context, name string, payload []byte, audience event.Audience) (*event.User, error)
+	UserEvents() ([]*event.User, error)
+	Subscribe() (*event.Cursor, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVIndex(key string, prefix bool) (backend.EntryIndex, error)
@@ -207,7 +212,16 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 	if q.view, err = q.backend.View(); err != nil { // the catalog is cached for all callers
 		return answer{}, err
 	}
-	return e(s, q)
+	if err := q.readFilter(strings.TrimSuffix(path, arg)); err != nil {
+		return answer{}, err
+	}
+	a, err := e(s, q)
+	if err == nil {
+		if a.body, err = q.refine(a.body); err != nil {
+			return answer{}, err
+		}
+	}
+	return a, err
 }
 
 // refused has the answers to requests that need a leader, by the beginning of their path. An invented answer would be worse: a

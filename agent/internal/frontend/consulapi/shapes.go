@@ -26,6 +26,7 @@ type nodeShape struct {
 }
 
 type serviceShape struct {
+	Kind              string `json:"-"` // always empty; clients filter by it
 	ID                string
 	Service           string
 	Tags              []string
