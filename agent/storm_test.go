@@ -3,11 +3,15 @@ package agent
 import (
 	"flag"
 	"fmt"
+	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/rate"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -71,6 +75,89 @@ func TestStorm(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if report(0, 0, service.Critical); passing(n*checks-1) > 10*time.Millisecond {
 			t.Error("after the storm, a single change is not sent at once")
+		}
+	})
+}
+
+// Hosts get more changes than they could receive one by one. That makes changes late, and no member
+// is marked as failed.
+func TestOverloadOnlyDelays(t *testing.T) {
+	const n, checks, turns, turn = 8, 4, 200, 50 * time.Millisecond
+	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
+		for k := range n * checks {
+			if err := b.register(k%n, fmt.Sprintf(`{"name": "s%d", "check": {"ttl": "1h", "status": "passing"}}`, k/n)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		// A host receives 150 packets a second, for 640 changes. The network asks twice about each.
+		capacity := map[netip.AddrPort]*rate.Bucket{}
+		for i := range n {
+			capacity[nthAddr(i)] = &rate.Bucket{PerSecond: 2 * 150, Burst: 2 * 150}
+		}
+		b.net.Drop(func(_, to netip.AddrPort) bool { return !capacity[to].Take(time.Now(), 1) })
+
+		behind := func() (instances int) {
+			synctest.Wait()
+			for i := range n {
+				snap := b.nth(i).View().Load()
+				if alive := snap.Count(view.StatusAlive); alive != n {
+					t.Fatalf("agent %d sees %d of %d members alive", i, alive, n)
+				}
+				for _, m := range snap.Members {
+					own, _ := b.agents[m.Name].View().Load().Member(m.Name)
+					for k := range checks {
+						if !m.Registered[k].Equal(own.Registered[k]) {
+							instances++
+						}
+					}
+				}
+			}
+			return instances
+		}
+		late := 0
+		for k := range turns {
+			for i := range n * checks {
+				status := []service.Status{service.Critical, service.Passing}[k%2]
+				request := api.CheckUpdateRequest{ID: fmt.Sprint("service:s", i/n), Status: status, Output: fmt.Sprint(k)}
+				if _, err := b.nth(i%n).CheckUpdate(t.Context(), request); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(turn / (n * checks))
+			}
+			late = behind()
+		}
+		for range 100 { // longer than a suspicion
+			time.Sleep(100 * time.Millisecond)
+			behind()
+		}
+		if left := behind(); late == 0 || left > 0 {
+			t.Errorf("%d instances were late at the end of the overload, and %d are 10 s later; want some, and none", late, left)
+		}
+	})
+}
+
+// The bytes that a change of status costs do not depend on the size of the definition.
+func TestStatusIsSentWithoutDefinition(t *testing.T) {
+	const n, size = 5, 20_000
+	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
+		tags := strings.Repeat(`"`+strings.Repeat("t", 47)+`",`, size/50)
+		if err := b.register(0, `{"name": "web", "tags": [`+tags+`"v1"], "check": {"ttl": "1h", "status": "passing"}}`); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		before := b.net.Counters()
+		b.failCheck(0)
+		time.Sleep(10 * time.Millisecond)
+		synctest.Wait()
+		after := b.net.Counters()
+		for i := range n {
+			if got := webStatus(b.nth(i).View().Load(), 0); got != "critical" {
+				t.Errorf("agent %d has the status %q", i, got)
+			}
+		}
+		if sent := after.PacketBytes + after.StreamBytes - before.PacketBytes - before.StreamBytes; sent > size/2 {
+			t.Errorf("%d agents sent %d bytes for a definition of %d", n, sent, size)
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
@@ -65,6 +66,11 @@ const maxHalves = 1 << 20
 
 // stateStart begins the first field of the state.
 const stateStart = `,"weight":`
+
+// put returns the write of an entry. If only its state changes, the definition is not sent again.
+func put(key string, value []byte) kv.Write {
+	return kv.Write{Key: key, Value: value, Stable: max(0, bytes.LastIndex(value, []byte(stateStart)))}
+}
 
 // parse is parseInstance.
 func (p *parser) parse(id string, value []byte) (service.Instance, error) {

@@ -119,7 +119,7 @@ func (c *Catalog) writeChanged(instances []service.Instance) bool {
 			if err != nil || i.ID != c.published[at].ID {
 				return false
 			}
-			writes = append(writes, kv.Write{Key: serviceKey(c.cfg.Self, i.ID), Value: value})
+			writes = append(writes, put(serviceKey(c.cfg.Self, i.ID), value))
 		}
 	}
 	if c.cfg.Store.WriteReserved(writes...) != nil {
@@ -191,7 +191,7 @@ func (c *Catalog) writeOwn() {
 	})
 	for key, value := range c.own {
 		if !present[key] {
-			writes = append(writes, kv.Write{Key: key, Value: value})
+			writes = append(writes, put(key, value))
 		}
 	}
 	slices.SortFunc(writes, func(a, b kv.Write) int { return cmp.Compare(a.Key, b.Key) })

@@ -19,7 +19,7 @@ type inbox struct {
 
 type received struct {
 	*kv.Entry
-	from string // the member that has the value; "" if the entry is whole
+	from string // the member that has the value; "" if the entry can be merged
 }
 
 // put reports false if too many entries wait.
@@ -47,6 +47,9 @@ func (b *inbox) take() (waiting []received) {
 // Receive takes a message that another agent sent with spread. It neither blocks nor retains raw.
 func (s *Store) Receive(raw []byte) {
 	e, from, err := kv.DecodeMessage(raw)
+	if err == nil && e.Partial() && s.ofMember(e) {
+		from = "" // the store probably has the rest
+	}
 	switch {
 	case err != nil:
 		count("damaged", 1)

@@ -35,8 +35,11 @@ func (s *Store) message(e *kv.Entry) []byte {
 // Wake shortens the time between comparisons. Call it when changes may be missing.
 func (s *Store) Wake() { s.repairer.Wake() }
 
-// merged logs and counts the result of a merge, and returns the new entries.
+// merged logs and counts the result of a merge, fetches incomplete entries, and returns the new ones.
 func (s *Store) merged(from string, m kv.Merged) []*kv.Entry {
+	for _, e := range m.Incomplete {
+		s.fetch(e, e.Writer)
+	}
 	if len(m.Lost) > 0 {
 		e := m.Lost[0]
 		s.log.Warn("two agents changed an entry at the same time; the newer value wins, see 'gossip kv history'",

@@ -331,3 +331,21 @@ func TestImportDuringStorm(t *testing.T) {
 		}
 	})
 }
+
+// TestTailWithoutStart: an agent that has missed a definition fetches it with the next status.
+func TestTailWithoutStart(t *testing.T) {
+	test(t, 2, 0, func(t *testing.T, c *cluster) {
+		definition := strings.Repeat("d", 100)
+		write := func(status string) kv.Write {
+			return kv.Write{Key: "_member/0/web", Value: []byte(definition + status), Stable: len(definition)}
+		}
+		time.Sleep(30 * time.Second)
+		if _, err := c.agents[0].store.WriteReserved(time.Now().Add(-time.Minute), write("passing")); err != nil { // is not sent
+			t.Fatal(err)
+		}
+		if err := c.agents[0].sync.WriteReserved(write("critical")); err != nil {
+			t.Fatal(err)
+		}
+		c.converge(t, 20*latency)
+	})
+}

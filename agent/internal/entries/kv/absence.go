@@ -100,6 +100,9 @@ const witnessTime = time.Minute
 
 // hear notes the report of another agent. The caller holds mu.
 func (s *Store) hear(now time.Time, w witness) {
+	if w.earlier {
+		s.metEarlier = now
+	}
 	if s.missed(now, w) != nil {
 		s.witness = w
 	}

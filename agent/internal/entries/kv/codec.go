@@ -15,6 +15,8 @@ const (
 	flagDeleted = 1
 	// flagAnnounced: instead of the value, the hash of the entry follows (8 bytes). The value is fetched separately.
 	flagAnnounced = 2
+	// flagTail: an announcement has the end of the value; see tail.go.
+	flagTail = 4
 )
 
 // ErrDamaged means that an encoded entry or message is invalid.
@@ -115,7 +117,11 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 	e.Version = Version(d.number())
 	e.Previous = e.Version - Version(d.number())
 	e.Created = e.Version - Version(d.number())
-	e.Writer = sharedName(d.bytes(maxWriter), e.Key)
+	if writer := d.bytes(maxWriter); head[0]&(flagAnnounced|flagTail) != flagAnnounced|flagTail {
+		e.Writer = sharedName(writer, e.Key)
+	} else if !e.readTail(writer) {
+		d.fail()
+	}
 	e.Flags = d.number()
 	if announced = head[0]&flagAnnounced != 0; announced {
 		e.sum = d.uint64()
@@ -147,7 +153,11 @@ func sharedName(name []byte, key string) string {
 // message only announces it, and names the agent from which it can be fetched.
 func (e *Entry) AppendMessage(b []byte, from string, limit int) []byte {
 	start := len(b)
-	if e.size() < limit {
+	if e.omitted > 0 {
+		if b = e.appendTail(b); len(b)-start <= limit {
+			return b
+		}
+	} else if e.size() < limit {
 		if b = e.Append(b); len(b)-start <= limit {
 			return b
 		}
@@ -160,7 +170,9 @@ func DecodeMessage(b []byte) (e *Entry, from string, err error) {
 	d := decoder{rest: b}
 	e, announced := d.entry()
 	if announced {
-		from = string(d.bytes(maxWriter))
+		if from = sharedName(d.bytes(maxWriter), e.Key); e.partial {
+			e.Writer = from
+		}
 	}
 	if d.bad || len(d.rest) > 0 || announced && from == "" {
 		return nil, "", fmt.Errorf("%w: %d bytes", ErrDamaged, len(b))

@@ -352,6 +352,8 @@ func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done i
 			return 0, nil, ErrDamaged
 		}
 		switch {
+		case e.partial:
+			return 0, nil, ErrDamaged
 		case !withoutValue || e.Version > latest(now):
 			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
 		case Reserved(e.Key) || s.holdsLarge(e.Key):

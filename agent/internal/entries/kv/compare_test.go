@@ -146,6 +146,7 @@ func FuzzAnswer(f *testing.F) {
 	}
 	f.Add(s.Get("1").AppendMessage(nil, "a", 1000))
 	f.Add(s.Get("1").AppendMessage(nil, "a", 1))
+	f.Add(s.Get("1").appendTail(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, _, err := s.Answer(start, b, MaxAnswer); err != nil && !errors.Is(err, ErrDamaged) {
 			t.Errorf("answer: %v", err)

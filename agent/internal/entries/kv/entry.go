@@ -40,8 +40,10 @@ type Entry struct {
 	Flags   uint64 // any number that the client chose, as in Consul
 	Deleted bool
 
-	bucket uint8  // the part of the store that the key belongs to
-	sum    uint64 // hash of all that identifies the entry
+	bucket  uint8  // the part of the store that the key belongs to
+	partial bool   // Value lacks the omitted bytes; never in a store
+	omitted uint32 // bytes at the start of the value that messages leave out; see tail.go
+	sum     uint64 // hash of all that identifies the entry
 }
 
 // Buried reports whether an entry with a reserved key is a tombstone of Store.Bury, and so the

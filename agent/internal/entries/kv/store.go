@@ -40,6 +40,7 @@ type Store struct {
 	expired       Version         // the newest forgotten tombstone
 	presence      Presence
 	witness       witness // the latest that had forgotten tombstones which this agent missed
+	metEarlier    time.Time // the last comparison with an earlier release
 	unsaved       Unsaved
 	overrides     map[string]*Entry
 	old           superseded
@@ -97,6 +98,8 @@ type Write struct {
 	Value  []byte // the store keeps it
 	Flags  uint64
 	Delete bool
+	// Stable is the number of bytes at the start of the value that seldom change. Messages may leave them out.
+	Stable int
 	// If, unless nil, is the version that the key must have on this agent; 0 means that it must not exist.
 	If *Version
 }
@@ -163,7 +166,7 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 		last, own = next(last, own, now, s.cfg.Writer), true
 		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
-			e.Value, e.Flags = w.Value, w.Flags
+			e.Value, e.Flags, e.omitted = w.Value, w.Flags, s.omitted(now, old, w)
 		}
 		if !Reserved(e.Key) {
 			need += growth(old, e)
@@ -205,6 +208,8 @@ type Merged struct {
 	Rejected int
 	// Future are rejected entries that are too far ahead of the clock.
 	Future []*Entry
+	// Incomplete are newer entries whose values the store cannot complete. Their writers have them.
+	Incomplete []*Entry
 }
 
 // Merge takes over the entries of other agents that are newer than those in the store.
@@ -220,6 +225,16 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 		old := s.get(e.Key)
 		if old != nil && old.sum == e.sum || old == nil && s.forgotten(now, e) {
 			continue
+		}
+		if e.partial {
+			whole := e.complete(old)
+			if whole == nil {
+				if e.newer(old) {
+					m.Incomplete = append(m.Incomplete, e)
+				}
+				continue
+			}
+			e = whole
 		}
 		if !e.newer(old) {
 			if old.Previous < e.Version && e.inHistory() && !s.old.has(e) {
