@@ -114,7 +114,7 @@ func TestWaitForEventDuringFailures(t *testing.T) {
 func TestQueryLargerThanAPacket(t *testing.T) {
 	change := func(c *Config) { c.Profile, c.QuerySizeLimit = "serf-lan", 8192 }
 	withCluster(t, 3, change, func(t *testing.T, b *bubble) {
-		records, err := b.agents[nthName(0)].cluster.Query(t.Context(), api.QueryRequest{Name: "q", Payload: make([]byte, 4000), RequestAck: true})
+		_, records, err := b.agents[nthName(0)].cluster.Query(t.Context(), api.QueryRequest{Name: "q", Payload: make([]byte, 4000), RequestAck: true})
 		if err != nil {
 			t.Fatal(err)
 		}
