@@ -12,7 +12,15 @@ type Caller struct {
 	// Name is that of the token or the certificate, "rpc_auth", or "anonymous".
 	Name  string
 	Level Level
+	Scope *Scope // nil: all names
+	// Unprivileged callers are users of this host outside admin_group. They have the level Write only
+	// for tags, services and checks, which start no handler and run no command.
+	Unprivileged bool
+	Addr         string // for the log
 }
+
+// MaxCachedScopes limits the scopes for which a part of the agent keeps a cache.
+const MaxCachedScopes = 256
 
 // Anonymous is the name of callers without credentials.
 const Anonymous = "anonymous"
@@ -31,22 +39,33 @@ type Kind string
 
 // The kinds.
 const (
-	Members  Kind = "members" // the list with its services, histories and statistics
+	Members  Kind = "members" // the list, with histories and statistics
 	Tags     Kind = "tags"
 	Services Kind = "services"
-	Checks   Kind = "checks"
+	Checks   Kind = "checks" // by the name of their service
 	Entries  Kind = "entries"
 	Store    Kind = "the whole store"
 	Events   Kind = "events and queries"
 	Keys     Kind = "gossip keys"
 	Settings Kind = "the configuration"
 	Log      Kind = "the log" // has the commands and the output of handlers
+
+	Handlers  Kind = "commands and output of handlers" // by key
+	Deleted   Kind = "deleted values"                  // by key
+	Scripts   Kind = "script checks"
+	Diagnoses Kind = "diagnoses" // name any key
+	// Records are the agents' own entries. Those of rollouts have old values and output of handlers.
+	Records        Kind = "internal entries"
+	RolloutRecords Kind = "internal entries of rollouts"
 )
 
 // rules has what each level adds to those below. Operate allows everything.
 var rules = map[Action]map[Kind]Level{
-	See:    {Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read},
-	Change: {Tags: Write, Services: Write, Checks: Write, Entries: Write},
+	See: {
+		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read,
+		Handlers: Write, Deleted: Write, RolloutRecords: Write,
+	},
+	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write},
 }
 
 // Needs returns the lowest level that allows an action.
@@ -55,10 +74,27 @@ func Needs(action Action, kind Kind) Level { return cmp.Or(rules[action][kind], 
 // Allow returns a *DeniedError unless the caller may do an action. An empty name stands for
 // everything of the kind.
 func Allow(c Caller, action Action, kind Kind, name string) error {
-	if c.Level < Needs(action, kind) {
-		return &DeniedError{c, action, kind, name}
+	if c.hasLevel(action, kind) && c.Scope.has(action, kind, name, false) {
+		return nil
 	}
-	return nil
+	return &DeniedError{c, action, kind, name}
+}
+
+// AllowSome is Allow for at least one name that begins with prefix. The operation must then check
+// each name that it returns or changes.
+func AllowSome(c Caller, action Action, kind Kind, prefix string) error {
+	if c.hasLevel(action, kind) && c.Scope.has(action, kind, prefix, true) {
+		return nil
+	}
+	return &DeniedError{c, action, kind, prefix}
+}
+
+func (c Caller) hasLevel(action Action, kind Kind) bool {
+	level := c.Level
+	if c.Unprivileged && kind != Tags && kind != Services && kind != Checks {
+		level = min(level, Read)
+	}
+	return level >= Needs(action, kind)
 }
 
 // DeniedError means that a caller may not do an action.
@@ -70,12 +106,31 @@ type DeniedError struct {
 }
 
 func (e *DeniedError) Error() string {
-	what := string(e.Kind)
-	if e.Name != "" {
-		what += fmt.Sprintf(" (%.64q)", e.Name)
+	return fmt.Sprintf("Permission denied: %s %s to %s", e.Caller.Name, e.Reason(), e.Request())
+}
+
+// Request returns what the caller has tried.
+func (e *DeniedError) Request() string {
+	if e.Name == "" {
+		return fmt.Sprintf("%s %s", e.Action, e.Kind)
 	}
-	return fmt.Sprintf("Permission denied: %s has the level %s, and needs %s to %s %s",
-		e.Caller.Name, e.Caller.Level, Needs(e.Action, e.Kind), e.Action, what)
+	return fmt.Sprintf("%s %s (%.64q)", e.Action, e.Kind, e.Name)
+}
+
+// Reason returns what the caller lacks.
+func (e *DeniedError) Reason() string {
+	if e.Caller.hasLevel(e.Action, e.Kind) {
+		return "needs a wider scope"
+	}
+	return e.Caller.Lacks(Needs(e.Action, e.Kind))
+}
+
+// Lacks returns why a caller does not have a level, in words that follow its name.
+func (c Caller) Lacks(needs Level) string {
+	if c.Unprivileged {
+		return "is not in admin_group, and needs that or a token of level " + needs.String()
+	}
+	return fmt.Sprintf("has the level %s, and needs %s", c.Level, needs)
 }
 
 // Denied reports whether err is a *DeniedError.

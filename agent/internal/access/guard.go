@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io/fs"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,9 @@ type Config struct {
 	Names map[string]Level
 	// Default is the level of clients on this host without credentials. Other clients have None.
 	Default Level
+	// Admins, unless nil, identifies the local user of a connection. Admins have the level Operate.
+	// Other users have at most Write, and are unprivileged.
+	Admins func(net.Conn) (user string, admin bool)
 	// Failed is called once for each new error of the file; it may be nil. If the file is missing,
 	// its tokens are revoked. After other errors, they stay valid.
 	Failed func(error)
@@ -29,6 +33,16 @@ type Client struct {
 	Token string               // "": none
 	TLS   *tls.ConnectionState // nil without TLS
 	Local bool                 // runs on this host
+	Peer  *Peer                // nil: the user is unknown
+}
+
+// Peer is the other end of a connection. It remembers the user, which is costly to find.
+type Peer struct {
+	Conn net.Conn
+
+	once  sync.Once
+	user  string
+	admin bool
 }
 
 // Guard knows the levels of clients. Safe for concurrent use.
@@ -47,6 +61,7 @@ type Guard struct {
 type watch struct {
 	hash    [sha256.Size]byte
 	level   Level
+	scope   string
 	revoked func()
 }
 
@@ -82,9 +97,28 @@ func (g *Guard) Caller(c Client) Caller {
 		return caller
 	}
 	if c.Local {
-		return Caller{Anonymous, g.cfg.Default}
+		return g.localCaller(c.Peer)
 	}
-	return Caller{Anonymous, None}
+	return Caller{Name: Anonymous}
+}
+
+// localCaller identifies a client on this host that has no credentials.
+func (g *Guard) localCaller(p *Peer) Caller {
+	if g.cfg.Admins == nil {
+		return Caller{Name: Anonymous, Level: g.cfg.Default}
+	}
+	caller := Caller{Name: Anonymous, Level: min(g.cfg.Default, Write), Unprivileged: true}
+	if p == nil {
+		return caller
+	}
+	p.once.Do(func() { p.user, p.admin = g.cfg.Admins(p.Conn) })
+	if p.user != "" {
+		caller.Name = "user:" + p.user
+	}
+	if p.admin {
+		caller.Level, caller.Unprivileged = Operate, false
+	}
+	return caller
 }
 
 // certificateCaller returns the name with the highest level in a verified certificate.
@@ -96,7 +130,7 @@ func (g *Guard) certificateCaller(state *tls.ConnectionState) (caller Caller, fo
 	for name, l := range g.cfg.Names {
 		if name == cert.Subject.CommonName || slices.Contains(cert.DNSNames, name) {
 			if !found || l > caller.Level {
-				caller, found = Caller{name, l}, true
+				caller, found = Caller{Name: name, Level: l}, true
 			}
 		}
 	}
@@ -106,12 +140,19 @@ func (g *Guard) certificateCaller(state *tls.ConnectionState) (caller Caller, fo
 // tokenCaller compares hashes, so its duration reveals nothing about a token. The caller holds mu.
 func (g *Guard) tokenCaller(hash [sha256.Size]byte) Caller {
 	if g.cfg.Secret != "" && hash == sha256.Sum256([]byte(g.cfg.Secret)) {
-		return Caller{"rpc_auth", Operate}
+		return Caller{Name: "rpc_auth", Level: Operate}
 	}
-	caller := Caller{Anonymous, None}
+	caller := Caller{Name: Anonymous}
 	for _, t := range g.tokens {
-		if t.hash == hash && t.Level >= caller.Level {
-			caller = Caller{t.Name, t.Level}
+		if t.hash != hash {
+			continue
+		}
+		found := Caller{Name: t.Name, Level: t.Level, Scope: t.Scope}
+		if t.Expired(time.Now()) {
+			found = Caller{Name: t.Name + " (expired)"}
+		}
+		if found.Level >= caller.Level {
+			caller = found
 		}
 	}
 	return caller
@@ -133,15 +174,16 @@ func (g *Guard) reload() {
 	}
 }
 
-// Watch calls revoked within a second after a token has lost a level, unless stop was called.
-// revoked must not block or call the Guard.
+// Watch calls revoked within a second after a token has lost a level or has another scope,
+// unless stop was called. revoked must not block or call the Guard.
 func (g *Guard) Watch(token string, level Level, revoked func()) (stop func()) {
 	if token == "" || g.cfg.TokensFile == "" {
 		return func() {}
 	}
-	w := &watch{sha256.Sum256([]byte(token)), level, revoked}
+	hash := sha256.Sum256([]byte(token))
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	w := &watch{hash, level, g.tokenCaller(hash).Scope.String(), revoked}
 	if g.timer == nil {
 		g.timer = time.AfterFunc(checkInterval, g.checkWatches)
 	} else if len(g.watches) == 0 {
@@ -165,7 +207,7 @@ func (g *Guard) checkWatches() {
 	}
 	g.reload()
 	for w := range g.watches {
-		if g.tokenCaller(w.hash).Level < w.level {
+		if now := g.tokenCaller(w.hash); now.Level < w.level || now.Scope.String() != w.scope {
 			delete(g.watches, w)
 			w.revoked()
 		}

@@ -38,3 +38,7 @@ func Levels() []string { return slices.Clone(names) }
 // CheckHeader marks the HTTP requests of health checks. A client of level Write can register a check
 // that calls the agent from its own host, so these requests get at most Read without a token.
 const CheckHeader = "X-Gossip-Check"
+
+// ScopedCheckHeader marks the requests of checks that a token with a scope has registered. They get
+// no level without a token, because the output of a check shows the answer.
+const ScopedCheckHeader = "X-Gossip-Scoped-Check"

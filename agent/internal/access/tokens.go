@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
@@ -20,9 +21,14 @@ import (
 // Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 130 random bits, so a plain hash
 // is enough.
 type Token struct {
-	Name  string
-	Level Level
-	hash  [sha256.Size]byte
+	Name    string
+	Level   Level
+	Scope   *Scope    // nil: all names
+	Expires time.Time // zero: never
+	hash    [sha256.Size]byte
+	// label and stored are the first two fields of the line; see encode.
+	label  string
+	stored Level
 }
 
 // errFormat does not show the line, which may contain a token that was pasted into the file.
@@ -60,11 +66,14 @@ func parse(data []byte) ([]Token, error) {
 		if err != nil || len(hash) != sha256.Size {
 			return nil, fmt.Errorf("line %d: %w", n, errFormat)
 		}
-		t := Token{Name: fields[0], hash: [sha256.Size]byte(hash)}
-		if t.Level, err = ParseLevel(fields[1]); err != nil {
+		level, err := ParseLevel(fields[1])
+		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
-		if slices.ContainsFunc(tokens, func(o Token) bool { return o.Name == t.Name }) {
+		t := decode(fields[0], level)
+		t.label, t.stored, t.hash = fields[0], level, [sha256.Size]byte(hash)
+		// An earlier release may have added a token with the name of a limited one.
+		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)
 		}
 		tokens = append(tokens, t)
@@ -77,7 +86,7 @@ func write(path string, tokens []Token) error {
 	text.WriteString("# Tokens for HTTP and RPC clients. Change this file with 'gossip token'.\n")
 	fmt.Fprintf(&text, "%s%d\n", formatPrefix, formatVersion)
 	for _, t := range tokens {
-		fmt.Fprintf(&text, "%s %s %x\n", t.Name, t.Level, t.hash)
+		fmt.Fprintf(&text, "%s %s %x\n", t.label, t.stored, t.hash)
 	}
 	return atomicfile.Write(path, text.Bytes(), 0o600)
 }
@@ -98,12 +107,21 @@ func ReadFile(path string) ([]Token, error) {
 	return tokens, nil
 }
 
-// Add creates a token and returns its secret, which is not stored. A missing file is created.
+// Add is AddToken for a token without limits.
 func Add(path, name string, level Level) (secret string, err error) {
+	return AddToken(path, Token{Name: name, Level: level})
+}
+
+// AddToken creates a token and returns its secret, which is not stored. A missing file is created.
+func AddToken(path string, token Token) (secret string, err error) {
+	name := token.Name
 	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.@", r))
 	}) {
 		return "", fmt.Errorf("invalid token name %q: use letters, digits and - _ . @", name)
+	}
+	if token.label, token.stored, err = token.encode(); err != nil {
+		return "", err
 	}
 	tokens, err := ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -113,7 +131,8 @@ func Add(path, name string, level Level) (secret string, err error) {
 		return "", fmt.Errorf("token %q exists; delete it with 'gossip token rm %s', or choose another name", name, name)
 	}
 	secret = rand.Text()
-	return secret, write(path, append(tokens, Token{name, level, sha256.Sum256([]byte(secret))}))
+	token.hash = sha256.Sum256([]byte(secret))
+	return secret, write(path, append(tokens, token))
 }
 
 // Remove deletes a token. Agents that use the file reject it within a second.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/receipt"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -59,6 +60,10 @@ type Backend struct {
 	rpc atomic.Pointer[rpcListener]
 	dns atomic.Pointer[dnsbridge.Bridge]
 
+	audit       access.Audit
+	views       scopedViews
+	registering sync.Mutex // see allowID
+
 	changing sync.Map // updates that wait for their client: by ID, the channel that lets them continue
 }
 
@@ -70,6 +75,7 @@ type rpcListener struct {
 // New returns a Backend. Operations that wait end with ctx.
 func New(ctx context.Context, cfg Config) *Backend {
 	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
+	b.audit = access.Audit{Log: cfg.Logs.Logger("access")}
 	b.SetRPC("", false)
 	return b
 }
@@ -110,11 +116,4 @@ func (b *Backend) leave(ctx context.Context) error {
 func (b *Backend) userEvent(name string, payload []byte, coalesce bool) error {
 	_, err := b.cfg.Cluster.UserEvent(context.Background(), name, payload, coalesce)
 	return err
-}
-
-func respond(q *event.Query, payload []byte) error {
-	if q == nil {
-		return api.ErrNoSuchQuery
-	}
-	return q.Respond(payload)
 }

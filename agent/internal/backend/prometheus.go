@@ -20,11 +20,12 @@ func (b *Backend) Ready() error {
 }
 
 // collect adds the metrics that docs/monitoring.md lists.
-func (b *Backend) collect(p *monitoring.Page) {
+func (s Session) collect(p *monitoring.Page) {
+	b := s.b
 	one := func(value float64, labels ...string) monitoring.Sample {
 		return monitoring.Sample{Value: value, Labels: labels}
 	}
-	snap := b.cfg.View.Load()
+	snap := s.view().Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", b.cfg.Version, "go", runtime.Version()))
 	collectMembers(p, snap)
 	p.Traffic(snap)
@@ -58,10 +59,10 @@ func (b *Backend) collect(p *monitoring.Page) {
 		p.Gauge("gossip_entries_saved", "1 if the latest entries are on the disk.", monitoring.Bool(saved))
 	}
 
-	b.collectRollouts(p)
+	s.collectRollouts(p)
 
 	checks := map[service.Status]int{}
-	for _, c := range b.cfg.Registry.Checks() {
+	for _, c := range s.visibleChecks() {
 		checks[c.Result.Status]++
 	}
 	var samples []monitoring.Sample

@@ -28,8 +28,9 @@ func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error)
 }
 
 // followEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
+// sent gets the result of sending, which is known long before the receipts.
 func (b *Backend) followEvent(
-	request context.Context, req api.EventReceiptsRequest, report func(api.EventReceipt),
+	request context.Context, req api.EventReceiptsRequest, sent func(error), report func(api.EventReceipt),
 ) (api.EventReceiptsResponse, error) {
 	ctx, cancel := context.WithTimeout(request, min(cmp.Or(max(req.Wait, 0), api.DefaultReceiptWait), api.MaxReceiptWait))
 	defer cancel()
@@ -37,11 +38,12 @@ func (b *Backend) followEvent(
 
 	snap, err := b.connectedView(ctx)
 	if err != nil {
+		sent(err)
 		return api.EventReceiptsResponse{}, err
 	}
 	start := time.Now()
 	e, err := b.cfg.Cluster.UserEvent(request, req.Name, req.Payload, req.Coalesce) // however short the wait is
-	if err != nil {
+	if sent(err); err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
 	resp := api.EventReceiptsResponse{LTime: uint64(e.LTime), OK: true, Receipts: []api.EventReceipt{}}

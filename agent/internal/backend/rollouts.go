@@ -1,47 +1,86 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
 // ErrUnknownRollout means that no rollout has a key or an ID.
 var ErrUnknownRollout = rollout.ErrUnknown
 
-// RolloutStart starts a rollout. A caller that may write the key may also write it in waves.
+// RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
 func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
-	if err := access.Allow(s.caller, access.Change, access.Entries, req.Key); err != nil {
+	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	return s.b.cfg.Rollouts.Begin(ctx, req)
+	if err := s.allow(access.Change, access.Services, req.Options.Service); err != nil {
+		return api.Rollout{}, err
+	}
+	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
+	if req.DryRun {
+		return r, err
+	}
+	return r, s.changed("rollout-start", err, req.Key)
 }
 
 // RolloutStatus returns a rollout.
 func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest) (api.Rollout, error) {
-	if err := access.Allow(s.caller, access.See, access.Entries, req.Key); err != nil {
+	if err := s.allowRead(req.Key, req.Key == ""); err != nil {
 		return api.Rollout{}, err
 	}
-	return s.b.cfg.Rollouts.Status(ctx, req)
+	r, err := s.b.cfg.Rollouts.Status(ctx, req)
+	if err == nil {
+		err = s.allowRead(r.Key, false) // the request may have only an ID
+	}
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	return s.visibleRollout(r), nil
 }
 
 // RolloutList returns running and past rollouts.
 func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api.RolloutListResponse, error) {
-	if err := access.Allow(s.caller, access.See, access.Entries, req.Key); err != nil {
+	if err := s.allowRead(req.Key, req.Key == ""); err != nil {
 		return api.RolloutListResponse{}, err
 	}
-	list, err := s.b.cfg.Rollouts.List(req.Key)
+	list, err := s.visibleRollouts(req.Key)
 	return api.RolloutListResponse{Rollouts: list}, err
+}
+
+func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
+	list, err := s.b.cfg.Rollouts.List(key)
+	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return !s.sees(access.Entries, r.Key) })
+	for i, r := range list {
+		list[i] = s.visibleRollout(r)
+	}
+	return list, err
+}
+
+// visibleRollout removes the output of handlers and deleted values, unless the caller may read them.
+func (s Session) visibleRollout(r api.Rollout) api.Rollout {
+	if r.Values != nil && r.State.Ended() && !s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version)) {
+		r.Values = nil
+	}
+	if !s.sees(access.Handlers, r.Key) {
+		r.Reason, r.Members = entries.WithoutHandler(r.Reason), slices.Clone(r.Members)
+		for i, m := range r.Members {
+			r.Members[i].Error, r.Members[i].Note = entries.WithoutHandler(m.Error), entries.WithoutHandler(m.Note)
+		}
+	}
+	return r
 }
 
 // FollowRollouts passes all rollouts to report, or why this agent cannot list them: at once, and
 // whenever they may have changed. It returns when ctx ends, or when report returns false.
 func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutListResponse, error) bool) error {
-	if err := access.Allow(s.caller, access.See, access.Entries, ""); err != nil {
+	if err := s.allowRead("", true); err != nil {
 		return err
 	}
 	for {
@@ -60,10 +99,15 @@ func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutList
 
 // RolloutControl pauses, resumes or aborts a rollout.
 func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
-	if err := access.Allow(s.caller, access.Change, access.Entries, req.Key); err != nil {
+	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	return s.b.cfg.Rollouts.Control(ctx, req)
+	r, err := s.b.cfg.Rollouts.Control(ctx, req)
+	operation := "rollout-control"
+	if slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutAbort}, req.Action) {
+		operation = "rollout-" + req.Action
+	}
+	return r, s.changed(operation, err, cmp.Or(r.Key, req.Key))
 }
 
 // writeEntries is a plain write, which wins over rollouts.
@@ -79,8 +123,8 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 }
 
 // collectRollouts adds the latest rollout of each key. Keys are no labels, so the series stay the same.
-func (b *Backend) collectRollouts(p *monitoring.Page) {
-	list, err := b.cfg.Rollouts.List("")
+func (s Session) collectRollouts(p *monitoring.Page) {
+	list, err := s.visibleRollouts("")
 	if err != nil {
 		return
 	}

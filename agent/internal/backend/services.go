@@ -41,10 +41,9 @@ func (b *Backend) registerCheck(c definition.Check) error {
 	return b.cfg.Registry.RegisterCheck(c)
 }
 
-// services returns the services of this agent.
-func (b *Backend) services() api.ServicesResponse {
+func describeServices(local []LocalService) api.ServicesResponse {
 	resp := api.ServicesResponse{Services: []api.LocalService{}}
-	for _, s := range b.cfg.Registry.Services() {
+	for _, s := range local {
 		one := api.LocalService{Instance: s.Instance, Configured: s.Configured, Checks: []api.CheckResult{}}
 		one.KeepCriticalFor = api.Duration(s.KeepCritical)
 		for _, c := range s.Checks {

@@ -16,7 +16,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 	t.Parallel()
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
-		access.Read: `View Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
+		access.Read: `View SeeServices Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
 			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
@@ -48,7 +48,11 @@ func denied(operation reflect.Value) bool {
 	for i := range args {
 		args[i] = reflect.Zero(operation.Type().In(i))
 	}
-	results := operation.Call(args)
+	call := operation.Call
+	if operation.Type().IsVariadic() {
+		call = operation.CallSlice
+	}
+	results := call(args)
 	err, _ := results[len(results)-1].Interface().(error)
 	return access.Denied(err)
 }

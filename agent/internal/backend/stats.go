@@ -6,7 +6,9 @@ import (
 	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // stats returns the statistics of the agent by section and key: those of Serf (Serf reference 4.6),
@@ -40,6 +42,20 @@ func (b *Backend) stats() api.Stats {
 	stats["kv"] = b.cfg.Entries.Info()
 	if dns := b.dns.Load(); dns != nil {
 		stats["dns"] = dns.Stats()
+	}
+	return stats
+}
+
+// visibleStats removes what the caller may not read. Totals stay.
+func (s Session) visibleStats(stats api.Stats) api.Stats {
+	if s.caller.Scope != nil {
+		stats["tags"] = view.OnlyTags(stats["tags"], s.seesService)
+		clear(stats["event_handlers"]) // has the names of all events
+	}
+	if !s.sees(access.Handlers, "") {
+		for event := range stats["event_handlers"] {
+			stats["event_handlers"][event] = hidden
+		}
 	}
 	return stats
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -16,20 +17,36 @@ import (
 // ServiceUpdate returns a function that carries out an update and sends its records. If the context
 // of that function ends, the update and its drain end.
 func (s Session) ServiceUpdate(req api.ServiceUpdateRequest) (func(context.Context, func(api.ServiceUpdateRecord)), error) {
-	if err := access.Allow(s.caller, access.Change, access.Services, req.Service); err != nil {
+	if err := s.allowUpdate(req.Service); err != nil {
 		return nil, err
 	}
 	if req.Timeout < 0 || req.CheckTimeout < 0 {
 		return nil, errors.New("the timeouts of an update must not be negative")
 	}
 	return func(ctx context.Context, send func(api.ServiceUpdateRecord)) {
-		if err := s.b.update(ctx, req, send); err != nil {
+		operation := "service-update"
+		if req.Action == api.UpdateDrain || req.Action == api.UpdateResume {
+			operation = "service-" + string(req.Action)
+		}
+		if err := s.changed(operation, s.b.update(ctx, req, send), req.Service); err != nil {
 			s.b.log.Warn("an update of a service has failed", "service", req.Service, "err", err)
 			send(api.ServiceUpdateRecord{Step: api.UpdateFailed, Text: err.Error()})
 		} else {
 			send(api.ServiceUpdateRecord{Step: api.UpdateDone})
 		}
 	}, nil
+}
+
+// allowUpdate checks all services that have a name or an ID.
+func (s Session) allowUpdate(nameOrID string) error {
+	if err := s.allowID(access.Change, nameOrID); err != nil || s.caller.Scope == nil {
+		return err
+	}
+	_, isID := s.b.cfg.Registry.NameOf(nameOrID)
+	if isID && !slices.ContainsFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool { return l.Name == nameOrID }) {
+		return nil
+	}
+	return s.allow(access.Change, access.Services, nameOrID)
 }
 
 func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send func(api.ServiceUpdateRecord)) error {
@@ -92,9 +109,9 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	return u.Serving()
 }
 
-// ServiceUpdateFinish lets an update continue after its change.
+// ServiceUpdateFinish lets an update continue after its change. Only its client knows the ID.
 func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFinishRequest) (api.Done, error) {
-	if err := access.Allow(s.caller, access.Change, access.Services, ""); err != nil {
+	if err := s.allowSome(access.Change, access.Services, ""); err != nil {
 		return api.Done{}, err
 	}
 	changed, ok := s.b.changing.LoadAndDelete(req.ID)
@@ -110,7 +127,10 @@ func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFin
 //
 // Load balancers usually have the level read. If that were not enough, updates would not wait for them.
 func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error) {
-	if err := access.Allow(s.caller, access.See, access.Services, ""); err != nil {
+	if err := s.SeeServices(req.Services...); err != nil {
+		return nil, err
+	}
+	if err := s.allow(access.See, access.Entries, req.Entries...); err != nil {
 		return nil, err
 	}
 	questions, detach, err := s.b.cfg.Balancers.Attach(req)
@@ -130,9 +150,9 @@ func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(a
 	}, nil
 }
 
-// BalancerAnswer records the answer of a load balancer.
+// BalancerAnswer records the answer of a load balancer. Only that one knows the ID of the question.
 func (s Session) BalancerAnswer(_ context.Context, a api.BalancerAnswer) (api.Done, error) {
-	if err := access.Allow(s.caller, access.See, access.Services, ""); err != nil {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.Done{}, err
 	}
 	return api.Done{}, s.b.cfg.Balancers.Record(a)

@@ -20,7 +20,7 @@ const (
 // Versions asks live members for the versions of their agents. Gossip does not carry them: tags have
 // no room to spare, and a quick restart with another release causes no member event.
 func (s Session) Versions(ctx context.Context, req api.VersionsRequest) (api.VersionsResponse, error) {
-	if err := access.Allow(s.caller, access.See, access.Members, ""); err != nil {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.VersionsResponse{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionsWait)

@@ -23,8 +23,7 @@ func (b *Backend) answerHistory(_ string, request []byte, room int) ([]byte, err
 }
 
 // why returns the history of a member from this agent, or from all gossip agents.
-func (b *Backend) why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, error) {
-	snap := b.cfg.View.Load()
+func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyRequest) (api.WhyResponse, error) {
 	var resp api.WhyResponse
 	if m, ok := snap.Member(req.Node); ok {
 		mark := snap.Marks.Of(m.Name)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
@@ -97,4 +98,13 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 			return open
 		}
 	}
+}
+
+// WithoutHandler returns a text that may contain an error of AwaitHandlers, cut before the command
+// line and the output.
+func WithoutHandler(text string) string {
+	if before, _, found := strings.Cut(text, `handler "`); found {
+		return before + "a handler has not succeeded; the level write shows the details"
+	}
+	return text
 }

@@ -102,6 +102,8 @@ func (l *Log) Subscribe() *Cursor {
 type Cursor struct {
 	log  *Log
 	next uint64
+	// Filter, unless nil, replaces each event. If it returns nil, the event is skipped.
+	Filter func(Event) Event
 }
 
 // Next waits for the next event. It returns a *LostError if events were lost since the last call,
@@ -132,6 +134,18 @@ func (c *Cursor) TryNext() (Event, error) {
 // read returns the next event, an error, or a channel that is closed when there is something to
 // read.
 func (c *Cursor) read() (Event, <-chan struct{}, error) {
+	for {
+		e, wake, err := c.readAny()
+		if e == nil || c.Filter == nil {
+			return e, wake, err
+		}
+		if e = c.Filter(e); e != nil {
+			return e, nil, nil
+		}
+	}
+}
+
+func (c *Cursor) readAny() (Event, <-chan struct{}, error) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,7 +26,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 		Ready:   f.cfg.Backend.Ready,
 	}
 	server := httpserver.New(httpserver.Config{
-		Guard: f.access, TLS: f.tls,
+		Guard: f.access, Audit: access.Audit{Log: f.cfg.Logs.Logger("access")}, TLS: f.tls,
 		MaxConns: f.cfg.Settings.HTTPMaxConnections, MaxClientConns: f.cfg.Settings.HTTPMaxConnectionsPerClient,
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{

@@ -201,3 +201,6 @@ func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
 	})
 	return writes
 }
+
+// IsRecord reports whether a key is that of a record of a rollout.
+func IsRecord(key string) bool { return strings.HasPrefix(key, prefix) }

@@ -91,6 +91,7 @@ type Store struct {
 	mu       sync.Mutex // serialises Publish, Register and Reassess
 	assessor Assessor
 	catalog  catalog
+	filter   *filter // see Only
 }
 
 type published struct {
@@ -109,11 +110,18 @@ func NewStore(local string) *Store {
 func (st *Store) SetAssessor(j Assessor) { st.assessor = j }
 
 // Load returns the newest snapshot, never nil.
-func (st *Store) Load() *Snapshot { return st.cur.Load().snap }
+func (st *Store) Load() *Snapshot { return st.load().snap }
+
+func (st *Store) load() *published {
+	if st.filter != nil {
+		return st.filter.load()
+	}
+	return st.cur.Load()
+}
 
 // Watch returns the newest snapshot and a channel that is closed when there is a newer one.
 func (st *Store) Watch() (*Snapshot, <-chan struct{}) {
-	p := st.cur.Load()
+	p := st.load()
 	return p.snap, p.superseded
 }
 

@@ -215,6 +215,9 @@ func (s *Server) healthByID(q *query) (answer, error) {
 }
 
 func (s *Server) healthByName(q *query) (answer, error) {
+	if err := q.backend.SeeServices(q.arg); err != nil {
+		return answer{}, err
+	}
 	list, worst := []localHealth{}, service.Passing
 	local, err := q.backend.LocalServices()
 	if err != nil {

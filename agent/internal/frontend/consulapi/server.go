@@ -26,6 +26,7 @@ const Prefix = "/v1/"
 // Backend is a backend.Session.
 type Backend interface {
 	View() (*view.Store, error)
+	SeeServices(names ...string) error
 	Coordinate(node string) (api.CoordinateResponse, error)
 	RoundTrips(from string) (func(to string) (time.Duration, bool), error)
 	FireEvent(ctx context.Context, name string, payload []byte, audience event.Audience) (*event.User, error)
@@ -57,6 +58,7 @@ type Config struct {
 type Server struct {
 	cfg     Config
 	catalog *catalog
+	scoped  scopedServers
 }
 
 // New returns a Server.
@@ -91,6 +93,16 @@ func init() { //nolint:gochecknoinits // the tables of the other files refer to 
 			endpoints[path][method] = e
 		}
 	}
+}
+
+// Routes returns the method and path of all endpoints, such as "GET kv/".
+func Routes() (routes []string) {
+	for path, methods := range endpoints {
+		for method := range methods {
+			routes = append(routes, method+" "+path)
+		}
+	}
+	return routes
 }
 
 // find returns the endpoint of a path below Prefix, with its argument.
@@ -208,14 +220,15 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	q.backend = s.cfg.Open(access.CallerOf(r.Context()))
-	if q.view, err = q.backend.View(); err != nil { // the catalog is cached for all callers
+	caller := access.CallerOf(r.Context())
+	q.backend = s.cfg.Open(caller)
+	if q.view, err = q.backend.View(); err != nil {
 		return answer{}, err
 	}
 	if err := q.readFilter(strings.TrimSuffix(path, arg)); err != nil {
 		return answer{}, err
 	}
-	a, err := e(s, q)
+	a, err := e(s.forScope(caller.Scope), q)
 	if err == nil {
 		if a.body, err = q.refine(a.body); err != nil {
 			return answer{}, err

@@ -11,6 +11,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/access"
 )
 
 const (
@@ -42,6 +44,7 @@ type conns struct {
 // conn is a connection of a client.
 type conn struct {
 	nc      net.Conn
+	peer    access.Peer
 	addr    netip.Addr    // loopback for a Unix socket
 	unused  *list.Element // nil while it is in use
 	idle    bool          // it has had an answer, so its client expects that it may be closed
@@ -62,7 +65,7 @@ func (c *conn) close() {
 
 // accept adds a connection. If all others are in use at a limit, it refuses the new one.
 func (s *conns) accept(ctx context.Context, nc net.Conn) context.Context {
-	c := &conn{nc: nc, addr: netip.IPv6Loopback()}
+	c := &conn{nc: nc, peer: access.Peer{Conn: nc}, addr: netip.IPv6Loopback()}
 	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.addr = tcp.AddrPort().Addr().Unmap()
 	}

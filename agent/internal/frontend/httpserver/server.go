@@ -42,6 +42,7 @@ type Handler interface {
 // Config sets up a Server.
 type Config struct {
 	Guard *access.Guard
+	Audit access.Audit
 	// TLS is for the listeners with TLS; nil if there are none.
 	TLS *tls.Config
 	// Handlers by the beginning of the path. The longest one answers.
@@ -134,6 +135,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if s.cross.Check(r) != nil || embedded(r) {
+		s.cfg.Audit.Refused(access.Caller{Name: access.Anonymous, Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, "comes from another web site")
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
@@ -143,18 +145,27 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := r.Context().Value(connKey{}).(*conn)
-	client, reason := access.Client{Token: token(r), TLS: r.TLS}, ""
+	client, reason := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}, ""
+	check := r.Header[access.CheckHeader] != nil
 	switch {
 	case !c.addr.IsLoopback():
 	case !s.local(r.Host):
 		reason = ", because the Host header does not name this host; or use localhost"
-	case needs > access.Read && r.Header[access.CheckHeader] != nil:
+	case check && needs > access.Read, r.Header[access.ScopedCheckHeader] != nil:
 		reason = ", because the request comes from a health check"
 	default:
 		client.Local = true
 	}
 	caller := s.cfg.Guard.Caller(client)
+	caller.Addr = r.RemoteAddr
+	if check && client.Local && client.Token == "" { // the output of the check shows the answer
+		caller.Level = min(caller.Level, access.Read)
+	}
+	if caller.Unprivileged {
+		reason = ", or a user in admin_group"
+	}
 	if caller.Level < needs {
+		s.cfg.Audit.Refused(caller, r.Method+" "+r.URL.Path, caller.Lacks(needs)) // the query may have a token
 		http.Error(w, fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, reason), http.StatusForbidden)
 		return
 	}

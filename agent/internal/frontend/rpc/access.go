@@ -3,7 +3,6 @@ package rpc
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"time"
@@ -36,7 +35,7 @@ func (c *conn) handshakeTLS() bool {
 func (c *conn) identify(token string) access.Caller {
 	if c.srv.cfg.Access != nil {
 		tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
-		client := access.Client{Token: token, Local: !ok || tcp.IP.IsLoopback()}
+		client := access.Client{Token: token, Local: !ok || tcp.IP.IsLoopback(), Peer: &access.Peer{Conn: c.nc}}
 		if secure, ok := c.nc.(*tls.Conn); ok {
 			client.TLS = new(secure.ConnectionState())
 		}
@@ -49,7 +48,10 @@ func (c *conn) identify(token string) access.Caller {
 }
 
 // become makes all further requests those of a caller.
-func (c *conn) become(caller access.Caller) { c.level, c.backend = caller.Level, c.srv.open(caller) }
+func (c *conn) become(caller access.Caller) {
+	caller.Addr = c.name
+	c.level, c.backend = caller.Level, c.srv.open(caller)
+}
 
 // permit rejects the commands of unknown clients. The backend decides about all others.
 func (c *conn) permit(command string) api.ProtocolError {
@@ -65,7 +67,6 @@ func (c *conn) permit(command string) api.ProtocolError {
 func (c *conn) run(cmd command, h api.RequestHeader, body []byte) (answer, error) {
 	a, err := cmd.run(c, h, body)
 	if access.Denied(a.err) {
-		c.srv.cfg.Logger.Warn(fmt.Sprintf("%v: command: %s: client: %s", a.err, h.Command, c.name))
 		return answer{err: api.ErrAuthRequired}, nil
 	}
 	return a, err

@@ -91,6 +91,8 @@ func (b *fakeBackend) call(format string, args ...any) error {
 // View returns Store.
 func (b *fakeBackend) View() (*view.Store, error) { return b.Store, nil }
 
+func (b *fakeBackend) SeeServices(...string) error { return nil }
+
 // Join records the call, and waits if Block is set.
 func (b *fakeBackend) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	if err := b.call("Join %v %v", addrs, replay); err != nil {

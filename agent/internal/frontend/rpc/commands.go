@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -17,6 +19,7 @@ import (
 type Backend interface {
 	// View returns the store of the members.
 	View() (*view.Store, error)
+	SeeServices(names ...string) error
 	Subscribe() (*event.Cursor, error)
 	Log() (*logs.Ring, error)
 	Respond(q *event.Query, payload []byte) error
@@ -123,6 +126,9 @@ var commands = map[string]command{
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
 }
 
+// Commands returns the names of all commands.
+func Commands() []string { return slices.Sorted(maps.Keys(commands)) }
+
 // command carries out one RPC command.
 type command struct {
 	body bool // a body follows the header
@@ -170,7 +176,7 @@ func (c *conn) handshake(_ uint64, req api.HandshakeRequest) answer {
 func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
 	caller := c.identify(req.AuthKey)
 	if caller.Level == access.None {
-		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: " + c.name)
+		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: "+c.name, "caller", caller.Name)
 		return answer{err: api.ErrInvalidToken}
 	}
 	c.become(caller)

@@ -15,6 +15,9 @@ const recordItems = 1000
 
 // startWatch sends the state, and then its changes.
 func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
+	if err := c.backend.SeeServices(req.Services...); err != nil {
+		return answer{err: err}
+	}
 	members, err := c.backend.View()
 	if err != nil {
 		return answer{err: err}

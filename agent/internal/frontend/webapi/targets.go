@@ -23,6 +23,9 @@ func (s *session) targets(r *http.Request) (any, error) {
 	if name == "" {
 		return nil, errors.New("name a service: ?service=NAME")
 	}
+	if err := s.backend.SeeServices(name); err != nil {
+		return nil, err
+	}
 	if c := s.view.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
 		return nil, errors.New(c.Distrust())
 	}

@@ -39,6 +39,7 @@ type Backend interface {
 	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool) error
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
+	SeeServices(names ...string) error
 	Subscribe() (*event.Cursor, error)
 	Recent(since time.Time, limit int) ([]history.Change, error)
 }
@@ -113,6 +114,18 @@ var endpoints = map[string]endpoint{
 	"level/operate": {http.MethodGet, done},
 }
 
+// Routes returns the method and path of all endpoints, such as "GET view".
+func Routes() []string {
+	routes := []string{http.MethodGet + " " + streamPath}
+	for path, e := range endpoints {
+		routes = append(routes, e.method+" "+path)
+	}
+	return routes
+}
+
+// streamPath is the stream of all changes.
+const streamPath = "events"
+
 func done(*session, *http.Request) (any, error) { return api.Done{}, nil }
 
 // route returns the path of the endpoint, and the NODE of why/NODE, which can contain slashes.
@@ -165,7 +178,7 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	path, _ := route(r)
 	e, ok := endpoints[path]
 	switch {
-	case path == "events" && r.Method == http.MethodGet:
+	case path == streamPath && r.Method == http.MethodGet:
 		sources := []source{s.members, s.entries, s.events}
 		if r.URL.Query().Has("rollouts") {
 			sources = append(sources, s.rollouts)

@@ -51,6 +51,8 @@ func (b backend) open(access.Caller) Backend        { return b }
 func (b backend) View() (*view.Store, error)        { return b.members, nil }
 func (b backend) Subscribe() (*event.Cursor, error) { return b.events.Subscribe(), nil }
 
+func (backend) SeeServices(...string) error { return nil }
+
 func (backend) Recent(since time.Time, limit int) ([]history.Change, error) {
 	return history.New("n1", time.Now()).Changes(since, limit), nil
 }

@@ -1,0 +1,79 @@
+package access
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// A token with a scope or an expiry is stored as "NAME?level=write&service=web none HASH". Earlier
+// releases read that as a token of the level none. So they reject it, still follow the other lines
+// of the file, and keep the line when they change the file.
+
+// maxLabel limits the name of a token with its limits, in bytes. Readers accept lines of 64 KiB.
+const maxLabel = 16 << 10
+
+// encode returns the first two fields of the token's line.
+func (t Token) encode() (label string, level Level, err error) {
+	if t.Scope == nil && t.Expires.IsZero() {
+		return t.Name, t.Level, nil
+	}
+	limits := url.Values{"level": {t.Level.String()}}
+	if t.Scope != nil {
+		if err := t.Scope.Validate(); err != nil {
+			return "", None, err
+		}
+		if t.Scope.String() == "" {
+			return "", None, fmt.Errorf("the scope of %q is empty", t.Name)
+		}
+		for _, list := range t.Scope.lists() {
+			limits[list.option] = *list.names
+		}
+	}
+	if !t.Expires.IsZero() {
+		limits.Set("expires", t.Expires.UTC().Format(time.RFC3339))
+	}
+	if label = t.Name + "?" + limits.Encode(); len(label) > maxLabel {
+		return "", None, fmt.Errorf("the scope is too large: the limit is %d bytes; use prefixes", maxLabel)
+	}
+	return label, None, nil
+}
+
+// decode is the reverse of encode. If this release does not understand a limit, the token keeps the
+// level none.
+func decode(label string, level Level) Token {
+	plain := Token{Name: label, Level: level}
+	name, query, limited := strings.Cut(label, "?")
+	if !limited || level != None {
+		return plain
+	}
+	unusable, t, scope := Token{Name: name}, Token{Name: name}, &Scope{}
+	limits, err := url.ParseQuery(query)
+	if err != nil || len(limits["level"]) != 1 || len(limits["expires"]) > 1 {
+		return unusable
+	}
+	if t.Level, err = ParseLevel(limits.Get("level")); err != nil {
+		return unusable
+	}
+	if limits.Has("expires") {
+		if t.Expires, err = time.Parse(time.RFC3339, limits.Get("expires")); err != nil || t.Expires.IsZero() {
+			return unusable
+		}
+	}
+	limits.Del("level")
+	limits.Del("expires")
+	for _, list := range scope.lists() {
+		if limits.Has(list.option) {
+			*list.names, t.Scope = limits[list.option], scope
+			limits.Del(list.option)
+		}
+	}
+	if len(limits) > 0 || scope.Validate() != nil {
+		return unusable
+	}
+	return t
+}
+
+// Expired reports whether the token is no longer valid at a time.
+func (t Token) Expired(now time.Time) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }

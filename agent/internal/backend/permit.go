@@ -1,0 +1,99 @@
+package backend
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// allow is access.Allow for each name, and logs a refusal.
+func (s Session) allow(action access.Action, kind access.Kind, names ...string) error {
+	for _, name := range names {
+		if err := access.Allow(s.caller, action, kind, name); err != nil {
+			return s.refused(err)
+		}
+	}
+	return nil
+}
+
+// allowSome is access.AllowSome, and logs a refusal.
+func (s Session) allowSome(action access.Action, kind access.Kind, prefix string) error {
+	return s.refused(access.AllowSome(s.caller, action, kind, prefix))
+}
+
+func (s Session) refused(err error) error {
+	if denied, ok := errors.AsType[*access.DeniedError](err); ok {
+		s.b.audit.Refused(s.caller, denied.Request(), denied.Reason())
+	}
+	return err
+}
+
+// sees reports whether a part of an answer is shown. Leaving one out is no refusal.
+func (s Session) sees(kind access.Kind, name string) bool {
+	return access.Allow(s.caller, access.See, kind, name) == nil
+}
+
+func (s Session) seesService(name string) bool { return s.sees(access.Services, name) }
+
+// changed logs an operation with its result, and returns err.
+func (s Session) changed(operation string, err error, names ...string) error {
+	s.b.audit.Changed(s.caller, operation, err == nil, names...)
+	return err
+}
+
+// SeeServices returns an error if View lacks a service because the caller may not read it. Call it
+// for each service that a client names: to a load balancer, an empty list means "remove all servers".
+func (s Session) SeeServices(names ...string) error {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return err
+	}
+	return s.allow(access.See, access.Services, names...)
+}
+
+// scopedViews has a view for each scope, so that its callers share the work of filtering.
+type scopedViews struct {
+	mu      sync.Mutex
+	byScope map[string]*view.Store
+}
+
+// view returns the members with the services that the caller may read.
+func (s Session) view() *view.Store {
+	if s.caller.Scope == nil {
+		return s.b.cfg.View
+	}
+	views, scope := &s.b.views, s.caller.Scope.String()
+	views.mu.Lock()
+	defer views.mu.Unlock()
+	if views.byScope[scope] == nil {
+		if views.byScope == nil || len(views.byScope) >= access.MaxCachedScopes {
+			views.byScope = map[string]*view.Store{}
+		}
+		views.byScope[scope] = s.b.cfg.View.Only(s.seesService)
+	}
+	return views.byScope[scope]
+}
+
+// visibleEvent returns what the caller may read of an event, or nil.
+func (s Session) visibleEvent(e event.Event) event.Event {
+	switch e := e.(type) {
+	case *event.Member:
+		only := *e
+		only.Members = make([]*view.Member, len(e.Members))
+		for i, m := range e.Members {
+			only.Members[i] = m.Only(s.seesService)
+		}
+		return &only
+	case *event.User:
+		if s.sees(access.Events, e.Name) {
+			return e
+		}
+	case *event.Query:
+		if s.sees(access.Events, e.Name) {
+			return e
+		}
+	}
+	return nil
+}

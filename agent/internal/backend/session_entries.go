@@ -1,0 +1,171 @@
+package backend
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/rollout"
+)
+
+// kindOf returns the kind of the entry with a key.
+func kindOf(key string) access.Kind {
+	switch {
+	case rollout.IsRecord(key):
+		return access.RolloutRecords
+	case kv.Reserved(key):
+		return access.Records
+	default:
+		return access.Entries
+	}
+}
+
+// allowRead checks a key, or that the caller may read some of the keys below a prefix.
+func (s Session) allowRead(key string, prefix bool) error {
+	if prefix {
+		return s.allowSome(access.See, kindOf(key), key)
+	}
+	return s.allow(access.See, kindOf(key), key)
+}
+
+func (s Session) visibleEntries(list []api.Entry) []api.Entry {
+	return slices.DeleteFunc(list, func(e api.Entry) bool { return !s.sees(kindOf(e.Key), e.Key) })
+}
+
+// KVWrite changes entries, all or none.
+func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	if len(req.Writes) == 0 {
+		return api.KVWriteResponse{Entries: []api.Entry{}}, s.allowSome(access.Change, access.Entries, "")
+	}
+	keys, operation := make([]string, len(req.Writes)), writeName(req.Writes[0])
+	for i, w := range req.Writes {
+		if keys[i] = w.Key; writeName(w) != operation {
+			operation = "kv-write"
+		}
+	}
+	if err := s.allowWrite(keys, req.Force); err != nil {
+		return api.KVWriteResponse{}, err
+	}
+	resp, err := s.b.writeEntries(ctx, req)
+	return resp, s.changed(operation, err, keys...)
+}
+
+func writeName(w api.KVWrite) string {
+	switch {
+	case w.Prefix:
+		return "kv-delete-prefix"
+	case w.Delete:
+		return "kv-delete"
+	default:
+		return "kv-put"
+	}
+}
+
+// allowWrite checks keys, and that a caller who writes despite a freeze could also end it.
+func (s Session) allowWrite(keys []string, force bool) error {
+	if err := s.allow(access.Change, access.Entries, keys...); err != nil || !force {
+		return err
+	}
+	return s.allow(access.Change, access.Store, "")
+}
+
+// KVRoom checks whether writes would be accepted.
+func (s Session) KVRoom(_ context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
+	if err := s.allowSome(access.Change, access.Entries, ""); err != nil {
+		return api.KVRoomResponse{}, err
+	}
+	keys := make([]string, len(req.Sizes))
+	for i, size := range req.Sizes {
+		keys[i] = size.Key
+	}
+	if err := s.allowWrite(keys, req.Force); err != nil {
+		return api.KVRoomResponse{}, err
+	}
+	return s.b.cfg.Entries.Room(req)
+}
+
+// KVList reads entries. An export must be complete, so the caller must be allowed to read all of it.
+func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListResponse, error) {
+	if err := s.allowRead(req.Key, req.Prefix && !req.Export); err != nil {
+		return api.KVListResponse{}, err
+	}
+	resp, err := s.b.cfg.Entries.List(ctx, req)
+	for index := resp.Index; err == nil && len(resp.Entries) > 0; resp.Index = index {
+		req.After = resp.Entries[len(resp.Entries)-1].Key
+		if resp.Entries = s.visibleEntries(resp.Entries); len(resp.Entries) > 0 || !resp.More {
+			break
+		}
+		resp, err = s.b.cfg.Entries.List(ctx, req) // clients continue at the last key of a page
+	}
+	return resp, err
+}
+
+// KVWatch waits for changes of entries.
+func (s Session) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
+	if err := s.allowRead(req.Prefix, true); err != nil {
+		return api.KVWatchResponse{}, err
+	}
+	resp, err := s.b.cfg.Entries.Await(ctx, req)
+	resp.Changes = s.visibleEntries(resp.Changes)
+	return resp, err
+}
+
+// KVIndex returns the index of a key or a prefix, for blocking queries.
+func (s Session) KVIndex(key string, prefix bool) (EntryIndex, error) {
+	if err := s.allowRead(key, prefix); err != nil {
+		return EntryIndex{}, err
+	}
+	return s.b.cfg.Entries.IndexOf(key, prefix), nil
+}
+
+// KVHistory returns the latest versions of an entry.
+func (s Session) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
+	if err := s.allowRead(req.Key, false); err != nil {
+		return api.KVHistoryResponse{}, err
+	}
+	resp, err := s.b.cfg.Entries.History(ctx, req)
+	resp.Entries = slices.DeleteFunc(resp.Entries, func(e api.Entry) bool { return !e.Deleted && !s.seesVersion(e.Key, e.Version) })
+	return resp, err
+}
+
+// seesVersion reports whether the caller may read a value, which may be from before a deletion.
+func (s Session) seesVersion(key string, version uint64) bool {
+	if s.sees(access.Deleted, key) {
+		return true
+	}
+	now := s.b.cfg.Entries.Stored(key)
+	return now != nil && !now.Deleted && version >= now.Created
+}
+
+// hidden replaces the command line of a handler.
+const hidden = "(hidden)"
+
+// KVStatus compares what the members have with what this agent has.
+func (s Session) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
+	if err := s.allowRead(req.Key, false); err != nil {
+		return api.KVStatusResponse{}, err
+	}
+	resp, err := s.b.kvStatus(ctx, req)
+	if !s.sees(access.Handlers, req.Key) {
+		for _, m := range resp.Members {
+			for i := range m.Handlers {
+				m.Handlers[i].Command, m.Handlers[i].Output = hidden, ""
+			}
+		}
+	}
+	return resp, err
+}
+
+// KVFreeze stops the writes of users on all agents, or allows them again.
+func (s Session) KVFreeze(ctx context.Context, req api.KVFreezeRequest) (api.Done, error) {
+	if err := s.allow(access.Change, access.Store, ""); err != nil {
+		return api.Done{}, err
+	}
+	resp, err := s.b.cfg.Entries.Freeze(ctx, req)
+	if req.Frozen {
+		return resp, s.changed("kv-freeze", err)
+	}
+	return resp, s.changed("kv-thaw", err)
+}

@@ -1,0 +1,202 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+)
+
+// Scopes have the names of services, and requests have IDs. Operations hold Backend.registering from
+// the lookup of an ID until their change, so that the ID still belongs to the same service.
+
+// allowID checks the service with an ID, or with "" all services. An unknown ID passes: clients
+// register again when they get the error for it.
+func (s Session) allowID(action access.Action, id string) error {
+	if id == "" {
+		return s.allow(action, access.Services, "")
+	}
+	if err := s.allowSome(action, access.Services, ""); err != nil {
+		return err
+	}
+	if name, found := s.b.cfg.Registry.NameOf(id); found {
+		return s.allow(action, access.Services, name)
+	}
+	return nil
+}
+
+// allowCheck is allowID for the ID of a check. A check of the node applies to all services.
+func (s Session) allowCheck(id string) error {
+	if err := s.allowSome(access.Change, access.Checks, ""); err != nil {
+		return err
+	}
+	if name, _, found := s.b.cfg.Registry.OwnerOf(id); found {
+		return s.allow(access.Change, access.Checks, name)
+	}
+	return nil
+}
+
+// confine keeps a check from doing with the rights of the agent what its caller may not do.
+func (s Session) confine(c *definition.Check) error {
+	if c.HasScript() {
+		return s.allow(access.Change, access.Scripts, "")
+	}
+	if s.caller.Scope == nil {
+		return nil
+	}
+	if c.AliasService != "" {
+		name, _ := s.b.cfg.Registry.NameOf(c.AliasService) // an unknown ID may become any service
+		return s.allow(access.See, access.Services, name)
+	}
+	if c.HTTP != "" {
+		header := map[string][]string{}
+		maps.Copy(header, c.Header)
+		header[access.ScopedCheckHeader] = []string{"1"}
+		c.Header = header
+	}
+	return nil
+}
+
+// LocalServices returns the services of this agent as they were defined.
+func (s Session) LocalServices() ([]LocalService, error) {
+	if err := s.allowSome(access.See, access.Services, ""); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool { return !s.seesService(l.Name) }), nil
+}
+
+// LocalChecks returns the checks of this agent. Those of the node are part of every service.
+func (s Session) LocalChecks() ([]LocalCheck, error) {
+	if err := s.allowSome(access.See, access.Checks, ""); err != nil {
+		return nil, err
+	}
+	return s.visibleChecks(), nil
+}
+
+func (s Session) visibleChecks() []LocalCheck {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	return slices.DeleteFunc(s.b.cfg.Registry.Checks(), func(c LocalCheck) bool {
+		if s.caller.Scope == nil || c.ServiceID == "" {
+			return false
+		}
+		name, _ := s.b.cfg.Registry.NameOf(c.ServiceID)
+		return !s.sees(access.Checks, name)
+	})
+}
+
+// Services returns the services of this agent in the form of RPC.
+func (s Session) Services(context.Context, api.ServicesRequest) (api.ServicesResponse, error) {
+	local, err := s.LocalServices()
+	if err != nil {
+		return api.ServicesResponse{}, err
+	}
+	return describeServices(local), nil
+}
+
+// Register adds a service, or replaces one with the same ID.
+func (s Session) Register(d definition.Service, replaceChecks bool) error {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allow(access.Change, access.Services, d.Name); err != nil {
+		return err
+	}
+	if err := s.allowID(access.Change, d.ID); err != nil {
+		return err
+	}
+	d.Checks = slices.Clone(d.Checks)
+	for i := range d.Checks {
+		if err := s.confine(&d.Checks[i]); err != nil {
+			return err
+		}
+	}
+	return s.changed("service-register", s.b.register(d, replaceChecks), d.ID)
+}
+
+// ServiceRegister is Register for a definition in JSON.
+func (s Session) ServiceRegister(_ context.Context, req api.ServiceRegisterRequest) (api.ServiceRegisterResponse, error) {
+	d, invalid := parseService(req.Definition)
+	if err := cmp.Or(s.allowSome(access.Change, access.Services, ""), invalid); err != nil {
+		return api.ServiceRegisterResponse{}, err
+	}
+	return api.ServiceRegisterResponse{ID: d.ID}, s.Register(d, req.ReplaceChecks)
+}
+
+// ServiceDeregister deletes a service that was registered at run time.
+func (s Session) ServiceDeregister(_ context.Context, req api.ServiceDeregisterRequest) (api.Done, error) {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allowID(access.Change, req.ID); err != nil {
+		return api.Done{}, err
+	}
+	return api.Done{}, s.changed("service-deregister", s.b.cfg.Registry.Deregister(req.ID), req.ID)
+}
+
+// ServiceMaintenance takes a service out of traffic, or back.
+func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanceRequest) (api.Done, error) {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allowID(access.Change, req.ID); err != nil {
+		return api.Done{}, err
+	}
+	operation := "service-maintenance"
+	if req.Drain {
+		operation = "service-drain"
+	}
+	if !req.On {
+		operation += "-end"
+	}
+	resp, err := s.b.serviceMaintenance(req)
+	return resp, s.changed(operation, err, req.ID)
+}
+
+// Undamp ends the damping of a member and of its services.
+func (s Session) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
+	if err := s.allow(access.Change, access.Services, ""); err != nil {
+		return api.UndampResponse{}, err
+	}
+	resp, err := s.b.undamp(ctx, req)
+	return resp, s.changed("undamp", err, resp.Node)
+}
+
+// RegisterCheck adds a check, or replaces one of the same service with the same ID.
+func (s Session) RegisterCheck(c definition.Check) error {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allowID(access.Change, c.ServiceID); err != nil {
+		return err
+	}
+	if err := s.confine(&c); err != nil {
+		return err
+	}
+	return s.changed("check-register", s.b.registerCheck(c), c.ID)
+}
+
+// DeregisterCheck deletes a check that was registered at run time.
+func (s Session) DeregisterCheck(id string) error {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allowCheck(id); err != nil {
+		return err
+	}
+	return s.changed("check-deregister", s.b.cfg.Registry.DeregisterCheck(id), id)
+}
+
+// CheckUpdate sets the status of a check with a TTL. Only a report with a new status is logged.
+func (s Session) CheckUpdate(_ context.Context, req api.CheckUpdateRequest) (api.Done, error) {
+	s.b.registering.Lock()
+	defer s.b.registering.Unlock()
+	if err := s.allowCheck(req.ID); err != nil {
+		return api.Done{}, err
+	}
+	_, before, _ := s.b.cfg.Registry.OwnerOf(req.ID)
+	err := s.b.cfg.Registry.UpdateCheck(req.ID, req.Status, req.Output)
+	if _, now, _ := s.b.cfg.Registry.OwnerOf(req.ID); now != before {
+		err = s.changed("check-"+string(now), err, req.ID)
+	}
+	return api.Done{}, err
+}

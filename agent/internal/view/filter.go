@@ -1,0 +1,71 @@
+package view
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Only returns a store for readers that has the snapshots of st with some services only. It has no
+// goroutine: the first reader of a revision filters the members that have changed.
+func (st *Store) Only(keep func(service string) bool) *Store {
+	return &Store{filter: &filter{source: st, keep: keep, from: &Snapshot{}, last: &published{snap: &Snapshot{}}}}
+}
+
+type filter struct {
+	source *Store
+	keep   func(service string) bool
+
+	mu   sync.Mutex
+	from *Snapshot // of the source
+	last *published
+}
+
+func (f *filter) load() *published {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.source.load()
+	if p.snap == f.from {
+		return f.last
+	}
+	members, old := make([]*Member, len(p.snap.Members)), 0
+	for i, m := range p.snap.Members {
+		for old < len(f.from.Members) && f.from.Members[old].Name < m.Name {
+			old++
+		}
+		if old < len(f.from.Members) && f.from.Members[old] == m {
+			members[i] = f.last.snap.Members[old] // readers compare pointers
+		} else {
+			members[i] = m.Only(f.keep)
+		}
+	}
+	// Fields are named one by one, so that a new one stays hidden until it is filtered here.
+	snap := &Snapshot{Rev: p.snap.Rev, Local: p.snap.Local, Members: members, Confidence: p.snap.Confidence, Marks: p.snap.Marks}
+	f.from, f.last = p.snap, &published{snap: snap, superseded: p.superseded}
+	return f.last
+}
+
+// Only returns a copy of the member without other services, and without the tags that publish them.
+func (m *Member) Only(keep func(service string) bool) *Member {
+	only := *m
+	only.Tags, only.Registered = OnlyTags(m.Tags, keep), nil
+	if slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return keep(i.Name) }) {
+		only.Registered = slices.DeleteFunc(slices.Clone(m.Registered), func(i service.Instance) bool { return !keep(i.Name) })
+	}
+	return &only
+}
+
+// OnlyTags returns a copy of tags without those that publish other services.
+func OnlyTags(tags map[string]string, keep func(service string) bool) map[string]string {
+	only := maps.Clone(tags)
+	maps.DeleteFunc(only, func(key, _ string) bool {
+		if name, ok := strings.CutPrefix(key, service.TagPrefix); ok {
+			return !keep(name)
+		}
+		return (key == "role" || key == "port") && tags["role"] != "" && !keep(tags["role"])
+	})
+	return only
+}
