@@ -119,5 +119,6 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 }
 
 func withAuthHint(err error) error {
-	return fmt.Errorf("%w (give a token whose level allows this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH)", err)
+	return fmt.Errorf("%w (give a token whose level and scope allow this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH; "+
+		"if the agent has admin_group, use a member of that group)", err)
 }

@@ -68,15 +68,16 @@ type Backend struct {
 }
 
 type rpcListener struct {
-	addr       string
-	restricted bool
+	addr        string
+	restricted  bool
+	openToUsers bool
 }
 
 // New returns a Backend. Operations that wait end with ctx.
 func New(ctx context.Context, cfg Config) *Backend {
 	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
 	b.audit = access.Audit{Log: cfg.Logs.Logger("access")}
-	b.SetRPC("", false)
+	b.SetRPC("", false, false)
 	return b
 }
 
@@ -90,8 +91,11 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
 }
 
-// SetRPC records the address of RPC, and whether any setting restricts its clients.
-func (b *Backend) SetRPC(addr string, restricted bool) { b.rpc.Store(&rpcListener{addr, restricted}) }
+// SetRPC records the address of RPC, whether any setting restricts its clients, and whether every
+// user of this host can start handlers.
+func (b *Backend) SetRPC(addr string, restricted, openToUsers bool) {
+	b.rpc.Store(&rpcListener{addr, restricted, openToUsers})
+}
 
 // SetDNS records the running DNS server.
 func (b *Backend) SetDNS(dns *dnsbridge.Bridge) { b.dns.Store(dns) }

@@ -68,6 +68,9 @@ func (s Session) visibleRollout(r api.Rollout) api.Rollout {
 	if r.Values != nil && r.State.Ended() && !s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version)) {
 		r.Values = nil
 	}
+	if other, waits := rollout.WaitsFor(r.Reason); waits && !s.sees(access.Entries, other) {
+		r.Reason = "waiting for the rollout of another key"
+	}
 	if !s.sees(access.Handlers, r.Key) {
 		r.Reason, r.Members = entries.WithoutHandler(r.Reason), slices.Clone(r.Members)
 		for i, m := range r.Members {

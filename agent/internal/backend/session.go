@@ -67,7 +67,11 @@ func (s Session) Recent(since time.Time, limit int) ([]history.Change, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return nil, err
 	}
-	return s.b.cfg.Cluster.History().Changes(since, limit), nil
+	changes := s.b.cfg.Cluster.History().Changes(since, limit)
+	for i := range changes {
+		s.hideTags(&changes[i].WhyEntry)
+	}
+	return changes, nil
 }
 
 // Why returns the history of a member.
@@ -75,7 +79,18 @@ func (s Session) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, 
 	if err := s.allow(access.See, access.Members, req.Node); err != nil {
 		return api.WhyResponse{}, err
 	}
-	return s.b.why(ctx, s.view().Load(), req)
+	resp, err := s.b.why(ctx, s.view().Load(), req)
+	for i := range resp.Entries {
+		s.hideTags(&resp.Entries[i])
+	}
+	return resp, err
+}
+
+// hideTags removes a text that may name tags, unless the caller may read all services.
+func (s Session) hideTags(e *api.WhyEntry) {
+	if (e.Kind == history.Update || e.Kind == history.Join) && !s.seesService("") {
+		e.Text = ""
+	}
 }
 
 // Doctor tests the network to other members.

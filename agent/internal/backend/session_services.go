@@ -89,6 +89,9 @@ func (s Session) visibleChecks() []LocalCheck {
 	})
 }
 
+// SeeServiceID is SeeServices for the ID of a service of this agent.
+func (s Session) SeeServiceID(id string) error { return s.allowID(access.See, id) }
+
 // Services returns the services of this agent in the form of RPC.
 func (s Session) Services(context.Context, api.ServicesRequest) (api.ServicesResponse, error) {
 	local, err := s.LocalServices()

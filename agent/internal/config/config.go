@@ -156,6 +156,7 @@ type Config struct {
 	TLSKey          string
 	TokensFile      string
 	DefaultLevel    string // see package access
+	AdminGroup      string
 	SocketMode      string // of Unix sockets, octal
 	SocketGroup     string
 

@@ -47,6 +47,7 @@ var keyCases = map[string]keyCase{
 	"dns_addr":      {`"127.0.0.1:53"`, `"127.0.0.1:53"`, []string{"-dns-addr", "127.0.0.1:53"}, func(c *Config) { c.DNSAddr, c.DNSAddrSet = "127.0.0.1:53", true }},
 	"dns_zone":      {`"z."`, `"z."`, []string{"-dns-zone", "z."}, func(c *Config) { c.DNSZone = "z." }},
 	"dns_node_ttl":  {`"0s"`, `"0s"`, []string{"-dns-node-ttl", "0s"}, func(c *Config) { c.DNSNodeTTL = 0 }},
+	"admin_group":   {`"g"`, `"g"`, []string{"-admin-group", "g"}, func(c *Config) { c.AdminGroup = "g" }},
 	"socket_mode":   {`"0660"`, `"0660"`, []string{"-socket-mode", "0660"}, func(c *Config) { c.SocketMode = "0660" }},
 	"socket_group":  {`"g"`, `"g"`, []string{"-socket-group", "g"}, func(c *Config) { c.SocketGroup = "g" }},
 	"tls_client_levels": {`{"a.b": "read"}`, `{ "a.b" = "read" }`, []string{"-tls-client-level", "a.b=read"},

@@ -147,6 +147,8 @@ var settings = []setting{
 	{key: "default_level", flag: "default-level", arg: "LEVEL", values: append(access.Levels(), ""),
 		field: func(c *Config) any { return &c.DefaultLevel },
 		help:  "access of clients on this host without a token: none, read, write or operate (default operate; with rpc_auth: none)"},
+	{key: "admin_group", flag: "admin-group", arg: "GROUP", field: func(c *Config) any { return &c.AdminGroup },
+		help: "on this host, only root and GROUP may operate and change entries without a token; Linux only (default none)"},
 	{key: "socket_group", flag: "socket-group", arg: "GROUP", field: func(c *Config) any { return &c.SocketGroup },
 		help: "group that may use the Unix sockets for HTTP and RPC (default none)"},
 	{key: "socket_mode", flag: "socket-mode", arg: "MODE", field: func(c *Config) any { return &c.SocketMode },

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
+	"github.com/gossip/gossip/agent/internal/system/localuser"
 )
 
 // openAccess reads the tokens of HTTP and RPC clients, and the certificate for them.
@@ -27,6 +29,11 @@ func (f *Frontend) openAccess() (err error) {
 	if err := f.checkExposure(); err != nil {
 		return err
 	}
+	admins, err := f.admins()
+	if err != nil {
+		return err
+	}
+	f.openToUsers = admins == nil && level >= access.Write && f.reachableByUsers()
 	names := map[string]access.Level{}
 	for name, text := range f.cfg.Settings.TLSClientLevels {
 		if name == "" || f.cfg.Settings.TLSClientCA == "" {
@@ -37,7 +44,7 @@ func (f *Frontend) openAccess() (err error) {
 		}
 	}
 	f.access, err = access.New(access.Config{
-		TokensFile: f.cfg.Settings.TokensFile, Secret: string(f.cfg.Settings.RPCAuth), Names: names, Default: level,
+		TokensFile: f.cfg.Settings.TokensFile, Secret: string(f.cfg.Settings.RPCAuth), Names: names, Default: level, Admins: admins,
 		Failed: func(err error) {
 			if errors.Is(err, fs.ErrNotExist) {
 				f.log.Error("the tokens file is missing; its tokens are rejected", "err", err)
@@ -53,6 +60,35 @@ func (f *Frontend) openAccess() (err error) {
 		f.log.Error("the previous certificate stays in use", "err", err)
 	})
 	return err
+}
+
+// admins returns access.Config.Admins.
+func (f *Frontend) admins() (func(net.Conn) (string, bool), error) {
+	if f.cfg.Settings.AdminGroup == "" {
+		return nil, nil //nolint:nilnil // users do not differ
+	}
+	if !localuser.Supported {
+		return nil, errors.New("admin_group works only on Linux; set default_level, and use tokens")
+	}
+	group, err := localuser.GroupID(f.cfg.Settings.AdminGroup)
+	if err != nil {
+		return nil, fmt.Errorf("admin_group %w", err)
+	}
+	return func(conn net.Conn) (string, bool) {
+		name, admin, err := localuser.Identify(conn, group)
+		if err != nil {
+			f.log.Warn("the user of a client is unknown, so it is outside admin_group", "client", conn.RemoteAddr(), "err", err)
+		}
+		return name, admin
+	}, nil
+}
+
+// reachableByUsers reports whether every user of this host can connect without TLS.
+func (f *Frontend) reachableByUsers() bool {
+	mode, _, _ := f.socketAccess() // openAccess has reported the error
+	return slices.ContainsFunc([]string{f.cfg.Addrs.RPC, f.cfg.Addrs.HTTP}, func(addr string) bool {
+		return addr != "" && (!strings.HasPrefix(addr, "unix://") || mode&0o002 != 0)
+	})
 }
 
 // checkExposure rejects listeners for other hosts if their clients cannot have credentials.
@@ -86,7 +122,8 @@ func (f *Frontend) checkExposure() error {
 // rpcRestricted reports whether any setting restricts clients. If not, every RPC client may do
 // everything, as with Serf.
 func (f *Frontend) rpcRestricted() bool {
-	return f.cfg.Settings.RPCAuth != "" || f.cfg.Settings.TokensFile != "" || len(f.cfg.Settings.TLSClientLevels) > 0 || f.cfg.Settings.DefaultLevel != ""
+	return f.cfg.Settings.RPCAuth != "" || f.cfg.Settings.TokensFile != "" || len(f.cfg.Settings.TLSClientLevels) > 0 || f.cfg.Settings.DefaultLevel != "" ||
+		f.cfg.Settings.AdminGroup != ""
 }
 
 // rpcCaller identifies an RPC client.

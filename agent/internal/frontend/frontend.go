@@ -36,6 +36,8 @@ type Frontend struct {
 	life   *life.Group
 	access *access.Guard
 	tls    *tls.Config // nil: no TLS
+	// openToUsers means that every user of this host may change entries.
+	openToUsers bool
 
 	rpcAddr   string
 	httpAddr  net.Addr // nil: no HTTP

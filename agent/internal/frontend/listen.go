@@ -5,12 +5,12 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/localuser"
 )
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
@@ -63,11 +63,8 @@ func (f *Frontend) listen(addr string) (net.Listener, error) {
 func (f *Frontend) socketAccess() (mode fs.FileMode, group int, err error) {
 	mode, group = 0o600, -1
 	if id := f.cfg.Settings.SocketGroup; id != "" {
-		if g, err := user.LookupGroup(id); err == nil {
-			id = g.Gid
-		}
-		if group, err = strconv.Atoi(id); err != nil || group < 0 {
-			return 0, 0, fmt.Errorf("socket_group %q is not in /etc/group; create the group, or use its number", id)
+		if group, err = localuser.GroupID(id); err != nil {
+			return 0, 0, fmt.Errorf("socket_group %w", err)
 		}
 		mode = 0o660
 	}

@@ -26,7 +26,7 @@ func (f *Frontend) StartRPC() error {
 		log.Warn("RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
 			"addr", f.rpcAddr)
 	}
-	f.cfg.Backend.SetRPC(f.rpcAddr, f.rpcRestricted())
+	f.cfg.Backend.SetRPC(f.rpcAddr, f.rpcRestricted(), f.openToUsers)
 	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
 	server := rpc.New(rpc.Config{Access: f.rpcCaller, Watch: f.access.Watch, Logger: log}, open)
 	f.life.Go(func() {

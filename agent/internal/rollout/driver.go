@@ -4,6 +4,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -94,7 +95,7 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 		case other.Plan.Key == r.Plan.Key:
 			c.Blocked = "waiting for the rollback of rollout " + other.Plan.ID + " of the same key"
 		case other.Paused(d.lost(other, snap)) == "" && other.Precedes(r, earlier):
-			c.Blocked = "waiting for the rollout of " + other.Plan.Key + ", which changes the same members"
+			c.Blocked = waitsBefore + other.Plan.Key + waitsAfter
 		}
 	}
 	return c
@@ -201,4 +202,13 @@ func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) 
 	d.save(d.run)
 	r.Stable = uint64(d.store.Get(r.Plan.Key).Stamp().Version) // a plain write may have won
 	return d.timers.Decide(r, c).Progress
+}
+
+// The reason of a rollout that waits for that of another key.
+const waitsBefore, waitsAfter = "waiting for the rollout of ", ", which changes the same members"
+
+// WaitsFor returns the other key in the reason of a rollout, if it has one.
+func WaitsFor(reason string) (key string, found bool) {
+	key, found = strings.CutPrefix(reason, waitsBefore)
+	return strings.TrimSuffix(key, waitsAfter), found
 }

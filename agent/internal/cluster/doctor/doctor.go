@@ -144,6 +144,8 @@ type Local struct {
 	DNSError string
 	Shared   []string // other live members that announce the same address
 
+	OpenToUsers bool // every user of this host can send events or change entries
+
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Stores      Stores
@@ -310,6 +312,12 @@ func (m *Member) view(self Local) api.Finding {
 // Examine returns the findings about this agent. others are the members that were tested.
 func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
+	if l.OpenToUsers {
+		found = append(found, api.Finding{
+			Check: "access", Level: api.LevelWarn, Text: "every user of this host can start handlers on all members",
+			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
+		})
+	}
 	if len(l.SilentSeeds) > 0 {
 		found = append(found, api.Finding{
 			Check: checkSeeds, Level: api.LevelWarn,

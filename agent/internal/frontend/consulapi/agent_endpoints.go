@@ -132,6 +132,9 @@ func (s *Server) agentServices(q *query) (answer, error) {
 
 // find returns a service of this agent.
 func (q *query) find(id string) (backend.LocalService, error) {
+	if err := q.backend.SeeServiceID(id); err != nil {
+		return backend.LocalService{}, err
+	}
 	services, err := q.backend.LocalServices()
 	if err != nil {
 		return backend.LocalService{}, err

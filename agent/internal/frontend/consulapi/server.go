@@ -27,6 +27,7 @@ const Prefix = "/v1/"
 type Backend interface {
 	View() (*view.Store, error)
 	SeeServices(names ...string) error
+	SeeServiceID(id string) error
 	Coordinate(node string) (api.CoordinateResponse, error)
 	RoundTrips(from string) (func(to string) (time.Duration, bool), error)
 	FireEvent(ctx context.Context, name string, payload []byte, audience event.Audience) (*event.User, error)

@@ -61,3 +61,6 @@ func (w batchWriter) Write(p []byte) (int, error) {
 	w.conn.held = nil
 	return n, err
 }
+
+// NetConn returns the connection of the system.
+func (c *batchConn) NetConn() net.Conn { return c.TCPConn }

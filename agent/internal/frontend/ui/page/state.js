@@ -254,8 +254,9 @@ export async function refreshStores() {
     const members = (await get('gossip/replication?key=')).members;
     state.stores = members.map(m => ({...m, differs: m.status === 'other' && differing.has(m.name)}));
     differing = new Set(members.filter(m => m.status === 'other').map(m => m.name));
-  } catch {
+  } catch (error) {
     state.stores = []; // the agent is gone or not ready, which the page shows anyway
+    if (error instanceof Denied) return; // the token has a scope; do not ask again
   }
   notify();
   setTimeout(() => {
@@ -280,7 +281,9 @@ export function loadEntries() {
       after = page.entries.at(-1)?.key ?? '';
     }
     if (!missed) state.entries = found;
-  })().catch(() => {}).finally(() => { // the next update tries again
+  })().catch(error => {
+    if (error instanceof Denied) state.entries = new Map(); // the scope of the token has no keys
+  }).finally(() => { // after other errors, the next update tries again
     listing = undefined;
     notify();
   });

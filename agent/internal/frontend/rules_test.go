@@ -1,0 +1,166 @@
+package frontend_test
+
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// A rule describes what a route or command does for a token with a scope. Its request is sent with
+// "mine" and with "other" in place of NAME. The agent of the test has, for both names: the service
+// NAME with the ID NAME-1 and the ttl check NAME-ttl, the service NAME-tag of a tag, the entry
+// NAME/key, and handlers for the event NAME. Each rule gets them anew.
+type rule struct {
+	access access
+	// For HTTP, request is what follows the path of the route; body may be set. For RPC, it is a
+	// function from NAME to the body, or nil.
+	request any
+	body    string
+	logs    string // the operation in the log, if the request changes something
+	fails   string // part of the error that is expected inside the scope
+}
+
+type access int
+
+const (
+	named  access = iota + 1 // allowed for "mine", refused for "other"
+	listed                   // shows "mine", and never "other"
+	open                     // allowed, and never shows "other"
+	whole                    // concerns the whole host or cluster: refused
+)
+
+const service = `{"ID": "NAME-2", "Name": "NAME"}`
+
+// httpRules has a rule for each route. Each also holds for a token of the level operate.
+var httpRules = map[string]rule{
+	"GET /metrics": {access: listed},
+
+	"GET /v1/status/leader":       {access: open},
+	"GET /v1/status/peers":        {access: open},
+	"GET /v1/coordinate/nodes":    {access: open},
+	"GET /v1/catalog/datacenters": {access: open},
+	"GET /v1/catalog/nodes":       {access: listed},
+	"GET /v1/catalog/services":    {access: listed},
+	"GET /v1/catalog/service/":    {access: named, request: "NAME"},
+	"GET /v1/catalog/node/":       {access: listed, request: "n1"},
+	"GET /v1/health/service/":     {access: named, request: "NAME"},
+	"GET /v1/health/checks/":      {access: named, request: "NAME"},
+	"GET /v1/health/node/":        {access: listed, request: "n1"},
+	"GET /v1/health/state/":       {access: listed, request: "any"},
+
+	"GET /v1/agent/self":                 {access: listed},
+	"GET /v1/agent/members":              {access: listed},
+	"GET /v1/agent/services":             {access: listed},
+	"GET /v1/agent/checks":               {access: listed},
+	"GET /v1/agent/service/":             {access: named, request: "NAME-1"},
+	"GET /v1/agent/health/service/id/":   {access: named, request: "NAME-1"},
+	"GET /v1/agent/health/service/name/": {access: named, request: "NAME"},
+	"PUT /v1/agent/service/register":     {access: named, body: service, logs: "service-register"},
+	"PUT /v1/agent/service/deregister/":  {access: named, request: "NAME-1", logs: "service-deregister"},
+	"PUT /v1/agent/service/maintenance/": {access: named, request: "NAME-1?enable=true&reason=secret", logs: "service-maintenance"},
+	"PUT /v1/agent/maintenance":          {access: whole, request: "?enable=true"},
+	"PUT /v1/agent/check/register":       {access: named, body: `{"Name": "c", "ServiceID": "NAME-1", "TTL": "1h"}`, logs: "check-register"},
+	"PUT /v1/agent/check/deregister/":    {access: named, request: "NAME-ttl", logs: "check-deregister"},
+	"PUT /v1/agent/check/pass/":          {access: named, request: "NAME-ttl"}, // a routine report
+	"PUT /v1/agent/check/warn/":          {access: named, request: "NAME-ttl?note=secret", logs: "check-warning"},
+	"PUT /v1/agent/check/fail/":          {access: named, request: "NAME-ttl", logs: "check-critical"},
+	"PUT /v1/agent/check/update/":        {access: named, request: "NAME-ttl", body: `{"Status": "warning"}`, logs: "check-warning"},
+
+	"GET /v1/kv/":         {access: named, request: "NAME/key"},
+	"PUT /v1/kv/":         {access: named, request: "NAME/key", body: "secret", logs: "kv-put"},
+	"DELETE /v1/kv/":      {access: named, request: "NAME/?recurse", logs: "kv-delete-prefix"},
+	"PUT /v1/event/fire/": {access: named, request: "NAME", body: "secret", logs: "event"},
+
+	"GET /v1/gossip/view":          {access: listed},
+	"GET /v1/gossip/events":        {access: listed, request: "?rollouts"},
+	"GET /v1/gossip/info":          {access: listed},
+	"GET /v1/gossip/recent":        {access: open},
+	"GET /v1/gossip/why":           {access: listed, request: "/n1"},
+	"POST /v1/gossip/doctor":       {access: whole},
+	"GET /v1/gossip/entries":       {access: listed},
+	"GET /v1/gossip/history":       {access: named, request: "?key=NAME/key"},
+	"GET /v1/gossip/replication":   {access: named, request: "?key=NAME/key"},
+	"GET /v1/gossip/targets":       {access: named, request: "?service=NAME"},
+	"POST /v1/gossip/event":        {access: named, request: "?name=NAME&payload=secret", logs: "event"},
+	"GET /v1/gossip/level/read":    {access: open},
+	"GET /v1/gossip/level/write":   {access: open},
+	"GET /v1/gossip/level/operate": {access: open},
+
+	"GET /v1/gossip/rollouts":         {access: listed},
+	"GET /v1/gossip/rollouts/status":  {access: named, request: "?key=NAME/rolled"},
+	"GET /v1/gossip/rollouts/diff":    {access: named, request: "?key=NAME/rolled"},
+	"POST /v1/gossip/rollouts/start":  {access: named, body: `{"key": "mine/key", "options": {"service": "NAME"}, "dry_run": true}`},
+	"POST /v1/gossip/rollouts/pause":  {access: named, request: "?key=NAME/key", logs: "rollout-pause", fails: "no such rollout"},
+	"POST /v1/gossip/rollouts/resume": {access: named, request: "?key=NAME/key", logs: "rollout-resume", fails: "no such rollout"},
+	"POST /v1/gossip/rollouts/abort":  {access: named, request: "?key=NAME/key", logs: "rollout-abort", fails: "no such rollout"},
+}
+
+func always(body any) func(string) any { return func(string) any { return body } }
+
+// rpcRules has a rule for each command.
+var rpcRules = map[string]rule{
+	api.CommandHandshake:       {access: open, request: always(api.HandshakeRequest{Version: api.Version}), fails: "already"},
+	api.CommandAuth:            {access: open, request: always(api.AuthRequest{AuthKey: "wrong"}), fails: "Invalid"},
+	api.CommandStop:            {access: open, request: always(api.StopRequest{})},
+	api.CommandMembers:         {access: listed},
+	api.CommandMembersFiltered: {access: listed, request: always(api.MembersFilteredRequest{Name: "n1"})},
+	api.CommandStats:           {access: listed},
+	api.CommandGetCoordinate:   {access: open, request: always(api.CoordinateRequest{Node: "n1"})},
+	api.CommandWhy:             {access: listed, request: always(api.WhyRequest{Node: "n1", All: true})},
+	api.CommandVersions:        {access: open, request: always(api.VersionsRequest{})},
+	api.CommandStream:          {access: open, request: always(api.StreamRequest{})}, // see TestStreams
+	api.CommandRespond:         {access: open, request: always(api.RespondRequest{}), fails: "No pending"},
+	api.CommandWatch:           {access: named, request: func(n string) any { return api.WatchRequest{Services: []string{n}} }},
+
+	api.CommandForceLeave: {access: whole, request: always(api.ForceLeaveRequest{Node: "mine"})},
+	api.CommandJoin:       {access: whole, request: always(api.JoinRequest{})},
+	api.CommandLeave:      {access: whole},
+	api.CommandTags:       {access: whole, request: always(api.TagsRequest{Tags: map[string]string{"role": "other"}})},
+	api.CommandMonitor:    {access: whole, request: always(api.MonitorRequest{LogLevel: "info"})},
+	api.CommandInstallKey: {access: whole, request: always(api.KeyRequest{Key: "secret"})},
+	api.CommandUseKey:     {access: whole, request: always(api.KeyRequest{})},
+	api.CommandRemoveKey:  {access: whole, request: always(api.KeyRequest{})},
+	api.CommandListKeys:   {access: whole},
+	api.CommandCheckKey:   {access: whole, request: always(api.CheckKeyRequest{})},
+	api.CommandDoctor:     {access: whole, request: always(api.DoctorRequest{})},
+	api.CommandReload:     {access: whole, request: always(api.ReloadRequest{})},
+	api.CommandKVFreeze:   {access: whole, request: always(api.KVFreezeRequest{Frozen: true})},
+	api.CommandUndamp:     {access: whole, request: always(api.UndampRequest{})},
+
+	api.CommandEvent:         {access: named, logs: "event", request: func(n string) any { return api.EventRequest{Name: n, Payload: []byte("secret")} }},
+	api.CommandEventReceipts: {access: named, logs: "event", request: func(n string) any { return api.EventReceiptsRequest{Name: n} }},
+	api.CommandQuery:         {access: named, logs: "query", request: func(n string) any { return api.QueryRequest{Name: n, Timeout: time.Millisecond} }},
+
+	api.CommandKVList:    {access: listed, request: always(api.KVListRequest{Prefix: true})},
+	api.CommandKVWatch:   {access: named, request: func(n string) any { return api.KVWatchRequest{Prefix: n} }},
+	api.CommandKVHistory: {access: named, request: func(n string) any { return api.KVHistoryRequest{Key: n + "/key"} }},
+	api.CommandKVStatus:  {access: named, request: func(n string) any { return api.KVStatusRequest{Key: n + "/key"} }},
+	api.CommandKVRoom:    {access: named, request: func(n string) any { return api.KVRoomRequest{Sizes: []api.KVSize{{Key: n + "/key"}}} }},
+	api.CommandKVWrite: {access: named, logs: "kv-put", request: func(n string) any {
+		return api.KVWriteRequest{Writes: []api.KVWrite{{Key: "mine/first"}, {Key: n + "/key", Value: []byte("secret")}}}
+	}},
+
+	api.CommandRolloutList:   {access: listed, request: always(api.RolloutListRequest{})},
+	api.CommandRolloutStatus: {access: named, request: func(n string) any { return api.RolloutStatusRequest{Key: n + "/rolled"} }},
+	api.CommandRolloutStart: {access: named, request: func(n string) any {
+		return api.RolloutStartRequest{Key: n + "/key", Options: api.RolloutOptions{Service: "mine"}, DryRun: true}
+	}},
+	api.CommandRolloutControl: {access: named, logs: "rollout-pause", fails: "no such rollout", request: func(n string) any {
+		return api.RolloutControlRequest{Key: n + "/key", Action: api.RolloutPause}
+	}},
+
+	api.CommandServices: {access: listed, request: always(api.ServicesRequest{})},
+	api.CommandServiceRegister: {access: named, logs: "service-register", request: func(n string) any { // takes over an ID
+		return api.ServiceRegisterRequest{Definition: []byte(`{"id": "` + n + `-1", "name": "mine"}`)}
+	}},
+	api.CommandServiceDeregister:  {access: named, logs: "service-deregister", request: func(n string) any { return api.ServiceDeregisterRequest{ID: n + "-1"} }},
+	api.CommandServiceMaintenance: {access: named, logs: "service-drain-end", request: func(n string) any { return api.ServiceMaintenanceRequest{ID: n + "-1", Drain: true} }},
+	api.CommandCheckUpdate:        {access: named, request: func(n string) any { return api.CheckUpdateRequest{ID: n + "-ttl", Status: "passing"} }},
+	api.CommandServiceUpdate: {access: named, logs: "service-resume", request: func(n string) any {
+		return api.ServiceUpdateRequest{Service: n + "-1", Action: api.UpdateResume, Force: true, BalancerTimeout: time.Millisecond}
+	}},
+	api.CommandBalancer: {access: named, request: func(n string) any { return api.BalancerRequest{Name: "lb", Services: []string{n + "-tag"}} }},
+	// These need a random ID, which only the stream of an allowed request has.
+	api.CommandServiceUpdateFinish: {access: open, request: always(api.ServiceUpdateFinishRequest{}), fails: "already ended"},
+	api.CommandBalancerAnswer:      {access: open, request: always(api.BalancerAnswer{}), fails: "no load balancer"},
+}

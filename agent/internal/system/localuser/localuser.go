@@ -1,0 +1,46 @@
+// Package localuser finds the user of this host at the other end of a connection.
+package localuser
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+)
+
+// GroupID returns the number of a group that is given by its name or number.
+func GroupID(group string) (int, error) {
+	id := group
+	if g, err := user.LookupGroup(group); err == nil {
+		id = g.Gid
+	}
+	n, err := strconv.Atoi(id)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("%q is not in /etc/group; create the group, or use its number", group)
+	}
+	return n, nil
+}
+
+// Identify returns the name of the user at the other end of a Unix socket or a loopback connection.
+// trusted reports whether that is root, the user of this program, or a member of the group.
+func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
+	for {
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
+	}
+	uid, err := peerID(conn)
+	if err != nil {
+		return "", false, err
+	}
+	name, trusted = strconv.Itoa(uid), uid == 0 || uid == os.Geteuid()
+	if u, err := user.LookupId(name); err == nil {
+		groups, _ := u.GroupIds() // without them, only the primary group counts
+		name, trusted = u.Username, trusted || slices.Contains(append(groups, u.Gid), strconv.Itoa(group))
+	}
+	return name, trusted, nil
+}

@@ -1,0 +1,112 @@
+package localuser
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+)
+
+// Supported reports whether Identify works on this system.
+const Supported = true
+
+func peerID(conn net.Conn) (int, error) {
+	switch c := conn.(type) {
+	case *net.TCPConn:
+		return socketOwner(c.RemoteAddr().(*net.TCPAddr).AddrPort(), c.LocalAddr().(*net.TCPAddr).AddrPort())
+	case *net.UnixConn:
+		raw, err := c.SyscallConn()
+		if err != nil {
+			return 0, err
+		}
+		var cred *unix.Ucred
+		closed := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+		if err := cmp.Or(closed, err); err != nil {
+			return 0, err
+		}
+		return int(cred.Uid), nil
+	default:
+		return 0, fmt.Errorf("a connection of the type %T has no user", conn)
+	}
+}
+
+// The structures of sock_diag(7) for TCP. Ports are big-endian.
+type (
+	socketID struct {
+		Port, PeerPort [2]byte
+		Addr, PeerAddr [16]byte
+		Interface      uint32
+		Cookie         [2]uint32
+	}
+	diagRequest struct {
+		Header           unix.NlMsghdr
+		Family, Protocol uint8
+		_                [2]byte
+		States           uint32
+		ID               socketID
+	}
+	diagResponse struct {
+		Header     unix.NlMsghdr
+		_          [4]byte
+		ID         socketID
+		_          [3]uint32
+		UID, Inode uint32
+	}
+)
+
+var errGone = errors.New("the socket of the client is closed, or the kernel lacks the module tcp_diag")
+
+// socketOwner asks the kernel for the user of the socket that is connected from one address to another.
+func socketOwner(from, to netip.AddrPort) (int, error) {
+	const all = ^uint32(0)
+	req := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: socketID{Cookie: [2]uint32{all, all}}}
+	req.Header = unix.NlMsghdr{Len: uint32(binary.Size(req)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST} //nolint:gosec // 72
+	if from.Addr().Unmap().Is4() {
+		req.Family = unix.AF_INET
+	}
+	binary.BigEndian.PutUint16(req.ID.Port[:], from.Port())
+	binary.BigEndian.PutUint16(req.ID.PeerPort[:], to.Port())
+	copy(req.ID.Addr[:], from.Addr().Unmap().AsSlice())
+	copy(req.ID.PeerAddr[:], to.Addr().Unmap().AsSlice())
+	answer, err := askKernel(req)
+	if err != nil {
+		return 0, fmt.Errorf("cannot ask the kernel for the user of a socket: %w", err)
+	}
+	var resp diagResponse
+	_, err = binary.Decode(answer, binary.NativeEndian, &resp)
+	// A socket that its program has closed has no inode, and may be reported as one of root. Without
+	// the connection, the kernel may return a listener on the same port, which has no peer.
+	if err != nil || resp.Header.Type != unix.SOCK_DIAG_BY_FAMILY || resp.Inode == 0 || resp.ID.PeerPort != req.ID.PeerPort {
+		return 0, errGone
+	}
+	return int(resp.UID), nil
+}
+
+func askKernel(req diagRequest) ([]byte, error) {
+	message, err := binary.Append(nil, binary.NativeEndian, req)
+	if err != nil {
+		return nil, err
+	}
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = unix.Close(fd) }()
+	kernel := &unix.SockaddrNetlink{Family: unix.AF_NETLINK}
+	if err := unix.Connect(fd, kernel); err != nil { // so that no program can answer
+		return nil, err
+	}
+	if err := unix.Sendto(fd, message, 0, kernel); err != nil {
+		return nil, err
+	}
+	answer := make([]byte, 1024)
+	n, _, err := unix.Recvfrom(fd, answer, unix.MSG_DONTWAIT) // the kernel answers within Sendto
+	if err != nil {
+		return nil, err
+	}
+	return answer[:n], nil
+}
