@@ -129,6 +129,33 @@ func TestRegisteredServices(t *testing.T) {
 	})
 }
 
+// A release that does not know scopes and expiry rejects such tokens, and loses none of them.
+func TestLimitedTokens(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases {
+		if !release.has(t, "token") {
+			continue
+		}
+		dir := tempDir(t)
+		create := func(b *build, args ...string) string {
+			return b.run(t, dir, gossip, append([]string{"token", "new", "-tokens-file=tokens", "-level=write"}, args...)...).ok(t)
+		}
+		scoped, expiring := create(tree, "-key-prefix=a b/", "scoped"), create(tree, "-expires=24h", "expiring")
+		plain := create(release, "plain")
+		for _, b := range []*build{release, tree} {
+			h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, b)[0]
+			for token, want := range map[string]bool{scoped: false, expiring: b == tree, plain: true} {
+				if r := h.cli("kv", "put", "other", "v", "-rpc-auth", token); (r.code == 0) != want {
+					t.Errorf("%s: want success %t, got %v", b.name, want, r)
+				}
+			}
+			if r := h.cli("kv", "put", "a b/c", "v", "-rpc-auth", scoped); (r.code == 0) != (b == tree) {
+				t.Errorf("%s, inside the scope: %v", b.name, r)
+			}
+		}
+	}
+}
+
 func TestTokens(t *testing.T) {
 	bothWaysWith(t, "token", func(t *testing.T, writer, reader *build) {
 		dir := tempDir(t)

@@ -39,6 +39,7 @@ func testGuide(t *testing.T, dir string) {
 func (c *cluster) setup() {
 	c.follow("SECURITY", "nft -f", allHosts...)
 	c.follow("tutorial", "./gossip_", allHosts...)
+	c.follow("tutorial", "admin_group", allHosts...)
 	c.follow("tutorial", "ssh web-2", web1)
 	c.follow("tutorial", "retry_join", allHosts...)
 	c.follow("tutorial", "web.hcl", web1, web2)
@@ -136,6 +137,9 @@ func (c *cluster) encryption() {
 }
 
 func (c *cluster) permissions() {
+	c.await(web1, "sudo -u nobody gossip members", web2)
+	c.await(web1, "! sudo -u nobody gossip event deploy", "admin_group")
+	c.await(web1, "! sudo -u nobody gossip kv put color red", "admin_group")
 	c.run(web1, "echo 'no_such_setting = 1' | sudo tee /etc/gossip/agent.d/handlers.hcl; ! sudo systemctl reload gossip")
 	c.run(web1, `sudo install -d -o gossip /srv/app
 		echo 'gossip ALL=NOPASSWD: /usr/bin/id' | sudo tee /etc/sudoers.d/gossip
@@ -153,6 +157,7 @@ func (c *cluster) permissions() {
 
 func (c *cluster) monitoring() {
 	c.run(web1, c.script("SECURITY", "token new")+"\necho $TOKEN >token")
+	c.follow("SECURITY", "-key-prefix", web1)
 	c.follow("SECURITY", "http.hcl", web2)
 	c.follow("monitoring", "metrics.hcl", web2)
 	c.run(edge, "sudo -u gossip test -s /var/lib/gossip/tokens")

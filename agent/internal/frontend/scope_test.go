@@ -69,8 +69,9 @@ func (f *fixture) tryAll(table []string, rules map[string]rule, send func(route 
 		if r.access == listed && !strings.Contains(send(route, r, f.reader, "mine").text, "other") {
 			f.Errorf("%s: the test proves nothing, because a token without a scope does not see the other name either", route)
 		}
-		if got := send(route, r, f.expired, "mine"); strings.Contains(route, " ") && !got.refused {
-			f.Errorf("%s with an expired token: got %+v", route, got)
+		// RPC rejects an expired token once, at its command auth.
+		if strings.Contains(route, " ") && !send(route, r, f.expired, "mine").refused {
+			f.Errorf("%s accepts an expired token", route)
 		}
 	}
 }
@@ -136,10 +137,9 @@ func TestListBehindOtherKeys(t *testing.T) {
 func TestStreams(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	c := f.dial(f.scoped)
-	events, err := c.Stream(t.Context(), "*")
+	events, err := f.dial(f.scoped).Stream(t.Context(), "*")
 	f.check(err)
-	position, err := c.KVWatch(t.Context(), api.KVWatchRequest{})
+	position, err := f.agent.KVWatch(t.Context(), api.KVWatchRequest{})
 	f.check(err)
 	f.check(f.agent.UpdateTags(t.Context(), map[string]string{"svc:other-new": "1", "svc:mine-new": "1"}, nil))
 	for _, name := range []string{"other", "mine"} {
@@ -148,20 +148,23 @@ func TestStreams(t *testing.T) {
 		f.write(api.KVWrite{Key: name + "/new"})
 	}
 	for seen := map[string]bool{}; !seen["user"] || !seen["query"] || !seen["member-update"]; {
-		e, err := events.Next(t.Context())
-		f.check(err)
+		e, ok := <-events.C()
+		if !ok {
+			t.Fatal(events.Err())
+		}
 		text := fmt.Sprintf("%+v", e)
 		if strings.Contains(text, "other") {
 			t.Fatalf("got %s", text)
 		}
 		seen[e.EventType()] = seen[e.EventType()] || strings.Contains(text, "mine")
 	}
-	changes, err := c.KVWatch(t.Context(), api.KVWatchRequest{Agent: position.Agent, Position: position.Position})
-	if err != nil || len(changes.Changes) != 1 || changes.Changes[0].Key != "mine/new" {
-		t.Errorf("got %+v, %v", changes, err)
-	}
-	if got := f.rpc(f.scoped, api.CommandWatch, api.WatchRequest{AllServices: true}).text; strings.Contains(got, "other") || !strings.Contains(got, "mine-1") {
-		t.Errorf("a watch of all services: got %s", got)
+	for command, request := range map[string]any{
+		api.CommandKVWatch: api.KVWatchRequest{Agent: position.Agent, Position: position.Position},
+		api.CommandWatch:   api.WatchRequest{AllServices: true},
+	} {
+		if got := f.rpc(f.scoped, command, request).text; strings.Contains(got, "other") || !strings.Contains(got, "mine") {
+			t.Errorf("%s of all names: got %s", command, got)
+		}
 	}
 	if _, err := client.Dial(t.Context(), client.Config{Addr: f.agent.RPCAddr(), AuthKey: f.expired}); !errors.Is(err, client.ErrAuth) {
 		t.Errorf("with an expired token: got %v", err)

@@ -1,0 +1,60 @@
+package frontend_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/api"
+)
+
+func TestAdminGroup(t *testing.T) {
+	t.Parallel()
+	nobody, err := user.Lookup("nobody")
+	curl, noCurl := exec.LookPath("curl")
+	if err := errors.Join(err, noCurl); err != nil || os.Geteuid() != 0 {
+		t.Skip("requires root, curl and the user nobody:", err)
+	}
+	uid, _ := strconv.ParseUint(nobody.Uid, 10, 32)
+	for group, admin := range map[string]bool{nobody.Gid: true, "root": false} {
+		f := newFixture(t, func(cfg *agent.Config) { cfg.AdminGroup = group })
+		for request, everyone := range map[string]bool{
+			"GET kv/mine/key": true, "PUT agent/service/deregister/mine-1": true, "PUT kv/a": false, "PUT event/fire/a": false,
+		} {
+			method, path, _ := strings.Cut(request, " ")
+			cmd := exec.CommandContext(t.Context(), curl, "-qfsS", "--noproxy", "*", "-X", method, fmt.Sprintf("http://%s/v1/%s", f.agent.HTTPAddr(), path))
+			cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(uid)}}
+			out, err := cmd.CombinedOutput()
+			if log := f.takeLog(); (err == nil) != (admin || everyone) || method == "PUT" && !strings.Contains(log, "caller=user:nobody") {
+				t.Errorf("group %s, %s: got %s, %v, with the log %q", group, request, out, err, log)
+			}
+		}
+		if err := f.dial("").UpdateTags(t.Context(), nil, []string{"role"}); err != nil || !strings.Contains(f.takeLog(), "caller=user:root") {
+			t.Errorf("RPC of root: %v", err)
+		}
+	}
+}
+
+func TestDoctorWarnsOfLocalUsers(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*agent.Config){
+		"default":     nil,
+		"write":       func(cfg *agent.Config) { cfg.DefaultLevel = "write" },
+		"safe: read":  func(cfg *agent.Config) { cfg.DefaultLevel = "read" },
+		"safe: group": func(cfg *agent.Config) { cfg.AdminGroup = "0" },
+	} {
+		resp, err := newFixture(t, change).agent.Doctor(t.Context(), api.DoctorRequest{})
+		warns := slices.ContainsFunc(resp.Local, func(f api.Finding) bool { return f.Check == "access" && f.Level == api.LevelWarn })
+		if err != nil || !resp.Healthy || warns == strings.HasPrefix(name, "safe") {
+			t.Errorf("%s: got %+v, %v", name, resp, err)
+		}
+	}
+}
