@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event"
@@ -9,24 +10,24 @@ import (
 
 // FireEvent sends a user event to an audience, and returns it as the members of that get it.
 func (s Session) FireEvent(ctx context.Context, name string, payload []byte, audience event.Audience) (*event.User, error) {
-	if err := access.Allow(s.caller, access.Change, access.Events, name); err != nil {
+	if err := s.allow(access.Change, access.Events, name); err != nil {
 		return nil, err
 	}
-	name, payload, err := audience.Wrap(name, payload)
+	wrapped, payload, err := audience.Wrap(name, payload)
 	if err != nil {
 		return nil, err
 	}
-	sent, err := s.b.cfg.Cluster.UserEvent(ctx, name, payload, false)
-	if err != nil {
+	sent, err := s.b.cfg.Cluster.UserEvent(ctx, wrapped, payload, false)
+	if s.changed("event", err, name) != nil {
 		return nil, err
 	}
 	return sent.Unwrapped(), nil
 }
 
-// UserEvents returns the latest user events of this agent, the oldest first. Do not modify the list.
+// UserEvents returns the latest user events of this agent, the oldest first.
 func (s Session) UserEvents() ([]*event.User, error) {
-	if err := access.Allow(s.caller, access.See, access.Events, ""); err != nil {
+	if err := s.allowSome(access.See, access.Events, ""); err != nil {
 		return nil, err
 	}
-	return s.b.cfg.Events.Users(), nil
+	return slices.DeleteFunc(slices.Clone(s.b.cfg.Events.Users()), func(e *event.User) bool { return !s.sees(access.Events, e.Name) }), nil
 }

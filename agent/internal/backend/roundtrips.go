@@ -10,7 +10,7 @@ import (
 // RoundTrips returns a function that estimates the round trip from one member to others, or nil if
 // that member has no coordinate.
 func (s Session) RoundTrips(from string) (func(to string) (time.Duration, bool), error) {
-	if err := access.Allow(s.caller, access.See, access.Members, from); err != nil {
+	if err := s.allow(access.See, access.Members, from); err != nil {
 		return nil, err
 	}
 	locate := func(member string) (c coordinate.Coordinate, ok bool) {

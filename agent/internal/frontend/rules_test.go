@@ -69,6 +69,7 @@ var httpRules = map[string]rule{
 	"GET /v1/kv/":         {access: named, request: "NAME/key"},
 	"PUT /v1/kv/":         {access: named, request: "NAME/key", body: "secret", logs: "kv-put"},
 	"DELETE /v1/kv/":      {access: named, request: "NAME/?recurse", logs: "kv-delete-prefix"},
+	"GET /v1/event/list":  {access: listed},
 	"PUT /v1/event/fire/": {access: named, request: "NAME", body: "secret", logs: "event"},
 
 	"GET /v1/gossip/view":          {access: listed},

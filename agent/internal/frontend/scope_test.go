@@ -22,8 +22,12 @@ func TestEveryRouteAndCommand(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	for _, name := range bothNames {
+		f.check(f.agent.UserEvent(name, nil, false))
 		f.roll(name+"/rolled", name, name)
 	}
+	agenttest.Poll(t, "both events are listed", func() bool {
+		return strings.Count(f.http(f.reader, "GET", "/v1/event/list", "").text, `"Name"`) == len(bothNames)
+	}, func() string { return "" })
 	routes := []string{"GET /metrics"}
 	for prefix, table := range map[string][]string{consulapi.Prefix: consulapi.Routes(), webapi.Prefix: webapi.Routes()} {
 		for _, route := range table {
