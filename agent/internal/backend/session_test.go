@@ -17,7 +17,8 @@ func TestLevelOfEachOperation(t *testing.T) {
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
 		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
-			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer`,
+			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
+			RoundTrips UserEvents`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
 	} {
