@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -58,6 +60,9 @@ func ReadMembers(path string) ([]api.Member, error) {
 // maxMembersFile is the limit of ReadMembers in bytes: all services of a cluster, indented.
 const maxMembersFile = 128 << 20
 
+// listedStatuses are the statuses in a list of members. Serf also has "none".
+var listedStatuses = []string{api.StatusAlive, api.StatusLeaving, api.StatusLeft, api.StatusFailed, "none"}
+
 // ParseMembers reads a list of members. An empty or incomplete list is an error, because it would remove
 // members.
 func ParseMembers(text []byte) ([]api.Member, error) {
@@ -74,6 +79,7 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 	list := make([]api.Member, 0, len(f.Members))
 	for i, m := range f.Members {
 		addr, err := parseAddress(m.Addr)
+		m.Status = strings.ToLower(strings.TrimSpace(m.Status))
 		switch {
 		case m.Name == "":
 			err = errors.New("it has no name")
@@ -81,6 +87,8 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 			err = errors.New("the name comes twice")
 		case m.Status == "":
 			err = errors.New("it has no status")
+		case !slices.Contains(listedStatuses, m.Status):
+			err = fmt.Errorf("the status is %q, but must be alive, leaving, left or failed", m.Status)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("member %d (%q): %w", i+1, m.Name, err)

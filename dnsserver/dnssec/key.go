@@ -158,7 +158,13 @@ func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error)
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
-	private, err := k.dnskey.NewPrivateKey(string(text))
+	var fields strings.Builder // the library accepts no spaces around a line
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSpace(line); line != "" {
+			fields.WriteString(line + "\n")
+		}
+	}
+	private, err := k.dnskey.NewPrivateKey(fields.String())
 	if err != nil {
 		// The library's error may contain part of the file.
 		return nil, fmt.Errorf("key file %s is not a private key in BIND's format", file)

@@ -16,9 +16,10 @@ import (
 
 // saved has the ways in which editors and shells save a text.
 var saved = map[string]func(string) []byte{
-	"plain": func(text string) []byte { return []byte(text) },
-	"BOM":   func(text string) []byte { return []byte("\uFEFF" + text) },
-	"CR":    func(text string) []byte { return []byte(strings.ReplaceAll(text, "\n", "\r")) },
+	"plain":  func(text string) []byte { return []byte(text) },
+	"BOM":    func(text string) []byte { return []byte("\uFEFF" + text) },
+	"CR":     func(text string) []byte { return []byte(strings.ReplaceAll(text, "\n", "\r")) },
+	"spaces": func(text string) []byte { return []byte(strings.ReplaceAll(text, "\n", " \n") + " \n") },
 	"PowerShell": func(text string) []byte {
 		data, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\uFEFF"+strings.ReplaceAll(text, "\n", "\r\n"))))
 		return data
@@ -61,6 +62,7 @@ func TestSavedFiles(t *testing.T) {
 		{"web.Hcl", "# a\nservice {\nname = \"web\"\n}\n", "service register FILE" + rpc, "Registered web"},
 		{"web.json", "{\n\"name\": \"web\"}\n", "service register FILE" + rpc, "Registered web"},
 		{"web", "{\n\"name\": \"web\"}\n", "service register -" + rpc, "Registered web"},
+		{"bad.json", `{"name": "web", "prot": 1}`, "service register FILE" + rpc, `bad.json: service "web": prot: unknown field`},
 		{"export", "[\n{\"key\": \"_é\", \"value\": \"\"}]\n", "kv import FILE" + rpc, `line 2, key "_é"`},
 		{"members", `{"members": [{"name": "a", "addr": "10.0.0.1", "status": "alive"}]}`, "dns export -members-file FILE", "10.0.0.1"},
 		{"tsig", "# a\nkey k {\nalgorithm hmac-sha256;\nsecret \"" + secret + "\";\n};\n", check + "-dns-tsig-keys FILE", "is valid"},

@@ -80,7 +80,9 @@ file, edit that file.`,
 					return usagef("describe the service either in one file or with options")
 				}
 				var object any = fields
+				failure := "Error registering service"
 				if len(args) == 1 {
+					failure += " from " + inputName(args[0])
 					var err error
 					if object, err = c.readDefinition(args[0]); err != nil {
 						return err
@@ -107,7 +109,7 @@ file, edit that file.`,
 				if err != nil {
 					return err
 				}
-				return r.run(ctx, "Error registering service", func(cl *client.Client) (any, string, error) {
+				return r.run(ctx, failure, func(cl *client.Client) (any, string, error) {
 					resp, err := cl.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: definition, ReplaceChecks: true})
 					return resp, fmt.Sprintf("Registered %s\n", clean(resp.ID)), err
 				})

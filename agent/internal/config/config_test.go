@@ -347,6 +347,8 @@ func TestFileErrors(t *testing.T) {
 		"hcl open comment":     {"c.hcl", "/* x", "line 1: comment not terminated"},
 		"hcl depth":            {"c.hcl", "start_join = " + strings.Repeat("[", 1e6), "line 1: lists and objects are nested more than 100 deep"},
 		"json depth":           {"c.json", "{\n\"service\": " + strings.Repeat("[", 1e6), "line 2: lists and objects are nested more than 100 deep"},
+		"hcl values":           {"c.hcl", "start_join = [" + strings.Repeat("0,", maxValues+1), "line 1: there are more than 250000 values"},
+		"json values":          {"c.json", `{"start_join": [` + strings.Repeat("0,", maxValues), "line 1: there are more than 250000 values"},
 		"json huge number":     {"c.json", `{"protocol": 1e999}`, "line 1: a number is too large"},
 		"json late comma":      {"c.json", "{\n\"tags\": {\n\"a\": \"b\",\n}}", "line 3: JSON allows no comma before }"},
 		"hcl block for a text": {"c.hcl", "bind {\n}", "line 1: 'bind' expected a string, got an object"},

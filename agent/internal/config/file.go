@@ -16,6 +16,9 @@ import (
 	"github.com/gossip/gossip/agent/textfile"
 )
 
+// maxValues limits the values in one file. Each needs far more memory than its text.
+const maxValues = 250_000
+
 // Load sets the settings of files in c, in the given order. In a directory, it reads the files that
 // end in .json or .hcl, sorted by name, but no subdirectories. Files that end in .hcl are HCL, all
 // others JSON. The error is [Errors], each with the file, the line and the key. With an error, c
@@ -158,8 +161,8 @@ var errNoObject = errors.New("expected a JSON object")
 
 // parseJSON reads a JSON object. As in Serf, text after the object is ignored.
 func parseJSON(src []byte) ([]entry, error) {
-	if deep := jsontext.CheckDepth(src); deep != nil {
-		return nil, &entryError{deep.Line, errors.New(deep.Cause)}
+	if large := jsontext.CheckLimits(src, maxValues); large != nil {
+		return nil, &entryError{large.Line, errors.New(large.Cause)}
 	}
 	dec := json.NewDecoder(bytes.NewReader(src))
 	at, seen := 1, 0 // at includes the line feeds before this offset

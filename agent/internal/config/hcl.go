@@ -49,6 +49,8 @@ func parseHCL(src []byte) (entries []entry, err error) {
 // hclParser is a recursive descent parser. Each method starts at tok, and sets tok to the first
 // token after its result.
 type hclParser struct {
+	values int // read so far
+
 	scan  *scanner.Scanner
 	tok   token.Token
 	fault error // first error of the scanner
@@ -123,6 +125,9 @@ func (p *hclParser) newPath(path string) string {
 
 // value reads a value. It has the same Go type as from encoding/json.
 func (p *hclParser) value(depth int) (v any, err error) {
+	if p.values++; p.values > maxValues {
+		return nil, p.errorf("there are more than %d values", maxValues)
+	}
 	if depth == textfile.MaxDepth {
 		return nil, p.errorf("lists and objects are nested more than %d deep", textfile.MaxDepth)
 	}

@@ -33,7 +33,7 @@ func TestSavedFiles(t *testing.T) {
 			"._b.json": "not read",
 			"t.tmpl":   "{{file `head`}}{{range .Services.web.Servers}}{{.HostPort}}\n{{end}}",
 			"head":     "é\n",
-			"members":  `{"members": [{"name": "a", "addr": "10.0.0.1", "status": "alive", "tags": {"svc:web": "80"}}]}`,
+			"members":  `{"members": [{"name": "a", "addr": "10.0.0.1", "status": "Alive ", "tags": {"svc:web": "80"}}]}`,
 		} {
 			lbtest.Write(t, dir, name, save(text))
 		}

@@ -17,14 +17,18 @@ type level struct {
 	operators int    // in the current value; the parser nests their operands
 }
 
+// maxTokens limits the words, signs and line ends of one file, apart from those in strings and
+// comments. The HCL library needs several hundred bytes for each.
+const maxTokens = 500_000
+
 var heredocPattern = regexp.MustCompile(`^<<-?([\pL_][\pL\pN_-]*)\n`)
 
-// checkNesting refuses a file that would overflow the stack of the HCL library, whose parsers have
-// no limit. Its lexer cannot do this, because it needs 100 bytes for each bracket. Other mistakes
-// are left to the parser.
+// checkNesting refuses a file that would exhaust stack or memory in the HCL library, whose parsers
+// have no limit. Its lexer cannot do this, because it needs 100 bytes for each bracket. Other
+// mistakes are left to the parser.
 func checkNesting(t text) error {
 	src, json := t.src, isJSON(t.path)
-	open, depth := []level{{}}, 0
+	open, depth, tokens := []level{{}}, 0, 0
 	push := func(l level) { open, depth = append(open, l), depth+1 }
 	pop := func() {
 		if n := len(open) - 1; n > 0 {
@@ -38,6 +42,12 @@ func checkNesting(t text) error {
 		skipTo := func(end string) {
 			before, _, _ := bytes.Cut(rest[1:], []byte(end))
 			i += len(before) + len(end)
+		}
+		if c == '\n' || !top.text && c != ' ' && c != '\t' && (i == 0 || !inWord(c) || !inWord(src[i-1])) {
+			tokens++
+		}
+		if tokens > maxTokens {
+			return t.errorAt(i, "there are more than %d words and signs; split the file", maxTokens)
 		}
 		switch {
 		case top.text && !json && (at("$${") || at("%%{")):
@@ -83,11 +93,18 @@ func checkNesting(t text) error {
 			operator()
 		}
 		if depth > textfile.MaxDepth {
-			line := 1 + bytes.Count(src[:i], []byte("\n"))
-			return fmt.Errorf("%s:%d: blocks, lists and expressions are nested more than %d deep", t.path, line, textfile.MaxDepth)
+			return t.errorAt(i, "blocks, lists and expressions are nested more than %d deep", textfile.MaxDepth)
 		}
 	}
 	return nil
+}
+
+func inWord(c byte) bool {
+	return c == '_' || c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z'
+}
+
+func (t text) errorAt(offset int, format string, limit int) error {
+	return fmt.Errorf("%s:%d: %s", t.path, 1+bytes.Count(t.src[:offset], []byte("\n")), fmt.Sprintf(format, limit))
 }
 
 // checkEncoding refuses JSON that is not UTF-8. The parser would replace such bytes silently.

@@ -30,3 +30,17 @@ func TestNesting(t *testing.T) {
 		}
 	}
 }
+
+func TestTooManyTokens(t *testing.T) {
+	t.Parallel()
+	for _, item := range []string{"0,", "a ", "\n", "#\n", `"",`} {
+		_, err := Parse("c.hcl", []byte("a = ["+strings.Repeat(item, maxTokens)))
+		if err == nil || !strings.Contains(err.Error(), "more than 500000 words and signs") {
+			t.Errorf("%q: %.200v", item, err)
+		}
+	}
+	many := strings.Repeat("a, ", maxTokens)
+	if err := checkNesting(text{"c.hcl", []byte(`a = "` + many + `" # ` + many)}); err != nil {
+		t.Errorf("string and comment: %v", err)
+	}
+}

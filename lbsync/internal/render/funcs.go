@@ -163,9 +163,19 @@ var words = template.FuncMap{
 		}
 		return value, nil
 	},
-	"fail":  func(why string) (string, error) { return "", errors.New(why) },
-	"join":  func(sep string, words []string) (string, error) { return bound(strings.Join(words, sep)) },
-	"split": func(sep, text string) []string { return strings.Split(text, sep) },
+	"fail": func(why string) (string, error) { return "", errors.New(why) },
+	"join": func(sep string, words []string) (string, error) {
+		if len(words) > 1 && len(sep) > MaxSize/(len(words)-1) {
+			return "", errTooLarge
+		}
+		return bound(strings.Join(words, sep))
+	},
+	"split": func(sep, text string) ([]string, error) {
+		if strings.Count(text, sep) >= maxParts {
+			return nil, fmt.Errorf("the result has more than %d parts", maxParts)
+		}
+		return strings.Split(text, sep), nil
+	},
 	"lower": strings.ToLower,
 	"upper": strings.ToUpper,
 	"replace": func(old, with, text string) (string, error) {

@@ -15,7 +15,11 @@ import (
 const (
 	// MaxSize is the maximum size of a result, in bytes.
 	MaxSize = 16 << 20
-	// maxNesting limits nested actions, and calls of templates by templates.
+	// maxActions limits the bytes between {{ and }}. The parser needs a hundred times as much.
+	maxActions = 1 << 20
+	// maxParts limits the result of split.
+	maxParts = 1_000_000
+	// maxNesting limits nested actions, also across calls of templates by templates.
 	maxNesting = 10_000
 	// An execution may take baseSteps, and itemSteps for each server and entry: enough to compare
 	// each of 1,000 servers with all others. Unlike a time, this gives the same result on a busy host.
@@ -33,6 +37,20 @@ func bound(text string) (string, error) {
 		return "", errTooLarge
 	}
 	return text, nil
+}
+
+// checkActions refuses a text for which the parser would exhaust the memory.
+func checkActions(name, text string) error {
+	for size, rest := 0, text; size <= maxActions; {
+		_, after, found := strings.Cut(rest, "{{")
+		if !found {
+			return nil
+		}
+		var action string
+		action, rest, _ = strings.Cut(after, "}}")
+		size += len("{{}}") + len(action)
+	}
+	return fmt.Errorf("template: %s: its actions are larger than %d MiB together", name, maxActions>>20)
 }
 
 var controlPattern = regexp.MustCompile(`\{\{-?\s*(else\s+)?(if|range|with|block|define|end)\b`)
@@ -68,7 +86,7 @@ type checkpoint struct {
 	tmpl  *template.Template
 	node  parse.Node
 	steps int // commands until the next checkpoint, at most
-	depth int // 1 at the start of a template, -1 at its end
+	depth int // at the start of a template, 1 plus its nesting; the negative at its end
 }
 
 func addCheckpoints(t *template.Template) map[*byte]checkpoint {
@@ -82,11 +100,15 @@ func addCheckpoints(t *template.Template) map[*byte]checkpoint {
 		if tmpl.Tree == nil {
 			continue
 		}
+		depth, deepest := 0, 0
 		var steps func(*parse.ListNode) int
 		steps = func(list *parse.ListNode) (n int) {
 			if list == nil {
 				return 0
 			}
+			depth++
+			deepest = max(deepest, depth)
+			defer func() { depth-- }()
 			for _, node := range list.Nodes {
 				switch node := node.(type) {
 				case *parse.IfNode:
@@ -103,7 +125,8 @@ func addCheckpoints(t *template.Template) map[*byte]checkpoint {
 			return n
 		}
 		root := tmpl.Root
-		first, last := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, 1 + steps(root), 1}, checkpoint{depth: -1}
+		cost := 1 + steps(root)
+		first, last := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, cost, deepest}, checkpoint{depth: -deepest}
 		root.Nodes = slices.Concat([]parse.Node{mark(first)}, root.Nodes, []parse.Node{mark(last)})
 	}
 	return all

@@ -4,6 +4,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -74,7 +75,7 @@ func Load(path string) (*Template, error) {
 func Parse(name, text string) (*Template, error) { return newTemplate(name, text, ".") }
 
 func newTemplate(name, text, dir string) (*Template, error) {
-	if err := checkNesting(name, text); err != nil {
+	if err := cmp.Or(checkActions(name, text), checkNesting(name, text)); err != nil {
 		return nil, err
 	}
 	t := &Template{}

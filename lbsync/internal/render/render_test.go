@@ -69,6 +69,9 @@ func TestExecute(t *testing.T) {
 		"many turns":       {"{{range 100000}}{{end}}{{range $i := 3}}{{$i}}{{if eq $i 1}}{{break}}{{end}}{{else}}x{{end}}{{block \"b\" .}}y{{end}}", "01y\n", ""},
 		"endless loop":     {"\n{{range 1000000000}}{{range 1000000000}}{{continue}}{{end}}{{end}}", "", "t.tmpl:2:28: it takes more than 1030000 steps"},
 		"endless calls":    {"\n{{define `a`}}{{template `a`}}{{end}}{{template `a`}}", "", "t.tmpl:2:14: templates call each other more than 10000 deep"},
+		"deep calls":       {"{{define `a`}}" + strings.Repeat("{{if 1}}", 5000) + "{{template `a`}}" + strings.Repeat("{{end}}", 5001) + "{{template `a`}}", "", "more than 10000 deep"},
+		"large join":       {"{{$x := printf `%099999d` 1}}{{join $x (split `` $x)}}", "", "larger than"},
+		"large split":      {"{{$x := printf `%0999999d` 1}}{{split `` (print $x $x)}}", "", "more than 1000000 parts"},
 		"many calls":       {"{{define `a`}}{{end}}{{range 20000}}{{template `a`}}{{end}}", "", ""},
 		"address doubles":  {"{{$x := ``}}{{range 99}}{{$x = hostport $x $x}}{{end}}", "", "larger than"},
 		"no such field":    {"{{.Node.Nam}}", "", "field Nam in type node"},
@@ -100,6 +103,9 @@ func TestParseError(t *testing.T) {
 	t.Parallel()
 	if _, err := render.Parse("t.tmpl", "ok\n{{nonsense}}"); err == nil || !strings.Contains(err.Error(), "t.tmpl:2") {
 		t.Errorf("got %v", err)
+	}
+	if _, err := render.Parse("t.tmpl", strings.Repeat("{{1}}", 210_000)); err == nil || !strings.Contains(err.Error(), "larger than 1 MiB together") {
+		t.Errorf("many actions: got %v", err)
 	}
 	for _, action := range []string{"{{if 1}}", "{{- else if 1}}", "{{with 1}}{{range 1}}{{end}}"} {
 		_, err := render.Parse("t.tmpl", "{{if 1}}\n"+strings.Repeat(action, 10_001))

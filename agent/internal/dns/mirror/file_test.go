@@ -38,6 +38,7 @@ func TestParse(t *testing.T) {
 		`{"members": [{"x": 1}]}`:     `member 1 ("")`,
 		`{"members": [{"name": "a", "addr": "10.0.0.1", "status": "alive"}, {"name": "a", "addr": "10.0.0.1", "status": "alive"}]}`: `member 2 ("a"): the name comes twice`,
 		`{"members": [{"name": "a", "addr": "host:7946", "status": "alive"}]}`:                                                      `addr "host:7946" is not`,
+		`{"members": [{"name": "a", "addr": "10.0.0.1", "status": "alvie"}]}`:                                                       `the status is "alvie"`,
 		`{"members": [{"name": "a", "addr": "10.0.0.1"}]}`:                                                                          "no status",
 	} {
 		if _, err := client.ParseMembers([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {

@@ -122,8 +122,11 @@ func explain(text []byte, err *json.SyntaxError) *Error {
 }
 
 // CheckDepth returns an error if lists and objects are nested more than textfile.MaxDepth deep.
-func CheckDepth(text []byte) *Error {
-	depth, quoted := 0, false
+func CheckDepth(text []byte) *Error { return CheckLimits(text, len(text)) }
+
+// CheckLimits is CheckDepth, and also returns an error for more than maxValues values.
+func CheckLimits(text []byte, maxValues int) *Error {
+	depth, values, quoted := 0, 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':
@@ -134,7 +137,13 @@ func CheckDepth(text []byte) *Error {
 			}
 		case c == ']' || c == '}':
 			depth--
-		case c == '[' || c == '{':
+		case c == ',' || c == '[' || c == '{':
+			if values++; values > maxValues {
+				return errorAt(text, i, fmt.Sprintf("there are more than %d values", maxValues))
+			}
+			if c == ',' {
+				continue
+			}
 			if depth++; depth > textfile.MaxDepth {
 				return errorAt(text, i, fmt.Sprintf("lists and objects are nested more than %d deep", textfile.MaxDepth))
 			}
