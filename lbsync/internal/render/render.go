@@ -4,7 +4,6 @@
 package render
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -75,7 +74,10 @@ func Load(path string) (*Template, error) {
 func Parse(name, text string) (*Template, error) { return newTemplate(name, text, ".") }
 
 func newTemplate(name, text, dir string) (*Template, error) {
-	if err := cmp.Or(checkActions(name, text), checkNesting(name, text)); err != nil {
+	if err := checkActions(name, text); err != nil {
+		return nil, err
+	}
+	if err := checkNesting(name, text); err != nil {
 		return nil, err
 	}
 	t := &Template{}
