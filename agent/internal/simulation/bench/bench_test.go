@@ -52,11 +52,7 @@ func TestLossyNetwork(t *testing.T) {
 	} else {
 		net.Close()
 	}
-	program := filepath.Join(t.TempDir(), "gossip")
-	if out, err := exec.Command("go", "build", "-o", program, "../../../cmd/gossip").CombinedOutput(); err != nil { //nolint:gosec // a constant command
-		t.Fatalf("%v: %s", err, out)
-	}
-	b := &bench{ctx: t.Context(), set: settings{gossip: program}}
+	b := &bench{ctx: t.Context(), set: settings{gossip: buildAgent(t)}}
 	c, err := b.start(b.gossip(agentKind{hosts: true}), 8)
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +61,34 @@ func TestLossyNetwork(t *testing.T) {
 	c.net.Lose(0.1)
 	if _, late, err := c.fire(10, 0, limit); err != nil || late > 0 {
 		t.Errorf("%d events did not reach all agents: %v", late, err)
+	}
+}
+
+func buildAgent(t *testing.T) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "gossip")
+	if out, err := exec.Command("go", "build", "-o", program, "../../../cmd/gossip").CombinedOutput(); err != nil { //nolint:gosec // a constant command
+		t.Fatalf("%v: %s", err, out)
+	}
+	return program
+}
+
+// TestCrowd: the played members answer all that a real agent needs to become ready.
+func TestCrowd(t *testing.T) {
+	t.Parallel()
+	join := test{"join", func(b *bench) error {
+		l := &largeCatalog{crowd: crowd{subnet: byte(b.subnet), members: 5}} //nolint:gosec // below 200
+		if err := l.start(b); err != nil {
+			return err
+		}
+		defer l.stop()
+		_, err := l.join()
+		return err
+	}}
+	if err := join.measure(t.Context(), settings{gossip: buildAgent(t), timeout: limit}, &table{}); errors.Is(err, os.ErrPermission) {
+		t.Skip(err) // before Linux 5.7, only root may bind a socket to an interface
+	} else if err != nil {
+		t.Error(err)
 	}
 }
 

@@ -137,7 +137,7 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 		a.Body, _, err = c.store.Answer(time.Now(), r.Body, max(limit, peer.MaxPacket))
 	case peer.KindEntry: // shows that the member maintains its services
 	default:
-		err = errors.ErrUnsupported
+		a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready
 	}
 	if need := len(a.Body) + wire.PeerOverhead + len(member); err != nil {
 		a.Status = wire.StatusRefused
