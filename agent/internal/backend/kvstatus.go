@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -126,3 +127,6 @@ const streamWait = 3 * time.Second
 
 // EntryIndex is the index of a key or a prefix.
 type EntryIndex = entries.Index
+
+// ShortVersion returns a version of an entry in the unit of EntryIndex.Content.
+func ShortVersion(version uint64) uint64 { return kv.Version(version).Short() }

@@ -33,6 +33,14 @@ func (i Index) Value() uint64 {
 	return uint64(i.store.Index(&i.shared.index, i.key, i.prefix))
 }
 
+// Content returns the present number for clients of Consul; see kv.Index.Content.
+func (i Index) Content() uint64 {
+	i.shared.mu.Lock()
+	defer i.shared.mu.Unlock()
+	i.store.Index(&i.shared.index, i.key, i.prefix)
+	return i.shared.index.Content()
+}
+
 // Watch returns a function that waits until the number may have changed, or until ctx ends.
 func (i Index) Watch() func(context.Context) {
 	w := i.store.Watch(i.key)

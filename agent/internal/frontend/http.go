@@ -31,6 +31,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
 				Open:    func(c access.Caller) consulapi.Backend { return f.cfg.Backend.As(c) },
+				Left:    func() { f.cfg.Quit(nil) },
 				DNSAddr: dnsAddr, Version: f.cfg.Version, Datacenter: f.cfg.Settings.Datacenter,
 			}),
 			"/metrics": status, "/healthz": status, "/readyz": status,

@@ -66,7 +66,7 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 		if results[n] = (service.Result{Status: status}); status == service.Passing || outputs == maxOutputs {
 			continue
 		}
-		if outputs++; before[c.ID].Status == status && before[c.ID].Output != "" {
+		if outputs++; before[c.ID].Status == status && before[c.ID].Output != "" && before[c.ID].Output != noResult {
 			results[n] = before[c.ID]
 		} else {
 			results[n].Output = check.Shorten(c.Output, maxOutput)

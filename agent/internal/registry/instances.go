@@ -16,6 +16,9 @@ import (
 // maxOutput is how many bytes of the output of a check are published.
 const maxOutput = 256
 
+// noResult is the output of a check before its first result.
+const noResult = "no result yet"
+
 // Service is a service of this agent with its state.
 type Service struct {
 	definition.Service
@@ -195,7 +198,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	for _, c := range checks {
 		status, output := c.Result.Status, c.Name+": "+check.Shorten(c.Output, maxOutput)
 		if c.Since.IsZero() {
-			output = c.Name + ": no result yet"
+			output = c.Name + ": " + noResult
 			if known && status.Worse(last.Status) && r.resumed[c.ID] {
 				status, output = last.Status, last.Output
 			}

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
@@ -274,19 +275,25 @@ func differing(required []Match, tags map[string]string) string {
 	return ""
 }
 
-// serverName returns the name of an instance in load balancers. A name that is too long ends with
-// its hash instead.
+// serverName returns the name of an instance in load balancers. Characters of the ID that names must
+// not have become "_". Then, or if it is too long, the name ends with its hash.
 func serverName(m api.Member, i service.Instance) string {
 	if i.ID == i.Name {
 		return m.Name
 	}
 	name := m.Name + "-" + i.ID
-	if len(name) <= maxNameLen {
+	safe := m.Name + "-" + strings.Map(func(r rune) rune {
+		if r < utf8.RuneSelf && nameByte(byte(r)) { //nolint:gosec // ASCII
+			return r
+		}
+		return '_'
+	}, i.ID)
+	if len(name) <= maxNameLen && safe == name {
 		return name
 	}
 	sum := sha256.Sum256([]byte(name))
 	end := "-" + hex.EncodeToString(sum[:6])
-	return name[:maxNameLen-len(end)] + end
+	return safe[:min(len(safe), maxNameLen-len(end))] + end
 }
 
 // address returns the address of a member; invalid if it has none.

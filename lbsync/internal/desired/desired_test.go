@@ -174,7 +174,7 @@ func TestInstances(t *testing.T) {
 		{name: "by meta", spec: desired.Spec{Filter: desired.Filter{Meta: map[string]string{"version": "81"}}}, a: "v1:81 v2:82", ab: "web:81", want: "a-b=10.0.0.2:81 a-v1=10.0.0.1:81"},
 		{name: "the name of another member", a: "b:81 web:82", ab: "web:81", want: "a=10.0.0.1:82 a-b=10.0.0.2:81", rejected: "a-b: another member or instance has the name"},
 		{name: "the name of another instance", a: "b-c:81", ab: "c:81", want: "a-b-c=10.0.0.1:81", rejected: "a-b-c: another member or instance has the name"},
-		{name: "an invalid ID", a: "x;y:81 web:82", want: "a=10.0.0.1:82", rejected: "a-x;y: its name has \";\""},
+		{name: "an ID with other characters", a: "x;y:81 web:82", want: "a=10.0.0.1:82 a-x_y-0eb2662caca5=10.0.0.1:81"},
 		{name: "a long ID", a: strings.Repeat("x", 127) + ":81", want: "a-" + strings.Repeat("x", 113) + "-541941261e63=10.0.0.1:81"},
 		{name: "high weights", a: "1:81*1000 2:82*100 3:83*1", want: "a-1=10.0.0.1:81/w256 a-2=10.0.0.1:82/w25 a-3=10.0.0.1:83/w1"},
 		{name: "a critical instance does not set the scale", a: "1:81*60000=critical 2:82*200 3:83", want: "a-1=10.0.0.1:81/w256+drain a-2=10.0.0.1:82/w200 a-3=10.0.0.1:83"},
@@ -366,6 +366,27 @@ func TestNamesThatDNSLists(t *testing.T) {
 	for _, s := range res.Servers {
 		if len(s.Name) > 128 || s.Member != long.Name || !slices.Contains(names, s.Name) {
 			t.Errorf("server %s of member %s; updates use %v", s.Name, s.Member, names)
+		}
+	}
+}
+
+// Adapters and templates get only Server, so any ID or meta that agents accept stays text in their files.
+func TestIDsAndMetaStayText(t *testing.T) {
+	t.Parallel()
+	m := member("a", "10.0.0.1", api.StatusAlive)
+	ids := []string{"web@1", "web/1", "web_1", "web #1", "x backup", "x; } server {", `x"\$HOME'`, "[x]: *y", "订单", strings.Repeat("订", 66)}
+	for n, id := range ids {
+		m.Registered = append(m.Registered, service.Instance{
+			ID: id, Name: "web", Port: uint16(80 + n), Weight: 100, Status: service.Passing, Meta: map[string]string{"a": "x\tbackup", "b": "x\u00a0y"},
+		})
+	}
+	res := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, []api.Member{m})
+	if len(res.Servers) != len(ids) {
+		t.Errorf("got %s; rejected: %v", summary(res), res.Rejected)
+	}
+	for _, s := range res.Servers {
+		if !regexp.MustCompile(`^a-(web_1|[\w:]+-[0-9a-f]{12})$`).MatchString(s.Name) || len(s.Meta) > 0 {
+			t.Errorf("got the server %q with meta %q", s.Name, s.Meta)
 		}
 	}
 }

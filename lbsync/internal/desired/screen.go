@@ -19,7 +19,7 @@ func checkName(name string) error {
 		return fmt.Errorf("its name has %d characters; the limit is %d", len(name), maxNameLen)
 	}
 	for i := range len(name) {
-		if c := name[i]; !alnum(c) && (i == 0 || (c != '_' && c != '.' && c != ':' && c != '-')) {
+		if c := name[i]; !nameByte(c) || i == 0 && !alnum(c) {
 			return fmt.Errorf("its name has %q at position %d; names may have letters, digits and _ . : - and begin with a letter or digit", name[i:i+1], i+1)
 		}
 	}
@@ -62,6 +62,8 @@ func safeText(text string) bool {
 	}
 	return true
 }
+
+func nameByte(c byte) bool { return alnum(c) || c == '_' || c == '.' || c == ':' || c == '-' }
 
 func alnum(c byte) bool {
 	return '0' <= c && c <= '9' || 'A' <= c && c <= 'Z' || 'a' <= c && c <= 'z'

@@ -43,6 +43,7 @@ type Entry struct {
 	bucket  uint8  // the part of the store that the key belongs to
 	partial bool   // Value lacks the omitted bytes; never in a store
 	omitted uint32 // bytes at the start of the value that messages leave out; see tail.go
+	content uint32 // hash of the key, the value and the flags
 	sum     uint64 // hash of all that identifies the entry
 }
 
@@ -54,9 +55,11 @@ func (e *Entry) Buried() bool { return e.Deleted && e.Version == e.Previous+1 &&
 func (e *Entry) seal() *Entry {
 	h := hash64(offset64, e.Key)
 	e.bucket = uint8(mix(h) >> 56)
+	checksum := crc32.Checksum(e.Value, castagnoli)
+	e.content = checksum ^ uint32(mix(h^e.Flags)>>32)
 	h = mix(h ^ uint64(e.Version))
 	h = hash64(h, e.Writer)
-	h = mix(h ^ uint64(crc32.Checksum(e.Value, castagnoli)) ^ e.Flags<<32)
+	h = mix(h ^ uint64(checksum) ^ e.Flags<<32)
 	if e.Deleted {
 		h = mix(h + 1)
 	}

@@ -10,7 +10,18 @@ type Index struct {
 	value Version // 0 before the first use
 	sum   uint64  // of the versions of the entries that exist
 	next  uint64  // position in the change log
+
+	short   uint64 // see Content
+	content uint64 // hash of the keys, values and flags
 }
+
+// Content returns a second number, as of the last call of Reader.Index. It rises only if keys, values
+// or flags have changed, and has the unit of Version.Short.
+func (i *Index) Content() uint64 { return i.short }
+
+// Short returns the version in at most 14 digits, which is as many as Lua prints. Versions of one
+// millisecond may become equal.
+func (v Version) Short() uint64 { return max(1, uint64(v>>7)) }
 
 // Index updates and returns the index of a key, or of all keys below a prefix. It is at least 1. The
 // entries are read only if one of them may have changed since the last call.
@@ -32,11 +43,12 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 		})
 	}
 	if lost || changed {
-		newest, sum := Version(1), uint64(0)
+		newest, sum, content := Version(1), uint64(0), uint64(0)
 		count := func(e *Entry) bool {
 			if selected(e.Key) {
 				if newest = max(newest, e.Version); !e.Deleted {
 					sum += uint64(e.Version)
+					content += mix(uint64(e.content) | uint64(len(e.Value)+1)<<32)
 				}
 			}
 			return true
@@ -50,6 +62,12 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 			i.value++
 		}
 		i.value, i.sum = max(i.value, newest), sum
+		if prefix {
+			newest = max(newest, s.expired, s.presence.Forgot)
+		}
+		if content != i.content || i.short == 0 {
+			i.short, i.content = max(i.short+1, newest.Short()), content
+		}
 	}
 	if i.next = s.changes.next; prefix { // a forgotten tombstone may have been below the prefix
 		i.value = max(i.value, s.expired, s.presence.Forgot)

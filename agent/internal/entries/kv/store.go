@@ -39,7 +39,7 @@ type Store struct {
 	users, agents usage           // of ordinary and of reserved keys
 	expired       Version         // the newest forgotten tombstone
 	presence      Presence
-	witness       witness // the latest that had forgotten tombstones which this agent missed
+	witness       witness   // the latest that had forgotten tombstones which this agent missed
 	metEarlier    time.Time // the last comparison with an earlier release
 	unsaved       Unsaved
 	overrides     map[string]*Entry

@@ -61,6 +61,10 @@ func (s *Server) self(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+	stats, err := q.backend.Stats()
+	if err != nil {
+		return answer{}, err
+	}
 	coord := known.Coord
 	coord.Vec = notNil(coord.Vec)
 	return answer{body: map[string]any{
@@ -71,7 +75,7 @@ func (s *Server) self(q *query) (answer, error) {
 		"DebugConfig": map[string]any{
 			"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, "DNSPort": port, "DNSAddrs": addrs,
 		},
-		"Coord": coord, "Member": newMember(m), "Stats": struct{}{},
+		"Coord": coord, "Member": newMember(m), "Stats": stats,
 		"Meta": map[string]string{"implementation": "gossip " + s.cfg.Version},
 	}}, nil
 }
@@ -150,9 +154,27 @@ func unknown(what, id string) error {
 	return &statusError{http.StatusNotFound, fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", what, id, what, what)}
 }
 
+// agentService returns a service of this agent. It waits while its hash is that of the query.
 func (s *Server) agentService(q *query) (answer, error) {
-	r, err := q.find(q.arg)
-	return answer{body: q.localService(r)}, err
+	ctx, cancel := q.patience()
+	defer cancel()
+	for {
+		_, newer := q.view.Watch() // each change of a definition is published
+		r, err := q.find(q.arg)
+		if err != nil {
+			return answer{}, err
+		}
+		if shape := q.localService(r); shape.ContentHash != q.values.Get("hash") || ctx.Err() != nil {
+			return answer{body: shape, hash: shape.ContentHash}, nil
+		}
+		select {
+		case <-newer:
+		case <-ctx.Done():
+			if q.Context().Err() != nil {
+				return answer{}, errGone
+			}
+		}
+	}
 }
 
 func (s *Server) agentChecks(q *query) (answer, error) {
@@ -274,7 +296,7 @@ func done(what, id string, err error) (answer, error) {
 	return answer{}, nil
 }
 
-// register adds a service. Fields that are not known are ignored, because newer clients send more.
+// register adds a service. Unknown fields are ignored if they are empty, because newer clients send more.
 func (s *Server) register(q *query) (answer, error) {
 	replace, err := q.is("replace-existing-checks")
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,17 +13,18 @@ import (
 )
 
 var catalogEndpoints = map[string]endpoint{
-	"GET status/leader":       func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
-	"GET status/peers":        func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
-	"GET catalog/datacenters": func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.datacenter}}, nil },
-	"GET catalog/nodes":       (*Server).nodes,
-	"GET catalog/services":    (*Server).services,
-	"GET catalog/service/":    (*Server).catalogService,
-	"GET catalog/node/":       (*Server).catalogNode,
-	"GET health/service/":     (*Server).healthService,
-	"GET health/checks/":      (*Server).healthChecks,
-	"GET health/node/":        (*Server).healthNode,
-	"GET health/state/":       (*Server).healthState,
+	"GET status/leader":          func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
+	"GET status/peers":           func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
+	"GET catalog/datacenters":    func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.datacenter}}, nil },
+	"GET catalog/nodes":          (*Server).nodes,
+	"GET catalog/services":       (*Server).services,
+	"GET catalog/service/":       (*Server).catalogService,
+	"GET catalog/node/":          (*Server).catalogNode,
+	"GET catalog/node-services/": (*Server).nodeServices,
+	"GET health/service/":        (*Server).healthService,
+	"GET health/checks/":         (*Server).healthChecks,
+	"GET health/node/":           (*Server).healthNode,
+	"GET health/state/":          (*Server).healthState,
 }
 
 // joined returns an error until the agent has reached its cluster. With an empty answer, clients
@@ -198,10 +200,29 @@ func (s *Server) catalogNode(q *query) (answer, error) {
 		services[i.ID] = i.shape()
 	}
 	keepValues(q, services)
-	return answer{body: struct {
-		Node     nodeShape
-		Services map[string]serviceShape
-	}{n.shape, services}, index: index}, err
+	return answer{body: nodeWithServices{n.shape, services}, index: index}, err
+}
+
+// nodeServices is catalogNode with a list of services.
+func (s *Server) nodeServices(q *query) (answer, error) {
+	a, err := s.catalogNode(q)
+	list := struct {
+		Node     *nodeShape
+		Services []serviceShape
+	}{}
+	if n, found := a.body.(nodeWithServices); found {
+		list.Node, list.Services = &n.Node, []serviceShape{}
+		for _, id := range slices.Sorted(maps.Keys(n.Services)) {
+			list.Services = append(list.Services, n.Services[id])
+		}
+	}
+	a.body = list
+	return a, err
+}
+
+type nodeWithServices struct {
+	Node     nodeShape
+	Services map[string]serviceShape
 }
 
 func (s *Server) healthChecks(q *query) (answer, error) {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -106,4 +108,44 @@ func TestHealthWakesOnlyItsWatchers(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestEqualValueWakesNobody(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, path := range []string{"kv/app/a", "kv/app/?recurse"} {
+		for _, s := range []struct {
+			query, value string
+			wakes        bool
+		}{{"", "1", true}, {"", "1", false}, {"", "2", true}, {"?flags=1", "2", true}, {"?flags=1", "2", false}} {
+			before := f.get(path)
+			f.put("kv/app/a"+s.query, s.value)
+			after := f.get(path)
+			var list []kvShape
+			if err := json.Unmarshal([]byte(after.body), &list); err != nil {
+				t.Fatal(err)
+			}
+			if after.index > before.index != s.wakes || after.index >= 1e14 || list[0].ModifyIndex > after.index {
+				t.Errorf("%s, %+v: the index went from %d to %d: %s", path, s, before.index, after.index, after.body)
+			}
+		}
+	}
+}
+
+func TestBlockingByHash(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.put("agent/service/register", `{"Name":"web"}`)
+		hash, start := f.get("agent/service/web").head.Get("X-Consul-ContentHash"), time.Now()
+		go func() {
+			for _, body := range []string{`{"Name":"other"}`, `{"Name":"web","EnableTagOverride":true}`} {
+				time.Sleep(time.Second)
+				f.do(http.MethodPut, "agent/service/register", body)
+			}
+		}()
+		if r := f.get("agent/service/web?hash=" + hash); time.Since(start) != 2*time.Second || strings.Contains(r.body, hash) {
+			t.Errorf("got %s after %v", r.body, time.Since(start))
+		}
+	})
 }

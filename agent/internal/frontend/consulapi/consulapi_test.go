@@ -73,6 +73,8 @@ func (session) RoundTrips(from string) (func(string) (time.Duration, bool), erro
 	}, nil
 }
 
+func (session) Stats() (api.Stats, error) { return api.Stats{}, nil }
+
 func (session) Coordinate(string) (api.CoordinateResponse, error) {
 	return api.CoordinateResponse{}, nil
 }
@@ -151,7 +153,7 @@ func TestIndexes(t *testing.T) {
 		"health/state/critical", "kv/?recurse", "kv/missing", "kv/?keys",
 	} {
 		first, second := f.get(path), f.get(path)
-		if first.index == 0 || first.index >= 1<<53 || first.index != second.index || first.head.Get("X-Consul-Knownleader") != "true" {
+		if first.index == 0 || first.index >= 1e14 || first.index != second.index || first.head.Get("X-Consul-Knownleader") != "true" {
 			t.Errorf("%s: got indexes %d and %d", path, first.index, second.index)
 		}
 		if strings.Contains(first.body, "null") {
@@ -314,11 +316,16 @@ func TestRegistration(t *testing.T) {
 		code               int
 		want               string // in the answer
 	}{
-		{"PUT", "agent/service/register", `{"ID":"web:1","Name":"web","Port":80,"Tags":["a=b\"c"],"Check":{"TTL":"15s"},"Unknown":1}`, 200, ""},
+		{"PUT", "agent/service/register", `{"ID":"web:1","Name":"web","Port":80,"Tags":["a=b\"c"],"Check":{"TTL":"15s"},"Newer":null}`, 200, ""},
+		{"PUT", "agent/service/register", `{"Name":"x","Prot":80}`, 400, "Prot: unknown field"},
+		{"PUT", "agent/service/register", `{"Name":"x","ID":"a@b/c #[订单]","Meta":{"a":"\t\u00a0","b":null},"Check":{},"Connect":{"Native":false}}`, 200, ""},
+		{"GET", "agent/service/a@b/c%20%23[订单]", "", 200, `"b":""`},
+		{"GET", "catalog/node-services/N1", "", 200, `"Services":[{"ID":"a@b/c #[订单]"`},
+		{"GET", "health/service/x?peer=eu", "", 400, "?peer is not supported"},
 		{"GET", "agent/services", "", 200, `"Weights":{"Passing":1,"Warning":1}`},
 		{"GET", "health/service/web?passing", "", 200, `[]`},
-		{"PUT", "agent/check/pass/service:web:1?note=fine", "", 200, ""},
-		{"GET", "agent/checks", "", 200, `"Output":"fine"`},
+		{"PUT", "agent/check/pass/service:web:1?note=a;b", "", 200, ""},
+		{"GET", "agent/checks", "", 200, `"Output":"a;b"`},
 		{"GET", "agent/health/service/id/web:1?format=text", "", 200, "passing"},
 		{"PUT", "agent/check/update/service:web:1", `{"Status":"warning"}`, 200, ""},
 		{"GET", "agent/health/service/name/web", "", 429, `"AggregatedStatus":"warning"`},
@@ -368,7 +375,7 @@ func TestKV(t *testing.T) {
 		{"GET", "kv/app?keys", "", 200, `["app/a","app/b/c","app/b/d"]`},
 		{"GET", "kv/none?recurse", "", 404, ""},
 		{"GET", "kv/none", "", 404, ""},
-		{"GET", "kv/a?recurse&keys", "", 400, "Conflicting flags"},
+		{"GET", "kv/app/a?recurse&keys", "", 200, `["app/a"]`},
 		{"GET", "kv/", "", 400, "Missing key name"},
 		{"PUT", "kv/a?cas=0", "", 501, "need a leader"},
 		{"PUT", "kv/a?acquire=s", "", 501, "need a leader"},

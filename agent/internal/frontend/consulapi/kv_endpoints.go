@@ -22,10 +22,7 @@ var kvEndpoints = map[string]endpoint{
 // kvGet returns entries. The index also counts for entries that do not exist, so that clients can wait for them.
 func (s *Server) kvGet(q *query) (answer, error) {
 	recurse, keys := q.has("recurse"), q.has("keys")
-	switch {
-	case recurse && keys:
-		return answer{}, badRequest("Conflicting flags: recurse, keys")
-	case q.arg == "" && !recurse && !keys:
+	if q.arg == "" && !recurse && !keys {
 		return answer{}, badRequest("Missing key name")
 	}
 	many := recurse || keys
@@ -33,7 +30,7 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	index, err := q.block(subject{index: watched.Value, watch: watched.Watch})
+	index, err := q.block(subject{index: watched.Content, watch: watched.Watch})
 	if err != nil {
 		return answer{}, err
 	}
@@ -51,7 +48,11 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	}
 	list := make([]kvShape, len(entries))
 	for i, e := range entries {
-		list[i] = kvShape{Key: e.Key, Flags: e.Flags, Value: e.Value, CreateIndex: e.Created, ModifyIndex: e.Version}
+		modified := index
+		if many {
+			modified = min(index, backend.ShortVersion(e.Version)) // clients may wait with it
+		}
+		list[i] = kvShape{Key: e.Key, Flags: e.Flags, Value: e.Value, CreateIndex: min(modified, backend.ShortVersion(e.Created)), ModifyIndex: modified}
 		if len(e.Value) == 0 {
 			list[i].Value = nil
 		}

@@ -60,7 +60,7 @@ type query struct {
 
 // newQuery checks the parameters that all endpoints take.
 func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
-	values, err := url.ParseQuery(r.URL.RawQuery)
+	values, err := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B"))
 	if err != nil {
 		return nil, badRequest("Invalid query parameters")
 	}
@@ -77,6 +77,11 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 			if value != "" && value != "default" {
 				return nil, badRequest(`Invalid query parameter: "` + name + `" - Namespaces and partitions are a Consul Enterprise feature`)
 			}
+		}
+	}
+	for _, name := range []string{"peer", "sameness-group", "wan"} { // they ask for another cluster
+		if value := values.Get(name); value != "" && (name != "wan" || value != "0" && value != "false") {
+			return nil, badRequest("?" + name + " is not supported: an agent knows only its own cluster")
 		}
 	}
 	if text := values.Get("index"); text != "" {
@@ -131,8 +136,7 @@ func (q *query) block(s subject) (uint64, error) {
 	if q.index == 0 {
 		return s.index(), nil
 	}
-	// Part of the time is random, so that clients do not return together.
-	ctx, cancel := context.WithTimeout(q.Context(), q.wait+rand.N(q.wait/16+1)) //nolint:gosec // spreads load
+	ctx, cancel := q.patience()
 	defer cancel()
 	for {
 		wait := s.watch()
@@ -152,6 +156,12 @@ func (q *query) block(s subject) (uint64, error) {
 		}
 		wait(ctx)
 	}
+}
+
+// patience returns a context that ends when the query has waited long enough. Part of the time is
+// random, so that clients do not return together.
+func (q *query) patience() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(q.Context(), q.wait+rand.N(q.wait/16+1)) //nolint:gosec // spreads load
 }
 
 // errGone ends a blocking query early. If the client is still connected, the agent is stopping.

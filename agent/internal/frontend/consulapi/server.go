@@ -25,6 +25,7 @@ const Prefix = "/v1/"
 
 // Backend is a backend.Session.
 type Backend interface {
+	operations
 	View() (*view.Store, error)
 	SeeServices(names ...string) error
 	SeeServiceID(id string) error
@@ -51,6 +52,7 @@ type Config struct {
 	// Open returns the operations for a client.
 	Open       func(access.Caller) Backend
 	DNSAddr    string // "" without DNS
+	Left       func() // called when a client has made the agent leave; optional
 	Version    string // of this program
 	Datacenter string
 }
@@ -78,6 +80,7 @@ type answer struct {
 	index uint64 // 0: the endpoint has no index
 	code  int    // 0: 200
 	plain bool   // the body is text
+	hash  string // of the content, for queries that block without an index
 	allow string // methods, if the one of the request is not allowed
 }
 
@@ -85,7 +88,7 @@ type answer struct {
 var endpoints = map[string]map[string]endpoint{}
 
 func init() { //nolint:gochecknoinits // the tables of the other files refer to methods that refer to this one
-	for _, table := range []map[string]endpoint{catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints} {
+	for _, table := range []map[string]endpoint{operatorEndpoints, catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints} {
 		for key, e := range table {
 			method, path, _ := strings.Cut(key, " ")
 			if endpoints[path] == nil {
@@ -175,6 +178,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header["X-Consul-Knownleader"] = knownLeader // some clients do not use the answer otherwise
 		header["X-Consul-Lastcontact"] = lastContact
 		header["X-Consul-Effective-Consistency"] = consistency
+	}
+	if a.hash != "" {
+		header.Set("X-Consul-ContentHash", a.hash)
 	}
 	var body []byte
 	switch b := a.body.(type) {

@@ -57,8 +57,7 @@ const (
 // Check is the definition of a health check. Exactly one group of the fields for a type is in use:
 // that of Type.
 type Check struct {
-	// ID is printable text, which is unique on the agent. Unlike the ID of a service, it can
-	// contain "/" and spaces, so it must not become part of a file name or key.
+	// ID is printable text, which is unique on the agent. It must not become part of a file name.
 	ID        string         `json:"id"`
 	Name      string         `json:"name"`
 	Notes     string         `json:"notes,omitempty"`

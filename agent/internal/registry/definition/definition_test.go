@@ -193,7 +193,15 @@ func TestMistakes(t *testing.T) {
 // terminal.
 func TestNames(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"", ".", "..", "-x", "a/b", `a\b`, "a b", "a\nb", "a\x1b[31m", "a;b", "a{b", "a%b", "é", "a\x00", strings.Repeat("a", 201)} {
+	for _, id := range []string{"a/b", `a\b`, "a b", "a;b", "a{b", "a%b", "é", "a@b#[订单]"} {
+		if err := (definition.Service{Name: id, ID: "ok", Weights: definition.Weights{Passing: 1}}).Validate(); err == nil {
+			t.Errorf("the name %q is accepted", id)
+		}
+		if err := (definition.Service{Name: "ok", ID: id, Weights: definition.Weights{Passing: 1}}).Validate(); err != nil {
+			t.Errorf("the ID %q is rejected: %v", id, err)
+		}
+	}
+	for _, name := range []string{"", ".", "..", "../a", "-x", "a\nb", "a\tb", "a\x1b[31m", "a\u202eb", "a\xff", "a\x00", strings.Repeat("a", 201)} {
 		if err := (definition.Service{Name: name, ID: "ok", Weights: definition.Weights{Passing: 1}}).Validate(); err == nil {
 			t.Errorf("the name %q is accepted", name)
 		}
@@ -210,7 +218,7 @@ func TestNames(t *testing.T) {
 
 func TestCheckFromObject(t *testing.T) {
 	t.Parallel()
-	c, err := definition.CheckFromObject(object(t, `{"name": "Disk usage /", "args": ["df"], "interval": "1m", "later": 1}`), false)
+	c, err := definition.CheckFromObject(object(t, `{"name": "Disk usage /", "args": ["df"], "interval": "1m", "later": null}`), false)
 	if err != nil || c.ID != "Disk usage /" || c.ServiceID != "" || c.Type != "script" || c.Status != service.Critical {
 		t.Errorf("got %+v, %v", c, err)
 	}
@@ -218,7 +226,7 @@ func TestCheckFromObject(t *testing.T) {
 		`{"ttl": "1s"}`:                          "needs a name",
 		`{"name": "a", "ttl": "1s", "later": 1}`: "later: unknown field",
 		`{"name": "a", "ttl": "1s", "deregister_critical_service_after": "1m"}`: "only checks of a service",
-		`{"name": "a", "ttl": "1s", "service_id": "a/b"}`:                       "service_id: ",
+		`{"name": "a", "ttl": "1s", "service_id": "a\nb"}`:                      "service_id: ",
 	} {
 		if _, err := definition.CheckFromObject(object(t, text), true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)

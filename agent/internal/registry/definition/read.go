@@ -31,7 +31,8 @@ func (e *FieldError) Unwrap() error { return e.Err }
 
 // ServiceFromObject reads a service from the generic form of JSON: nil, bool, float64, string,
 // []any and map[string]any. Names of fields are the same with and without underscores, and in upper
-// and lower case. The result is complete and valid. If strict is false, unknown fields are ignored.
+// and lower case. The result is complete and valid. If strict is false, unknown fields
+// without a value are ignored.
 // Mistakes are of type *FieldError.
 func ServiceFromObject(object map[string]any, strict bool) (Service, error) {
 	s := Service{Weights: Weights{Passing: 1, Warning: 1}}
@@ -77,7 +78,8 @@ func newCheck() Check { return Check{H2PingUseTLS: true} }
 // Fields without a place in a definition.
 type (
 	ignored     struct{}
-	unsupported string // error if the field is not empty
+	scope       struct{} // error unless it is empty or "default"
+	unsupported string   // error if the field is not empty
 )
 
 const mesh unsupported = "the service mesh is not supported; remove the field"
@@ -88,10 +90,10 @@ func serviceFields(s *Service) map[string]any {
 		"name": &s.Name, "id": &s.ID, "tags": &s.Tags, "address": &s.Address, "port": &s.Port, "socketpath": &s.SocketPath,
 		"taggedaddresses": &s.TaggedAddresses, "meta": &s.Meta, "weights": &s.Weights, "enabletagoverride": &s.EnableTagOverride,
 		"check": &s.Checks, "checks": &s.Checks, "keepcritical": &s.KeepCritical,
-		"token": ignored{},
+		"token": ignored{}, "locality": ignored{},
+		"ports": unsupported("a service has one port; register one service for each"),
 		"kind":  mesh, "proxy": mesh, "connect": mesh,
-		"namespace": unsupported("namespaces are not supported; remove the field"),
-		"partition": unsupported("partitions are not supported; remove the field"),
+		"namespace": scope{}, "partition": scope{},
 	}
 }
 
@@ -109,6 +111,7 @@ func checkFields(c *Check) map[string]any {
 		"failuresbeforecritical": &c.FailuresBeforeCritical, "deregistercriticalserviceafter": &c.DeregisterCriticalServiceAfter,
 		"outputmaxsize": &c.OutputMaxSize,
 		"token":         ignored{}, "type": ignored{}, // the type follows from the other fields
+		"namespace": scope{}, "partition": scope{},
 		"script": unsupported(`write args = ["sh", "-c", "COMMAND"]`),
 	}
 }
@@ -132,11 +135,16 @@ func (r *reader) object(object map[string]any, fields map[string]any, path, at s
 		into := fields[plain(key)]
 		switch into := into.(type) {
 		case nil:
-			if r.strict {
+			if r.strict || !empty(value) {
 				return &FieldError{join(path, Printable(key)), errors.New("unknown field")}
 			}
 			continue
 		case ignored:
+			continue
+		case scope:
+			if !empty(value) && value != "default" {
+				return &FieldError{here, fmt.Errorf("%ss are not supported; remove the field", plain(key))}
+			}
 			continue
 		case unsupported:
 			if !empty(value) {
@@ -235,6 +243,9 @@ func (r *reader) value(value, into any, path, at string) error {
 		return r.nested(value, map[string]any{"passing": &into.Passing, "warning": &into.Warning}, path, at)
 	case *[]Check:
 		items, ok := value.([]any)
+		if _, object := value.(map[string]any); object && empty(value) && !r.strict { // clients send that for no check
+			return nil
+		}
 		if !ok {
 			items = []any{value}
 		}
@@ -300,8 +311,10 @@ func readMap[V any](r *reader, value any, into *map[string]V, path, want string)
 	*into = make(map[string]V, len(items))
 	for _, key := range slices.Sorted(maps.Keys(items)) {
 		var v V
-		if err := r.value(items[key], &v, join(path, Printable(key)), ""); err != nil {
-			return err
+		if _, text := any(v).(string); !text || items[key] != nil {
+			if err := r.value(items[key], &v, join(path, Printable(key)), ""); err != nil {
+				return err
+			}
 		}
 		(*into)[key] = v
 	}
@@ -348,9 +361,15 @@ func empty(value any) bool {
 	case []any:
 		return len(v) == 0
 	case map[string]any:
-		return len(v) == 0
+		for key, inner := range v {
+			if !empty(inner) || inner != nil && plain(key) == "sidecarservice" { // {} asks for a proxy
+				return false
+			}
+		}
+		return true
 	}
-	return false
+	n, ok := number(value)
+	return ok && n == 0
 }
 
 // describe names the type of a value. The value itself may be a secret.

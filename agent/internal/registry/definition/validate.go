@@ -55,7 +55,7 @@ func (s Service) Validate() error {
 		weights = errors.New("passing must be from 1 to 65535, and warning from 0 to 65535")
 	}
 	for _, err := range []error{
-		fault("name", validateID(s.Name)),
+		fault("name", validateName(s.Name)),
 		fault("id", validateID(s.ID)),
 		fault("address", validateAddress(s.Address)),
 		fault("socket_path", firstError(socket, validateText(s.SocketPath))),
@@ -228,16 +228,28 @@ func validateTarget(field, target string) error {
 	return nil
 }
 
-// validateID checks the name or ID of a service. They become part of file names, DNS names, keys of
-// the store, and the configuration of load balancers.
+// validateName checks the name of a service. It becomes part of DNS names and of the configuration of
+// load balancers.
+func validateName(name string) error {
+	for _, r := range name {
+		if len(name) <= maxID && !isAlphanumeric(r) && !strings.ContainsRune("-_.:", r) {
+			return fmt.Errorf("%q contains %q; use only letters, digits, '-', '_', '.' and ':'", name, r)
+		}
+	}
+	return validateID(name)
+}
+
+// validateID checks the ID of a service. It is printable text, so whoever writes it into a file must
+// escape it. It is also an argument of commands and the end of a URL.
 func validateID(id string) error {
 	if len(id) > maxID {
-		return fmt.Errorf("longer than %d characters", maxID)
+		return fmt.Errorf("longer than %d bytes", maxID)
 	}
-	for _, r := range id {
-		if !isAlphanumeric(r) && !strings.ContainsRune("-_.:", r) {
-			return fmt.Errorf("%q contains %q; use only letters, digits, '-', '_', '.' and ':'", id, r)
-		}
+	if err := validateText(id); err != nil {
+		return err
+	}
+	if slices.Contains(strings.Split(id, "/"), "..") {
+		return fmt.Errorf("%q must not contain .. between slashes", id)
 	}
 	if strings.HasPrefix(id, "-") || strings.Trim(id, ".") == "" {
 		return fmt.Errorf("%q must begin with a letter or digit", id)
@@ -253,7 +265,7 @@ func validateAddress(address string) error {
 		if ip.IsUnspecified() {
 			return fmt.Errorf("%s is not an address that clients can connect to", ip)
 		}
-		if ip.Zone() == "" || validateID(ip.Zone()) == nil {
+		if ip.Zone() == "" || validateName(ip.Zone()) == nil {
 			return nil
 		}
 	}
@@ -277,8 +289,8 @@ func validateMeta(meta map[string]string) error {
 		case len(meta[key]) > maxMetaValue:
 			return fmt.Errorf("the value of %q is longer than %d bytes", key, maxMetaValue)
 		}
-		if err := validateText(meta[key]); err != nil {
-			return fmt.Errorf("the value of %q: %w", key, err)
+		if strings.ContainsFunc(meta[key], func(r rune) bool { return r != '\t' && !unicode.IsGraphic(r) || r == unicode.ReplacementChar }) {
+			return fmt.Errorf("the value of %q: %q contains characters that cannot be printed", key, meta[key])
 		}
 	}
 	return nil
