@@ -249,7 +249,7 @@ func (s *Server) healthByName(q *query) (answer, error) {
 		return answer{}, err
 	}
 	for _, r := range local {
-		if strings.EqualFold(r.Name, q.arg) {
+		if r.Name == q.arg {
 			list = append(list, q.localHealth(r))
 			if r.Instance.Status.Worse(worst) {
 				worst = r.Instance.Status

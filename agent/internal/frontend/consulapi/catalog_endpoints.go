@@ -40,6 +40,9 @@ func (q *query) joined() error {
 // view waits until the index of a part of the catalog is above that of the query. name is the
 // service of that part, or "" if it needs all.
 func (s *Server) view(q *query, name string, index func() uint64) (uint64, error) {
+	if strings.HasSuffix(q.URL.Path, "/") && q.arg == "" {
+		return 0, badRequest("Missing name of the service or node")
+	}
 	if name != "" {
 		if err := q.backend.SeeServices(name); err != nil {
 			return 0, err

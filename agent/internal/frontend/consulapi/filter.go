@@ -10,17 +10,18 @@ import (
 
 // selectors has the type whose fields ?filter selects, by the path of the endpoint.
 var selectors = map[string]func(string) (*filter.Filter, error){
-	"catalog/nodes":    filter.Compile[nodeShape],
-	"catalog/services": filter.Compile[catalogShape],
-	"catalog/service/": filter.Compile[catalogShape],
-	"catalog/node/":    filter.Compile[serviceShape],
-	"health/service/":  filter.Compile[healthShape],
-	"health/checks/":   filter.Compile[checkShape],
-	"health/node/":     filter.Compile[checkShape],
-	"health/state/":    filter.Compile[checkShape],
-	"agent/services":   filter.Compile[serviceShape],
-	"agent/checks":     filter.Compile[checkShape],
-	"agent/members":    filter.Compile[memberShape],
+	"catalog/nodes":          filter.Compile[nodeShape],
+	"catalog/services":       filter.Compile[catalogShape],
+	"catalog/service/":       filter.Compile[catalogShape],
+	"catalog/node/":          filter.Compile[serviceShape],
+	"catalog/node-services/": filter.Compile[serviceShape],
+	"health/service/":        filter.Compile[healthShape],
+	"health/checks/":         filter.Compile[checkShape],
+	"health/node/":           filter.Compile[checkShape],
+	"health/state/":          filter.Compile[checkShape],
+	"agent/services":         filter.Compile[serviceShape],
+	"agent/checks":           filter.Compile[checkShape],
+	"agent/members":          filter.Compile[memberShape],
 }
 
 // readFilter reads ?filter for the endpoint of a path. Where it cannot apply, it is an error, because

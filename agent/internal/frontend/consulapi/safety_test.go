@@ -22,7 +22,7 @@ func TestLevelOfEachEndpoint(t *testing.T) {
 	for path, methods := range endpoints {
 		for method := range methods {
 			want := access.Write
-			if strings.HasPrefix(path, "event/fire") {
+			if strings.HasPrefix(path, "event/fire") || strings.Contains("agent/reload agent/leave agent/join/ agent/force-leave/", path) {
 				want = access.Operate
 			} else if method == http.MethodGet {
 				want = access.Read

@@ -125,11 +125,13 @@ func find(path string) (methods map[string]endpoint, arg string) {
 // Level returns the level below which the backend would certainly refuse a request.
 func (s *Server) Level(r *http.Request) access.Level {
 	path := strings.TrimPrefix(r.URL.Path, Prefix)
-	switch methods, _ := find(path); {
+	switch methods, arg := find(path); {
 	case method(r) == http.MethodGet || methods[method(r)] == nil:
 		return access.Read
 	case strings.HasPrefix(path, "event/"):
 		return access.Needs(access.Change, access.Events)
+	case operatorEndpoints[r.Method+" "+strings.TrimSuffix(path, arg)] != nil:
+		return access.Operate
 	}
 	return access.Write
 }
