@@ -83,10 +83,12 @@ import {
 	w.Run(t, "plan", "-detailed-exitcode") // fails if there is any change
 }
 
-// The example of the module cluster-join: a change of a timeout deploys nothing.
-func TestClusterJoinTimeout(t *testing.T) {
+// The example of the module cluster-join: a change that cannot add members deploys nothing.
+func TestClusterJoinDeploysOnlyForNewMembers(t *testing.T) {
 	t.Parallel()
 	agent := newFakeAgent(t, "n1", "")
+	agent.SetMembers(fakeMember("n4", "10.0.0.4", 7946, "alive", nil), fakeMember("n5", "fd00::5", 7946, "alive", nil),
+		fakeMember("n6", "10.0.0.6", 7000, "alive", nil))
 	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+agent.Addr())
 	root, err := filepath.Abs(modules)
 	if err != nil {
@@ -116,11 +118,29 @@ resource "gossip_event" "deploy" {
 	}{
 		{"1m", `["10.0.0.2:7946"]`, 1},
 		{"2m", `["10.0.0.2:7946"]`, 1},
-		{"2m", `["10.0.0.2:7946","10.0.0.3:7946"]`, 2}, // members joined
+		{"2m", `["10.0.0.2:7946","10.0.0.3:7946"]`, 2},                               // members joined
+		{"2m", `["10.0.0.2:7946","10.0.0.4","[FD00:0::5]:7946","10.0.0.6:7000"]`, 2}, // one peer less, and members as peers
+		{"2m", `["10.0.0.2:7946","10.0.0.6"]`, 3},                                    // another port than that of the member
 	} {
 		out := w.Run(t, "apply", "-auto-approve", "-var=timeout="+tt.timeout, "-var=peers="+tt.peers)
 		if n := len(agent.Requests().Events); n != tt.events {
 			t.Errorf("with timeout %s and peers %s, %d events were fired, want %d:\n%s", tt.timeout, tt.peers, n, tt.events, out)
 		}
+	}
+}
+
+// Otherwise only the destruction would show that agents reject the event.
+func TestPlanWarnsOfLargeDestroyEvent(t *testing.T) {
+	t.Parallel()
+	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+newFakeAgent(t, "n1", "").Addr())
+	w.Write(t, "main.tf", source+`
+resource "gossip_event" "e" {
+  name       = "up"
+  on_destroy = { name = "down", payload = "`+strings.Repeat("x", 509)+`" }
+}
+`)
+	w.Run(t, "init")
+	if out := w.Run(t, "plan"); !strings.Contains(out, "The event of on_destroy is too large") {
+		t.Errorf("plan printed:\n%s", out)
 	}
 }

@@ -63,9 +63,9 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				Validators:          []validator.String{validate.EntryKey()},
 				PlanModifiers:       []planmodifier.String{stringplanmodifier.RequiresReplace()},
 			},
-			"value": optionalString("Value as text, of up to 512 KiB. Set exactly one of `value`, " +
-				"`value_base64` and `value_wo`."),
-			"value_base64": optionalString("Value in standard base64, for binary data.", validate.Base64()),
+			"value": optionalString("Value as text, of up to 512 KiB. Set exactly one of `value`, "+
+				"`value_base64` and `value_wo`.", validate.EntryValue()),
+			"value_base64": optionalString("Value in standard base64, for binary data.", validate.Base64(), validate.EntryValueBase64()),
 			"value_wo": schema.StringAttribute{
 				Optional:  true,
 				Sensitive: true,
@@ -73,7 +73,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				MarkdownDescription: "Value as text that is stored in neither plan nor state. Can be an " +
 					"ephemeral value. Requires `value_wo_version` and Terraform 1.11 or newer. All members " +
 					"of the cluster can read it.",
-				Validators: []validator.String{stringvalidator.AlsoRequires(path.MatchRoot("value_wo_version"))},
+				Validators: []validator.String{validate.EntryValue(), stringvalidator.AlsoRequires(path.MatchRoot("value_wo_version"))},
 			},
 			"value_wo_version": optionalString("Any text or number. Change it together with `value_wo` to "+
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),

@@ -126,8 +126,18 @@ func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	}
 	var config eventModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
-	if !resp.Diagnostics.HasError() {
-		r.checkEvent(config.arguments(), &resp.Diagnostics)
+	if resp.Diagnostics.HasError() {
+		return
+	}
+	r.checkEvent(config.arguments(), &resp.Diagnostics)
+	if known(config.OnDestroy) {
+		var last destroyEventModel
+		resp.Diagnostics.Append(config.OnDestroy.As(ctx, &last, objectOptions)...)
+		var problems diag.Diagnostics
+		r.checkEvent(eventArguments{Name: last.Name, Payload: last.Payload}, &problems)
+		for _, p := range problems { // only a warning: releases accept it, and agents may have a higher limit
+			resp.Diagnostics.AddAttributeWarning(path.Root("on_destroy"), "The event of on_destroy is too large", p.Detail())
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 				Required:    true,
 				MarkdownDescription: "Gossip addresses of the peers: `host:port`, or `host` for " +
 					"the default port of the agent. The agent contacts all of them and skips its " +
-					"own address. If the peers change, the agent joins again; it never leaves.",
+					"own address. If a new peer is not yet a member, the agent joins again; it never leaves.",
 				Validators:    []validator.Set{validate.NotEmpty(), setvalidator.ValueStringsAre(validate.Peer())},
 				PlanModifiers: []planmodifier.Set{ignoreEmpty{}},
 			},
@@ -159,17 +159,18 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		var state joinModel
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		plan.Node = state.Node
-		if !plan.joinsAgain(&state) && loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Renew {
+		if !plan.joinsAgain(&state, loadMembers(ctx, req.Private, &resp.Diagnostics)) && loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Renew {
 			plan.Contacted = state.Contacted
 		}
 	}
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &plan)...)
 }
 
-// joinsAgain reports whether the update from state to m requires a join.
-func (m *joinModel) joinsAgain(state *joinModel) bool {
+// joinsAgain reports whether the update from state to m requires a join. members are the
+// gossip addresses of the alive members.
+func (m *joinModel) joinsAgain(state *joinModel, members []string) bool {
 	return !state.Joined.ValueBool() ||
-		!sameSet(m.Peers, state.Peers) ||
+		!sameSet(m.Peers, state.Peers) && !m.addsOnlyMembers(state, members) ||
 		!m.MinContacted.Equal(state.MinContacted) ||
 		!m.ReplayEvents.Equal(state.ReplayEvents) ||
 		!m.Wait.Equal(state.Wait) ||
@@ -229,6 +230,7 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	case err == nil:
 		state.Joined = types.BoolValue(!view.Alone())
 		state.imported(view)
+		saveMembers(ctx, resp.Private, view, &resp.Diagnostics)
 		saveSharing(ctx, resp.Private, r.agent.JoinObject().Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	case ctx.Err() == nil && errors.As(err, &failure) && !failure.Refused():

@@ -19,6 +19,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
@@ -190,17 +191,28 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
 	plan.KeyID, plan.Complete = types.StringValue(id), types.BoolValue(true)
+	remains := false
 	r.agent.KeyObject(id).Take(func() bool {
-		before, err := r.agent.Keyring(ctx)
-		existed := err != nil || before.Keys[id] > 0
+		var before membership.View
+		existed, err := r.agent.HasKey(ctx, id)
+		if err == nil {
+			before, err = r.agent.View(ctx)
+		}
+		if err != nil {
+			addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
+			return false
+		}
 		plan.setComplete(r.agent.InstallKey(ctx, key), &resp.Diagnostics)
 		if resp.Diagnostics.HasError() && !existed {
-			r.undoInstall(ctx, id, &resp.Diagnostics)
+			remains = !r.undoInstall(ctx, id, key, before, &resp.Diagnostics)
 		}
 		return !resp.Diagnostics.HasError()
 	})
-	if resp.Diagnostics.HasError() {
-		return // nothing is saved: a tainted key would be removed before it is installed again
+	switch {
+	case remains: // Terraform saves it as tainted, so the next apply removes it
+		plan.Complete = types.BoolValue(false)
+	case resp.Diagnostics.HasError():
+		return // nothing is saved: the key is gone, or it existed before and must stay
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)
@@ -211,13 +223,15 @@ const undoTimeout = 30 * time.Second
 
 // undoInstall removes a new key from the nodes that have it. Otherwise each attempt with a
 // generated key would leave one behind.
-func (r *keyResource) undoInstall(ctx context.Context, id string, diags *diag.Diagnostics) {
+func (r *keyResource) undoInstall(ctx context.Context, id, key string, before membership.View, diags *diag.Diagnostics) (ok bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
-	if _, err := r.agent.RemoveKey(ctx, id, true); err != nil && !errors.Is(err, session.ErrNoSuchKey) {
-		diags.AddWarning("Some nodes keep the new key", fmt.Sprintf("The key %s could not be removed after the error: %s\n\n"+
-			"List the keys with `gossip keys -list`, and remove it with `gossip keys -force -remove KEY`.", id, explain(err)))
+	err := r.agent.UndoInstallKey(ctx, key, before)
+	if err != nil {
+		diags.AddWarning("Some nodes may keep the new key", fmt.Sprintf("The key %s could not be removed after the error: %s\n\n"+
+			"The resource is saved as tainted, so the next apply replaces it and removes this key.", id, explain(err)))
 	}
+	return err == nil
 }
 
 // setComplete adds a warning or an error if the key was not installed on all nodes.
@@ -250,7 +264,9 @@ func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *
 		return
 	}
 	id := state.KeyID.ValueString()
-	if ring.Keys[id] == 0 {
+	// After a failed installation, only a failed node may have the key. It must be removed on its return.
+	leftover := state.RequireAll.ValueBool() && !state.Complete.ValueBool() && ring.HasAbsent()
+	if ring.Keys[id] == 0 && !leftover {
 		resp.State.RemoveResource(ctx)
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/terraform-provider/internal/keyid"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
 // ErrEncryptionOff reports that the agent has no keyring.
@@ -38,6 +39,16 @@ func (k Keyring) Complete(id string, before bool) bool {
 	return k.Keys[id] >= k.Nodes && !slices.ContainsFunc(k.Missing[id], func(r api.KeyRisk) bool {
 		return r.Reason != api.KeyMemberAbsent || !before
 	})
+}
+
+// HasAbsent reports whether the keys of a node are unknown because it has failed.
+func (k Keyring) HasAbsent() bool {
+	for _, risks := range k.Missing {
+		if slices.ContainsFunc(risks, func(r api.KeyRisk) bool { return r.Reason == api.KeyMemberAbsent }) {
+			return true
+		}
+	}
+	return false
 }
 
 // CommonPrimary returns the primary key if all nodes have the same one and the agent reports it.
@@ -123,12 +134,22 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 	return ring, err
 }
 
+// HasKey reports whether a node that responds has the key. It does not wait for the others.
+func (a *Agent) HasKey(ctx context.Context, id string) (found bool, err error) {
+	err = a.read(ctx, "list the keys", func(ctx context.Context, c *client.Client) error {
+		ring, err := listKeys(ctx, c)
+		if found = ring.Keys[id] > 0; len(ring.Keys) > 0 {
+			return nil
+		}
+		return err
+	})
+	return found, err
+}
+
+// listKeys returns the keys of the nodes that have responded, also with an error.
 func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 	resp, err := c.ListKeys(ctx)
 	ring := Keyring{Nodes: resp.NumNodes, Keys: map[string]int{}, Primary: map[string]int{}, secrets: map[string]string{}}
-	if err := keyError(resp, err); err != nil {
-		return ring, err
-	}
 	for key, nodes := range resp.Keys {
 		id, err := keyid.Of(key)
 		if err != nil {
@@ -141,7 +162,7 @@ func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 			ring.Primary[id] = nodes
 		}
 	}
-	return ring, nil
+	return ring, keyError(resp, err)
 }
 
 // keyError converts the response of a key operation to an error. It is not permanent if nodes did
@@ -167,6 +188,23 @@ func keyError(resp api.KeyResponse, err error) error {
 // [*KeyRisksError], some nodes have it.
 func (a *Agent) InstallKey(ctx context.Context, key string) error {
 	return a.changeKeys(ctx, "install the key", func(ctx context.Context, c *client.Client) error { return installKey(ctx, c, key) })
+}
+
+// UndoInstallKey removes a key that no node encrypts with. Unlike [Agent.RemoveKey], it reaches the
+// nodes that respond even if others do not. before has the members before the installation. If one
+// of them has failed since, it may keep the key, which is an error.
+func (a *Agent) UndoInstallKey(ctx context.Context, key string, before membership.View) error {
+	err := a.changeKeys(ctx, "remove the key", func(ctx context.Context, c *client.Client) error { return keyError(c.RemoveKey(ctx, key)) })
+	if err != nil {
+		return err
+	}
+	now, err := a.View(ctx)
+	for _, m := range now.Members {
+		if earlier, _ := before.Member(m.Name); m.Status == membership.Failed && earlier.Status != membership.Failed {
+			return fmt.Errorf("%s has failed during the installation", m.Name)
+		}
+	}
+	return err
 }
 
 func installKey(ctx context.Context, c *client.Client, key string) error {

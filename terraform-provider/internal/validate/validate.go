@@ -24,8 +24,11 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
-// maxEntryKey is the maximum length of a key in the key-value store, in bytes.
-const maxEntryKey = 512
+// The limits of the key-value store, in bytes.
+const (
+	maxEntryKey   = 512
+	maxEntryValue = 512 << 10
+)
 
 // text is a validator for strings.
 type text struct {
@@ -188,6 +191,26 @@ func EntryKey() validator.String {
 			return fmt.Errorf("%q: keys that begin with _ are reserved for agents", s)
 		case strings.ContainsFunc(s, unicode.IsControl):
 			return fmt.Errorf("%q contains a control character", s)
+		}
+		return nil
+	}}
+}
+
+// EntryValue requires a value that fits into an entry. The message never contains the value.
+func EntryValue() validator.String { return entryValue(func(s string) int { return len(s) }) }
+
+// EntryValueBase64 is like EntryValue, for the decoded value.
+func EntryValueBase64() validator.String {
+	return entryValue(func(s string) int {
+		value, _ := base64.StdEncoding.DecodeString(s) // Base64 reports the error
+		return len(value)
+	})
+}
+
+func entryValue(size func(string) int) validator.String {
+	return text{fmt.Sprintf("at most %d KiB", maxEntryValue>>10), func(s string) error {
+		if n := size(s); n > maxEntryValue {
+			return fmt.Errorf("the value has %d bytes, but the limit is %d; split it, or write a reference to the data", n, maxEntryValue)
 		}
 		return nil
 	}}
