@@ -94,13 +94,17 @@ func haproxy(v values) string {
 	}
 	fmt.Fprintf(&b, "  # HAProxy uses what fits into one UDP answer. %d bytes hold the records of 100 to 200 members.\n"+
 		"  accepted_payload_size %[1]d\n", haproxyPayload)
-	b.WriteString("  # Keep the servers for 30 s when the agents do not answer.\n")
-	for _, reason := range []string{"obsolete", "nx", "refused", "timeout", "other"} {
-		fmt.Fprintf(&b, "  hold %s 30s\n", reason)
-	}
-	fmt.Fprintf(&b, "\nbackend %s\n  # HAProxy uses at most %d servers.\n", v.Service, haproxySlots)
-	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s resolve-prefer ipv4 init-addr none check\n",
-		v.Service, haproxySlots, v.name, v.id)
+	b.WriteString(`  # Remove a server 2 s after it has left the answers, and the last one after 5 s.
+  hold obsolete 2s
+  hold nx 5s
+  hold other 5s
+  # Keep the servers for 30 s when the agents do not answer.
+  hold refused 30s
+  hold timeout 30s
+`)
+	fmt.Fprintf(&b, "\nbackend %s\n  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", v.Service, haproxySlots)
+	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s "+
+		"resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check\n", v.Service, haproxySlots, v.name, v.id)
 	return b.String()
 }
 

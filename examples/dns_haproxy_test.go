@@ -1,0 +1,90 @@
+package examples_test
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+// TestHAProxySnippet runs HAProxy with the unchanged output of 'gossip dns snippet haproxy', and four
+// instances on each of two hosts.
+func TestHAProxySnippet(t *testing.T) {
+	t.Parallel()
+	haproxy := need(t, "haproxy")
+	ctx, s := within(t), stage(t)
+	edge := startAgent(ctx, t, s, harness.AgentConfig{Name: "edge"})
+	var names []string
+	agents := map[string]*harness.Agent{}
+	for _, host := range []string{"a", "b"} {
+		a := startAgent(ctx, t, s, harness.AgentConfig{Name: host, Args: []string{"-join=" + edge.Gossip}})
+		for i := range 4 {
+			web := must(harness.NewService(fmt.Sprint(host, i), nil))(t)
+			if err := web.Open(); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(web.Kill)
+			runGossip(ctx, t, s, a, "service", "register", "-name=web", "-id="+web.Name, "-port="+strconv.Itoa(harness.Port(web.Addr)))
+			names, agents[web.Name] = append(names, "hello from "+web.Name), a
+		}
+	}
+	addr := must(loopback.FreeAddr(harness.Loopback(1)))(t)
+	must(s.Write("haproxy.cfg", "defaults\n  mode http\n  timeout connect 10s\n  timeout client 10s\n  timeout server 10s\n"+
+		"frontend www\n  bind "+addr+"\n  default_backend web\n"+runGossip(ctx, t, s, edge, "dns", "snippet", "haproxy")))(t)
+	must(s.Start("haproxy", haproxy, "-db", "-f", "haproxy.cfg"))(t)
+
+	// The limit is below the 30 s for which HAProxy keeps servers by default.
+	step := func(name string, wait func(context.Context) error) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(ctx, 25*time.Second)
+		defer cancel()
+		start := time.Now()
+		if err := wait(ctx); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		t.Logf("%s: %.1f s", name, time.Since(start).Seconds())
+	}
+	answers := func(want []string) func(context.Context) error {
+		return func(ctx context.Context) error { return harness.Answers(ctx, addr, want...) }
+	}
+	maintenance := func(state string, ids ...string) {
+		for _, id := range ids {
+			runGossip(ctx, t, s, agents[id], "service", "maintenance", id, state)
+		}
+	}
+	step("all instances", answers(names))
+	maintenance("on", "a0")
+	step("one in maintenance", answers(names[1:]))
+	maintenance("on", "a1", "a2", "a3", "b0", "b1", "b2", "b3")
+	step("all in maintenance", func(ctx context.Context) error {
+		return harness.Eventually(ctx, func() error {
+			if text, _ := harness.Get(ctx, addr); !strings.Contains(text, "No server is available") {
+				return fmt.Errorf("HAProxy answers %q", text)
+			}
+			return nil
+		})
+	})
+	maintenance("off", "b3")
+	step("one is back", answers(names[7:]))
+
+	// An agent that is down takes no server away, for longer than the other hold times.
+	edge.Kill()
+	for end := time.Now().Add(7 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		must(harness.Get(ctx, addr))(t)
+	}
+}
+
+// runGossip runs a command for an agent, and returns its output.
+func runGossip(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, args ...string) string {
+	t.Helper()
+	r := must(s.Run(ctx, []string{"GOSSIP_RPC_ADDR=" + a.RPC}, "gossip", args...))(t)
+	if r.Code != 0 {
+		t.Fatalf("gossip %q: exit code %d: %s%s", args, r.Code, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
+}
