@@ -89,6 +89,7 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindHistory, b.answerHistory)
 	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)
 	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
+	b.cfg.Cluster.Handle(peer.KindChecks, b.answerChecks)
 }
 
 // SetRPC records the address of RPC, whether any setting restricts its clients, and whether every

@@ -18,7 +18,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 	for level, names := range map[access.Level]string{
 		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
 			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
-			RoundTrips UserEvents`,
+			RoundTrips UserEvents MemberChecks`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
 	} {

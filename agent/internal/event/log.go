@@ -4,13 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
+	"time"
 )
 
 // DefaultLogSize is the default number of events in a Log: about two minutes of a busy cluster, and
 // twice Serf's stream queue.
 const DefaultLogSize = 1024
+
+// MaxPast is the number of user events that a Log keeps for Users and Cursor.Past, as in Consul.
+// Other events do not displace them.
+const MaxPast = 256
+
+// Arrival is a user event with the time at which it was appended.
+type Arrival struct {
+	*User
+	Time time.Time
+	seq  uint64
+}
 
 // ErrLogClosed is returned after the last event of a closed log.
 var ErrLogClosed = errors.New("event log is closed")
@@ -32,7 +43,7 @@ type Log struct {
 	next   uint64        // sequence number of the next event; ring holds the len(ring) before it
 	wake   chan struct{} // closed on the next change; nil if no reader waits
 	closed bool
-	users  []*User // see Users; only appended to, so readers can share it
+	past   []Arrival // the latest user events, oldest first
 }
 
 // NewLog returns a log for the newest size events. 0 or less means DefaultLogSize.
@@ -50,22 +61,23 @@ func (l *Log) Append(e Event) {
 	if l.closed {
 		return
 	}
+	if user, ok := e.(*User); ok {
+		l.past = append(l.past[max(0, len(l.past)+1-MaxPast):], Arrival{user, time.Now(), l.next})
+	}
 	l.ring[l.next%uint64(len(l.ring))] = e
 	l.next++
-	if u, ok := e.(*User); ok {
-		l.users = append(l.users[max(0, len(l.users)+1-maxUsers):], u)
-	}
 	l.changed()
 }
 
-// maxUsers is the number of events that Users returns, as in Consul.
-const maxUsers = 256
-
-// Users returns the newest user events, the oldest first. Do not modify the list.
+// Users returns the newest user events, the oldest first.
 func (l *Log) Users() []*User {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clip(l.users)
+	users := make([]*User, len(l.past))
+	for i, a := range l.past {
+		users[i] = a.User
+	}
+	return users
 }
 
 // Close ends the log. Readers can still read the events in it. Close may be called more than once.
@@ -104,6 +116,22 @@ type Cursor struct {
 	next uint64
 	// Filter, unless nil, replaces each event. If it returns nil, the event is skipped.
 	Filter func(Event) Event
+}
+
+// Past returns the latest user events before the position of the cursor, oldest first. Filter applies.
+func (c *Cursor) Past() (list []Arrival) {
+	c.log.mu.Lock()
+	past := c.log.past // only appended to, so it can be read without the lock
+	c.log.mu.Unlock()
+	for _, a := range past {
+		if c.Filter != nil {
+			a.User, _ = c.Filter(a.User).(*User)
+		}
+		if a.User != nil && a.seq < c.next {
+			list = append(list, a)
+		}
+	}
+	return list
 }
 
 // Next waits for the next event. It returns a *LostError if events were lost since the last call,

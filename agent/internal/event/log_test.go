@@ -174,3 +174,31 @@ func TestLogKeepsTheLatestUserEvents(t *testing.T) {
 		t.Errorf("got %d events from %v on; an earlier list is now %v", len(got), got[0], early)
 	}
 }
+
+// Past and Next together return each user event once, also after many other events.
+func TestPast(t *testing.T) {
+	t.Parallel()
+	l := event.NewLog(4)
+	for i := range event.MaxPast + 1 {
+		l.Append(&event.User{Payload: []byte{byte(i)}})
+		l.Append(&event.Query{})
+	}
+	c := l.Subscribe()
+	if past := c.Past(); len(past) != event.MaxPast || past[0].Payload[0] != 1 || past[0].Time.IsZero() {
+		t.Errorf("got %d events, want the last %d with their times", len(past), event.MaxPast)
+	}
+	l.Append(&event.User{Name: "new"})
+	past := c.Past()
+	if next, _ := c.TryNext(); past[len(past)-1].Name == "new" || next.String() != "user-event: new" {
+		t.Errorf("the past ends with %v and the next event is %v; want the new event only as the next", past[len(past)-1].User, next)
+	}
+	c.Filter = func(e event.Event) event.Event {
+		if e.String() != "user-event: new" {
+			return nil
+		}
+		return e
+	}
+	if past := c.Past(); len(past) != 1 || past[0].Name != "new" {
+		t.Errorf("got %d events, want only the one that passes the filter", len(past))
+	}
+}

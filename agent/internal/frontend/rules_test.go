@@ -84,6 +84,7 @@ var httpRules = map[string]rule{
 	"GET /v1/gossip/why":           {access: listed, request: "/n1"},
 	"POST /v1/gossip/doctor":       {access: whole},
 	"GET /v1/gossip/entries":       {access: listed},
+	"GET /v1/gossip/checks":        {access: listed, request: "?node=n1"},
 	"GET /v1/gossip/history":       {access: named, request: "?key=NAME/key"},
 	"GET /v1/gossip/replication":   {access: named, request: "?key=NAME/key"},
 	"GET /v1/gossip/targets":       {access: named, request: "?service=NAME"},
@@ -91,6 +92,9 @@ var httpRules = map[string]rule{
 	"GET /v1/gossip/level/read":    {access: open},
 	"GET /v1/gossip/level/write":   {access: open},
 	"GET /v1/gossip/level/operate": {access: open},
+
+	"POST /v1/gossip/entries/put":    {access: named, request: "?key=NAME/key", body: "secret", logs: "kv-put"},
+	"POST /v1/gossip/entries/delete": {access: named, request: "?key=NAME/key", logs: "kv-delete"},
 
 	"GET /v1/gossip/rollouts":         {access: listed},
 	"GET /v1/gossip/rollouts/status":  {access: named, request: "?key=NAME/rolled"},

@@ -14,6 +14,7 @@ const (
 
 	KindVersion      uint8 = 12 // version of the agent: nothing, text
 	KindQueryReceipt uint8 = 13 // KindReceipt for a query
+	KindChecks       uint8 = 14 // health checks of the agent: nothing, backend.Checks
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
 	KindOrigin    uint8 = 17 // which cluster a store belongs to: origin.Claim in both directions

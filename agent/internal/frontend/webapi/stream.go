@@ -160,6 +160,7 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 	defer cancel()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds messages back until its buffer is full
 	conn := http.NewResponseController(w)
 	idle := time.NewTicker(keepAlive)
 	defer idle.Stop()
@@ -247,31 +248,40 @@ type userEvent struct {
 	Payload []byte    `json:"payload,omitempty"`
 }
 
-// events sends each user event as "event", and "lost" if the client was too slow for some.
-func (s *session) events(ctx context.Context, send func(message) bool) {
-	cursor, err := s.backend.Subscribe()
-	if err != nil {
-		return
+func newUserEvent(e *event.User, at time.Time) userEvent {
+	out := userEvent{Time: at, Name: e.Name, LTime: uint64(e.LTime)}
+	if utf8.Valid(e.Payload) {
+		out.Text = string(e.Payload)
+	} else {
+		out.Payload = e.Payload
 	}
-	for {
-		e, err := cursor.Next(ctx)
-		m := message{kind: "event"}
-		if lost := (*event.LostError)(nil); errors.As(err, &lost) {
-			m = message{kind: "lost", data: map[string]uint64{"events": lost.Lost}}
-		} else if err != nil {
+	return out
+}
+
+// events sends each user event as "event", and "lost" if the client was too slow for some. With
+// past, it first sends "past" with the latest events before them, oldest first.
+func (s *session) events(past bool) source {
+	return func(ctx context.Context, send func(message) bool) {
+		cursor, err := s.backend.Subscribe()
+		if err != nil {
 			return
 		}
-		if user, ok := e.(*event.User); ok {
-			out := userEvent{Time: time.Now(), Name: user.Name, LTime: uint64(user.LTime)}
-			if utf8.Valid(user.Payload) {
-				out.Text = string(user.Payload)
-			} else {
-				out.Payload = user.Payload
+		if past {
+			list := []userEvent{}
+			for _, a := range cursor.Past() {
+				list = append(list, newUserEvent(a.User, a.Time))
 			}
-			m.data = out
+			send(message{kind: "past", data: list})
 		}
-		if m.data != nil && !send(m) {
-			return
+		for {
+			e, err := cursor.Next(ctx)
+			if lost := (*event.LostError)(nil); errors.As(err, &lost) {
+				send(message{kind: "lost", data: map[string]uint64{"events": lost.Lost}})
+			} else if err != nil {
+				return
+			} else if user, ok := e.(*event.User); ok {
+				send(message{kind: "event", data: newUserEvent(user, time.Now())})
+			}
 		}
 	}
 }

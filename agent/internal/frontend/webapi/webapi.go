@@ -3,6 +3,7 @@
 package webapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,8 @@ type Backend interface {
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
+	MemberChecks(ctx context.Context, member string) (ops.Checks, error)
+	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
@@ -83,7 +86,10 @@ var endpoints = map[string]endpoint{
 	}},
 	"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		_, node := route(r)
-		return s.backend.Why(r.Context(), api.WhyRequest{Node: node, All: r.URL.Query().Has("all")})
+		return s.backend.Why(r.Context(), api.WhyRequest{Node: cmp.Or(node, r.FormValue("node")), All: r.URL.Query().Has("all")})
+	}},
+	"checks": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.MemberChecks(r.Context(), r.FormValue("node"))
 	}},
 	"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
 		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
@@ -100,6 +106,9 @@ var endpoints = map[string]endpoint{
 	"targets": {http.MethodGet, (*session).targets},
 	"event":   {http.MethodPost, (*session).sendEvent},
 
+	"entries/put":    {http.MethodPost, (*session).putEntry},
+	"entries/delete": {http.MethodPost, (*session).deleteEntry},
+
 	"rollouts":        {http.MethodGet, (*session).listRollouts},
 	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
 	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
@@ -108,7 +117,8 @@ var endpoints = map[string]endpoint{
 	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
 	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
 
-	// These only tell a client with a token what it may do.
+	// These only tell a client with a token what it may do. They also accept POST, for which the
+	// listener has stricter rules.
 	"level/read":    {http.MethodGet, done},
 	"level/write":   {http.MethodGet, done},
 	"level/operate": {http.MethodGet, done},
@@ -143,7 +153,7 @@ func (s *Server) Level(r *http.Request) access.Level {
 	if path == "event" {
 		return access.Needs(access.Change, access.Events)
 	}
-	if strings.HasPrefix(path, "rollouts/") && endpoints[path].method == http.MethodPost {
+	if (strings.HasPrefix(path, "rollouts/") || strings.HasPrefix(path, "entries/")) && endpoints[path].method == http.MethodPost {
 		return access.Needs(access.Change, access.Entries)
 	}
 	if name, ok := strings.CutPrefix(path, "level/"); ok {
@@ -170,6 +180,8 @@ func fail(w http.ResponseWriter, err error) {
 		code = http.StatusForbidden
 	} else if errors.Is(err, ops.ErrUnknownRollout) {
 		code = http.StatusNotFound
+	} else if errors.Is(err, errUnsaved) {
+		code = http.StatusInternalServerError
 	}
 	http.Error(w, err.Error(), code)
 }
@@ -179,7 +191,7 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	e, ok := endpoints[path]
 	switch {
 	case path == streamPath && r.Method == http.MethodGet:
-		sources := []source{s.members, s.entries, s.events}
+		sources := []source{s.members, s.entries, s.events(r.URL.Query().Has("past"))}
 		if r.URL.Query().Has("rollouts") {
 			sources = append(sources, s.rollouts)
 		}
@@ -192,7 +204,7 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	case !ok:
 		http.NotFound(w, r)
 		return
-	case r.Method != e.method:
+	case r.Method != e.method && (r.Method != http.MethodPost || !strings.HasPrefix(path, "level/")):
 		w.Header().Set("Allow", e.method)
 		http.Error(w, "method "+r.Method+" not allowed", http.StatusMethodNotAllowed)
 		return

@@ -39,6 +39,14 @@ func (backend) FollowEvent(
 	return api.EventReceiptsResponse{OK: req.Name == "deploy" && string(req.Payload) == "v 2" && req.Wait == 3*time.Second}, nil
 }
 
+func (backend) KVWrite(_ context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	resp := api.KVWriteResponse{Entries: []api.Entry{{Key: req.Writes[0].Key}}}
+	if req.Writes[0].Key == "unsaved" {
+		resp.Unsaved = "disk full"
+	}
+	return resp, nil
+}
+
 type synced struct{}
 
 func (synced) Assess([]*view.Member) view.Assessment {
@@ -93,6 +101,12 @@ func TestRequests(t *testing.T) {
 		{"GET", "rollouts/status?wait=soon", 400, "invalid wait", access.Read},
 		{"POST", "rollouts/start", 400, "invalid request", access.Write},
 		{"GET", "rollouts/abort", 405, "not allowed", access.Write},
+		{"GET", "why?node=a//b", 200, `"note":"a//b"`, access.Read},
+		{"POST", "entries/put?key=a//b&flags=7", 200, `"key":"a//b"`, access.Write},
+		{"POST", "entries/put?key=a&flags=x", 400, "invalid flags", access.Write},
+		{"POST", "entries/delete?key=unsaved", 500, "cannot save it on its disk: disk full", access.Write},
+		{"GET", "entries/delete?key=a", 405, "not allowed", access.Write},
+		{"POST", "level/operate", 200, "{}", access.Operate},
 		{"GET", "level/write", 200, "{}", access.Write},
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), tc.method, Prefix+tc.path, http.NoBody)

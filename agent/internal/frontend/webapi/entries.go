@@ -1,0 +1,42 @@
+package webapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// putEntry writes the body as the value. Unlike Consul's API, it has the key in a parameter: a proxy
+// changes a path such as kv/a//b, and the page would then write another key.
+func (s *session) putEntry(r *http.Request) (any, error) {
+	params := r.URL.Query()
+	flags, err := strconv.ParseUint(cmp.Or(params.Get("flags"), "0"), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("invalid flags %q: use a number", params.Get("flags"))
+	}
+	value, err := io.ReadAll(r.Body) // the listener limits it
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the value: %w", err)
+	}
+	return s.write(r, api.KVWrite{Key: params.Get("key"), Value: value, Flags: flags})
+}
+
+func (s *session) deleteEntry(r *http.Request) (any, error) {
+	return s.write(r, api.KVWrite{Key: r.URL.Query().Get("key"), Delete: true})
+}
+
+// errUnsaved is not the fault of the request.
+var errUnsaved = errors.New("the change was sent to the other members, but this agent cannot save it on its disk")
+
+func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
+	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+	if err == nil && resp.Unsaved != "" && len(resp.Entries) > 0 {
+		err = fmt.Errorf("%w: %s", errUnsaved, resp.Unsaved)
+	}
+	return resp, err
+}
