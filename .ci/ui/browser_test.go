@@ -28,10 +28,11 @@ var browser = sync.OnceValues(func() (context.Context, error) {
 	}
 	options := []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(path), chromedp.Headless, chromedp.UserDataDir(filepath.Join(scratch, "profile")), chromedp.StartTimeout(patience),
+		chromedp.Flag("host-resolver-rules", "MAP *.test 127.0.0.1"),
 	}
 	for _, flag := range []string{
 		"disable-gpu", "disable-quic", "no-first-run", "disable-background-networking", "disable-component-update", "disable-sync",
-		"disable-extensions", "hide-scrollbars", "disable-dev-shm-usage",
+		"disable-extensions", "hide-scrollbars", "disable-dev-shm-usage", "no-proxy-server",
 	} {
 		options = append(options, chromedp.Flag(flag, true))
 	}

@@ -50,7 +50,8 @@ func newCluster(n int, pause time.Duration) *cluster {
 		count[role.name]++
 		m := object{
 			"name": fmt.Sprintf("%s-%d", role.name, count[role.name]), "addr": fmt.Sprintf("10.%d.%d.%d:7946", i%4, i/250, i%250+1), "status": "alive",
-			"tags": object{"zone": zone.name, "version": fmt.Sprintf("2.%d", i%3)},
+			"version": "v0.1.0",
+			"tags":    object{"zone": zone.name, "release": fmt.Sprintf("2.%d", i%3)},
 			"services": []object{{"id": role.name, "name": role.name, "port": role.port, "weight": 100, "status": "passing",
 				"state": "serving", "traffic": "active", "share": 100,
 				"since": time.Now().Add(-time.Hour * 30), "tags": []string{"v2"}}},
@@ -245,7 +246,7 @@ func TestScreenshots(t *testing.T) {
 	for i := range 9 {
 		c.set(i*7, "join", "back after it was gone for 41s", time.Duration(50-i)*time.Minute)
 	}
-	c.set(55, "update", `tag version="2.1", was "2.0"`, 22*time.Minute)
+	c.set(55, "update", `tag release="2.1", was "2.0"`, 22*time.Minute)
 	c.set(8, "failed", "suspicion timeout reached", 6*time.Minute)
 	c.set(21, "warning", "disk 91% full", 14*time.Minute)
 	c.set(43, "critical", "HTTP GET http://localhost:8080/health: 503 Service Unavailable", 4*time.Minute)

@@ -101,11 +101,11 @@ func TestViews(t *testing.T) {
 	p.sees("all services are healthy")
 
 	p.click("Members")
-	p.sees("3 members", malicious)
+	p.sees("3 members", malicious, ":7946 "+version(t))
 	p.fill("input[type=search]", "script")
 	p.sees("1 of 3 members")
 	p.click(malicious)
-	p.sees("As observed by web-1", "join", "zone=<b>eu</b>", "the name is too long", "Since ", "gossip, protocol 5")
+	p.sees("As observed by web-1", "join", "zone=<b>eu</b>", "the name is too long", "Since ", "gossip "+version(t)+", protocol 5")
 	p.click("Ask all agents")
 	p.sees("As observed by 3 agents", "seen by web-2")
 	p.click("Test the connection")
@@ -129,9 +129,16 @@ func TestViews(t *testing.T) {
 	p.sees("No event has arrived")
 	p.fill("#event", "deploy")
 	p.fill("#payload", "v<1>")
+	p.do(`window.confirm = text => { window.asked = text; return false; }`)
+	p.click("Send")
+	p.until(`window.asked.includes('"deploy" with the payload "v<1>" to 3 members')`)
+	p.do(`window.confirm = () => true`)
 	p.click("Send")
 	p.sees("3 members did not handle the event", "exit status 3", "v<1>", "Received")
 	p.shot("event")
+	later := open(t, agents[1].url()+"ui/#/events")
+	later.sees("deploy v<1>")
+	later.until(`document.querySelectorAll('li.event').length === 1`) // the event that was not confirmed is not there
 
 	p.visit("#/entries/" + "app%2Ftimeout")
 	p.sees("There is no entry with this key")
@@ -157,7 +164,7 @@ func TestViews(t *testing.T) {
 	p.visit("#/")
 	p.sees("All 3 members")
 	agents[1].stop()
-	p.sees("1 member has failed", "web-2 failed")
+	p.sees("1 member has failed, 1 service instance is unhealthy", "1 down 1 serving", "web-2 failed")
 	p.shot("failed-member")
 	agents[0].stop()
 	p.sees("The agent does not answer", "This page shows the state at")
@@ -170,8 +177,43 @@ func TestOverviewOfEntries(t *testing.T) {
 	p := open(t, agents[0].url())
 	p.sees("2 members have failing entry handlers", "Handler on web-2", "The handler of app/<b>x fails")
 	p.shot("failing")
+	p.click("Handler on web-2")
+	p.sees("All 2 members have this version", "A handler fails on 2 members")
+	p.until(`!document.body.innerText.includes('differ')`)
+	p.visit("#/")
 	agents[0].put(t, "kv/app/%3Cb%3Ex", "good")
 	p.sees("All 2 members are alive")
+}
+
+// version returns the version of the program.
+func version(t *testing.T) string {
+	t.Helper()
+	return strings.Fields(run(t, "version"))[1]
+}
+
+// The headline and the card count the same members.
+func TestMemberThatLeft(t *testing.T) {
+	agents := start(t, []string{"a", "b", "c"})
+	p := open(t, agents[0].url())
+	p.sees("All 3 members are alive", "Members 3 with "+version(t))
+	run(t, "leave", "-rpc-addr="+agents[2].host+":7373")
+	p.sees("All 2 members are alive", "Members 2 with "+version(t), "2 alive 1 left")
+}
+
+func TestSingleChecks(t *testing.T) {
+	agents := start(t, []string{"a", "b"})
+	b := agents[1]
+	b.put(t, "agent/service/register", `{"Name": "db", "Port": 5432, "Checks": [
+		{"CheckID": "role", "Name": "<b>role</b>", "TTL": "1h"}, {"CheckID": "lag", "Name": "lag", "TTL": "1h", "Status": "passing"}]}`)
+	b.put(t, "agent/check/register", `{"Name": "disk", "TTL": "2h", "Status": "passing"}`)
+	b.put(t, "agent/check/update/role", `{"Status": "critical", "Output": "a <i>replica</i> `+strings.Repeat("long ", 800)+`"}`)
+	for _, a := range agents {
+		p := open(t, a.url()+"ui/#/members/b")
+		p.sees("critical <b>role</b> ttl 1h", "a <i>replica</i>", "lag ttl 1h", "passing disk ttl 2h0m0s, for all services")
+		b.put(t, "agent/check/update/lag", `{"Status": "warning", "Output": "behind `+a.host+`"}`) // the instance stays critical
+		p.sees("warning lag", "behind "+a.host)
+		p.shot("checks")
+	}
 }
 
 func TestAccess(t *testing.T) {

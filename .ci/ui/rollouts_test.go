@@ -107,3 +107,26 @@ func TestRolloutNeedsTheLevelWrite(t *testing.T) {
 	p.click("Pause")
 	p.sees("paused on a")
 }
+
+func TestPlanBeforeTheStart(t *testing.T) {
+	agents := start(t, []string{"web-1", "db-1"}, "-event-handler=entry:app/=cat")
+	run(t, "tags", "-set=role=web", "-rpc-addr="+agents[0].host+":7373")
+	agents[0].put(t, "kv/app/conf", "old")
+	p := open(t, agents[0].url()+"ui/#/entries/app%2Fconf")
+	p.sees("All 2 members have this version")
+	p.fill("#value", "new é")
+	p.fill("#tag", "role=web")
+	p.lacksButtons("Start the rollout")
+	p.click("Show the plan")
+	const warning = "Warning: members that are not selected have a handler"
+	p.sees(warning, "db-1", "Wave 1: web-1", "Start the rollout")
+	p.shot("plan")
+	if list := run(t, "rollout", "ls", "-format=json", "-rpc-addr="+agents[0].host+":7373"); strings.Contains(list, "app/conf") {
+		t.Errorf("the plan has started a rollout: %s", list)
+	}
+	p.fill("#value", "newer é")
+	p.lacksButtons("Start the rollout") // the plan was for another value
+	p.click("Show the plan")
+	p.click("Start the rollout")
+	p.sees("Driver", warning, "+newer é")
+}

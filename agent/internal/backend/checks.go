@@ -52,13 +52,11 @@ func (b *Backend) checksOf(ctx context.Context, member string) (list []serviceCh
 	return list, err
 }
 
-// sharedChecks leaves out the commands and URLs of checks: they can contain passwords of this host.
 func (b *Backend) sharedChecks() (list []serviceChecks) {
 	var node serviceChecks
 	for i, s := range describeServices(b.cfg.Registry.Services()).Services {
 		own := serviceChecks{ID: s.ID, Service: s.Name}
 		for _, c := range s.Checks {
-			c.Target = ""
 			if len(c.Output) > maxSharedOutput {
 				c.Output = c.Output[:maxSharedOutput] + " ..."
 			}

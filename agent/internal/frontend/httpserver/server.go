@@ -3,6 +3,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -134,12 +135,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	if s.cross.Check(r) != nil || embedded(r) {
+	needs, foreign := h.Level(r), s.cross.Check(r) != nil
+	if foreign && (needs == access.None || !proxiedPage(r)) || embedded(r) {
 		s.cfg.Audit.Refused(access.Caller{Name: access.Anonymous, Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, "comes from another web site")
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
-	needs := h.Level(r)
 	if needs == access.None {
 		h.ServeHTTP(w, r)
 		return
@@ -148,6 +149,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	client, reason := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}, ""
 	check := r.Header[access.CheckHeader] != nil
 	switch {
+	case foreign:
+		client.TLS = nil // only the token counts: a browser presents its certificate for any page
 	case !c.addr.IsLoopback():
 	case !s.local(r.Host):
 		reason = ", because the Host header does not name this host; or use localhost"
@@ -194,6 +197,17 @@ func embedded(r *http.Request) bool {
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
 }
 
+// pageToken is the header in which the web page sends its token. A proxy may add the headers of
+// Consul's clients to every request, so those do not show who has caused it.
+const pageToken = "X-Gossip-Page-Token"
+
+// proxiedPage reports whether a request whose Origin differs from its Host may come from the web
+// page. A proxy replaces Host, and without TLS browsers send no Sec-Fetch-Site. Such a request looks
+// like one after DNS rebinding, except that a page of another site does not know a token.
+func proxiedPage(r *http.Request) bool {
+	return r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get(pageToken) != ""
+}
+
 func (s *Server) handler(path string) Handler {
 	var found Handler
 	longest := -1
@@ -205,9 +219,9 @@ func (s *Server) handler(path string) Handler {
 	return found
 }
 
-// token returns the token of a request, or "". Consul's clients use all three forms.
+// token returns the token of a request, or "". Consul's clients use three forms.
 func token(r *http.Request) string {
-	if secret := r.Header.Get("X-Consul-Token"); secret != "" {
+	if secret := cmp.Or(r.Header.Get(pageToken), r.Header.Get("X-Consul-Token")); secret != "" {
 		return secret
 	}
 	if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {

@@ -82,8 +82,11 @@ func TestProtection(t *testing.T) {
 	}
 	open := start(t, access.Config{Default: access.Operate})
 	closed := start(t, access.Config{TokensFile: path})
+	both := start(t, access.Config{TokensFile: path, Default: access.Operate})
+	proxy := [2]string{"Origin", "http://proxy.example"}
 	for _, tc := range []struct {
 		name, addr, method, path, host, token string
+		page                                  string // the token of the web page
 		header                                [2]string
 		want                                  int
 	}{
@@ -98,6 +101,14 @@ func TestProtection(t *testing.T) {
 		{name: "cross-site write", addr: open, method: "PUT", header: [2]string{"Origin", "https://evil.example"}, want: 403},
 		{name: "cross-site write of a new browser", addr: open, method: "PUT", header: [2]string{"Sec-Fetch-Site", "cross-site"}, want: 403},
 		{name: "cross-site read", addr: open, header: [2]string{"Sec-Fetch-Site", "cross-site"}, want: 403},
+		{name: "page behind a proxy", addr: both, method: "PUT", header: proxy, page: writer, want: 200},
+		{name: "the same without a token", addr: both, method: "PUT", header: proxy, want: 403},
+		{name: "the same with a token of too low a level", addr: both, method: "PUT", header: proxy, page: reader, want: 403},
+		{name: "the same with a wrong token", addr: both, method: "PUT", header: proxy, page: "any", want: 403},
+		{name: "the same with an agent without tokens", addr: open, method: "PUT", header: proxy, page: "any", want: 403},
+		{name: "the same with a token that the proxy adds", addr: both, method: "PUT", header: proxy, token: writer, want: 403},
+		{name: "the same with a wrong token beside that", addr: both, method: "PUT", header: proxy, token: writer, page: "any", want: 403},
+		{name: "cross-site write with a token", addr: both, method: "PUT", header: [2]string{"Sec-Fetch-Site", "cross-site"}, page: writer, want: 403},
 		{name: "unused token", addr: open, token: "any", want: 200},
 		{name: "no token", addr: closed, want: 403},
 		{name: "wrong token", addr: closed, token: "wrong", want: 403},
@@ -122,6 +133,9 @@ func TestProtection(t *testing.T) {
 		r.Host = tc.host
 		if tc.token != "" {
 			r.Header.Set("X-Consul-Token", tc.token)
+		}
+		if tc.page != "" {
+			r.Header.Set(pageToken, tc.page)
 		}
 		if tc.header[0] != "" {
 			r.Header.Set(tc.header[0], tc.header[1])

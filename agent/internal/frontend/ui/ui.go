@@ -50,7 +50,8 @@ func (Handler) Level(*http.Request) access.Level { return access.None }
 // ServeHTTP answers a request.
 func (Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/" || r.URL.Path+"/" == home {
-		http.Redirect(w, r, home, http.StatusFound)
+		w.Header().Set("Location", home[1:]) // relative, because a proxy may serve the agent below a path
+		w.WriteHeader(http.StatusFound)
 		return
 	}
 	name, ok := strings.CutPrefix(r.URL.Path, home)

@@ -28,8 +28,8 @@ func TestHandler(t *testing.T) {
 		code         int
 		header, want string
 	}{
-		{"GET", "/", 302, "Location", "/ui/"},
-		{"GET", "/ui", 302, "Location", "/ui/"},
+		{"GET", "/", 302, "Location", "ui/"},
+		{"GET", "/ui", 302, "Location", "ui/"},
 		{"GET", "/ui/", 200, "Content-Type", "text/html; charset=utf-8"},
 		{"GET", "/ui/", 200, "X-Frame-Options", "DENY"},
 		{"GET", "/ui/app.js", 200, "Content-Type", "text/javascript; charset=utf-8"},

@@ -85,7 +85,7 @@ function banner() {
   if (state.link !== 'lost') return null;
   return el('p', null, el('strong', null, 'The agent does not answer. '), state.contact > 0
     ? ['This page shows the state at ', clockTime(state.contact), '. ']
-    : 'Is it running? ', 'Trying again …');
+    : 'Is it running? A proxy must pass answers on without buffering them. ', 'Trying again …');
 }
 
 /** The form for a token. */
@@ -99,7 +99,7 @@ function login(problem) {
   return el('form.card.login', {onsubmit: event => { event.preventDefault(); signIn(token.value.trim()); }},
     el('h1', null, 'Sign in'),
     signedIn() && problem ? el('p.error', {role: 'alert'}, 'The agent rejects this token.')
-      : el('p', null, host ? problem : problem ? 'This agent requires a token.' : 'Use a token that allows more.'),
+      : el('p', null, host ? problem : problem ? 'This agent requires a token.' : 'Use a token that allows more. Behind a proxy without TLS, every change needs a token.'),
     el('label', {for: 'token'}, 'Token'), token,
     el('div.buttons', null, el('button.primary', null, 'Sign in'),
       (signedIn() || !problem) &&

@@ -4,6 +4,7 @@ import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.j
 import {compare, countBy, plural, words} from './model.js';
 import {get, loadEntries, may, send, state} from './state.js';
 import {filterField, tableHead} from './members.js';
+import {rolloutForm} from './plan.js';
 
 const bytes = n => n < 1024 ? plural(n, 'byte') : `${(n / 1024).toFixed(1)} KiB`;
 
@@ -59,24 +60,24 @@ export function entry(key) {
   const field = el('textarea', {id: 'value', rows: 5, spellcheck: 'false', readonly: true, oninput: () => update()});
   const binary = el('p.empty', {hidden: true}, 'The value is not text. Read it with gossip kv get.');
   const save = action('Save', async () => {
-    await send(path() + '?' + new URLSearchParams({flags: shown?.flags ?? 0}), {method: 'PUT', body: field.value});
+    await send('gossip/entries/put?' + new URLSearchParams({key, flags: shown?.flags ?? 0}), {method: 'POST', body: field.value});
     await load();
   }, {class: 'primary'});
   const discard = action('Discard changes', async () => { await load(); });
   const remove = action('Delete', async () => {
     if (!confirm(`Delete ${key} on all members?`)) return;
-    await send(path(), {method: 'DELETE'});
+    await send('gossip/entries/delete?' + new URLSearchParams({key}), {method: 'POST'});
     await load();
   }, {class: 'danger'});
   const buttons = el('div.buttons', null, save, discard, remove);
   const replication = el('div', {role: 'status'}), members = new List({key: m => m.name, row: copy, size: 30});
   const versions = new List({key: e => e.version, row: version, empty: 'This agent remembers no versions.', size: 20});
+  const waves = rolloutForm();
   const compareAll = action('Check again', () => check());
   let shown, text = null; // the present value
   let started = false, ready = false, problem = '';
   let seen; // the version in the list of entries that is shown, or that caused the last reading
 
-  const path = () => 'kv/' + encodeURIComponent(key);
   const edited = () => text !== null && field.value !== text;
 
   /** Shows the present value. */
@@ -98,10 +99,7 @@ export function entry(key) {
     fill(replication, [], () => el('p.hint', null, 'Comparing the members …'));
     const status = await get('gossip/replication?' + new URLSearchParams({key}));
     const faulty = m => !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
-    fill(replication, [status.ok, countBy(status.members, m => m.status), status.members.length, status.isolated], ([ok, counts, n, isolated]) => [
-      el('p', null, ok ? statusLabel('ok', `All ${plural(n, 'member')} have this version.`)
-        : statusLabel('warn', isolated ? 'This agent is isolated, and cannot compare all members.' : 'Some members differ.')),
-      !ok && countList(counts)]);
+    fill(replication, status, verdict);
     members.update(status.members.filter(faulty).concat(status.members.filter(m => !faulty(m) && m.handlers?.length)));
   };
 
@@ -139,6 +137,7 @@ export function entry(key) {
     binary.hidden = !field.hidden;
     save.hidden = !writable || !edited() && Boolean(shown);
     discard.hidden = !edited();
+    waves.update(writable && edited() ? {key, text: field.value, flags: shown?.flags ?? 0, version: shown?.version ?? 0} : null);
     remove.hidden = !may('write') || !shown;
     if (!ready) return;
     fill(info, shown ? [shown.size, shown.time, shown.written_by] : null, e =>
@@ -147,9 +146,30 @@ export function entry(key) {
 
   return {title: key, update, node: el('section', null,
     el('p.crumbs', null, el('a', {href: link('entries')}, 'Entries')), el('h1.mono', null, key), info,
-    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), field, binary, notice, buttons),
+    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), field, binary, notice, buttons), waves.node,
     el('section.card', null, el('h2', null, 'Replication'), replication, members.node, compareAll),
     el('section.card', null, el('h2', null, 'History'), versions.node))};
+}
+
+/**
+ * Describes the result of a comparison. Members can have the same version while their handlers fail.
+ * @param {{members: {status: string, handlers?: {state: string}[]}[], failed?: string[], isolated?: string}} status
+ * @returns {(HTMLElement | false)[]}
+ */
+function verdict({members, failed = [], isolated}) {
+  const counts = countBy(members, m => m.status), {same = 0, other = 0, missing = 0, silent = 0, unknown = 0} = counts;
+  const failing = members.filter(m => m.handlers?.some(h => h.state === 'failed')).length;
+  const line = (show, status, text) => Boolean(show) && el('p.verdict', null, statusLabel(status, text));
+  return [
+    line(isolated, 'warn', 'This agent is isolated, and cannot compare all members.'),
+    line(other + missing, 'warn', `${plural(other + missing, 'member differs', 'members differ')}.`),
+    line(silent, 'warn', `${plural(silent, 'member does', 'members do')} not answer.`),
+    line(!isolated && same + unknown === members.length, 'ok',
+      `${unknown ? `${same} of` : 'All'} ${plural(members.length, 'member')} have this version.`),
+    line(failing, 'failed', `A handler fails on ${plural(failing, 'member')}.`),
+    line(failed.length, 'left', `${plural(failed.length, 'failed member is', 'failed members are')} not compared.`),
+    same < members.length && countList(counts),
+  ];
 }
 
 const copy = m => el('li.instance', null, statusLabel(m.status), el('div', null,

@@ -1,4 +1,4 @@
-// User events as they arrive, and a form that sends one and shows what each member did.
+// The latest user events, and a form that sends one and shows what each member did.
 
 import {clockTime, countList, el, fill, List, statusLabel} from './dom.js';
 import {compare, countBy, plural, tone} from './model.js';
@@ -16,13 +16,16 @@ export function events() {
     'This session may not send events. Sign in with a token of level operate.');
   const submit = event => {
     event.preventDefault();
-    fire(name.value, payload.value);
+    const alive = [...state.members.values()].filter(m => m.status === 'alive');
+    const what = `"${name.value}"` + (payload.value && ` with the payload "${payload.value}"`);
+    const question = `Send the event ${what} to ${plural(alive.length, 'member')}? Their handlers run at once.`;
+    if (confirm(question)) fire(name.value, payload.value, alive);
   };
   const form = el('form.toolbar', {onsubmit: submit}, fields, denied);
   const result = el('div', {role: 'status'});
   const receipts = new List({key: r => r.name, row: receipt});
   const log = new List({
-    key: e => `${e.time} ${e.ltime} ${e.name}`, row: received, empty: 'No event has arrived since you opened this page.',
+    key: e => `${e.time} ${e.ltime} ${e.name}`, row: received, empty: 'No event has arrived since this agent started.',
   });
   const results = el('section.card', {hidden: true}, result, receipts.node);
   return {title: 'Events', node: el('section', null, el('h1', null, 'Events'),
@@ -33,7 +36,7 @@ export function events() {
     results.hidden = !sent;
     if (sent) {
       const list = [...sent.receipts.values()];
-      fill(result, [sent.name, sent.payload, sent.done, sent.error, countBy(list, r => r.status)], progress);
+      fill(result, [sent.name, sent.payload, sent.done, sent.error, countBy(list, r => r.status), sent.down.length], progress);
       const rank = r => ['bad', 'warn', 'busy', 'ok', 'off'].indexOf(tone(r.status));
       receipts.update(list.sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name)));
     }
@@ -41,10 +44,9 @@ export function events() {
   }};
 }
 
-async function fire(name, payload) {
-  const alive = [...state.members.values()].filter(m => m.status === 'alive');
+async function fire(name, payload, alive) {
   const receipts = new Map(alive.map(m => [m.name, {name: m.name, status: 'pending'}]));
-  const event = sent = {name, payload, done: false, error: '', receipts};
+  const event = sent = {name, payload, done: false, error: '', receipts, down: []};
   notify();
   try {
     const response = await send('gossip/event', {
@@ -52,7 +54,7 @@ async function fire(name, payload) {
     });
     for await (const {kind, data} of messages(response)) {
       if (kind === 'receipt') event.receipts.set(data.name, data);
-      if (kind === 'result') event.receipts = new Map(data.members.map(r => [r.name, r]));
+      if (kind === 'result') Object.assign(event, {receipts: new Map(data.members.map(r => [r.name, r])), down: data.down ?? []});
       if (kind === 'error') throw new Error(data);
       event.done = kind === 'result';
       notify();
@@ -64,18 +66,21 @@ async function fire(name, payload) {
   }
 }
 
-function progress([name, payload, done, error, counts]) {
+function progress([name, payload, done, error, counts, down]) {
   const all = Object.values(counts).reduce((a, b) => a + b, 0);
-  const {pending = 0, silent = 0, missing = 0, failed = 0, lost = 0, waiting = 0, running = 0} = counts;
+  const {pending = 0, silent = 0, missing = 0, failed = 0, lost = 0, died = 0, waiting = 0, running = 0, unknown = 0} = counts;
   const reached = all - pending - silent - missing;
   const bar = el('progress', {max: all, value: reached, 'aria-label': 'Members with the event'});
-  const faults = failed + lost + silent + missing;
+  const faults = failed + lost + died + silent + missing;
   const text = error || (!done ? `${reached} of ${plural(all, 'member')} have the event …`
     : faults ? `${plural(faults, 'member')} did not handle the event.`
       : waiting + running ? `All members have the event. Handlers still run on ${plural(waiting + running, 'member')}.`
-        : `All ${plural(all, 'member')} have the event, and no handler failed.`);
+        : counts['no-handler'] === all ? 'No member has a handler for this event.'
+          : unknown ? `No handler is known to have failed. There is no result from ${plural(unknown, 'member')}.`
+            : `All ${plural(all, 'member')} have the event, and no handler failed.`);
   return [el('h2', null, `${name} `, el('span.hint', null, payload)), bar,
-    el(error || done && faults ? 'p.error' : 'p', null, text), countList(counts)];
+    el(error || done && faults ? 'p.error' : 'p', null, text, down > 0 && ` ${plural(down, 'member')} had failed before.`),
+    countList(counts)];
 }
 
 const receipt = r => el('li.instance', null, statusLabel(r.status), el('div', null, r.name,

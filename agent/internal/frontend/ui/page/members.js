@@ -3,7 +3,7 @@
 import {action, ago, clockTime, el, fill, link, List, statusLabel} from './dom.js';
 import {
   byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, statusOf, tone,
-  words,
+  versionOf, words,
 } from './model.js';
 import {get, notify, refreshCoordinates, state} from './state.js';
 import {networkTest} from './networktest.js';
@@ -35,7 +35,7 @@ export function filterField(path, text, placeholder, changed) {
 }
 
 export function members(params) {
-  const hint = 'Name, address, status, tag or service';
+  const hint = 'Name, address, status, version, tag or service';
   const input = filterField('members', params.get('q') ?? '', hint, () => update(true));
   const chips = el('span.chips'), count = el('span.hint', {role: 'status'});
   const list = new List({
@@ -62,7 +62,7 @@ export function members(params) {
   return {title: 'Members', update, node: el('section', null, el('h1', null, 'Members'),
     el('div.toolbar', null, input, chips, count),
     el('div.card.table', null,
-      tableHead('member', ['Member', 'Status', 'Address', 'Services', 'Tags', 'Round trip']), list.node))};
+      tableHead('member', ['Member', 'Status', 'Address', 'Version', 'Services', 'Tags', 'Round trip']), list.node))};
 }
 
 const tagTexts = tags => Object.entries(tags ?? {}).sort(([a], [b]) => compare(a, b))
@@ -72,6 +72,7 @@ const row = m => el('li', null, el('a.row.member', {href: link('members', m.name
   el('span.name', null, m.name),
   el('span', null, statusLabel(statusOf(m)), statusOf(m) !== 'alive' && [' ', ago(m.since)]),
   el('span.mono.address', null, m.addr),
+  el('span.mono.version', null, versionOf(m)),
   el('span.services', null, m.services.map(s => statusLabel(s.state, s.name))),
   el('span.tags', null, tagTexts(m.tags).join('  ')),
   el('span.number', null, m.rtt)));
@@ -85,13 +86,14 @@ export function member(name) {
   const source = el('p.hint');
   let all = false, seen, loading = false, since;
   const load = async () => {
-    const story = await get(`gossip/why/${encodeURIComponent(name)}${all ? '?all' : ''}`);
+    const story = await get(`gossip/why?${new URLSearchParams({node: name})}${all ? '&all' : ''}`);
     log.update(story.entries.toReversed().map(e => ({...e, by: all && e.by})));
     since = story.since;
     const silent = story.observers.filter(o => o.error).length;
     source.textContent = `As observed by ${all ? plural(story.observers.length - silent, 'agent') : state.node}` +
       (all && silent ? `; ${silent} did not answer.` : '.');
   };
+  const readChecks = checksOf(name);
   const askAll = action('Ask all agents', async () => { all = true; await load(); });
   const node = el('section', null, head, facts, offers, el('section.card', null,
     el('h2', null, 'History'), el('div.toolbar', null, source, askAll), log.node),
@@ -102,10 +104,14 @@ export function member(name) {
     fill(head, m ? [statusOf(m), m.since ?? since, m.note] : null, title);
     facts.hidden = offers.hidden = !m;
     if (m) {
-      fill(facts, [m.addr, m.tags, m.serf, m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
-      fill(offers, m.services.map(s => ({...s, status: s.state})), services => [
+      fill(facts, [m.addr, m.tags, m.serf, versionOf(m), m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
+      const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m) : noChecks;
+      fill(offers, [m.services.map(s => ({...s, status: s.state})), checks], ([services, {byService, error}]) => [
         el('h2', null, 'Services and checks'),
-        services.length ? el('ul.list', null, services.map(instance)) : el('p.empty', null, 'This member offers no service.')]);
+        services.length ? el('ul.list', null, services.map(s =>
+          instance(s, [...Object.hasOwn(byService, s.id) ? byService[s.id] : [], ...byService[''] ?? []])))
+          : el('p.empty', null, 'This member offers no service.'),
+        error && el('p.hint', null, `Single checks are not shown: ${error}`)]);
     }
     const stamp = JSON.stringify(m ?? null); // a removed member has a history, too
     if (stamp === seen || loading) return;
@@ -121,21 +127,60 @@ export function member(name) {
         : 'This agent knows no member with this name.')];
   }
 
-  function details([addr, tags, serf, protocol, rtt, zone]) {
+  function details([addr, tags, serf, version, protocol, rtt, zone]) {
     const texts = tagTexts(tags);
     return [['Address', el('span.mono', null, addr)],
       ['Round trip', rtt || (name === state.node ? 'this agent' : 'not measured yet')],
-      ['Agent', `${serf ? 'Serf' : 'gossip'}, protocol ${protocol}`], zone && ['DNS name', dnsLabel(name)
+      ['Agent', `${serf ? 'Serf' : `gossip ${version}`.trim()}, protocol ${protocol}`],
+      zone && ['DNS name', dnsLabel(name)
         ? el('span.mono', null, `${dnsLabel(name)}.node.${zone.replace(/\.$/, '')}`) : 'none, because the name is too long'],
       ['Tags', texts.length ? texts.map(text => el('span.tag', null, text)) : 'none'],
     ].filter(Boolean).map(([label, value]) => el('div', null, el('dt', null, label), el('dd', null, value)));
   }
 }
 
-const instance = s => el('li.instance', null, statusLabel(s.status), el('div', null,
+/**
+ * @typedef {{id: string, name: string, type: string, target: string, node: boolean, status: string, since?: string, output: string}} Check
+ * @typedef {{byService: Object<string, Check[]>, error?: string}} Checks the ID '' has those of the node
+ */
+
+/** @type {Checks} */
+const noChecks = {byService: {}};
+
+/**
+ * Returns a function that returns the last known checks of a member. It asks the member again when
+ * its services change, and every few seconds: a check can change without changing its instance.
+ * @param {string} name
+ * @returns {(m: {services: object[]}) => Checks}
+ */
+function checksOf(name) {
+  let checks = noChecks, loading = false, read = 0, seen;
+  return m => {
+    const stamp = JSON.stringify(m.services);
+    if (!loading && state.link === 'live' && (stamp !== seen || Date.now() - read > 3000)) {
+      loading = true;
+      get('gossip/checks?' + new URLSearchParams({node: name}))
+        .then(byService => ({byService}), error => ({...noChecks, error: error.message}))
+        .then(result => {
+          [checks, loading, read, seen] = [result, false, Date.now(), stamp];
+          notify();
+        });
+    }
+    return checks;
+  };
+}
+
+/** @type {(c: Check) => HTMLElement} */
+const check = c => el('li.check', null, statusLabel(c.status), ' ', c.name || c.id, ' ',
+  el('span.hint', null, `${c.type} ${c.target}`, c.node && ', for all services'), ' ', ago(c.since),
+  c.output && el('pre', null, c.output));
+
+const instance = (s, checks) => el('li.instance', null, statusLabel(s.status), el('div', null,
   el('a', {href: link('services', s.name)}, s.name), s.id !== s.name && ` ${s.id}`,
   el('span.mono', null, [' ', s.address, s.port > 0 && `:${s.port}`]), s.drain && ' draining',
-  (s.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(s.since), s.output && el('pre', null, s.output)));
+  (s.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(s.since),
+  s.output && (checks.length === 0 || s.status === 'maintenance') && el('pre', null, s.output),
+  checks.length > 0 && el('ul', null, checks.map(check))));
 
 const entry = e => el('li.event.' + tone(e.kind), null, clockTime(e.time), el('div', null,
   el('strong', null, e.kind), e.count > 1 && [` ${e.count} times, last `, clockTime(e.last)],

@@ -37,6 +37,13 @@ export const tone = status => tones[status] ?? 'off';
 
 export const statusOf = m => m.status === 'alive' && m.flapping ? 'flapping' : m.status;
 
+/**
+ * Returns the version of a member's agent, or '' if it is not known.
+ * @param {{serf?: boolean, version?: string}} m
+ * @returns {string}
+ */
+export const versionOf = m => m.serf ? 'Serf' : m.version === 'earlier' ? 'earlier release' : m.version ?? '';
+
 export const plural = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
 
 export function countBy(items, key) {
@@ -47,6 +54,9 @@ export function countBy(items, key) {
 
 /** The states of instances, the most important first. The agent decides them. */
 export const states = ['critical', 'down', 'flapping', 'held', 'warning', 'maintenance', 'draining', 'serving'];
+
+/** The states that count as unhealthy: all that no operator has chosen, except serving. */
+export const unhealthyStates = ['critical', 'down', 'flapping', 'held', 'warning'];
 
 /** Returns the services of the members by name: their instances, and how many can get requests. */
 export function services(members) {
@@ -99,13 +109,13 @@ export const storeProblems = ({differs, unsaved, problems = []}) => [
 
 const texts = new WeakMap();
 
-/** Reports whether all words occur in the name, address, status, tags or services of a member. */
+/** Reports whether all words occur in the name, address, status, version, tags or services of a member. */
 export function matches(member, words) {
   let text = texts.get(member);
   if (text === undefined) {
     const tags = Object.entries(member.tags ?? {}).map(([key, value]) => `${key}=${value}`);
     const services = member.services.map(s => `${s.name} ${s.status} ${s.state}`);
-    text = [member.name, member.addr, statusOf(member), ...tags, ...services].join('\n').toLowerCase();
+    text = [member.name, member.addr, statusOf(member), versionOf(member), ...tags, ...services].join('\n').toLowerCase();
     texts.set(member, text);
   }
   return words.every(word => text.includes(word));

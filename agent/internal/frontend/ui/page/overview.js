@@ -1,7 +1,10 @@
 // The state of the cluster at a glance: what needs attention, and what has changed.
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
-import {commonTag, compare, countBy, group, number, plural, services, states, statusOf, storeProblems, tone} from './model.js';
+import {
+  commonTag, compare, countBy, group, number, plural, services, states, statusOf, storeProblems, tone, unhealthyStates,
+  versionOf,
+} from './model.js';
 import {recentChanges, refreshStores, state} from './state.js';
 import {networkTest} from './networktest.js';
 
@@ -27,7 +30,9 @@ export function overview() {
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
     fill(head, {status, down, instances, common, failing, troubled, doubt: state.doubt, services: found.length}, headline);
-    fill(tiles, {status, instances, services: found.length, node: state.node, doubt: state.doubt}, summary);
+    const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
+      .sort(([a], [b]) => compare(b, a));
+    fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt}, summary);
     problems.update(list);
     const changes = recentChanges();
     fill(chart, buckets(changes), histogram);
@@ -36,12 +41,12 @@ export function overview() {
 }
 
 function headline({status, down, instances, common, failing, troubled, doubt, services}) {
-  const {failed = 0, flapping = 0, alive = 0} = status, {critical = 0, warning = 0} = instances;
+  const {failed = 0, flapping = 0, alive = 0} = status;
   const parts = [];
   if (down.length) parts.push(down.length === 1 ? `Service ${down[0]} is down` : `${down.length} services are down`);
   if (failed) parts.push(plural(failed, 'member has', 'members have') + ' failed');
   if (failing) parts.push(plural(failing, 'member has', 'members have') + ' failing entry handlers');
-  const unhealthy = critical + warning + (instances.flapping ?? 0);
+  const unhealthy = unhealthyStates.reduce((sum, name) => sum + (instances[name] ?? 0), 0);
   const tone = parts.length ? 'bad' : unhealthy + flapping + troubled ? 'warn' : 'ok';
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
@@ -67,11 +72,13 @@ function meter(counts, order) {
   return [bar, countList(counts, order)];
 }
 
-function summary({status, instances, services, node, doubt}) {
+function summary({status, instances, versions, services, node, doubt}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);
   return [
-    el('a.tile.card', {href: link('members')}, el('h2', null, 'Members'),
-      el('strong', null, number(total(status))),
+    el('a.tile.card', {href: link('members'), title: versions.map(([name, n]) => `${name}: ${n}`).join(', ')},
+      el('h2', null, 'Members'),
+      el('strong', null, number(total(status) - (status.left ?? 0) - (status.leaving ?? 0)), // as in the headline
+        el('small', null, versions.length === 1 ? ` with ${versions[0][0]}` : versions.length > 1 && ` with ${versions.length} versions`)),
       meter(status, ['failed', 'flapping', 'leaving', 'alive', 'left'])),
     el('a.tile.card', {href: link('services')}, el('h2', null, 'Services'),
       el('strong', null, number(services),

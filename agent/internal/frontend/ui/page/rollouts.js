@@ -4,6 +4,7 @@ import {action, ago, el, fill, link, List, statusLabel} from './dom.js';
 import {number, plural, tone, words} from './model.js';
 import {get, may, notify, send, state} from './state.js';
 import {filterField, tableHead} from './members.js';
+import {warnings} from './plan.js';
 
 /**
  * @typedef {{name: string, wave: number, phase: string, note?: string, error?: string}} Member
@@ -14,7 +15,7 @@ import {filterField, tableHead} from './members.js';
  * @typedef {{
  *   id: string, key: string, state: string, reason?: string, revision: string, driver: string,
  *   stable_version?: number, options: Options, max_unavailable: number, wave: number, waves: number,
- *   updated: number, total: number, started: string, ended?: string, members?: Member[],
+ *   updated: number, total: number, started: string, ended?: string, members?: Member[], warnings?: string[],
  * }} Rollout
  * @typedef {{title: string, node: HTMLElement, update: (restart?: boolean) => void}} View
  */
@@ -36,7 +37,7 @@ export function rollouts(params) {
   const notice = el('p.error', {role: 'alert'});
   const list = new List({
     key: r => r.id, row,
-    empty: 'No rollouts. To change an entry in waves, run: gossip rollout start KEY VALUE -service NAME',
+    empty: 'No rollouts. To change an entry in waves, edit it under Entries, or run: gossip rollout start KEY VALUE -service NAME',
   });
   const update = restart => {
     if (!state.rollouts) return;
@@ -151,6 +152,7 @@ function facts(r) {
   };
   return [
     r.reason && el('p.reason.' + tone(r.state), {role: 'status'}, r.reason),
+    ...warnings(r),
     !ended(r) && el('progress', {max: r.total, value: r.updated, 'aria-label': 'Updated members'}),
     el('dl.facts', null, Object.entries(list).map(([name, value]) =>
       el('div', null, el('dt', null, name), el('dd', null, value)))),

@@ -4,7 +4,8 @@ import {clock} from './dom.js';
 import {statusOf} from './model.js';
 
 const base = '../v1/';
-const storage = 'gossip-token'; // for this tab only
+// The token is for this tab and this path only: one proxy can serve several agents.
+const storage = 'gossip-token:' + new URL(base, location.href).pathname;
 const silence = 40_000; // the agent sends something every 15 seconds
 const hour = 3600_000;
 const maxHidden = 60_000; // browsers allow only six connections to an agent, so hidden tabs give theirs up
@@ -46,7 +47,7 @@ class Denied extends Error {}
 export async function send(path, options = {}) {
   const headers = new Headers(options.headers);
   const token = sessionStorage.getItem(storage);
-  if (token) headers.set('X-Consul-Token', token);
+  if (token) headers.set('X-Gossip-Page-Token', token);
   let response;
   try {
     response = await fetch(base + path, {...options, headers, cache: 'no-store'});
@@ -54,7 +55,8 @@ export async function send(path, options = {}) {
     throw new Error('The agent does not answer.');
   }
   if (response.ok) return response;
-  const text = (await response.text()).trim() || `The agent answered with status ${response.status}.`;
+  const proxy = response.headers.get('Content-Type')?.startsWith('text/html'); // the agent's errors are plain text
+  const text = !proxy && (await response.text()).trim() || `The ${proxy ? 'proxy' : 'agent'} answered with status ${response.status}.`;
   throw response.status === 403 ? new Denied(text) : new Error(text);
 }
 
@@ -74,7 +76,7 @@ export const may = level => level === 'read' || state.level === 'operate' || sta
 async function findLevel() {
   for (const level of ['operate', 'write']) {
     try {
-      await get('gossip/level/' + level);
+      await send('gossip/level/' + level, {method: 'POST'}); // behind a proxy, POST can need a token while GET does not
       return level;
     } catch (error) {
       if (!(error instanceof Denied)) throw error;
@@ -128,6 +130,7 @@ const receive = {
     }
   },
   rollouts(data) { state.rollouts = data; },
+  past(data) { state.events = data.toReversed(); },
   event(data) { state.events = [data, ...state.events.slice(0, maxEvents - 1)]; },
   lost(data) { state.events = [{lost: data.events, time: new Date().toISOString()}, ...state.events]; },
 };
@@ -161,7 +164,7 @@ let abort = new AbortController();
 
 async function connect() {
   abort = new AbortController();
-  let timeout;
+  let timeout = setTimeout(() => abort.abort(), silence); // a proxy may hold the whole answer back
   const alive = () => {
     state.contact = now();
     clearTimeout(timeout);
@@ -169,7 +172,7 @@ async function connect() {
   };
   try {
     const [response, recent, info, level] = await Promise.all([
-      send('gossip/events?rollouts&versions', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
+      send('gossip/events?rollouts&versions&past', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
       findLevel()]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds

@@ -1,0 +1,125 @@
+package ui
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+// nginx runs nginx with nothing but proxy_pass, for / and below /tools/gossip/. It returns its port.
+// The host other.test is another site.
+func nginx(t *testing.T, a agent) string {
+	t.Helper()
+	program, err := exec.LookPath("nginx")
+	if err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatal(err)
+		}
+		t.Skip(err)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := l.Addr().String()
+	_ = l.Close()
+	_, port, _ := net.SplitHostPort(addr)
+	dir := t.TempDir()
+	config := fmt.Sprintf(`daemon off; master_process off; pid pid; events {}
+		http {
+			access_log off;
+			client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
+			server { listen %[1]s; server_name root.test; location / { proxy_pass http://%[2]s:8500; } }
+			server { listen %[1]s default_server; location /tools/gossip/ { proxy_pass http://%[2]s:8500/; } }
+			server { listen %[1]s; server_name other.test; default_type text/html; return 200 "another site"; }
+		}`, addr, a.host)
+	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(program, "-p", dir, "-c", "nginx.conf", "-e", "stderr")
+	cmd.Stderr = t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // fails after a kill
+	})
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		conn, err := net.Dial("tcp", addr)
+		if err == nil {
+			_ = conn.Close()
+			return port
+		}
+		if time.Now().After(end) {
+			t.Fatalf("nginx does not listen: %v", err)
+		}
+	}
+}
+
+// Browsers trust 127.0.0.1 as they trust TLS, and send Sec-Fetch-Site. For other hosts they do not.
+func TestBehindNginx(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "tokens")
+	token := run(t, "token", "new", "oncall", "-level=operate", "-tokens-file="+file)
+	a := start(t, []string{"a"}, "-tokens-file="+file, "-event-handler=user:deploy=true")[0]
+	port, rpc := nginx(t, a), "-rpc-addr="+a.host+":7373"
+	for _, tc := range []struct {
+		name, url string
+		signIn    bool
+	}{
+		{"trusted", "http://127.0.0.1:" + port + "/tools/gossip", false},
+		{"root", "http://root.test:" + port + "/", true},
+		{"path", "http://tools.test:" + port + "/tools/gossip/", true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			p := open(t, tc.url)
+			p.sees("Live", "This agent is the only member")
+			if tc.signIn {
+				p.sees("Read-only")
+				p.click("Sign in")
+				p.sees("Behind a proxy without TLS")
+				p.fill("#token", token+kb.Enter)
+				p.sees("Live", "Sign out")
+			}
+			p.visit("#/events")
+			p.sees("Send an event")
+			p.do(`window.confirm = () => true`)
+			p.fill("#event", "deploy")
+			p.fill("#payload", tc.name+kb.Enter)
+			p.sees("no handler failed")
+			p.until(fmt.Sprintf(`document.querySelector('li.event pre')?.textContent === %q`, tc.name))
+
+			key := tc.name + "//x/../y" // nginx would change it in a path
+			p.do(fmt.Sprintf(`location.hash = '#/entries/' + encodeURIComponent(%q)`, key))
+			p.sees("There is no entry with this key")
+			p.fill("#value", "v1")
+			p.click("Save")
+			p.sees("2 bytes")
+			if got := run(t, "kv", "get", key, rpc); got != "v1" {
+				t.Errorf("%s has the value %q, want v1", key, got)
+			}
+			p.click("Delete")
+			p.sees("deleted by a")
+		})
+	}
+
+	// Without the token, no page can write through the proxy: neither one of another site, nor one
+	// whose own name leads to the proxy.
+	const write = `/tools/gossip/v1/gossip/entries/put?key=foreign`
+	other := open(t, "http://other.test:"+port+"/")
+	other.do(`void fetch('http://tools.test:` + port + write + `', {method: 'POST', mode: 'no-cors', body: 'x'}).then(() => { window.done = true; })`)
+	other.until(`window.done`)
+	same := open(t, "http://tools.test:"+port+"/tools/gossip/")
+	same.do(`void fetch('` + write + `', {method: 'POST', headers: {'X-Gossip-Page-Token': 'wrong'}}).then(r => { window.code = r.status; })`)
+	same.until(`window.code === 403`)
+	if keys := run(t, "kv", "export", rpc); strings.Contains(keys, "foreign") {
+		t.Errorf("a page without a token has written an entry: %s", keys)
+	}
+}
