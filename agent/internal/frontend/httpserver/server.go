@@ -3,8 +3,8 @@
 package httpserver
 
 import (
-	"cmp"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
