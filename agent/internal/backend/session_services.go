@@ -78,10 +78,13 @@ func (s Session) LocalChecks() ([]LocalCheck, error) {
 }
 
 func (s Session) visibleChecks() []LocalCheck {
+	if s.caller.Scope == nil { // so that metrics do not wait for a slow disk
+		return s.b.cfg.Registry.Checks()
+	}
 	s.b.registering.Lock()
 	defer s.b.registering.Unlock()
 	return slices.DeleteFunc(s.b.cfg.Registry.Checks(), func(c LocalCheck) bool {
-		if s.caller.Scope == nil || c.ServiceID == "" {
+		if c.ServiceID == "" {
 			return false
 		}
 		name, _ := s.b.cfg.Registry.NameOf(c.ServiceID)
