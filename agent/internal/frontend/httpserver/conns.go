@@ -81,7 +81,8 @@ func (s *conns) add(c *conn) (evicted *conn) {
 	defer s.mu.Unlock()
 	s.open[c.nc], c.unused = c, s.unused.PushBack(c)
 	s.count[c.addr]++
-	oldest, reason := s.unused.Front(), ""
+	oldest := s.unused.Front()
+	var reason string
 	switch {
 	case s.count[c.addr] > s.clientLimit && !c.addr.IsLoopback():
 		for oldest.Value.(*conn).addr != c.addr {
