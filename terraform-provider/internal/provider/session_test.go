@@ -97,6 +97,23 @@ func TestSilentNodesAreAskedAgain(t *testing.T) {
 	}
 }
 
+// If the time ends during a repeated request, the error still names the failed node.
+func TestTimeoutNamesFailedNode(t *testing.T) {
+	t.Parallel()
+	fake := newFakeAgent(t, "n1", "")
+	fake.BecomeOurs()
+	fake.SetKeys(2, numberedKey(0), map[string]int{numberedKey(0): 2})
+	fake.RiskKeys(api.KeyRisk{Member: "n2", Reason: api.KeyMemberAbsent, Text: "has failed"})
+	hour := hour{t.Context(), make(chan struct{})}
+	fake.AfterCalls(api.CommandInstallKey, 2, func() {
+		fake.Drop(api.CommandInstallKey, 1)
+		close(hour.over)
+	})
+	if err := session.New(quick(fake.Addr())).InstallKey(hour, numberedKey(1)); err == nil || !strings.Contains(err.Error(), "n2: has failed") {
+		t.Errorf("InstallKey() = %v, want the failed node", err)
+	}
+}
+
 // hour is a context whose deadline the test controls.
 type hour struct {
 	context.Context

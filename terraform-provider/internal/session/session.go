@@ -212,11 +212,14 @@ func (a *Agent) run(ctx context.Context, op string, fn func(context.Context, *cl
 		more := try < a.cfg.Retry.Max
 		var (
 			nodes       *NodesError
+			risks       *KeyRisksError
 			unreachable unreachableError
 		)
 		switch {
 		case errors.As(err, &nodes):
 			useful, more = failure, more || time.Since(begin) < a.cfg.Timeout
+		case errors.As(err, &risks):
+			useful = failure
 		case errors.As(err, &unreachable) && ctx.Err() == nil:
 			if useful == nil || !timedOut(err) { // a connection can time out shortly before ctx reports its end
 				useful = failure
