@@ -74,6 +74,7 @@ type Agent struct {
 	receipts  *receipt.Store // results of recent user events
 	kv        *entries.Store
 	catalog   *catalog.Catalog
+	externals *catalog.Externals
 	rollbacks *rollback.Detector
 	services  *registry.Registry // of this agent
 	updates   *update.Updater

@@ -17,7 +17,10 @@ import (
 func askConsul(t *testing.T, a *agent.Agent, request, body string) string {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+a.HTTPAddr().String()+"/v1/"+path, strings.NewReader(body))
+	if !strings.HasPrefix(path, "/") {
+		path = "/v1/" + path
+	}
+	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+a.HTTPAddr().String()+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

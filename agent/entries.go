@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/catalog/rollback"
@@ -41,7 +42,11 @@ func (a *Agent) openKV() error {
 	a.catalog = catalog.New(catalog.Config{
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
 	})
-	a.life.Every(catalog.SweepInterval, a.catalog.Sweep)
+	a.externals = catalog.FollowExternals(catalog.Config{Store: a.kv, View: a.View(), Log: a.logs.Logger("services")})
+	a.life.Every(catalog.SweepInterval, func(now time.Time) {
+		a.catalog.Sweep(now)
+		a.externals.Sweep(now)
+	})
 	a.life.Go(func() { a.catalog.Announce(a.life) })
 	a.rollbacks = rollback.New(rollback.Config{
 		View: a.View(), ProbeKind: peer.KindEntry, HintKind: peer.KindRollback, Log: a.logs.Logger("services"),

@@ -95,6 +95,8 @@ type MembersFilteredRequest struct {
 	Name   string
 	// NoServices leaves out Member.Registered. Agents of earlier releases ignore it.
 	NoServices bool `codec:",omitempty"`
+	// External also lists external nodes: see Member.External.
+	External bool `codec:",omitempty"`
 }
 
 // MembersResponse lists members.
@@ -175,6 +177,10 @@ type Member struct {
 	// Held members are marked as failed while the agent appears isolated. Their instances keep their
 	// traffic, at most until Until.
 	Held bool `codec:",omitempty"`
+	// External means that this is no member, but the host of external services. Only requests that ask
+	// for such nodes get them. It is alive until it is deregistered, and has left then. If its address is
+	// a host name, Addr is empty, and each instance has an address.
+	External bool `codec:",omitempty"`
 }
 
 // Instances returns all services that the member offers: registered ones and those of its tags. The error names tags that cannot be
@@ -187,7 +193,7 @@ func (m *Member) Instances() ([]service.Instance, error) {
 func (m *Member) Equal(o *Member) bool {
 	return m.Name == o.Name && m.Addr.Equal(o.Addr) && m.Port == o.Port && m.Status == o.Status &&
 		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
-		m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
+		m.External == o.External && m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
 		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
 		equalTags(m.Tags, o.Tags) && equalInstances(m.Registered, o.Registered)
 }

@@ -15,6 +15,8 @@ const StatWatch = "watch"
 type WatchRequest struct {
 	Services    []string // exact names
 	AllServices bool
+	// External also sends external nodes as members: see Member.External.
+	External bool `codec:",omitempty"`
 	// Heartbeat is the time without a record after which the agent sends one without changes. 0
 	// means never. Values below MinHeartbeat count as that.
 	Heartbeat time.Duration

@@ -37,6 +37,8 @@ type WatcherConfig struct {
 	// all, and an empty list none. Changes of other services cause no view. With a current agent,
 	// they cause no traffic either. All members are listed in any case.
 	Services []string
+	// External adds the hosts of external services to the members: see [api.Member.External].
+	External bool
 	// Resync is how often the view is confirmed if nothing changes; 0 means DefaultResync. An agent
 	// that does not answer is noticed within this time plus Client.Timeout.
 	Resync time.Duration
@@ -186,7 +188,7 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 func (w *Watcher) followChanges(ctx context.Context, c *Client, node string) (listed bool, err error) {
 	state, since := newReplica(), time.Now()
 	heartbeat := max(w.cfg.Resync, api.MinHeartbeat)
-	req := api.WatchRequest{Services: w.cfg.Services, AllServices: w.cfg.Services == nil, Heartbeat: heartbeat}
+	req := api.WatchRequest{Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Heartbeat: heartbeat}
 	if _, err := c.subscribe(ctx, api.CommandWatch, req, state); err != nil {
 		return false, err
 	}

@@ -9,6 +9,8 @@ type Node struct {
 	Held bool
 	// Flapping means that the member fails and returns too often.
 	Flapping bool
+	// External means that it is no member, but a host without an agent. It is alive while it is registered.
+	External bool
 }
 
 // up reports whether the member counts as alive.
@@ -59,6 +61,8 @@ func Classify(n Node, i Instance) (state State, reason string) {
 		return StateHeld, "its member is unreachable, but this agent appears isolated"
 	case i.Status == Warning:
 		return StateWarning, "a check reports a warning"
+	case n.External:
+		return StateServing, "it is external, and no check fails"
 	}
 	return StateServing, "its member is alive and no check fails"
 }

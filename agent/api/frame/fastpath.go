@@ -114,6 +114,9 @@ func member(c *msgpack.Codec, m *api.Member) {
 		msgpack.Field(c, "DelegateCur", &m.DelegateCur, msgpack.Number)
 		msgpack.Field(c, "DelegateMax", &m.DelegateMax, msgpack.Number)
 		msgpack.Field(c, "DelegateMin", &m.DelegateMin, msgpack.Number)
+		if decoding || m.External {
+			msgpack.Field(c, "External", &m.External, msgpack.Flag)
+		}
 		if decoding || m.Held {
 			msgpack.Field(c, "Held", &m.Held, msgpack.Flag)
 		}

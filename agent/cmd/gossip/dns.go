@@ -158,7 +158,7 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 		}
 		follow = func(ctx context.Context) { m.FollowFile(ctx, file) }
 	} else {
-		watcher := client.NewWatcher(client.WatcherConfig{Client: agent, MaxBackoff: maxPause})
+		watcher := client.NewWatcher(client.WatcherConfig{Client: agent, External: true, MaxBackoff: maxPause})
 		follow = func(ctx context.Context) {
 			var running sync.WaitGroup
 			running.Go(func() { _ = watcher.Run(ctx) }) // its error is ctx's

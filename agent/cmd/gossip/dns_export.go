@@ -89,7 +89,7 @@ func (s *zoneSource) ask(ctx context.Context, c *cli, agent client.Config) (list
 			fmt.Fprintf(c.stderr, "Note: the agent appears isolated from its cluster (%s), so members may be missing\n", stats["view"]["evidence"])
 		}
 		s.node = cmp.Or(s.node, stats["agent"]["name"])
-		list, err = cl.Members(ctx)
+		list, _, err = cl.Nodes(ctx)
 		if err != nil {
 			return failed("Error retrieving members", err)
 		}
@@ -102,7 +102,7 @@ func (s *zoneSource) ask(ctx context.Context, c *cli, agent client.Config) (list
 func anyAlive(list []api.Member) string {
 	var names []string
 	for _, m := range list {
-		if m.Status == api.StatusAlive {
+		if m.Status == api.StatusAlive && !m.External {
 			names = append(names, m.Name)
 		}
 	}

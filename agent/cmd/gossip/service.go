@@ -52,9 +52,13 @@ func serviceRegisterCommand() *command {
 files (HCL or JSON). The registration survives a restart of the agent.
 
 If a registered service has the same ID, it is replaced. To change a service of a configuration
-file, edit that file.`,
+file, edit that file.
+
+With -external, the service belongs to no member and stays until it is deregistered, at any agent.
+Use it for a managed database, for example. It needs an address, and has no checks.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
+			external := externalFlag(fs)
 			common := map[string]bool{}
 			fs.VisitAll(func(f *flag.Flag) { common[f.Name] = true })
 			fields := map[string]any{}
@@ -110,6 +114,10 @@ file, edit that file.`,
 					return err
 				}
 				return r.run(ctx, failure, func(cl *client.Client) (any, string, error) {
+					if *external != "" {
+						resp, err := cl.ExternalRegister(ctx, api.ExternalRegisterRequest{Node: *external, Definition: definition})
+						return resp, fmt.Sprintf("Registered %s on the external node %s\n", clean(resp.ID), clean(*external)), err
+					}
 					resp, err := cl.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: definition, ReplaceChecks: true})
 					return resp, fmt.Sprintf("Registered %s\n", clean(resp.ID)), err
 				})
@@ -163,10 +171,18 @@ func serviceDeregisterCommand() *command {
 		args:     "[options] id",
 		synopsis: "Delete a registered service",
 		help: `Delete a service that was registered at run time, and its checks. To delete a service of a
-configuration file, edit the file and reload the agent.`,
+configuration file, edit the file and reload the agent.
+
+With -external, delete an external service, or without an ID the node with all its services.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
+			external := externalFlag(fs)
 			return func(ctx context.Context, args []string) error {
+				if *external != "" && (len(args) == 0 || len(args) == 1 && args[0] != "") {
+					return r.run(ctx, "Error deregistering service", func(cl *client.Client) (any, string, error) {
+						return deregisterExternal(ctx, cl, api.ExternalDeregisterRequest{Node: *external, ID: strings.Join(args, "")})
+					})
+				}
 				if len(args) != 1 {
 					return usagef("name one service by its ID")
 				}
@@ -285,7 +301,7 @@ func serviceListCommand() *command {
 		args:     "[options] [name]",
 		synopsis: "List the services of this agent, or of all members",
 		help: `List the services of this agent with their state. With -all, list the services of all members,
-including services that are published by tags. With a name, list only the instances of that service.
+including external ones and those of tags. With a name, list only the instances of that service.
 
 -filter takes an expression as in Consul, such as 'v2 in Tags and Status != passing'. The selectors
 are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with -all also Node.`,
@@ -338,7 +354,7 @@ func (st style) servicesText(list []memberService) string {
 			row = append(row, clean(s.Output))
 		}
 		if s.Node != "" {
-			row = append([]string{clean(s.Node)}, row...)
+			row = append([]string{s.host()}, row...)
 		}
 		rows[i] = row
 	}

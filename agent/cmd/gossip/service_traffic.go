@@ -19,6 +19,7 @@ import (
 type memberService struct {
 	Node       string `json:"node,omitempty"`
 	NodeStatus string `json:"node_status,omitempty"`
+	External   bool   `json:"external,omitempty"`
 	service.Instance
 	State   service.State   `json:"state"`
 	Traffic service.Traffic `json:"traffic"`
@@ -42,14 +43,14 @@ func (s memberService) selectors() serviceSelectors {
 func decideServices(members []api.Member, name string) []memberService {
 	list := []memberService{}
 	for _, d := range service.SelectEach(api.Candidates(members, service.Selector{Name: name})) {
-		list = append(list, memberService{d.Node.Name, d.Node.Status, d.Instance, d.State, d.Traffic, d.Reason})
+		list = append(list, memberService{d.Node.Name, d.Node.Status, d.Node.External, d.Instance, d.State, d.Traffic, d.Reason})
 	}
 	slices.SortStableFunc(list, func(a, b memberService) int { return strings.Compare(a.Node, b.Node) })
 	return list
 }
 
 func (c *cli) allServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
-	members, confidence, err := cl.View(ctx)
+	members, confidence, err := cl.Nodes(ctx)
 	if reason := confidence.Distrust(); reason != "" {
 		fmt.Fprintf(c.stderr, "warning: this list may be wrong: %s\n", clean(reason))
 	}
@@ -71,7 +72,7 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 	if err != nil {
 		return nil, err
 	}
-	members, err := cl.Members(ctx)
+	members, _, err := cl.Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +90,14 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 	}
 	slices.SortFunc(list, func(a, b memberService) int { return strings.Compare(a.ID, b.ID) })
 	return list, nil
+}
+
+// host returns the name of the member or of the external node.
+func (s memberService) host() string {
+	if s.External {
+		return clean(s.Node) + " (external)"
+	}
+	return clean(s.Node)
 }
 
 // status returns the status of the checks, and anything else that decides about traffic.
@@ -120,7 +129,7 @@ func (s memberService) explanation() string {
 	if s.Output != "" && s.State != service.StateDown {
 		text += ": " + clean(s.Output)
 	}
-	if _, err := netip.ParseAddr(s.Address); err != nil && s.Address != "" && len(s.Resolved) == 0 {
+	if _, err := netip.ParseAddr(s.Address); err != nil && s.Address != "" && len(s.Resolved) == 0 && !s.External {
 		text += "; its agent has published no IP address for " + clean(s.Address)
 	}
 	return text
@@ -154,7 +163,7 @@ type serviceReport struct {
 
 // explainService returns errSilent if no member offers the service.
 func explainService(ctx context.Context, cl *client.Client, name string) (serviceReport, error) {
-	members, confidence, err := cl.View(ctx)
+	members, confidence, err := cl.Nodes(ctx)
 	r := serviceReport{name, confidence.Distrust(), decideServices(members, name)}
 	if err == nil && len(r.Instances) == 0 {
 		err = errSilent
@@ -176,7 +185,7 @@ func (r serviceReport) text(st style) string {
 		if s.Traffic == service.TrafficActive {
 			active, traffic = active+1, "gets traffic"
 		}
-		rows[i] = []string{clean(s.Node), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
+		rows[i] = []string{s.host(), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
 	}
 	return fmt.Sprintf("Service %s: traffic goes to %d of %d instances.\n%s\n%s\n", clean(r.Service), active, len(rows), note,
 		st.table(rows, "MEMBER", "ID", "ADDRESS", "TRAFFIC", "REASON"))

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/receipt"
+	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
@@ -39,6 +40,7 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	View      *view.Store
 	Entries   *entries.Store
+	Externals *catalog.Externals
 	Rollouts  *rollout.Manager
 	Registry  *registry.Registry
 	CheckRuns func() uint64
@@ -63,6 +65,7 @@ type Backend struct {
 	audit       access.Audit
 	views       scopedViews
 	registering sync.Mutex // see allowID
+	externals   sync.Mutex // serialises changes of external services
 
 	changing sync.Map // updates that wait for their client: by ID, the channel that lets them continue
 }

@@ -90,8 +90,10 @@ func (s Session) collect(p *monitoring.Page) {
 func collectMembers(p *monitoring.Page, snap *view.Snapshot) {
 	members := map[view.Status]int{}
 	services := map[[2]string]int{} // by name and status
-	for _, m := range snap.Members {
-		members[m.Status]++
+	for _, m := range snap.Nodes() {
+		if m.External == nil {
+			members[m.Status]++
+		}
 		if m.Status != view.StatusAlive {
 			continue
 		}

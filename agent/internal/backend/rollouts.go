@@ -9,6 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
 	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
@@ -117,6 +118,9 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	running := b.cfg.Rollouts.ActiveKeys()
 	resp, err := b.cfg.Entries.Write(ctx, req)
+	if slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return kv.Internal(e.Key) }) {
+		b.cfg.Externals.CatchUp()
+	}
 	for _, e := range resp.Entries {
 		if slices.Contains(running, e.Key) {
 			resp.Superseded = append(resp.Superseded, e.Key)

@@ -15,7 +15,7 @@ func kindOf(key string) access.Kind {
 	switch {
 	case rollout.IsRecord(key):
 		return access.RolloutRecords
-	case kv.Reserved(key):
+	case kv.Internal(key):
 		return access.Records
 	default:
 		return access.Entries
@@ -47,6 +47,11 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 	}
 	if err := s.allowWrite(keys, req.Force); err != nil {
 		return api.KVWriteResponse{}, err
+	}
+	for _, w := range req.Writes {
+		if err := s.allowExternalEntry(w); err != nil {
+			return api.KVWriteResponse{}, err
+		}
 	}
 	resp, err := s.b.writeEntries(ctx, req)
 	return resp, s.changed(operation, err, keys...)
@@ -90,6 +95,11 @@ func (s Session) KVRoom(_ context.Context, req api.KVRoomRequest) (api.KVRoomRes
 func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListResponse, error) {
 	if err := s.allowRead(req.Key, req.Prefix && !req.Export); err != nil {
 		return api.KVListResponse{}, err
+	}
+	if req.Export && req.Key == "" {
+		if err := s.allowRead(kv.ExternalPrefix, false); err != nil {
+			return api.KVListResponse{}, err
+		}
 	}
 	resp, err := s.b.cfg.Entries.List(ctx, req)
 	for index := resp.Index; err == nil && len(resp.Entries) > 0; resp.Index = index {

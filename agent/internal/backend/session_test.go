@@ -20,6 +20,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
 			RoundTrips UserEvents MemberChecks`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
+			ExternalRegister ExternalDeregister ChangeExternal
 			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
 	} {
 		for name := range strings.FieldsSeq(names) {

@@ -35,6 +35,9 @@ func (s *Store) reader(stable bool) kv.Reader {
 
 // Admits returns the error that a write of a user would get.
 func (s *Store) Admits(key string, value []byte) error {
+	if strings.HasPrefix(key, kv.ExternalPrefix) {
+		return fmt.Errorf("%w %q: external services cannot be rolled out", kv.ErrKey, key)
+	}
 	return s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value})
 }
 

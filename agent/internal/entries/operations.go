@@ -36,7 +36,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 			return resp, errors.New("a prefix can only be deleted, and without a condition")
 		}
 		s.kv.Each(w.Key, "", func(e *kv.Entry) bool {
-			if !e.Deleted && !kv.Reserved(e.Key) {
+			if !e.Deleted && !kv.Reserved(e.Key) && !kv.Hidden(w.Key, e.Key) {
 				writes = append(writes, kv.Write{Key: e.Key, Delete: true})
 			}
 			return true
@@ -235,7 +235,7 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	}
 	size := 0
 	entries.Each(req.Key, req.After, func(e *kv.Entry) bool {
-		if e.Deleted || kv.Hidden(req.Key, e.Key) {
+		if e.Deleted || kv.Hidden(req.Key, e.Key) && (!req.Export || kv.Reserved(e.Key)) {
 			return true
 		}
 		if size += len(e.Key) + 100; !req.NoData {

@@ -113,6 +113,10 @@ func (f *fixture) reset() {
 		f.check(err)
 		_, err = f.agent.ServiceMaintenance(f.Context(), api.ServiceMaintenanceRequest{ID: name + "-1"})
 		f.check(err)
+		f.write(api.KVWrite{
+			Key:   "_external/" + name + ".host/service/x",
+			Value: []byte(`{"name": "` + name + `-x", "address": "` + name + `-host.invalid", "weights": {"passing": 1}}`),
+		})
 		f.write(api.KVWrite{Key: name + "/key", Value: []byte(name)})
 	}
 	f.takeLog()

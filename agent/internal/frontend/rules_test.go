@@ -8,8 +8,9 @@ import (
 
 // A rule describes what a route or command does for a token with a scope. Its request is sent with
 // "mine" and with "other" in place of NAME. The agent of the test has, for both names: the service
-// NAME with the ID NAME-1 and the ttl check NAME-ttl, the service NAME-tag of a tag, the entry
-// NAME/key, and handlers for the event NAME. Each rule gets them anew.
+// NAME with the ID NAME-1 and the ttl check NAME-ttl, the service NAME-tag of a tag, NAME-x on the
+// external node NAME.host, the entry NAME/key, and handlers for the event NAME.
+// Each rule gets them anew.
 type rule struct {
 	access access
 	// For HTTP, request is what follows the path of the route; body may be set. For RPC, it is a
@@ -49,10 +50,13 @@ var httpRules = map[string]rule{
 	"GET /v1/health/node/":           {access: listed, request: "n1"},
 	"GET /v1/health/state/":          {access: listed, request: "any"},
 
-	"PUT /v1/agent/reload":               {access: whole},
-	"PUT /v1/agent/leave":                {access: whole},
-	"PUT /v1/agent/join/":                {access: whole, request: "127.0.0.1:1"},
-	"PUT /v1/agent/force-leave/":         {access: whole, request: "n1"},
+	"PUT /v1/agent/reload":       {access: whole},
+	"PUT /v1/agent/leave":        {access: whole},
+	"PUT /v1/agent/join/":        {access: whole, request: "127.0.0.1:1"},
+	"PUT /v1/agent/force-leave/": {access: whole, request: "n1"},
+	"PUT /v1/catalog/register":   {access: named, body: `{"Node": "NAME.host", "Address": "10.0.0.1", "Service": {"Service": "mine"}}`, logs: "external-register"},
+	"PUT /v1/catalog/deregister": {access: named, body: `{"Node": "NAME.host"}`, logs: "external-deregister"},
+
 	"GET /v1/agent/self":                 {access: listed},
 	"GET /v1/agent/members":              {access: listed},
 	"GET /v1/agent/services":             {access: listed},
@@ -162,6 +166,12 @@ var rpcRules = map[string]rule{
 	api.CommandServices: {access: listed, request: always(api.ServicesRequest{})},
 	api.CommandServiceRegister: {access: named, logs: "service-register", request: func(n string) any { // takes over an ID
 		return api.ServiceRegisterRequest{Definition: []byte(`{"id": "` + n + `-1", "name": "mine"}`)}
+	}},
+	api.CommandExternalRegister: {access: named, logs: "external-register", request: func(n string) any { // takes over an ID
+		return api.ExternalRegisterRequest{Node: n + ".host", Definition: []byte(`{"id": "x", "name": "mine", "address": "10.0.0.1"}`)}
+	}},
+	api.CommandExternalDeregister: {access: named, logs: "external-deregister", request: func(n string) any {
+		return api.ExternalDeregisterRequest{Node: n + ".host", ID: "x"}
 	}},
 	api.CommandServiceDeregister:  {access: named, logs: "service-deregister", request: func(n string) any { return api.ServiceDeregisterRequest{ID: n + "-1"} }},
 	api.CommandServiceMaintenance: {access: named, logs: "service-drain-end", request: func(n string) any { return api.ServiceMaintenanceRequest{ID: n + "-1", Drain: true} }},

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -218,7 +217,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
 	i.KeepCritical = known && keepCritical(s, last, i)
-	setWeights(&i, s.Weights)
+	s.Weights.Apply(&i)
 	describe(&i, s, checks, last, i.Status == service.Maintenance && !r.states[s.ID].Maintenance)
 	return i
 }
@@ -228,12 +227,4 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 func keepCritical(s definition.Service, last, i service.Instance) bool {
 	passed := last.KeepCritical || last.Status == service.Passing || last.Status == service.Warning
 	return s.KeepCritical > 0 && passed && i.Status == service.Critical && time.Since(i.Since) < s.KeepCritical
-}
-
-func setWeights(i *service.Instance, defined definition.Weights) {
-	w := service.Weights{Passing: uint16(defined.Passing), Warning: uint16(defined.Warning)} //nolint:gosec // validated
-	i.Weight = uint16(min(w.Share(i.Status), math.MaxUint16))
-	if w != (service.Weights{Passing: 1, Warning: 1}) {
-		i.Weights = &w
-	}
 }

@@ -135,12 +135,12 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion) (serving, e
 			continue
 		}
 		exist++
-		m, _ := snap.Member(c.Node.Name)
+		m, _ := snap.Node(c.Node.Name)
 		switch state, _ := service.Classify(c.Node, c.Instance); {
 		case !state.Usable():
-		case slices.ContainsFunc(m.Registered, c.Instance.Equal):
+		case m.External == nil && slices.ContainsFunc(m.Registered, c.Instance.Equal):
 			listed[m.Name]++
-		default: // instances of tags have no updates
+		default: // external instances and those of tags have no updates
 			serving++
 		}
 	}

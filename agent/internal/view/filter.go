@@ -31,21 +31,30 @@ func (f *filter) load() *published {
 	if p.snap == f.from {
 		return f.last
 	}
-	members, old := make([]*Member, len(p.snap.Members)), 0
-	for i, m := range p.snap.Members {
-		for old < len(f.from.Members) && f.from.Members[old].Name < m.Name {
-			old++
-		}
-		if old < len(f.from.Members) && f.from.Members[old] == m {
-			members[i] = f.last.snap.Members[old] // readers compare pointers
-		} else {
-			members[i] = m.Only(f.keep)
-		}
-	}
+	members := f.apply(p.snap.Members, f.from.Members, f.last.snap.Members)
 	// Fields are named one by one, so that a new one stays hidden until it is filtered here.
 	snap := &Snapshot{Rev: p.snap.Rev, Local: p.snap.Local, Members: members, Confidence: p.snap.Confidence, Marks: p.snap.Marks}
+	if p.snap.nodes != nil {
+		snap.nodes = f.apply(p.snap.nodes, f.from.Nodes(), f.last.snap.Nodes())
+	}
 	f.from, f.last = p.snap, &published{snap: snap, superseded: p.superseded}
 	return f.last
+}
+
+// apply filters a list. The list before it was filtered to last.
+func (f *filter) apply(list, before, last []*Member) []*Member {
+	filtered, old := make([]*Member, len(list)), 0
+	for i, m := range list {
+		for old < len(before) && before[old].Name < m.Name {
+			old++
+		}
+		if old < len(before) && before[old] == m {
+			filtered[i] = last[old] // readers compare pointers
+		} else if filtered[i] = m.Only(f.keep); m.External != nil && len(filtered[i].Registered) == 0 && !f.keep("") {
+			filtered[i] = Deregistered(m.Name) // its address is that of other services
+		}
+	}
+	return filtered
 }
 
 // Only returns a copy of the member without other services, and without the tags that publish them.

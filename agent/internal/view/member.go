@@ -55,6 +55,8 @@ type Member struct {
 	// Own has the checks and the maintenance of the member itself, or is nil. They count in the status
 	// of each of Registered, so RPC leaves them out.
 	Own *service.Instance
+	// External is nil, except for the external nodes of Snapshot.Nodes.
+	External *External
 
 	// Versions of the memberlist protocol that the member supports and uses.
 	ProtocolMin, ProtocolMax, ProtocolCur uint8

@@ -24,6 +24,8 @@ type Snapshot struct {
 	Confidence Confidence
 	// Marks have further information about members.
 	Marks Marks
+
+	nodes []*Member // see Nodes; nil without external ones
 }
 
 // Suppressed reports whether a member is alive but flapping.
@@ -91,7 +93,8 @@ type Store struct {
 	mu       sync.Mutex // serialises Publish, Register and Reassess
 	assessor Assessor
 	catalog  catalog
-	filter   *filter // see Only
+	filter   *filter   // see Only
+	external []*Member // sorted by name; not shared with snapshots
 }
 
 type published struct {
@@ -171,6 +174,7 @@ func (st *Store) publish(members []*Member, v Assessment) *Snapshot {
 	old := st.cur.Load()
 	snap := &Snapshot{
 		Rev: old.snap.Rev + 1, Local: old.snap.Local, Members: members, Confidence: v.Confidence, Marks: v.Marks,
+		nodes: merge(members, st.external),
 	}
 	st.cur.Store(&published{snap: snap, superseded: make(chan struct{})})
 	close(old.superseded)

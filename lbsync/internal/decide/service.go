@@ -115,12 +115,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 // forgotten returns why servers that the agent does not know must not be removed, as a clause.
 // An agent that restarted without a snapshot knows no other members until it joins again.
 func (s *service) forgotten(want desired.Result) string {
-	alive, lost, all := 0, 0, 0
-	for _, ask := range want.Members {
-		if ask == instance.Withdrew {
-			alive++
-		}
-	}
+	alive, lost, all := want.Alive, 0, 0
 	for _, i := range s.instances {
 		if !i.Traffic() {
 			continue

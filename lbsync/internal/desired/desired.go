@@ -114,6 +114,7 @@ type Result struct {
 	Servers []Server // sorted by name
 	// Members is what the absence of a server means, by the name of its member.
 	Members  map[string]instance.Ask
+	Alive    int      // members, without external nodes
 	Rejected []Reason // selected instances with invalid data, sorted
 	Damped   int      // servers without traffic because they flap
 	// Unfit has the instances that are critical or in maintenance, by the name of their server. It
@@ -142,6 +143,9 @@ func Evaluate(spec Spec, members []api.Member) Result {
 	rivals, names := spellings(members), map[string]bool{}
 	for _, m := range members {
 		res.Members[m.Name] = absence(m)
+		if m.Status == api.StatusAlive && !m.External {
+			res.Alive++
+		}
 		if m.Status != api.StatusAlive && !m.Held && len(m.Registered) == 0 {
 			continue // its tags need not be read: they have no checks
 		}
@@ -236,7 +240,7 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 		return nil, nil
 	}
 	instances, err := published(spec, m)
-	if len(instances) == 0 && spec.Published == "" { // the tags of the member are enough
+	if len(instances) == 0 && spec.Published == "" && !m.External { // the tags of the member are enough
 		instances = []service.Instance{{Weight: service.DefaultWeight, Status: service.Passing}}
 	}
 	return slices.DeleteFunc(instances, func(i service.Instance) bool { return !spec.Filter.selector().Matches(m.Node(), i) }), err

@@ -86,7 +86,9 @@ func (m *Metrics) agent(view client.View) {
 	m.sourceUp.WithLabelValues().Set(truth(view.Connected))
 	count := map[string]int{}
 	for _, member := range view.Members {
-		count[member.Status]++
+		if !member.External {
+			count[member.Status]++
+		}
 	}
 	replace(m.members, nil, "status", count)
 }

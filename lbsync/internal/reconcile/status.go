@@ -141,7 +141,9 @@ func (l *Loop) Status() Status {
 		out.Agent.Error = view.Err.Error()
 	}
 	for _, m := range view.Members {
-		out.Agent.Members[m.Status]++
+		if !m.External {
+			out.Agent.Members[m.Status]++
+		}
 	}
 	for _, s := range l.cfg.Services {
 		out.Services = append(out.Services, l.serviceStatus(s.Name))

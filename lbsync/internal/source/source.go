@@ -123,7 +123,7 @@ func (f Failures) together() (n int) {
 
 func alive(view client.View) (n int) {
 	for _, m := range view.Members {
-		if m.Status == "alive" {
+		if m.Status == "alive" && !m.External {
 			n++
 		}
 	}

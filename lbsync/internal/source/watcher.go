@@ -40,6 +40,7 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 	return &Watcher{Watcher: client.NewWatcher(client.WatcherConfig{
 		Client:   clientConfig(cfg.Source),
 		Services: Services(cfg),
+		External: true,
 		Resync:   cfg.Source.Resync,
 		Rest:     rest,
 		Logger:   log,

@@ -40,6 +40,14 @@ func (f Filter) Select(members []Member) []Member {
 	return selected
 }
 
+// SelectIn is Select for a view. Instances are also selected from external nodes.
+func (f Filter) SelectIn(v View) []Member {
+	if f.Instance != nil {
+		return f.Select(v.Nodes())
+	}
+	return f.Select(v.Members)
+}
+
 func (f Filter) passes(m Member) bool {
 	if len(f.Statuses) > 0 && !slices.Contains(f.Statuses, m.Status) {
 		return false

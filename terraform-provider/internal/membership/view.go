@@ -43,6 +43,7 @@ type Member struct {
 type View struct {
 	Observer string   // node name of the agent
 	Members  []Member // of all statuses, sorted by name
+	External []Member // the hosts of external services, likewise
 	// Distrust is the reason why the agent does not trust its member list. It is empty if there is
 	// none, and for Serf agents.
 	Distrust string
@@ -60,7 +61,11 @@ func NewView(observer string, members []api.Member) View {
 			tags = map[string]string{}
 		}
 		services, _ := m.Instances() // like DNS, ignore invalid tags
-		v.Members = append(v.Members, Member{
+		list := &v.Members
+		if m.External {
+			list = &v.External
+		}
+		*list = append(*list, Member{
 			Name:     m.Name,
 			Endpoint: netip.AddrPortFrom(addr.Unmap(), m.Port),
 			Status:   m.Status,
@@ -70,8 +75,18 @@ func NewView(observer string, members []api.Member) View {
 			Services: services,
 		})
 	}
-	slices.SortFunc(v.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(v.Members, byName)
+	slices.SortFunc(v.External, byName)
 	return v
+}
+
+func byName(a, b Member) int { return cmp.Compare(a.Name, b.Name) }
+
+// Nodes returns the members and the hosts of external services, sorted by name.
+func (v View) Nodes() []Member {
+	nodes := slices.Concat(v.Members, v.External)
+	slices.SortFunc(nodes, byName)
+	return nodes
 }
 
 // Member returns the member with this name.

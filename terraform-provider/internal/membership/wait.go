@@ -76,7 +76,7 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 	err := poll.Until(ctx, interval, poll.MinTry, func(ctx context.Context) (bool, error) {
 		view, err := read(ctx)
 		if err == nil {
-			met, last.Selected, last.Seen = view, filter.Select(view.Members), view.Members
+			met, last.Selected, last.Seen = view, filter.SelectIn(view), view.Members
 			err = guard.Check(view)
 		}
 		if err != nil || int64(len(last.Selected)) < w.Min {

@@ -49,7 +49,7 @@ func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagn
 	}
 	m.Observer = types.StringValue(view.Observer)
 	m.Endpoints = map[string][]string{}
-	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}).Select(view.Members) {
+	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}).Select(view.Nodes()) {
 		for _, name := range serviceNames(member) {
 			m.Endpoints[name] = []string{}
 		}

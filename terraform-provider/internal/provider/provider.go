@@ -293,6 +293,7 @@ func (p *gossipProvider) Resources(context.Context) []func() resource.Resource {
 		newBarrierResource,
 		newEntryResource,
 		newEventResource,
+		newExternalServiceResource,
 		newJoinResource,
 		newKeyResource,
 		newPrimaryKeyResource,

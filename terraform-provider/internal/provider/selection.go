@@ -139,7 +139,7 @@ func selectMembers(ctx context.Context, agent *session.Agent, wait *membership.W
 	if err != nil {
 		return view, nil, err
 	}
-	return view, filter.Select(view.Members), guard.Check(view)
+	return view, filter.SelectIn(view), guard.Check(view)
 }
 
 // sortedUnique returns the names sorted and without duplicates. The result is never nil.

@@ -93,7 +93,11 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 	if err != nil {
 		return nil, membership.View{}, err
 	}
-	members, confidence, err := c.View(ctx)
+	list := c.View
+	if stats["gossip"][api.StatExternal] != "" {
+		list = c.Nodes
+	}
+	members, confidence, err := list(ctx)
 	if err != nil {
 		return nil, membership.View{}, err
 	}

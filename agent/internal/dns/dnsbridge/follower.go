@@ -88,11 +88,11 @@ type follower struct {
 // changes returns the differences since the last call.
 func (f *follower) changes(snap *view.Snapshot) []zone.Change {
 	touched := snap.Marks.Changed(f.last.Marks)
-	for was, is := range view.Changes(f.last.Members, snap.Members) {
+	for was, is := range view.Changes(f.last.Nodes(), snap.Nodes()) {
 		touched = append(touched, cmp.Or(is, was).Name)
 	}
 	if snap.Confidence.Stale != f.last.Confidence.Stale {
-		for _, m := range snap.Members {
+		for _, m := range snap.Nodes() {
 			touched = append(touched, m.Name)
 		}
 	}
@@ -107,7 +107,7 @@ func (f *follower) changes(snap *view.Snapshot) []zone.Change {
 
 // show returns the member for the zone, or nil if it has no names. It logs invalid tags.
 func (f *follower) show(snap *view.Snapshot, name string) *zone.Member {
-	m, ok := snap.Member(name)
+	m, ok := snap.Node(name)
 	if !ok {
 		delete(f.badTags, name)
 		return nil

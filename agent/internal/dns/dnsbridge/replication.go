@@ -54,7 +54,7 @@ func newReplication(b *Bridge) (*replication, error) {
 		r.updater, err = update.New(update.Config{
 			Server: server, Zone: cfg.UpdateZone, Name: cmp.Or(cfg.UpdateName, cfg.UpdateZone), Owner: cfg.UpdateOwner,
 			Source: b.settled, Distrust: r.distrust, Log: b.log,
-			Guard: newRemovals(b.cfg.StaleLimit, func() []*view.Member { return b.store.Load().Members }),
+			Guard: newRemovals(b.cfg.StaleLimit, func() []*view.Member { return b.store.Load().Nodes() }),
 		})
 		if err != nil {
 			return nil, fmt.Errorf("dns_update_server: %w", err)

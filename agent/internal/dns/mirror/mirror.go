@@ -147,11 +147,13 @@ func (m *Mirror) withMissing(list []api.Member) []api.Member {
 		return list
 	}
 	last, all := m.store.Load(), slices.Clone(list)
-	for _, old := range last.Members {
+	for _, old := range last.Nodes() {
 		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
 		if !listed && (old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held) {
 			missing := view.ToAPI(old, view.Mark{})
-			missing.Status = api.StatusFailed
+			if !missing.External { // these never fail
+				missing.Status = api.StatusFailed
+			}
 			all = append(all, missing)
 		}
 	}
@@ -189,11 +191,11 @@ func reason(err error) error {
 
 func (m *Mirror) publish(members []*view.Member, marks view.Marks) {
 	m.marks = marks
-	if m.store.Load().Rev > 0 && slices.Equal(members, m.store.Load().Members) {
+	if m.store.Load().Rev > 0 && slices.Equal(members, m.store.Load().Nodes()) {
 		m.store.Reassess()
 		return
 	}
-	m.store.Publish(members)
+	m.store.PublishNodes(members)
 }
 
 // settling reports whether the agent was reached again a moment ago.

@@ -16,15 +16,22 @@ const (
 	MaxValue = 512 << 10
 )
 
-// reserved is how keys begin that only the agent itself may write.
+// reserved is how keys begin that have a meaning for the agent.
 const reserved = "_"
 
-// Reserved reports whether only the agent itself may write a key.
-func Reserved(key string) bool { return strings.HasPrefix(key, reserved) }
+// ExternalPrefix begins the keys of external services. They have a meaning for the agent, but no agent
+// could write them again. So the store treats them as entries of users.
+const ExternalPrefix = reserved + "external/"
 
-// Hidden reports whether a key is left out of a list. The agents' own keys are listed only if the
+// Internal reports whether a key has a meaning for the agent.
+func Internal(key string) bool { return strings.HasPrefix(key, reserved) }
+
+// Reserved reports whether only the agent itself may write a key.
+func Reserved(key string) bool { return Internal(key) && !strings.HasPrefix(key, ExternalPrefix) }
+
+// Hidden reports whether a key is left out of a list. Internal keys are listed only if the
 // prefix selects them.
-func Hidden(prefix, key string) bool { return Reserved(key) && !Reserved(prefix) }
+func Hidden(prefix, key string) bool { return Internal(key) && !Internal(prefix) }
 
 // An Entry is one key with its value, or a tombstone: the record of a deletion. Entries are immutable.
 type Entry struct {

@@ -49,6 +49,8 @@ type host struct {
 	shape  nodeShape
 	check  checkShape        // serfHealth
 	own    *service.Instance // see view.Member
+
+	external *view.External // nil for a member
 }
 
 // node is a member with its instances, sorted by service and ID. It is immutable.
@@ -110,7 +112,7 @@ func (c *catalog) update(snap *view.Snapshot) {
 		return
 	}
 	names := snap.Marks.Changed(c.snap.Marks)
-	for was, is := range view.Changes(c.snap.Members, snap.Members) {
+	for was, is := range view.Changes(c.snap.Nodes(), snap.Nodes()) {
 		names = append(names, cmp.Or(is, was).Name)
 	}
 	c.snap = snap
@@ -130,7 +132,7 @@ func (c *catalog) follow(name string) {
 		c.followed[strings.ToLower(name)] = true
 	}
 	var names []string
-	for _, m := range c.snap.Members {
+	for _, m := range c.snap.Nodes() {
 		if c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.follows(i.Name) }) {
 			names = append(names, m.Name)
 		}
@@ -159,7 +161,7 @@ func (c *catalog) refresh(names []string) {
 // replace updates or removes a node, and adds it and its services to those that change.
 func (c *catalog) replace(name string, nodes, services map[string]bool) {
 	old, next, index := c.nodes[name], (*node)(nil), newIndex(c.index)
-	if m, ok := c.snap.Member(name); ok && m.Status != view.StatusLeft && m.Status != view.StatusNone {
+	if m, ok := c.snap.Node(name); ok && m.Status != view.StatusLeft && m.Status != view.StatusNone {
 		if old != nil || c.mayOffer(m) {
 			next = c.newNode(m, old, index)
 		}
@@ -273,6 +275,9 @@ func sameDefinition(a, b service.Instance) bool {
 
 // newHost returns old, which may be nil, if clients would see no difference.
 func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
+	if m.External != nil {
+		return c.externalHost(m, old, index)
+	}
 	status, output := service.Passing, "Agent alive and reachable"
 	switch {
 	case mark.Held:
@@ -288,7 +293,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 		own = new(*m.Own) // m.Own would keep old versions of the member's instances
 	}
 	if old != nil {
-		if addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) {
+		if old.external == nil && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) {
 			sameChecks := own == old.own || own != nil && old.own != nil && own.Equal(*old.own)
 			if output == old.check.Output && member.Flapping == old.member.Flapping && sameChecks {
 				return old

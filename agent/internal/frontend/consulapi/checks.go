@@ -51,12 +51,16 @@ func publishedChecks(blank checkShape, i *service.Instance) []checkShape {
 
 // ownChecks returns the checks of the node that belong to no service, sorted by ID.
 func (h *host) ownChecks() []checkShape {
+	list := []checkShape{}
+	if h.external == nil {
+		list = append(list, h.check)
+	}
 	if h.own == nil {
-		return []checkShape{h.check}
+		return list
 	}
 	blank := blankCheck(h.shape.Node, h.own)
 	blank.CreateIndex, blank.ModifyIndex = h.check.CreateIndex, h.check.ModifyIndex
-	list := append(publishedChecks(blank, h.own), h.check)
+	list = append(list, publishedChecks(blank, h.own)...)
 	slices.SortFunc(list, func(a, b checkShape) int { return strings.Compare(a.CheckID, b.CheckID) })
 	return list
 }

@@ -398,7 +398,7 @@ func TestRefusals(t *testing.T) {
 	f := newFixture(t)
 	for path, want := range map[string]string{
 		"PUT session/create": "501 sessions and locks need a leader", "PUT txn": "501 transactions", "GET query": "501 prepared",
-		"PUT catalog/register": "501 register services at the agent", "GET acl/tokens": "401 ACL support disabled",
+		"GET acl/tokens":             "401 ACL support disabled",
 		"GET agent/connect/ca/roots": "501 service mesh", "GET health/connect/web": "501 service mesh", "GET operator/raft": "404 Invalid URL path",
 		"GET nothing": "404 Invalid URL path", "DELETE catalog/nodes": "405 method DELETE not allowed", "GET agent/check/pass/x": "405 method GET not allowed",
 		"GET catalog/nodes?dc=other": "500 No path to datacenter", "GET catalog/nodes?ns=team": "400 Invalid query parameter",

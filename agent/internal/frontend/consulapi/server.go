@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/catalog/external"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -40,6 +41,7 @@ type Backend interface {
 	LocalServices() ([]backend.LocalService, error)
 	LocalChecks() ([]backend.LocalCheck, error)
 	Register(d definition.Service, replaceChecks bool) error
+	ChangeExternal(context.Context, external.Request) error
 	RegisterCheck(definition.Check) error
 	DeregisterCheck(id string) error
 	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
@@ -88,7 +90,7 @@ type answer struct {
 var endpoints = map[string]map[string]endpoint{}
 
 func init() { //nolint:gochecknoinits // the tables of the other files refer to methods that refer to this one
-	for _, table := range []map[string]endpoint{operatorEndpoints, catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints} {
+	for _, table := range []map[string]endpoint{operatorEndpoints, catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints, externalEndpoints} {
 		for key, e := range table {
 			method, path, _ := strings.Cut(key, " ")
 			if endpoints[path] == nil {
@@ -256,8 +258,6 @@ var refused = []struct {
 	{"session/", http.StatusNotImplemented, errSessions},
 	{"txn", http.StatusNotImplemented, "transactions need a leader, which this cluster does not have"},
 	{"query", http.StatusNotImplemented, "prepared queries need a leader, which this cluster does not have"},
-	{"catalog/register", http.StatusNotImplemented, "register services at the agent that runs them"},
-	{"catalog/deregister", http.StatusNotImplemented, "deregister services at the agent that runs them"},
 	{"acl/", http.StatusUnauthorized, "ACL support disabled"},
 	{"connect/", http.StatusNotImplemented, errMesh},
 	{"agent/connect/", http.StatusNotImplemented, errMesh},

@@ -61,6 +61,8 @@ type Backend interface {
 	Services(context.Context, api.ServicesRequest) (api.ServicesResponse, error)
 	ServiceRegister(context.Context, api.ServiceRegisterRequest) (api.ServiceRegisterResponse, error)
 	ServiceDeregister(context.Context, api.ServiceDeregisterRequest) (api.Done, error)
+	ExternalRegister(context.Context, api.ExternalRegisterRequest) (api.ServiceRegisterResponse, error)
+	ExternalDeregister(context.Context, api.ExternalDeregisterRequest) (api.Done, error)
 	Undamp(context.Context, api.UndampRequest) (api.UndampResponse, error)
 	ServiceMaintenance(context.Context, api.ServiceMaintenanceRequest) (api.Done, error)
 	CheckUpdate(context.Context, api.CheckUpdateRequest) (api.Done, error)
@@ -116,6 +118,8 @@ var commands = map[string]command{
 	api.CommandServices:           call(Backend.Services),
 	api.CommandServiceRegister:    call(Backend.ServiceRegister),
 	api.CommandServiceDeregister:  call(Backend.ServiceDeregister),
+	api.CommandExternalRegister:   call(Backend.ExternalRegister),
+	api.CommandExternalDeregister: call(Backend.ExternalDeregister),
 	api.CommandUndamp:             call(Backend.Undamp),
 	api.CommandServiceMaintenance: call(Backend.ServiceMaintenance),
 	api.CommandCheckUpdate:        call(Backend.CheckUpdate),

@@ -33,6 +33,14 @@ func (m *memberCache) answer(snap *view.Snapshot) answer {
 	return answer{body: m.body}
 }
 
+// listed returns the members, if a client asks for it with the external nodes.
+func listed(snap *view.Snapshot, external bool) []*view.Member {
+	if external {
+		return snap.Nodes()
+	}
+	return snap.Members
+}
+
 // response converts some members of a snapshot.
 func response(snap *view.Snapshot, members []*view.Member) api.MembersResponse {
 	return api.MembersResponse{Members: convert(members, snap.Marks), Confidence: confidence(snap)}
@@ -74,11 +82,12 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		c.srv.cfg.Logger.Warn(err.Error())
 		return answer{err: err, body: response(snap, nil)}
 	}
-	if f.all() && !req.NoServices {
+	nodes := listed(snap, req.External)
+	if f.all() && !req.NoServices && len(nodes) == len(snap.Members) {
 		return c.srv.members.answer(snap)
 	}
 	var found []*view.Member
-	for _, m := range snap.Members {
+	for _, m := range nodes {
 		if f.match(m) {
 			found = append(found, m)
 		}

@@ -40,7 +40,7 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members *view.Stor
 	var heartbeat <-chan time.Time
 	for due := true; ctx.Err() == nil; {
 		snap, changed := members.Watch()
-		for record := range wanted.records(sent, snap, due) {
+		for record := range wanted.records(sent, snap, req.External, due) {
 			if !c.record(seq, record) {
 				return
 			}
@@ -76,10 +76,10 @@ func (s selection) has(i *service.Instance) bool { return s == nil || s[i.Name] 
 
 // records yields the changes from one snapshot to another. If there are none, it yields a record
 // only with always.
-func (s selection) records(old, next *view.Snapshot, always bool) iter.Seq[api.WatchRecord] {
+func (s selection) records(old, next *view.Snapshot, external, always bool) iter.Seq[api.WatchRecord] {
 	return func(yield func(api.WatchRecord) bool) {
 		record, items := api.WatchRecord{Revision: next.Rev}, 0
-		for was, is := range changedMembers(old, next) {
+		for was, is := range changedMembers(old, next, external) {
 			if items >= recordItems {
 				if record.More = true; !yield(record) {
 					return
@@ -115,9 +115,9 @@ func (s selection) records(old, next *view.Snapshot, always bool) iter.Seq[api.W
 }
 
 // changedMembers is view.Changes, and also yields the members of which only the mark differs.
-func changedMembers(old, next *view.Snapshot) iter.Seq2[*view.Member, *view.Member] {
+func changedMembers(old, next *view.Snapshot, external bool) iter.Seq2[*view.Member, *view.Member] {
 	return func(yield func(was, is *view.Member) bool) {
-		for was, is := range view.Changes(old.Members, next.Members) {
+		for was, is := range view.Changes(listed(old, external), listed(next, external)) {
 			if !yield(was, is) {
 				return
 			}

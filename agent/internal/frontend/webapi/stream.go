@@ -26,6 +26,9 @@ type View struct {
 	// Members are all members. In a change, they are those that have changed, and Removed those that are gone.
 	Members []Member `json:"members"`
 	Removed []string `json:"removed,omitempty"`
+	// External and RemovedExternal are the same for the hosts of external services.
+	External        []Member `json:"external,omitempty"`
+	RemovedExternal []string `json:"removed_external,omitempty"`
 }
 
 // Member is a member with its services.
@@ -69,7 +72,7 @@ func (s *session) decide(snap *view.Snapshot) decided {
 
 func decide(snap *view.Snapshot) decided {
 	var candidates []service.Candidate
-	for _, m := range snap.Members { // the page also shows members that left
+	for _, m := range snap.Nodes() { // the page also shows members that left
 		candidates = service.Selector{}.Append(candidates, m.Node(snap.Marks.Of(m.Name)), m.Registered)
 	}
 	instances := make(map[string][]Instance, len(snap.Members))
@@ -85,6 +88,12 @@ func decide(snap *view.Snapshot) decided {
 func (d decided) view() View { return change(decided{Snapshot: &view.Snapshot{}}, d) }
 
 func (d decided) member(m *view.Member) Member {
+	if m.External != nil {
+		return Member{
+			Name: m.Name, Addr: m.External.Address, Status: m.Status.String(), Tags: m.Tags,
+			Services: append([]Instance{}, d.instances[m.Name]...),
+		}
+	}
 	mark, version := d.Marks.Of(m.Name), ""
 	if m.Status == view.StatusAlive {
 		version = d.versions[m.Name]
@@ -101,10 +110,15 @@ func (d decided) member(m *view.Member) Member {
 func change(old, next decided) View {
 	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Members: []Member{}}
 	changed := map[string]bool{}
-	for was, m := range view.Changes(old.Members, next.Members) {
-		if m == nil {
+	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
+		switch {
+		case was == nil, m != nil && (was.External == nil) == (m.External == nil):
+		case was.External == nil:
 			v.Removed = append(v.Removed, was.Name)
-		} else {
+		default:
+			v.RemovedExternal = append(v.RemovedExternal, was.Name)
+		}
+		if m != nil {
 			changed[m.Name] = true
 		}
 	}
@@ -112,10 +126,14 @@ func change(old, next decided) View {
 		changed[name] = true
 	}
 	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
-	for _, m := range next.Members {
+	for _, m := range next.Nodes() {
 		if changed[m.Name] || old.versions[m.Name] != next.versions[m.Name] ||
 			!slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
-			v.Members = append(v.Members, next.member(m))
+			if m.External == nil {
+				v.Members = append(v.Members, next.member(m))
+			} else {
+				v.External = append(v.External, next.member(m))
+			}
 		}
 	}
 	return v

@@ -30,7 +30,7 @@ func (s *session) targets(r *http.Request) (any, error) {
 		return nil, errors.New(c.Distrust())
 	}
 	groups := []targetGroup{}
-	for _, m := range s.view.Load().Members {
+	for _, m := range s.view.Load().Nodes() {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
 			continue
 		}

@@ -5,6 +5,7 @@ package definition
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -38,6 +39,15 @@ type Address = service.TaggedAddress
 type Weights struct {
 	Passing int `json:"passing"`
 	Warning int `json:"warning"`
+}
+
+// Apply sets the weights of an instance, which must have its status.
+func (defined Weights) Apply(i *service.Instance) {
+	w := service.Weights{Passing: uint16(defined.Passing), Warning: uint16(defined.Warning)} //nolint:gosec // validated
+	i.Weight = uint16(min(w.Share(i.Status), math.MaxUint16))
+	if w != (service.Weights{Passing: 1, Warning: 1}) {
+		i.Weights = &w
+	}
 }
 
 // The values of Check.Type.

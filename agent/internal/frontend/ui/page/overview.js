@@ -5,7 +5,7 @@ import {
   commonTag, compare, countBy, group, number, plural, services, states, statusOf, storeProblems, tone, unhealthyStates,
   versionOf,
 } from './model.js';
-import {recentChanges, refreshStores, state} from './state.js';
+import {nodes, recentChanges, refreshStores, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const minutes = 60;
@@ -19,7 +19,7 @@ export function overview() {
     el('section.card', null, el('h2', null, 'Needs attention'), problems.node, networkTest('')),
     el('section.card', null, el('h2', null, 'Last hour'), chart, latest.node)));
   return {title: 'Overview', node, update() {
-    const members = [...state.members.values()], found = [...services(members).values()];
+    const members = [...state.members.values()], found = [...services(nodes()).values()];
     const status = countBy(members, statusOf);
     const instances = countBy(found.flatMap(s => s.instances), i => i.status);
     refreshStores();
@@ -102,7 +102,7 @@ function attention(members, found, stores, rollouts) {
     }
     for (const {member: m, instance: i, status} of instances) {
       if (!['critical', 'warning', 'maintenance'].includes(status) && !(status === 'flapping' && i.flapping)) continue;
-      const key = `i/${m.name}/${i.id}`, href = link('members', m.name);
+      const key = `i/${m.name}/${i.id}`, href = m.external ? link('services', name) : link('members', m.name);
       add(status, {key, name: `${name} on ${m.name}`, href, text: i.output || i.reason, since: i.since});
     }
   }

@@ -2,7 +2,7 @@
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
 import {compare, countBy, dnsLabel, plural, services, states, words} from './model.js';
-import {state} from './state.js';
+import {nodes, state} from './state.js';
 import {filterField, tableHead} from './members.js';
 
 const summary = ({name, available, instances}) =>
@@ -17,7 +17,7 @@ export function servicesView(params) {
   const update = restart => {
     const filter = words(input.value);
     const health = s => s.available === 0 ? 0 : s.available < s.instances.length ? 1 : 2;
-    list.update([...services([...state.members.values()]).values()]
+    list.update([...services(nodes()).values()]
       .filter(s => filter.every(w => s.name.toLowerCase().includes(w)))
       .sort((a, b) => health(a) - health(b) || compare(a.name, b.name)).map(summary), restart);
   };
@@ -39,14 +39,15 @@ export function service(name) {
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
   const node = el('section', null, head, dns, el('section.card', null, el('h2', null, 'Instances'), list.node));
   return {title: name, node, update() {
-    const found = services([...state.members.values()]).get(name) ?? {name, instances: [], available: 0};
+    const found = services(nodes()).get(name) ?? {name, instances: [], available: 0};
     fill(head, summary(found), s => [el('p.crumbs', null, el('a', {href: link('services')}, 'Services')),
       el('h1', null, name, ' ',
         el('span.pill.' + health(s), null, {ok: 'available', warn: 'degraded', bad: 'down'}[health(s)])),
       el('p.lead', null, `${s.available} of ${plural(s.total, 'instance')} can get requests.`)]);
     fill(dns, [state.info.dns?.addr, state.info.dns?.zone, found.instances.some(i => i.instance.port)], address);
     list.update(found.instances.map(({member, instance, status}) => ({
-      ...instance, member: member.name, host: instance.address || member.addr.replace(/:\d+$/, ''),
+      ...instance, member: member.name, external: member.external,
+      host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
       status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
     })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || compare(a.member, b.member)));
   }};
@@ -80,7 +81,8 @@ function copyable(label, text) {
 }
 
 const instance = i => el('li.instance', null, statusLabel(i.status), el('div', null,
-  el('a', {href: link('members', i.member)}, i.member), el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
+  i.external ? `${i.member} (external)` : el('a', {href: link('members', i.member)}, i.member),
+  el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
   i.reason && el('pre', null, i.reason)));

@@ -17,6 +17,7 @@ export const state = {
   contact: 0,         // when the agent last sent something
   level: 'read', info: {}, node: '', doubt: '',
   members: new Map(),
+  external: new Map(), // the hosts of external services, in the form of members
   changes: [],        // of members and services in the last hour, oldest first
   events: [],         // user events, newest first
   entries: null,      // of the key-value store by key, once loadEntries was called
@@ -103,15 +104,29 @@ export async function* messages(response, alive = () => {}) {
   }
 }
 
+/**
+ * Applies the external nodes of a view or a change.
+ * @param {{external?: {name: string}[], removed_external?: string[]}} data
+ */
+function receiveExternal(data) {
+  for (const node of data.external ?? []) state.external.set(node.name, {...node, external: true});
+  for (const name of data.removed_external ?? []) state.external.delete(name);
+}
+
+/** Returns the members and the hosts of external services. */
+export const nodes = () => [...state.members.values(), ...state.external.values()];
+
 const receive = {
   view(data) {
     const members = new Map(data.members.map(m => [m.name, m]));
-    Object.assign(state, {node: data.node, doubt: data.doubt ?? '', members});
+    Object.assign(state, {node: data.node, doubt: data.doubt ?? '', members, external: new Map()});
+    receiveExternal(data);
     const since = data.members.flatMap(m => m.services.filter(s => s.since).map(s => serviceChange(m, s)));
     state.changes = state.changes.concat(since).sort((a, b) => a.time - b.time);
   },
   change(data) {
     state.doubt = data.doubt ?? '';
+    receiveExternal(data);
     for (const m of data.members) {
       record(state.members.get(m.name), m);
       state.members.set(m.name, m);

@@ -1,0 +1,25 @@
+package client
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Nodes is View with the hosts of external services: see [api.Member.External]. Use it to find the
+// instances of services.
+func (c *Client) Nodes(ctx context.Context) ([]api.Member, *api.Confidence, error) {
+	resp, err := call[api.MembersResponse](ctx, c, api.CommandMembersFiltered, api.MembersFilteredRequest{External: true})
+	return resp.Members, resp.Confidence, err
+}
+
+// ExternalRegister adds or replaces a service that belongs to no member.
+func (c *Client) ExternalRegister(ctx context.Context, req api.ExternalRegisterRequest) (api.ServiceRegisterResponse, error) {
+	return call[api.ServiceRegisterResponse](ctx, c, api.CommandExternalRegister, req)
+}
+
+// ExternalDeregister removes an external service, or a whole external node.
+func (c *Client) ExternalDeregister(ctx context.Context, req api.ExternalDeregisterRequest) error {
+	_, err := call[api.Done](ctx, c, api.CommandExternalDeregister, req)
+	return err
+}

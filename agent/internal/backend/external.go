@@ -1,0 +1,99 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/catalog/external"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+)
+
+// UnavailableError means that a valid request cannot be carried out now.
+type UnavailableError struct{ error }
+
+// Unwrap returns the reason.
+func (e UnavailableError) Unwrap() error { return e.error }
+
+// ExternalRegister adds or replaces an external service.
+func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterRequest) (api.ServiceRegisterResponse, error) {
+	d, invalid := parseService(req.Definition)
+	if err := cmp.Or(s.allowSome(access.Change, access.Services, ""), invalid); err != nil {
+		return api.ServiceRegisterResponse{}, err
+	}
+	return api.ServiceRegisterResponse{ID: d.ID}, s.ChangeExternal(ctx, external.Registration{Name: req.Node, Service: &d})
+}
+
+// ExternalDeregister removes an external service or node.
+func (s Session) ExternalDeregister(ctx context.Context, req api.ExternalDeregisterRequest) (api.Done, error) {
+	return api.Done{}, s.ChangeExternal(ctx, external.Deregistration{Name: req.Node, ServiceID: req.ID})
+}
+
+// ChangeExternal changes an external node. The caller must be allowed to change each service that this
+// affects. When it returns, the change is saved and in the view of this agent.
+func (s Session) ChangeExternal(ctx context.Context, req external.Request) error {
+	if err := s.allowSome(access.Change, access.Services, ""); err != nil {
+		return err
+	}
+	s.b.externals.Lock() // the plan must be for the present entries
+	defer s.b.externals.Unlock()
+	change, invalid := req.Plan(s.b.cfg.Entries)
+	if err := s.allow(access.Change, access.Services, change.Services...); err != nil {
+		return err
+	}
+	operation := "external-deregister"
+	if change.Adds {
+		operation = "external-register"
+	}
+	err := cmp.Or(s.b.checkExternalName(change), invalid)
+	if err == nil {
+		err = s.b.writeExternal(ctx, change.Writes)
+	} else if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the node or the service
+		err = UnavailableError{unready}
+	}
+	return s.changed(operation, err, append([]string{change.Node}, change.Services...)...)
+}
+
+func (b *Backend) writeExternal(ctx context.Context, writes []api.KVWrite) error {
+	cfg := b.cfg
+	if err := cfg.Entries.Ready(); err != nil {
+		return UnavailableError{err}
+	}
+	resp, err := cfg.Entries.Write(ctx, api.KVWriteRequest{Writes: writes})
+	if cfg.Externals.CatchUp(); err == nil && resp.Unsaved != "" {
+		err = fmt.Errorf("%w: %s", atomicfile.ErrNotSaved, resp.Unsaved)
+	}
+	if err != nil {
+		return UnavailableError{err}
+	}
+	return nil
+}
+
+// checkExternalName refuses a change of a member. An external node that a member hides can be removed.
+func (b *Backend) checkExternalName(change external.Change) error {
+	if !change.Adds && change.Exists {
+		return nil
+	}
+	for _, m := range b.cfg.View.Load().Members {
+		if strings.EqualFold(m.Name, change.Node) {
+			return fmt.Errorf("%q is a member (%s), whose services can be changed only at its agent; an external node needs another name", m.Name, m.Status)
+		}
+	}
+	return nil
+}
+
+// allowExternalEntry checks a write that changes external services directly, as an import does.
+func (s Session) allowExternalEntry(w api.KVWrite) error {
+	covers := w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(external.Prefix, w.Key)
+	if !covers && !strings.HasPrefix(w.Key, external.Prefix) {
+		return nil
+	}
+	if err := s.allow(access.Change, access.Services, ""); err != nil || w.Delete {
+		return err
+	}
+	return external.Validate(w.Key, w.Value)
+}

@@ -1,0 +1,174 @@
+package external
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// A Request changes one node.
+type Request interface {
+	// Plan returns the change for the present entries. After an error, it has no valid Writes.
+	Plan(kv.Reader) (Change, error)
+}
+
+// Change is the effect of a Request.
+type Change struct {
+	Node   string
+	Exists bool // the node has entries
+	Adds   bool // it is a registration
+	Writes []api.KVWrite
+	// Services are the names of the services that it affects. There is at least one; "" stands for any.
+	Services []string
+}
+
+// Registration adds or replaces parts of a node. The other parts stay.
+type Registration struct {
+	Name     string
+	Node     *Node // nil leaves it as it is
+	KeepNode bool  // Node counts only if the node does not exist
+	Service  *definition.Service
+	Checks   []Check
+}
+
+// Deregistration removes a service with its checks, or else a check, or else the whole node.
+type Deregistration struct{ Name, ServiceID, CheckID string }
+
+// planner collects a Change.
+type planner struct {
+	Change
+	records Records
+	keys    []string // also of entries that are not valid
+	err     error
+}
+
+func newPlanner(store kv.Reader, name string) *planner {
+	p := &planner{Change: Change{Node: name}, records: Records{}, err: checkName(name)}
+	store.Each(Prefix+name+"/", "", func(e *kv.Entry) bool {
+		if !e.Deleted {
+			_ = p.records.Apply(e) // the catalog logs it
+			p.keys, p.Exists = append(p.keys, e.Key), true
+		}
+		return true
+	})
+	return p
+}
+
+func (p *planner) fail(err error) { p.err = cmp.Or(p.err, err) }
+
+func (p *planner) service(id string) *definition.Service {
+	return p.records[key(p.Node, kindService, id)].service
+}
+
+// affect notes the service of an ID, or for "" all of the node.
+func (p *planner) affect(id string) {
+	for _, r := range p.records {
+		if r.service != nil && (id == "" || r.service.ID == id) {
+			p.Services = append(p.Services, r.service.Name)
+		}
+	}
+}
+
+// put writes also an equal value, so that it wins over a deletion that has not arrived yet.
+func (p *planner) put(kind, id string, part any) {
+	e := &kv.Entry{Key: key(p.Node, kind, id)}
+	var err error
+	e.Value, err = json.Marshal(part)
+	p.fail(cmp.Or(err, p.records.Apply(e)))
+	p.Writes = append(p.Writes, api.KVWrite{Key: e.Key, Value: e.Value})
+}
+
+func (p *planner) delete(key string) {
+	p.Writes = append(p.Writes, api.KVWrite{Key: key, Delete: true})
+}
+
+func (p *planner) done() (Change, error) {
+	if len(p.Services) == 0 {
+		p.Services = []string{""}
+	}
+	slices.Sort(p.Services)
+	p.Services = slices.Compact(p.Services)
+	return p.Change, p.err
+}
+
+// Plan implements Request.
+func (r Registration) Plan(store kv.Reader) (Change, error) {
+	p := newPlanner(store, r.Name)
+	p.Adds = true
+	if r.Node != nil && (!r.KeepNode || r.Node.Address != "" && p.records.Member(r.Name) == nil) {
+		if old := p.records[key(r.Name, kindNode, "")].node; old == nil || !old.equal(r.Node) {
+			p.affect("")
+		}
+		p.put(kindNode, "", r.Node)
+	}
+	if s := r.Service; s != nil {
+		p.affect(s.ID)
+		p.Services = append(p.Services, s.Name)
+		p.fail(validateService(s))
+		if s.Address == "" && p.records[key(r.Name, kindNode, "")].node == nil {
+			p.fail(errors.New("an external service needs an address"))
+		}
+		p.put(kindService, s.ID, s)
+	}
+	if p.records.Member(r.Name) == nil {
+		p.fail(fmt.Errorf("there is no external node %q; give its address", r.Name))
+	}
+	for _, c := range r.Checks {
+		p.putCheck(c)
+	}
+	return p.done()
+}
+
+func (p *planner) putCheck(c Check) {
+	c.ID, c.Status = cmp.Or(c.ID, c.Name), cmp.Or(c.Status, service.Critical)
+	for _, text := range []*string{&c.Notes, &c.Output} {
+		*text = check.Shorten(definition.Printable(*text), maxText/2) // leaves room for the mark of the cut
+	}
+	switch {
+	case c.ID == "":
+		p.fail(errors.New("a check needs an ID or a name"))
+	case c.ServiceID != "" && p.service(c.ServiceID) == nil:
+		p.fail(fmt.Errorf("Unknown service %q for check %q", c.ServiceID, c.ID)) //nolint:staticcheck // Consul's words
+	}
+	if old := p.records[key(p.Node, kindCheck, c.ID)].check; old != nil {
+		p.affect(old.ServiceID)
+	}
+	p.affect(c.ServiceID)
+	p.put(kindCheck, c.ID, c)
+}
+
+// Plan implements Request. It also deletes a key that seems to be missing, so that a store refuses
+// that cannot know.
+func (d Deregistration) Plan(store kv.Reader) (Change, error) {
+	p := newPlanner(store, d.Name)
+	switch {
+	case d.ServiceID != "":
+		p.affect(d.ServiceID)
+		p.delete(key(d.Name, kindService, d.ServiceID))
+		for _, k := range p.keys {
+			if c := p.records[k].check; c != nil && c.ServiceID == d.ServiceID {
+				p.delete(k)
+			}
+		}
+	case d.CheckID != "":
+		if c := p.records[key(d.Name, kindCheck, d.CheckID)].check; c != nil {
+			p.affect(c.ServiceID)
+		}
+		p.delete(key(d.Name, kindCheck, d.CheckID))
+	default:
+		p.affect("")
+		p.Writes = []api.KVWrite{{Key: Prefix + d.Name + "/", Prefix: true, Delete: true}}
+		if !p.Exists {
+			p.delete(key(d.Name, kindNode, ""))
+		}
+	}
+	return p.done()
+}

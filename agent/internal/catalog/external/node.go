@@ -1,0 +1,99 @@
+package external
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Records are the valid entries of one node, by key.
+type Records map[string]record
+
+// Apply adds, replaces or removes the record of an entry. An entry that is not valid counts as deleted.
+func (rs Records) Apply(e *kv.Entry) error {
+	delete(rs, e.Key)
+	if e.Deleted {
+		return nil
+	}
+	r, err := parse(e.Key, e.Value)
+	if err == nil {
+		rs[e.Key] = r
+	}
+	return err
+}
+
+// parts are the records of a node by their kind.
+type parts struct {
+	node     *Node
+	services []*definition.Service // sorted by ID
+	checks   map[string][]*Check   // by the ID of the service; sorted by ID
+}
+
+func (rs Records) parts() parts {
+	p := parts{checks: map[string][]*Check{}}
+	for _, key := range slices.Sorted(maps.Keys(rs)) {
+		switch r := rs[key]; {
+		case r.node != nil:
+			p.node = r.node
+		case r.service != nil:
+			p.services = append(p.services, r.service)
+		default:
+			p.checks[r.check.ServiceID] = append(p.checks[r.check.ServiceID], r.check)
+		}
+	}
+	return p
+}
+
+// Member returns the node for the view, or nil if it has no address.
+func (rs Records) Member(name string) *view.Member {
+	p := rs.parts()
+	node := p.node
+	if node == nil {
+		p.services = slices.DeleteFunc(p.services, func(s *definition.Service) bool { return s.Address == "" })
+		if len(p.services) == 0 {
+			return nil
+		}
+		node = &Node{Address: p.services[0].Address}
+	}
+	m := &view.Member{Name: name, Status: view.StatusAlive, Tags: map[string]string{}, External: (*view.External)(node)}
+	maps.Copy(m.Tags, node.Meta)
+	delete(m.Tags, "role")                    // would publish a service
+	delete(m.Tags, "dns")                     // would announce a name server
+	m.Addr, _ = netip.ParseAddr(node.Address) // a host name is no address
+	if len(p.checks[""]) > 0 {
+		m.Own = new(instance(&definition.Service{}, p.checks[""], nil))
+	}
+	for _, s := range p.services {
+		i := instance(s, p.checks[s.ID], p.checks[""])
+		if !m.Addr.IsValid() {
+			i.Address = cmp.Or(i.Address, node.Address)
+		}
+		m.Registered = append(m.Registered, i)
+	}
+	return m
+}
+
+// instance returns a service with the worst status of its own checks and of those of its node.
+func instance(s *definition.Service, own, ofNode []*Check) service.Instance {
+	i := service.Instance{
+		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
+		Detail:  &service.Detail{TaggedAddresses: s.TaggedAddresses, SocketPath: s.SocketPath, EnableTagOverride: s.EnableTagOverride},
+		Results: &service.Results{},
+	}
+	for _, c := range own {
+		i.Detail.Checks, i.Results.Checks = append(i.Detail.Checks, c.Check), append(i.Results.Checks, c.Result)
+	}
+	for _, c := range slices.Concat(own, ofNode) {
+		if c.Status.Worse(i.Status) {
+			i.Status, i.Output = c.Status, cmp.Or(c.Name, c.ID)+": "+cmp.Or(c.Output, string(c.Status))
+		}
+	}
+	s.Weights.Apply(&i)
+	return i
+}

@@ -1,0 +1,90 @@
+package catalog
+
+import (
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/catalog/external"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// leftTime is how long a deregistered node is listed as left. Load balancers and DNS updates remove it
+// at once for that reason; they hold a node that just vanishes.
+const leftTime = 24 * time.Hour
+
+// Externals adds the external nodes of the store to the view. Safe for concurrent use.
+type Externals struct {
+	cfg Config
+	// CatchUp returns when the view has the present entries.
+	CatchUp func()
+
+	mu    sync.Mutex
+	nodes map[string]external.Records
+	left  map[string]time.Time // until when
+}
+
+// FollowExternals follows the store until that stops. Call Sweep every SweepInterval.
+func FollowExternals(cfg Config) *Externals {
+	x := &Externals{cfg: cfg, nodes: map[string]external.Records{}, left: map[string]time.Time{}}
+	x.CatchUp = cfg.Store.Follow(external.Prefix, x.apply)
+	return x
+}
+
+// apply passes changed entries to the view. With all, other entries do not exist.
+func (x *Externals) apply(changes []*kv.Entry, all bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	deleted := map[string]time.Time{} // of each node that changes: its last deletion, or zero
+	if all {
+		for name := range x.nodes {
+			deleted[name] = time.Time{}
+		}
+		clear(x.nodes)
+	}
+	for _, e := range changes {
+		name := external.NodeOf(e.Key)
+		if x.nodes[name] == nil {
+			x.nodes[name] = external.Records{}
+		}
+		if err := x.nodes[name].Apply(e); err != nil {
+			x.cfg.Log.Warn("ignoring an entry of an external service", "key", e.Key, "err", err)
+		}
+		last := deleted[name]
+		if e.Deleted && e.Version.Time().After(last) {
+			last = e.Version.Time()
+		}
+		deleted[name] = last
+	}
+	changed := make(map[string]*view.Member, len(deleted))
+	for name, last := range deleted {
+		m := x.nodes[name].Member(name)
+		if len(x.nodes[name]) == 0 {
+			delete(x.nodes, name)
+		}
+		if until := last.Add(leftTime); m != nil {
+			delete(x.left, name)
+		} else if time.Now().Before(until) {
+			x.left[name] = until
+		}
+		if !x.left[name].IsZero() {
+			m = view.Deregistered(name)
+		}
+		changed[name] = m
+	}
+	x.cfg.View.SetExternal(changed)
+}
+
+// Sweep forgets the nodes that were deregistered long ago.
+func (x *Externals) Sweep(now time.Time) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	gone := map[string]*view.Member{}
+	for name, until := range x.left {
+		if now.After(until) {
+			gone[name] = nil
+			delete(x.left, name)
+		}
+	}
+	x.cfg.View.SetExternal(gone)
+}

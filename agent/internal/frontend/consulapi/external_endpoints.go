@@ -1,0 +1,129 @@
+package consulapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/catalog/external"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+var externalEndpoints = map[string]endpoint{
+	"PUT catalog/register":   (*Server).registerExternal,
+	"PUT catalog/deregister": (*Server).deregisterExternal,
+}
+
+// maxRegistration limits the body of a registration in the catalog, in bytes.
+const maxRegistration = 512 << 10
+
+// reportedCheck is a check in a registration. Its Definition is ignored.
+type reportedCheck struct {
+	CheckID, Name, Notes, Type, Output, ServiceID string
+	Status                                        service.Status
+}
+
+func (s *Server) registerExternal(q *query) (answer, error) {
+	var body struct {
+		Datacenter, ID, Node, Address string
+		TaggedAddresses, NodeMeta     map[string]string
+		SkipNodeUpdate                bool
+		Service                       map[string]any
+		Check                         *reportedCheck
+		Checks                        []reportedCheck
+	}
+	if err := q.readRequest(&body, &body.Datacenter); err != nil {
+		return answer{}, err
+	}
+	r := external.Registration{
+		Name: body.Node, KeepNode: body.SkipNodeUpdate,
+		Node: &external.Node{ID: body.ID, Address: body.Address, TaggedAddresses: body.TaggedAddresses, Meta: body.NodeMeta},
+	}
+	if body.Service != nil {
+		d, err := catalogDefinition(body.Service)
+		if err != nil {
+			return answer{}, badRequest(err.Error())
+		}
+		r.Service = &d
+	}
+	if body.Check != nil {
+		body.Checks = append(body.Checks, *body.Check)
+	}
+	for _, c := range body.Checks {
+		r.Checks = append(r.Checks, external.Check{
+			Check:  service.Check{ID: c.CheckID, Name: c.Name, Notes: c.Notes, Type: c.Type},
+			Result: service.Result{Status: c.Status, Output: c.Output}, ServiceID: c.ServiceID,
+		})
+	}
+	return q.changeExternal(r)
+}
+
+// catalogDefinition reads a service as the catalog has it: its name is in the field Service, and
+// weights of 0 are the defaults.
+func catalogDefinition(object map[string]any) (definition.Service, error) {
+	for key, value := range object {
+		if strings.EqualFold(key, "service") {
+			delete(object, key)
+			object["name"] = value
+			break
+		}
+	}
+	return definition.ServiceFromObject(object, false)
+}
+
+func (s *Server) deregisterExternal(q *query) (answer, error) {
+	var body struct{ Datacenter, Node, ServiceID, CheckID string }
+	if err := q.readRequest(&body, &body.Datacenter); err != nil {
+		return answer{}, err
+	}
+	return q.changeExternal(external.Deregistration{Name: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
+}
+
+// readRequest decodes the body, and checks the datacenter that it names.
+func (q *query) readRequest(body any, datacenter *string) error {
+	text, err := readBody(q, maxRegistration)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, body); err != nil {
+		return badRequest("Request decode failed: " + err.Error())
+	}
+	if cmp.Or(*datacenter, q.datacenter) != q.datacenter {
+		return &statusError{http.StatusInternalServerError, "No path to datacenter"}
+	}
+	return nil
+}
+
+func (q *query) changeExternal(req external.Request) (answer, error) {
+	err := q.backend.ChangeExternal(q.Context(), req)
+	if _, later := errors.AsType[backend.UnavailableError](err); later {
+		return answer{}, err
+	} else if err != nil {
+		return answer{}, rejected(err)
+	}
+	return answer{body: true}, nil
+}
+
+// externalHost is newHost for an external node, which has no serfHealth.
+func (c *catalog) externalHost(m *view.Member, old *host, index uint64) *host {
+	x := m.External
+	h := &host{member: m.Node(view.Mark{}), addr: m.Addr.Unmap(), own: m.Own, external: x, shape: nodeShape{
+		ID: x.ID, Node: m.Name, Address: x.Address, Datacenter: c.datacenter, TaggedAddresses: notNilMap(x.TaggedAddresses), Meta: notNilMap(x.Meta),
+		CreateIndex: index, ModifyIndex: index,
+	}}
+	if old != nil {
+		if h.shape.CreateIndex = old.shape.CreateIndex; x.Equal(old.external) {
+			if h.own == old.own || h.own != nil && old.own != nil && h.own.Equal(*old.own) {
+				return old
+			}
+			h.shape.ModifyIndex = old.shape.ModifyIndex
+		}
+	}
+	h.check.CreateIndex, h.check.ModifyIndex = h.shape.CreateIndex, index
+	return h
+}

@@ -1,0 +1,103 @@
+package view
+
+import (
+	"maps"
+	"slices"
+)
+
+// External describes a node that runs no agent. Readers of services treat it as a member that is alive
+// until it is deregistered, and has left then.
+type External struct {
+	ID, Address     string // Address may be a host name
+	TaggedAddresses map[string]string
+	Meta            map[string]string
+}
+
+// Equal reports whether all fields are equal. Both may be nil.
+func (x *External) Equal(o *External) bool {
+	return x == o || x != nil && o != nil && x.ID == o.ID && x.Address == o.Address &&
+		maps.Equal(x.TaggedAddresses, o.TaggedAddresses) && maps.Equal(x.Meta, o.Meta)
+}
+
+// Deregistered returns an external node that has left.
+func Deregistered(name string) *Member {
+	return &Member{Name: name, Status: StatusLeft, Tags: map[string]string{}, External: &External{}}
+}
+
+// Nodes returns the members and the external nodes, sorted by name. A member hides an external node
+// of the same name.
+func (s *Snapshot) Nodes() []*Member {
+	if s.nodes == nil {
+		return s.Members
+	}
+	return s.nodes
+}
+
+// Node returns one of Nodes by its exact name.
+func (s *Snapshot) Node(name string) (*Member, bool) {
+	nodes := s.Nodes()
+	i, ok := search(nodes, name)
+	if !ok {
+		return nil, false
+	}
+	return nodes[i], true
+}
+
+// SetExternal adds or replaces external nodes by name. nil removes one.
+func (st *Store) SetExternal(nodes map[string]*Member) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	changed := false
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		switch i, known := search(st.external, name); {
+		case nodes[name] == nil && known:
+			st.external = slices.Delete(st.external, i, i+1)
+		case nodes[name] == nil, known && sameExternal(st.external[i], nodes[name]):
+			continue
+		case known:
+			st.external[i] = nodes[name]
+		default:
+			st.external = slices.Insert(st.external, i, nodes[name])
+		}
+		changed = true
+	}
+	if snap := st.Load(); changed && len(snap.Members) > 0 {
+		st.publish(snap.Members, Assessment{snap.Confidence, snap.Marks})
+	}
+}
+
+func sameExternal(a, b *Member) bool {
+	return a.Equal(b) && (a.Own == b.Own || a.Own != nil && b.Own != nil && a.Own.Equal(*b.Own))
+}
+
+// PublishNodes is Publish for the Nodes of another view.
+func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	members := make([]*Member, 0, len(nodes))
+	st.external = nil
+	for _, m := range nodes {
+		if m.External == nil {
+			members = append(members, m)
+		} else {
+			st.external = append(st.external, m)
+		}
+	}
+	members = st.catalog.join(members)
+	return st.publish(members, st.assess(members))
+}
+
+// merge returns Snapshot.nodes.
+func merge(members, external []*Member) []*Member {
+	if len(external) == 0 {
+		return nil
+	}
+	nodes := make([]*Member, 0, len(members)+len(external))
+	for _, x := range external {
+		i, hidden := search(members, x.Name)
+		if nodes, members = append(nodes, members[:i]...), members[i:]; !hidden {
+			nodes = append(nodes, x)
+		}
+	}
+	return append(nodes, members...)
+}

@@ -1,0 +1,225 @@
+package provider
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+const defaultExternalTimeout = 30 * time.Second
+
+// externalServiceResource is the resource gossip_external_service.
+type externalServiceResource struct{ resourceBase }
+
+func newExternalServiceResource() resource.Resource {
+	return &externalServiceResource{resourceBase{name: "external_service"}}
+}
+
+type externalServiceModel struct {
+	Node       types.String `tfsdk:"node"`
+	Name       types.String `tfsdk:"name"`
+	InstanceID types.String `tfsdk:"instance_id"`
+	Address    types.String `tfsdk:"address"`
+	Port       types.Int64  `tfsdk:"port"`
+	Tags       types.List   `tfsdk:"service_tags"`
+	Meta       types.Map    `tfsdk:"meta"`
+	Weight     types.Int64  `tfsdk:"weight"`
+	Timeouts   types.Object `tfsdk:"timeouts"`
+	Endpoint   types.String `tfsdk:"endpoint"`
+}
+
+func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
+	required := func(description string) schema.Attribute {
+		return schema.StringAttribute{Required: true, MarkdownDescription: description, Validators: []validator.String{stringvalidator.LengthAtLeast(1)}}
+	}
+	number := func(description string) schema.Attribute {
+		return schema.Int64Attribute{Optional: true, MarkdownDescription: description, Validators: []validator.Int64{int64validator.Between(1, math.MaxUint16)}}
+	}
+	resp.Schema = schema.Schema{
+		MarkdownDescription: "Registers a service that runs on no member, such as a managed database. DNS, load " +
+			"balancers and `gossip_service` list it like other instances. No agent checks it. It replaces an " +
+			"external service with the same node and ID. Destroying the resource deregisters it.",
+		Attributes: replaceOnChange(map[string]schema.Attribute{
+			"node":         required("Name for the host of the service. Must not be the name of a member."),
+			"name":         required("Name of the service, such as `db`."),
+			"instance_id":  optionalString("ID of the instance, unique on the node. Defaults to `name`.", stringvalidator.LengthAtLeast(1)),
+			"address":      required("IP address or host name."),
+			"port":         number("Port of the service."),
+			"service_tags": schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Tags of the instance."},
+			"meta":         optionalMap("Metadata of the instance."),
+			"weight":       number("Share of the traffic, as in the definition of a service. Defaults to `1`, which data sources show as 100."),
+			"timeouts": timeoutsAttribute(map[string]string{
+				"create": "Timeout for registering the service. Defaults to 30s.",
+				"update": "Timeout for changing the service. Defaults to 30s.",
+				"delete": "Timeout for deregistering the service. Defaults to 30s.",
+			}),
+
+			"endpoint": computedString("`address` and `port` as `host:port`, with IPv6 in brackets. Empty without a port."),
+		}, "node", "name", "instance_id"),
+	}
+}
+
+func (m *externalServiceModel) id() string {
+	return cmp.Or(m.InstanceID.ValueString(), m.Name.ValueString())
+}
+
+func (m *externalServiceModel) weight() int64 { return cmp.Or(m.Weight.ValueInt64(), 1) }
+
+func (m *externalServiceModel) endpoint() types.String {
+	switch {
+	case m.Address.IsUnknown() || m.Port.IsUnknown():
+		return types.StringUnknown()
+	case m.Port.IsNull():
+		return types.StringValue("")
+	}
+	return types.StringValue(net.JoinHostPort(m.Address.ValueString(), strconv.FormatInt(m.Port.ValueInt64(), 10)))
+}
+
+// ModifyPlan plans the endpoint. It is unknown if the service must be registered again.
+func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	if req.Plan.Raw.IsNull() {
+		return // destroy
+	}
+	var plan externalServiceModel
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
+		r.agent.ExternalObject(plan.Node.ValueString(), plan.id()).Plan()
+	}
+	endpoint := plan.endpoint()
+	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {
+		endpoint = types.StringUnknown()
+	}
+	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("endpoint"), endpoint)...)
+}
+
+func (r *externalServiceResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	r.register(ctx, "create", req.Plan, &resp.State, &resp.Diagnostics)
+}
+
+func (r *externalServiceResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	r.register(ctx, "update", req.Plan, &resp.State, &resp.Diagnostics)
+	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
+}
+
+func (r *externalServiceResource) register(ctx context.Context, operationName string, planned tfsdk.Plan, saved *tfsdk.State, diags *diag.Diagnostics) {
+	var plan externalServiceModel
+	if diags.Append(planned.Get(ctx, &plan)...); diags.HasError() {
+		return
+	}
+	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
+	defer cancel()
+	meta, _ := mapElements(plan.Meta)
+	definition, err := json.Marshal(map[string]any{
+		"id": plan.id(), "name": plan.Name.ValueString(), "address": plan.Address.ValueString(), "port": plan.Port.ValueInt64(),
+		"tags": elements(plan.Tags), "meta": meta, "weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
+	})
+	if err == nil {
+		err = r.agent.RegisterExternal(ctx, plan.id(), api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition})
+	}
+	if err != nil {
+		addError(diags, "The external service could not be registered", err)
+		return
+	}
+	plan.Endpoint = plan.endpoint()
+	diags.Append(saved.Set(ctx, &plan)...)
+}
+
+func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	var state externalServiceModel
+	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+		return
+	}
+	view, err := r.agent.View(ctx)
+	if readFailed(&resp.Diagnostics, "The external service could not be read", err) {
+		return
+	}
+	for _, node := range view.External {
+		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == state.id() })
+		if node.Name == state.Node.ValueString() && at >= 0 {
+			node.Instance = &node.Services[at]
+			state.refresh(ctx, node, &resp.Diagnostics)
+			saveSharing(ctx, resp.Private, r.agent.ExternalObject(node.Name, state.id()).Read(ctx), &resp.Diagnostics)
+			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+			return
+		}
+	}
+	// An isolated agent may not have received the service.
+	if !readFailed(&resp.Diagnostics, "The external service could not be read", membership.Guard{RefuseIsolated: true}.Check(view)) {
+		resp.State.RemoveResource(ctx)
+	}
+}
+
+// refresh updates the state with the selected instance of a node. Equal values keep their form.
+func (m *externalServiceModel) refresh(ctx context.Context, node membership.Member, diags *diag.Diagnostics) {
+	i := node.Instance
+	if imported := m.Name.IsNull(); i.ID != i.Name {
+		m.InstanceID = types.StringValue(i.ID)
+	} else if imported {
+		m.InstanceID = types.StringNull()
+	}
+	m.Name, m.Address, m.Port = types.StringValue(i.Name), types.StringValue(node.InstanceAddress()), types.Int64Null()
+	if i.Port != 0 {
+		m.Port = types.Int64Value(int64(i.Port))
+	}
+	if weight := int64(cmp.Or(i.Weights, &service.Weights{Passing: 1}).Passing); weight != m.weight() {
+		m.Weight = types.Int64Value(weight)
+	}
+	var problems diag.Diagnostics
+	if !slices.Equal(elements(m.Tags), i.Tags) {
+		m.Tags, problems = types.ListValueFrom(ctx, types.StringType, i.Tags)
+		diags.Append(problems...)
+	}
+	if meta, _ := mapElements(m.Meta); !maps.Equal(meta, i.Meta) {
+		m.Meta, problems = types.MapValueFrom(ctx, types.StringType, i.Meta)
+		diags.Append(problems...)
+	}
+	m.Endpoint = m.endpoint()
+}
+
+func (r *externalServiceResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	var state externalServiceModel
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
+		return
+	}
+	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultExternalTimeout))
+	defer cancel()
+	if err := r.agent.DeregisterExternal(ctx, state.Node.ValueString(), state.id()); err != nil {
+		addError(&resp.Diagnostics, "The external service could not be deregistered", err)
+	}
+}
+
+// ImportState imports a service by NODE/ID.
+func (r *externalServiceResource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
+	node, id, _ := strings.Cut(req.ID, "/")
+	if node == "" || id == "" {
+		resp.Diagnostics.AddError("The import ID is not valid", "Write NODE/ID, such as rds-1/db. `gossip service ls -all` lists both.")
+		return
+	}
+	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("node"), node)...)
+	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("instance_id"), id)...)
+}

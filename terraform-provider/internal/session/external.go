@@ -1,0 +1,35 @@
+package session
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// ExternalObject returns the object of an external service.
+func (a *Agent) ExternalObject(node, id string) *Object {
+	return a.object("external " + node + "/" + id)
+}
+
+// RegisterExternal adds or replaces an external service, whose definition has this ID.
+func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.ExternalRegisterRequest) (err error) {
+	a.ExternalObject(req.Node, id).Take(func() bool {
+		err = a.read(ctx, fmt.Sprintf("register the external service %q", id), func(ctx context.Context, c *client.Client) error {
+			_, err := c.ExternalRegister(ctx, req)
+			return err
+		})
+		return err == nil
+	})
+	return err
+}
+
+// DeregisterExternal removes an external service, unless another resource of this run registers it.
+func (a *Agent) DeregisterExternal(ctx context.Context, node, id string) error {
+	return a.ExternalObject(node, id).Release(ctx, func() error {
+		return a.read(ctx, fmt.Sprintf("deregister the external service %q", id), func(ctx context.Context, c *client.Client) error {
+			return c.ExternalDeregister(ctx, api.ExternalDeregisterRequest{Node: node, ID: id})
+		})
+	})
+}
