@@ -126,7 +126,7 @@ var receiptWords = map[string]string{
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
 
-func (s style) receiptsText(resp api.EventReceiptsResponse) string {
+func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 	var rows [][]string
 	got, told, unknown := 0, 0, 0
 	for _, r := range resp.Receipts {
@@ -148,7 +148,7 @@ func (s style) receiptsText(resp api.EventReceiptsResponse) string {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n", s.table(rows, "MEMBER", "STATUS", "TIME", "DETAILS"))
+	fmt.Fprintf(&b, "%s\n", st.table(rows, "MEMBER", "STATUS", "TIME", "DETAILS"))
 	if len(resp.Down) > 0 {
 		fmt.Fprintf(&b, "Down before the event, and not counted: %s\n", clean(strings.Join(resp.Down, ", ")))
 	}

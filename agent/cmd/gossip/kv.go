@@ -292,7 +292,7 @@ the change, and the agent that wrote it.`,
 	}
 }
 
-func (s style) entriesText(entries []api.Entry) string {
+func (st style) entriesText(entries []api.Entry) string {
 	if len(entries) == 0 {
 		return ""
 	}
@@ -304,7 +304,7 @@ func (s style) entriesText(entries []api.Entry) string {
 		}
 		rows[i] = []string{clean(e.Key), size, strconv.FormatUint(e.Version, 10), clock(e.Time), clean(e.Writer)}
 	}
-	return s.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER") + "\n"
+	return st.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER") + "\n"
 }
 
 func kvWatchCommand() *command {

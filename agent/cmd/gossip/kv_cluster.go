@@ -72,7 +72,7 @@ var kvStatusWords = map[string]string{
 	api.KVUnknown: "no entries: runs Serf or another version of gossip",
 }
 
-func (s style) kvStatusText(key string, resp api.KVStatusResponse) string {
+func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	var rows [][]string
 	same, other, failed, unfinished := 0, 0, 0, 0
 	for _, m := range resp.Members {
@@ -119,7 +119,7 @@ func (s style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	if resp.Isolated != "" {
 		what += "\nThis agent is isolated, so the result may be incomplete: " + clean(resp.Isolated)
 	}
-	return fmt.Sprintf("%s\n%s\n", s.table(rows, "MEMBER", "STATUS", "DETAILS"), what)
+	return fmt.Sprintf("%s\n%s\n", st.table(rows, "MEMBER", "STATUS", "DETAILS"), what)
 }
 
 func kvFreezeCommand() *command {

@@ -118,17 +118,17 @@ func memberCells(m api.Member) []string {
 	return []string{clean(m.Name), addrOf(m), m.Status, clean(pairs(m.Tags))}
 }
 
-func (s style) membersText(members []api.Member) string {
+func (st style) membersText(members []api.Member) string {
 	rows := make([][]string, len(members))
 	for i, m := range members {
 		rows[i] = memberCells(m)
 	}
-	return s.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS")
+	return st.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS")
 }
 
 // detailsText is the output of -detailed. For programs, it has Serf's columns, and the version is last,
 // so that no other field moves.
-func (s style) detailsText(members []api.Member, versions map[string]string, now time.Time) string {
+func (st style) detailsText(members []api.Member, versions map[string]string, now time.Time) string {
 	rows := make([][]string, len(members))
 	for i, m := range members {
 		var details []string
@@ -140,7 +140,7 @@ func (s style) detailsText(members []api.Member, versions map[string]string, now
 		}
 		version := clean(versions[m.Name])
 		row := memberCells(m)
-		if s.terminal {
+		if st.terminal {
 			row = append(row, cmp.Or(version, "-"), fmt.Sprintf("%d (%d to %d)", m.DelegateCur, m.DelegateMin, m.DelegateMax))
 			if len(details) > 0 {
 				row = append(row, strings.Join(details, "; "))
@@ -154,7 +154,7 @@ func (s style) detailsText(members []api.Member, versions map[string]string, now
 		}
 		rows[i] = row
 	}
-	return s.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS", "VERSION", "PROTOCOL", "DETAILS")
+	return st.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS", "VERSION", "PROTOCOL", "DETAILS")
 }
 
 // reason explains why a member is not alive, or is left out of answers. It is "" if there is

@@ -46,8 +46,8 @@ type style struct {
 }
 
 // table is columns, with a header on a terminal. Names beyond the longest row are left out.
-func (s style) table(rows [][]string, header ...string) string {
-	if !s.terminal || len(rows) == 0 {
+func (st style) table(rows [][]string, header ...string) string {
+	if !st.terminal || len(rows) == 0 {
 		return columns(rows)
 	}
 	longest := slices.MaxFunc(rows, func(a, b []string) int { return len(a) - len(b) })

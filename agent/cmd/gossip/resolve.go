@@ -74,7 +74,7 @@ func qualify(name, zone string) string {
 	return name + "." + zone + "."
 }
 
-func (s style) resolveText(answer dnsclient.Answer, short bool) string {
+func (st style) resolveText(answer dnsclient.Answer, short bool) string {
 	if len(answer.Records) == 0 {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (s style) resolveText(answer dnsclient.Answer, short bool) string {
 		}
 		return columns(rows) + "\n"
 	}
-	return s.table(rows, "NAME", "TTL", "TYPE", "DATA") + "\n"
+	return st.table(rows, "NAME", "TTL", "TYPE", "DATA") + "\n"
 }
 
 // negative returns an error that explains an answer without records.
