@@ -210,8 +210,8 @@ func (l *loader) consulListeners() {
 	}{{"http", 8500}, {"https", -1}, {"dns", 8600}} {
 		host, port := "127.0.0.1", listener.port
 		var from []*consulValue
-		ok := true
 		if v := l.consul.last("ports." + listener.name); v != nil {
+			var ok bool
 			if port, ok = v.value.(float64); !ok {
 				v.fail("must be a number, not %s", describe(v.value))
 				continue
