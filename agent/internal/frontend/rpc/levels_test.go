@@ -27,7 +27,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandRolloutStart, api.CommandRolloutControl,
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
-			api.CommandServiceUpdate, api.CommandServiceUpdateFinish,
+			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
 		},
 	} {
 		allowed = append(allowed, more...)
