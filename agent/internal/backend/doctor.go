@@ -57,6 +57,9 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 			if node == "" && m.Status == view.StatusFailed {
 				l.FailedNames = append(l.FailedNames, m.Name)
 			}
+			if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != l.Addr.Addr().Unmap().Is4() {
+				l.OtherFamily = append(l.OtherFamily, m.Name)
+			}
 		}
 		return l
 	}), nil

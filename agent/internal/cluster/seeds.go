@@ -91,6 +91,27 @@ func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPor
 	return addrs, err
 }
 
+// seedAddrs yields the addresses of all seeds before the agent listens. Those without a lookup are first.
+func (c *Cluster) seedAddrs(yield func(netip.AddrPort) bool) {
+	resolver := seed.Resolver{DNS: c.place.DNS, Port: config.DefaultBindPort, Configured: c.seeds.all}
+	for _, literal := range []bool{true, false} {
+		for _, text := range c.seeds.all {
+			if isLiteral(text) != literal {
+				continue
+			}
+			addrs, err := resolver.Resolve(c.life, text)
+			if err != nil {
+				c.log.Warn("cannot find the route to a seed", "err", err)
+			}
+			for _, addr := range addrs {
+				if !yield(addr) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // peekSeed is resolveSeed for callers that cannot wait for a command, or must not start one.
 func (c *Cluster) peekSeed(ctx context.Context, text string) []netip.AddrPort {
 	if !config.IsSeedCommand(text) {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
@@ -32,6 +33,9 @@ func (c *Cluster) Check() error {
 func (c *Cluster) Open(place Place, hooks Hooks) error {
 	c.place, c.hooks = place, hooks
 	if err := c.restoreTags(); err != nil {
+		return err
+	}
+	if err := c.chooseAddress(); err != nil {
 		return err
 	}
 	cfg, err := c.stateConfig()
@@ -154,7 +158,26 @@ func (c *Cluster) Listen(replica Replica) error {
 	return c.startDiscovery()
 }
 
-// advertiseAddr returns the configured advertise address, or "".
+// chooseAddress sets the advertise address if neither it nor the bind address is configured.
+func (c *Cluster) chooseAddress() error {
+	addrs := &c.place.Addrs
+	if addrs.Advertise.IsValid() || !addrs.Bind.Addr().IsUnspecified() || c.place.Transport != nil {
+		return nil
+	}
+	choice, err := advertise.Choose(c.seedAddrs)
+	switch {
+	case err != nil:
+		return err
+	case choice.Local:
+		c.log.Warn("other hosts may not reach the address of this agent", "addr", choice.Addr, "reason", choice.Reason)
+	case choice.Reason != "":
+		c.log.Info("chose the address of this agent", "addr", choice.Addr, "reason", choice.Reason)
+	}
+	addrs.Advertise = netip.AddrPortFrom(choice.Addr, addrs.Bind.Port())
+	return nil
+}
+
+// advertiseAddr returns the advertise address, or "" for the bind address.
 func (c *Cluster) advertiseAddr() string {
 	if !c.place.Addrs.Advertise.IsValid() {
 		return ""

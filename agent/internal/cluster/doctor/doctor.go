@@ -124,7 +124,7 @@ func (m *Member) Deduce(t Trials) {
 	}
 }
 
-const checkSeeds = "seeds"
+const checkSeeds, checkFamilies = "seeds", "families"
 
 // Local is the state of this agent.
 type Local struct {
@@ -146,6 +146,7 @@ type Local struct {
 
 	OpenToUsers bool // every user of this host can send events or change entries
 
+	OtherFamily []string // alive or failed members that announce IPv6 if this agent announces IPv4, or the reverse
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Stores      Stores
@@ -326,6 +327,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "check those hosts and the firewall, then run `gossip join`; remove hosts that no longer exist from -join and -retry-join",
 		})
 	}
+	if len(l.OtherFamily) > 0 {
+		found = append(found, l.families())
+	}
 	if l.Dropped > 0 {
 		found = append(found, api.Finding{Check: "events", Level: api.LevelWarn, Text: fmt.Sprintf("%d events were dropped since the start", l.Dropped),
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})
@@ -334,6 +338,22 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		found = append(found, l.failedMembers())
 	}
 	return append(found, l.Stores.examineOwn(l.Name)...)
+}
+
+// families is only a warning, because hosts with both families reach each other.
+func (l *Local) families() api.Finding {
+	own, other, verb := "IPv4", "IPv6", "announce"
+	if !l.Addr.Addr().Unmap().Is4() {
+		own, other = other, own
+	}
+	if len(l.OtherFamily) == 1 {
+		verb = "announces"
+	}
+	return api.Finding{
+		Check: checkFamilies, Level: api.LevelWarn,
+		Text:   fmt.Sprintf("announces an %s address, but %s %s %s", own, someNames(l.OtherFamily), verb, other),
+		Remedy: "a host with one family cannot reach members of the other; set -advertise on all agents to addresses of one family",
+	}
 }
 
 const checkMembers = "members"

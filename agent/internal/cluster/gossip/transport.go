@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-metrics"
-	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/system/errno"
@@ -124,21 +123,14 @@ func (e *BindError) Unwrap() error { return e.Err }
 // port returns the bound port, which is the same for UDP and TCP.
 func (t *transport) port() int { return t.tcp.Addr().(*net.TCPAddr).Port }
 
-// FinalAdvertiseAddr returns the advertised address: the given one, or else the bound one, or a
-// private address of this host if all addresses are bound.
+// FinalAdvertiseAddr returns the advertised address: the given one, or else the bound one.
 func (t *transport) FinalAdvertiseAddr(host string, port int) (net.IP, int, error) {
 	bound := t.tcp.Addr().(*net.TCPAddr)
 	ip := bound.IP
 	if host == "" {
 		port = bound.Port
 		if ip.IsUnspecified() {
-			var err error
-			if host, err = sockaddr.GetPrivateIP(); err != nil {
-				return nil, 0, fmt.Errorf("look for a private address of this host: %w", err)
-			}
-			if host == "" {
-				return nil, 0, errors.New("no private IP address found; name the address that peers can reach with -advertise")
-			}
+			return nil, 0, errors.New("an agent that listens on all addresses needs an advertise address")
 		}
 	}
 	if host != "" {
