@@ -4,6 +4,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,9 @@ type Config struct {
 	Alias func(serviceID string) service.Status
 	// NodeName is GOSSIP_SELF_NAME for scripts.
 	NodeName string
+	// Life ends when the agent begins to stop; it may be nil. Later results do not count, because a
+	// check may use the agent's DNS or API.
+	Life context.Context
 }
 
 // Runner runs checks. It is safe for concurrent use.
@@ -103,7 +107,7 @@ type check struct {
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, checks: map[string]*check{}, lanes: newLanes()}
 	r.probe = r.run
-	r.life, r.stop = context.WithCancel(context.Background())
+	r.life, r.stop = context.WithCancel(cmp.Or(cfg.Life, context.Background()))
 	return r
 }
 
@@ -302,7 +306,7 @@ func (r *Runner) start(c *check) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c.removed {
+	if c.removed || r.life.Err() != nil {
 		return
 	}
 	if c.stale {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -18,17 +19,43 @@ const (
 	maxPrinted  = 1 << 20                // a script that prints more bytes is killed
 	printedPoll = 100 * time.Millisecond // how often that is checked
 	outputGrace = time.Second            // for output of child processes after the script has exited
+	stopPause   = 200 * time.Millisecond // before a terminated script runs again
 )
 
 // runScript runs the command of a script check. When it ends or its time is up, its child processes
 // are killed: otherwise a script that leaves a program behind would fill the host with them.
 func (r *Runner) runScript(ctx context.Context, c definition.Check) outcome {
+	out, err := r.execScript(ctx, c)
+	if !terminated(err) {
+		return out
+	}
+	// A service manager that stops the agent may signal the script a moment earlier.
+	select {
+	case <-ctx.Done():
+	case <-time.After(stopPause):
+		out, _ = r.execScript(ctx, c)
+	}
+	return out
+}
+
+// terminated reports whether SIGTERM has ended a script, or the program that its shell ran.
+func terminated(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
+		return false
+	}
+	status, _ := exit.Sys().(syscall.WaitStatus)
+	return status.Signal() == syscall.SIGTERM || exit.ExitCode() == 128+int(syscall.SIGTERM)
+}
+
+// execScript runs a script once. It also returns the error of its process.
+func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	env := append(os.Environ(), "GOSSIP_SELF_NAME="+r.cfg.NodeName, "GOSSIP_CHECK_ID="+c.ID, "GOSSIP_SERVICE_ID="+c.ServiceID)
 	p, err := subprocess.Start(ctx, c.Args, env, nil, c.OutputMaxSize)
 	if err != nil {
-		return failed(ctx, "cannot run the check", err)
+		return failed(ctx, "cannot run the check", err), err
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- p.Wait() }()
@@ -54,11 +81,11 @@ func (r *Runner) runScript(ctx context.Context, c definition.Check) outcome {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
-		return outcome{service.Passing, string(output)}
+		return outcome{service.Passing, string(output)}, err
 	case cause != nil:
-		return outcome{service.Critical, cause.Error() + "\n" + string(output)}
+		return outcome{service.Critical, cause.Error() + "\n" + string(output)}, err
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
-		return outcome{service.Warning, cmp.Or(strings.TrimSpace(string(output)), err.Error())}
+		return outcome{service.Warning, cmp.Or(strings.TrimSpace(string(output)), err.Error())}, err
 	}
-	return outcome{service.Critical, string(output) + "\n" + err.Error()}
+	return outcome{service.Critical, string(output) + "\n" + err.Error()}, err
 }
