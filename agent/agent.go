@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -83,6 +84,7 @@ type Agent struct {
 	backend   *backend.Backend
 	frontend  *frontend.Frontend
 	checkRuns func() uint64
+	scripts   atomic.Int32      // entry handlers that run
 	dns       *dnsbridge.Bridge // nil if off
 	syslog    *syslog.Feed      // nil if off
 

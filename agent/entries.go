@@ -27,6 +27,8 @@ func (a *Agent) openKV() error {
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
 				Shell: a.host.Shell,
 			}
+			a.scripts.Add(1)
+			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)
 		},
 		View: a.View(), Network: a.cluster, Identity: a.cluster, MemberPrefix: catalog.Prefix,

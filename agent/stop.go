@@ -23,6 +23,12 @@ func (a *Agent) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// HandlersBusy reports whether a handler runs, or an event waits for one.
+func (a *Agent) HandlersBusy() bool {
+	stats := a.handlers.Stats()
+	return stats.Running+stats.Waiting > 0 || a.scripts.Load() > 0
+}
+
 // Done is closed when the agent should be stopped: after a leave over RPC, a lost vote about its
 // name, failed joins, or a call of Stop. Err returns the reason.
 func (a *Agent) Done() <-chan struct{} { return a.done }

@@ -45,6 +45,7 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 		p.close()
 		return nil, err
 	}
+	running.Store(p, nil)
 	p.pipes.Go(func() {
 		_, _ = p.in.Write(input) // a command need not read its input
 		_ = p.in.Close()
@@ -58,7 +59,22 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 }
 
 // Wait returns when the command has exited, even if programs that it started still run.
-func (p *Process) Wait() error { return p.cmd.Wait() }
+func (p *Process) Wait() error {
+	defer running.Delete(p)
+	return p.cmd.Wait()
+}
+
+// running has each Process as a key, from Start until Wait returns.
+var running sync.Map
+
+// Abandon lets the commands from Start that still run outlive this program, and discards their
+// output. Call it before the program exits; otherwise SIGPIPE kills them when they next print.
+func Abandon() {
+	running.Range(func(p, _ any) bool {
+		p.(*Process).abandon()
+		return true
+	})
+}
 
 // Output waits until all writers have closed the output or ctx ends. It returns the end of the output, and how
 // many bytes there were in total. Later output is discarded.

@@ -15,11 +15,12 @@ locals {
   config = jsonencode(local.settings)
 
   unit = templatefile("${path.module}/gossip.service.tftpl", {
-    binary      = var.binary
-    config_dir  = var.config_dir
-    state_dir   = var.state_dir
-    user        = var.user
-    restart_sec = var.restart_sec
+    binary        = var.binary
+    config_dir    = var.config_dir
+    state_dir     = var.state_dir
+    user          = var.user
+    restart_sec   = var.restart_sec
+    keep_handlers = var.keep_handlers
   })
 
   cloud_init = "#cloud-config\n${yamlencode({

@@ -101,3 +101,9 @@ variable "restart_sec" {
     error_message = "The pause must be a whole number of seconds, or a whole number with the unit ms, s or min."
   }
 }
+
+variable "keep_handlers" {
+  description = "Whether running handlers continue when the agent stops (KillMode=process). Otherwise systemd ends them."
+  type        = bool
+  default     = false
+}

@@ -32,6 +32,9 @@ const (
 	leaveSpare = 5 * time.Second
 	// stopTimeout is the time limit for stopping the agent after a leave, or without one.
 	stopTimeout = 5 * time.Second
+	// handlerWait is how long a stop by systemd waits for handlers. TimeoutStopSec of the unit must
+	// also cover a leave and stopTimeout.
+	handlerWait = 20 * time.Second
 	// logWait is the time limit for writing the last lines of the log.
 	logWait = time.Second
 )
@@ -346,10 +349,37 @@ func (p *process) wait(ctx context.Context) error {
 			default:
 				graceful = p.cfg.LeaveOnTerminate
 			}
+			if p.getenv("NOTIFY_SOCKET") != "" {
+				p.awaitHandlers(ctx)
+			}
 			if !graceful {
 				return nil
 			}
 			return p.leave(ctx)
+		}
+	}
+}
+
+// awaitHandlers keeps the whole agent running meanwhile, because handlers may use it. A second
+// signal ends the wait.
+func (p *process) awaitHandlers(ctx context.Context) {
+	if !p.agent.HandlersBusy() {
+		return
+	}
+	p.say("Waiting up to %v for handlers...", handlerWait)
+	ctx, cancel := context.WithTimeout(ctx, handlerWait)
+	defer cancel()
+	for p.agent.HandlersBusy() {
+		select {
+		case <-ctx.Done():
+			return
+		case reply := <-p.reloads:
+			reply <- p.reload()
+		case sig := <-p.signals:
+			if sig != syscall.SIGHUP {
+				return
+			}
+		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
@@ -390,6 +420,7 @@ func (p *process) reload() reloaded {
 
 // end stops the agent and returns result, or the error of the stop if result is nil. Another signal ends the wait.
 func (p *process) end(result error) error {
+	defer subprocess.Abandon()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if _, err := p.await(begin(func() error { return p.agent.Stop(ctx) })); err != nil && result == nil {

@@ -79,3 +79,16 @@ run "bad_restart_sec" {
 
   expect_failures = [var.restart_sec]
 }
+
+run "keep_handlers" {
+  command = plan
+
+  variables {
+    keep_handlers = true
+  }
+
+  assert {
+    condition     = strcontains(output.cloud_init, "KillMode=process\n")
+    error_message = "the unit ends handlers with the agent"
+  }
+}
