@@ -36,6 +36,7 @@ Commands:
   once                    update the load balancers once and exit
   diff                    show what would change, and change nothing
   check                   check the configuration and the generated files; needs no agent
+  reload                  make the running gossip-lbsync read its configuration and templates again
   render TARGET           print the generated files of a target
   status                  show services, servers and load balancers
   why SERVICE MEMBER      explain why a member gets requests for a service or not
@@ -124,6 +125,7 @@ var commands = map[string]verb{
 	"ack":    {[]string{"set", "for"}, 1, 1, ack},
 	"hold":   {[]string{"for"}, 1, 1, hold},
 	"drain":  {[]string{"for", "ahead"}, 2, 2, drain},
+	"reload": {nil, 0, 0, reloadDaemon},
 	"resume": {nil, 1, 2, resume},
 }
 

@@ -30,6 +30,7 @@ type daemon struct {
 	log     *slog.Logger
 	counts  *reconcile.Metrics
 	watch   *following
+	reloads chan chan<- error // requests, each with the channel for its result
 }
 
 func run(ctx context.Context, in invocation) (int, error) {
@@ -67,7 +68,8 @@ func run(ctx context.Context, in invocation) (int, error) {
 	}
 	d.loop.Store(loop)
 	if !in.opt.dryRun { // the socket belongs to the owner of the directory
-		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load)
+		d.reloads = make(chan chan<- error)
+		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load, func() error { return d.reload(ctx) })
 		if err != nil {
 			return exitError, err
 		}
@@ -111,13 +113,14 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 		var wg sync.WaitGroup
 		loop := d.loop.Load()
 		wg.Go(func() { loop.Run(running) })
-		cfg := d.until(ctx, signals)
+		cfg, result := d.until(ctx, signals)
 		end()
 		wg.Wait()
 		if cfg == nil {
 			return nil
 		}
-		if err := d.take(ctx, cfg); err != nil {
+		err := d.take(ctx, cfg)
+		if result <- err; err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
 			if loop, err = d.build(d.cfg, d.targets); err != nil {
 				return err
@@ -127,12 +130,26 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 	}
 }
 
-// until handles signals until there is a new configuration, and locks its files. It returns nil if ctx ends.
-func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) *config.Config {
+// reload is SIGHUP with a result.
+func (d *daemon) reload(ctx context.Context) error {
+	result := make(chan error, 1)
+	select {
+	case d.reloads <- result:
+		return <-result
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// until handles signals and requests until there is a new configuration, and locks its files. It also returns where to
+// send the result of the reload. It returns nil if ctx ends.
+func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.Config, chan<- error) {
 	for {
+		result := make(chan<- error, 1) // a signal has no reader
 		select {
 		case <-ctx.Done():
-			return nil
+			return nil, nil
+		case result = <-d.reloads:
 		case s := <-signals:
 			if !isReload(s) {
 				d.log.Info("comparing everything now", "signal", s)
@@ -152,9 +169,10 @@ func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) *config.Co
 		}
 		if err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
+			result <- err
 			continue
 		}
-		return cfg
+		return cfg, result
 	}
 }
 

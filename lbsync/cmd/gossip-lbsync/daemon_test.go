@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -201,6 +202,10 @@ target "template" "list" {
 		}
 		return nil
 	})
+	lbtest.Write(t, dir, "lbsync.hcl", "http = \":9479\"\n"+regexp.MustCompile(`(?m)^\s*http .*`).ReplaceAllString(text, ""))
+	if r := ask("reload"); r.code != exitError || !strings.Contains(r.stderr, "require a restart") {
+		t.Errorf("got %+v", r)
+	}
 	lbtest.Write(t, dir, "lbsync.hcl", strings.Replace(text, `"one"`, `"two"`, 1))
 	if r := ask("hold", "template/list", "-for", "1h"); r.code != 0 {
 		t.Errorf("got %+v", r)

@@ -29,6 +29,18 @@ func ask[T any](ctx context.Context, in invocation, request string, argument any
 	return answer, true, nil
 }
 
+// reloadDaemon makes the running gossip-lbsync read its configuration again, and returns the result.
+func reloadDaemon(ctx context.Context, in invocation) (int, error) {
+	_, offline, err := ask[bool](ctx, in, control.Reload, control.Subject{})
+	if offline {
+		err = fmt.Errorf("%s: %w; a change of state_dir requires a restart", in.cfg.StateDir, control.ErrNotRunning)
+	}
+	if err != nil {
+		return exitError, err
+	}
+	return write(in.stdout, "configuration reloaded\n")
+}
+
 // status shows the status of the running gossip-lbsync, or else the recorded state.
 func status(ctx context.Context, in invocation) (int, error) {
 	s, offline, err := ask[reconcile.Status](ctx, in, control.Status, control.Subject{})
