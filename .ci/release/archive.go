@@ -32,6 +32,13 @@ func (r *release) archive(p platform) error {
 		{"gossip.1", r.text("gossip.1"), 0o644},
 		{"gossip-lbsync.1", r.text("gossip-lbsync.1"), 0o644},
 	}
+	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
+	if err != nil {
+		return err
+	}
+	for _, page := range pages { // messages name them
+		entries = append(entries, entry{"docs/" + filepath.Base(page), page, 0o644})
+	}
 	if p.system == "darwin" {
 		entries = append(entries, entry{"gossip.plist", "packages/gossip.plist", 0o644})
 	}

@@ -1,5 +1,5 @@
 # Configuration of the gossip agent. The agent reads all files in this directory that end in .hcl or
-# .json. "man gossip" and docs/settings.md describe the settings.
+# .json. "man gossip" and /usr/share/doc/gossip/docs/settings.md describe the settings.
 #
 #   test changes:   sudo gossip agent -check -config-dir=/etc/gossip/agent.d
 #   apply changes:  sudo systemctl reload gossip
