@@ -24,7 +24,8 @@ func testGuide(t *testing.T, dir string) {
 	}{
 		{"setup", c.setup}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
-		{"deploy", c.deploy}, {"replace", c.replace}, {"purge", c.purge},
+		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
+		{"templates", c.templates}, {"nginx", c.nginx}, {"documents", c.documents}, {"replace", c.replace}, {"purge", c.purge},
 	} {
 		start := time.Now()
 		step.run()
@@ -229,6 +230,8 @@ func (c *cluster) replace() {
 
 func (c *cluster) purge() {
 	c.run(edge, "sudo cp /usr/bin/gossip /usr/local/bin/; sudo systemctl disable --now gossip-dns; sudo apt purge gossip-lbsync")
+	c.install(edge, "/etc/gossip/agent.d/left.hcl", `event_handlers = ["user:left=sleep 600 >/dev/null 2>&1 &"]`)
+	c.await(edge, "sudo systemctl reload gossip; gossip event -wait -coalesce=false left", "1 handler succeeded")
 	c.follow("install", "purge", edge)
 	c.await(web1, "gossip members -status left", edge)
 	if left := c.run(edge, `sudo find /etc /usr /var -name '*gossip*' ! -name gossip-dns.service ! -path '/usr/local/*'

@@ -75,7 +75,7 @@ func (e *example) start(ctx context.Context) error {
 func (e *example) configure(h *host) error {
 	replace := strings.NewReplacer("/etc/gossip", h.dir, "/etc/haproxy", h.dir, "/run", h.dir, "/var/lib/gossip-lbsync", h.dir+"/state",
 		"127.0.0.1:7373", h.rpc, "127.0.0.1:8080", h.web,
-		"\ngossip-lbsync", "\n"+e.Program("gossip-lbsync"))
+		"\nsudo gossip-lbsync", "\n"+e.Program("gossip-lbsync"))
 	for _, name := range []string{"lbsync.hcl", "haproxy.cfg.tmpl", "verify"} {
 		text, err := files.ReadFile(name)
 		if err != nil {

@@ -17,5 +17,8 @@ contents:
   - {src: packages/gossip-lbsync.service, dst: /usr/lib/systemd/system/gossip-lbsync.service}
   - {src: "${TEXTS}/gossip-lbsync.1", dst: /usr/share/man/man1/gossip-lbsync.1, expand: true}
   - {src: ../../lbsync/samples/*, dst: /usr/share/doc/gossip-lbsync/examples/}
+  - {src: ../../examples/configuration/lbsync.hcl, dst: /usr/share/doc/gossip-lbsync/examples/configuration/}
+  - {src: ../../examples/configuration/haproxy.cfg.tmpl, dst: /usr/share/doc/gossip-lbsync/examples/configuration/}
+  - {src: ../../examples/configuration/verify, dst: /usr/share/doc/gossip-lbsync/examples/configuration/}
   - {src: ../../LICENSE, dst: /usr/share/doc/gossip-lbsync/copyright}
   - {src: "${TEXTS}/THIRD-PARTY-LICENSES", dst: /usr/share/doc/gossip-lbsync/THIRD-PARTY-LICENSES, expand: true}

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// These steps run the recipes for handlers, entries and templates under the packaged units. They
+// start with the restrictions of the package, so a recipe must get the permissions that it needs.
+
+// block returns the code block of a file of the repository that contains the text.
+func (c *cluster) block(file, text string) string {
+	c.Helper()
+	page, err := os.ReadFile(filepath.Join(root, file))
+	check(c.T, err)
+	for _, m := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+		if strings.Contains(m[5], text) {
+			return strings.TrimSpace(strings.ReplaceAll("\n"+m[5], "\n"+m[3], "\n"))
+		}
+	}
+	c.Fatalf("%s has no block with %q", file, text)
+	return ""
+}
+
+// install writes an executable file as root.
+func (c *cluster) install(host, path, content string) {
+	c.Helper()
+	c.run(host, "sudo tee "+path+" >/dev/null <<'FILE'\n"+content+"\nFILE\nsudo chmod 755 "+path)
+}
+
+// restrict removes the handlers and permissions of earlier steps.
+func (c *cluster) restrict(host string) {
+	c.Helper()
+	c.run(host, `sudo find /etc/gossip/agent.d -type f ! -name agent.hcl ! -name join.hcl ! -name web.hcl -delete
+		sudo rm -f /etc/systemd/system/gossip.service.d/* /etc/sudoers.d/gossip*
+		sudo systemctl daemon-reload; sudo systemctl restart gossip`)
+	c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
+}
+
+// restart restarts the agent while a script check and handlers run.
+func (c *cluster) restart() {
+	c.restrict(web1)
+	// The handler runs until its flag exists. It then prints, which needs a reader.
+	c.install(web1, "/usr/local/bin/slow", `#!/bin/sh -e
+cd /var/lib/gossip; touch $1.started
+until [ -e $1.flag ]; do sleep 0.05; done
+echo output; $2; touch $1.ended`)
+	c.install(web1, "/etc/gossip/agent.d/slow.hcl", `event_handlers = [
+  "user:one=slow one 'gossip members'", "entry:two=slow two 'gossip reload'", "user:three=slow three true",
+]
+service {
+  name = "slow"
+  port = 1
+  check {
+    args     = ["sleep", "1"]
+    interval = "1s"
+  }
+}`)
+	c.run(web1, "sudo systemctl reload gossip")
+	c.await(edge, "gossip service ls -all slow", "passing")
+	const pid = "systemctl show -P MainPID gossip"
+	for _, step := range []struct{ name, start string }{
+		{"one", "gossip event -coalesce=false one"}, {"two", "gossip kv put two 2"}, {"three", "gossip event -coalesce=false three"},
+	} {
+		file := "/var/lib/gossip/" + step.name
+		c.await(web1, "curl -f http://127.0.0.1:8500/readyz", "")
+		c.run(web1, step.start)
+		c.await(web1, "sudo test -e "+file+".started", "")
+		old := c.run(web1, pid)
+		c.run(web1, "sudo systemctl restart --no-block gossip")
+		c.await(web1, "sudo journalctl _PID="+old, "for handlers")
+		restarted := func() { c.await(web1, "systemctl is-active gossip; [ $("+pid+") != "+old+" ]", "") }
+		if step.name == "three" { // the wait ends first
+			c.run(web1, "sudo kill "+old)
+			restarted()
+		}
+		c.run(web1, "sudo touch "+file+".flag")
+		c.await(web1, "sudo test -e "+file+".ended", "")
+		restarted()
+	}
+	if log := c.run(web1, "sudo journalctl -u gossip | grep 'check changed.*service=slow'"); strings.Contains(log, "to=critical") {
+		c.Errorf("a restart made the service critical:\n%s", log)
+	}
+}
+
+func (c *cluster) handlers() {
+	const page = "docs/handlers.md"
+	c.restrict(web1)
+	c.install(web1, "/usr/local/bin/deploy.sh", c.block(page, "installs $release"))
+	c.install(web1, "/etc/gossip/agent.d/handlers.hcl", c.block(page, "query:release"))
+	c.run(web1, "echo v42 | sudo tee /etc/release-id; sudo systemctl reload gossip")
+	c.await(edge, "gossip query -node web-1 -timeout 1s release", "Response from 'web-1': v42")
+	c.await(edge, "gossip event -wait deploy v42", "1 handler succeeded")
+
+	c.restrict(web1)
+	c.install(web1, "/usr/local/bin/backup", "#!/bin/sh\nexec sleep 600")
+	c.run(web1, c.block(page, "systemd-run"))
+	c.await(web1, "gossip event -wait backup", "1 handler succeeded")
+	c.run(web1, "sudo systemctl restart gossip; systemctl is-active backup; sudo systemctl stop backup")
+}
+
+func (c *cluster) entries() {
+	const page = "docs/kv.md"
+	c.restrict(web1)
+	c.run(web1, "sudo systemctl start nginx")
+	c.run(web1, c.block(page, "sudo tee /usr/local/bin/apply"))
+	c.run(web1, c.block(page, "sudoers"))
+	c.run(edge, `echo 'pid /run/nginx.pid; events {} http { server { listen 81; return 200 applied; } }' >nginx.conf`)
+	c.await(edge, c.block(page, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
+	c.await(edge, "curl -fsS http://web-1:81/", "applied")
+	c.await(edge, "! gossip kv put -wait=1s app/nginx.conf mistake", "test failed")
+	c.await(edge, c.block(page, "kv rollback -wait"), "/usr/local/bin/apply: done")
+	c.run(edge, "gossip kv rm app/nginx.conf")
+	c.run(web1, "grep applied /etc/nginx/nginx.conf; sudo systemctl stop nginx")
+}
+
+// waves runs the handler of the Terraform module rolling-deploy, with an event as the module sends it.
+func (c *cluster) waves() {
+	const page = "modules/rolling-deploy/README.md"
+	c.restrict(web2)
+	c.install(web2, "/etc/gossip/agent.d/waves.json", c.block(page, `"event_handlers"`))
+	c.install(web2, "/usr/local/bin/deploy", c.block(page, "#!/bin/sh"))
+	c.install(web2, "/usr/local/bin/install-the-release", "#!/bin/sh\nln -sfn /srv/releases/$1 /srv/app/current && sudo systemctl restart web")
+	c.follow("systemd", "ReadWritePaths", web2)
+	c.run(web2, "echo 'gossip ALL=NOPASSWD: /usr/bin/systemctl restart web' | sudo tee /etc/sudoers.d/gossip")
+	c.follow("systemd", "handlers.conf", web2)
+	c.healthy()
+	c.run(edge, "gossip event -coalesce=false -wait=1m deploy 'v1 wave=canary'")
+	c.await(web2, "cat /srv/app/RELEASE; curl -fsS http://localhost:8080/", "v1 v1")
+}
+
+func (c *cluster) templates() {
+	const page = "docs/load-balancers.md"
+	c.run(edge, "sudo cp /etc/gossip/lbsync.hcl .; echo 'mistake = 1' | sudo tee -a /etc/gossip/lbsync.hcl; ! sudo systemctl reload gossip-lbsync")
+	c.run(edge, `(echo 'http = ":9479"'; cat lbsync.hcl) | sudo tee /etc/gossip/lbsync.hcl; ! sudo systemctl reload gossip-lbsync`)
+	c.await(edge, "sudo journalctl -u gossip-lbsync", "require a restart")
+
+	c.run(edge, c.block(page, "/etc/envoy\n"))
+	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `"template" "envoy"`))
+	c.run(edge, "sudo systemctl reload gossip-lbsync")
+	c.await(edge, "grep -c 10.0.0.1[12] /etc/envoy/eds.json", "2")
+
+	c.install(edge, "/etc/gossip/app.tmpl", "# gossip-lbsync\n"+c.block("docs/lbsync.md", `{{entry "app/timeout"}}`))
+	c.run(edge, `gossip kv put app/timeout 5s; gossip kv put app/upstreams/a 10.0.0.11
+		sudo tee -a /etc/gossip/lbsync.hcl <<-END
+		target "template" "app" {
+		  file {
+		    template = "/etc/gossip/app.tmpl"
+		    dest     = "/etc/app.conf"
+		  }
+		}
+		END
+		sudo systemctl reload gossip-lbsync`)
+	c.await(edge, "cat /etc/app.conf", "timeout 5s retries 3 server a 10.0.0.11")
+
+	const example = "examples/configuration/README.md"
+	c.restrict(edge)
+	c.run(edge, "gossip kv put web/release v1")
+	c.run(edge, c.block(example, "sudoers"))
+	c.await(edge, "curl -fsS http://127.0.0.1:8080/", "v1")
+	c.await(web1, "gossip kv put -wait web/release v2", "verify: done")
+	c.await(edge, "curl -fsS http://127.0.0.1:8080/", "v2")
+}
+
+// nginx replaces HAProxy. After the earlier steps, web-1 answers with v2, and web-2 with v1.
+func (c *cluster) nginx() {
+	const page = "docs/load-balancers.md"
+	const requests = "for i in 1 2 3 4; do curl -fsS http://127.0.0.1/; done"
+	c.run(edge, "sudo systemctl stop gossip-lbsync haproxy")
+	c.install(edge, "/etc/nginx/conf.d/web.conf", c.block(page, "proxy_pass http://web"))
+	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `target "nginx"`))
+	prepare, _, _ := strings.Cut(c.block(page, "sites-enabled/default"), "gossip-lbsync run")
+	c.run(edge, "sudo sh -e <<'END'\n"+prepare+"systemctl start gossip-lbsync\nEND")
+	c.await(edge, requests, "v2")
+	c.run(edge, "sudo gossip-lbsync drain web web-1 -config /etc/gossip/lbsync.hcl")
+	c.await(edge, requests, "v1 v1 v1 v1")
+}
+
+// documents checks that the package has each page that its files name.
+func (c *cluster) documents() {
+	c.await(web2, `cd /usr/share/doc/gossip
+		dpkg -L gossip | grep -v /usr/share/doc/ | xargs grep -d skip -aohE '\bdocs/[A-Za-z/-]+\.md' | sort -u | xargs ls`, "docs/settings.md")
+}
