@@ -33,8 +33,8 @@ func (c *Cluster) Remembered(members []*view.Member) (names []string, saved bool
 	return names, len(last) > 0
 }
 
-// Unmet returns those of some seeds that are not the address of one of the members. Host names are
-// never returned: they can lead to another cluster at any time.
+// Unmet returns those of some seeds that are not the address of one of the members. Host names,
+// srv= and exec= are never returned: they can lead to another cluster at any time.
 func (c *Cluster) Unmet(seeds []string, members []*view.Member) []string {
 	self, started := c.view.Load().Member(c.cfg.NodeName)
 	if !started {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -116,5 +117,15 @@ func TestJoinOfListsAndCommands(t *testing.T) {
 			t.Errorf("got %d, %v; want one exchange with the cluster, and one with the other agent", n, err)
 		}
 		b.sees(8, everyone, 5*time.Second)
+	})
+}
+
+func TestOnlyAddressesAreUnmet(t *testing.T) {
+	withCluster(t, 0, nil, func(t *testing.T, b *bubble) {
+		m := b.start("new", nthAddr(9), nil)
+		seeds := []string{"10.1.0.9", "10.1.0.50", "host50", "srv=50", "exec=echo 10.1.0.50", "exec=/10.1.0.50"}
+		if got := m.Unmet(seeds, m.view.Load().Members); !slices.Equal(got, []string{"10.1.0.50"}) {
+			t.Errorf("got %q", got)
+		}
 	})
 }
