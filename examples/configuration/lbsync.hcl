@@ -12,6 +12,7 @@ target "template" "haproxy" {
     template = "/etc/gossip/haproxy.cfg.tmpl"
     dest     = "/etc/haproxy/haproxy.cfg"
     check    = ["haproxy", "-c", "-f", "{candidate}"]
+    adopt    = true # replace the file of the HAProxy package
   }
   reload {
     pid_file = "/run/haproxy.pid"
