@@ -161,6 +161,8 @@ func (c *cluster) templates() {
 	c.await(edge, "curl -fsS http://127.0.0.1:8080/", "v1")
 	c.await(web1, "gossip kv put -wait web/release v2", "verify: done")
 	c.await(edge, "curl -fsS http://127.0.0.1:8080/", "v2")
+	c.restrict(edge)
+	c.run(edge, "sudo systemctl stop gossip-lbsync; sudo rm /etc/gossip/{*.tmpl,verify}") // a purge keeps the files of users
 }
 
 // nginx replaces HAProxy. After the earlier steps, web-1 answers with v2, and web-2 with v1.
