@@ -110,7 +110,8 @@ func (c *cluster) entries() {
 	c.await(edge, c.block(page, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
 	c.await(edge, "curl -fsS http://web-1:81/", "applied")
 	c.await(edge, "! gossip kv put -wait=1s app/nginx.conf mistake", "test failed")
-	c.await(edge, c.block(page, "kv rollback -wait"), "/usr/local/bin/apply: done")
+	const mistake = "gossip kv put app/nginx.conf @nginx.conf; gossip kv put app/nginx.conf mistake\n" // for each attempt
+	c.await(edge, mistake+c.block(page, "kv rollback -wait"), "/usr/local/bin/apply: done")
 	c.run(edge, "gossip kv rm app/nginx.conf")
 	c.run(web1, "grep applied /etc/nginx/nginx.conf; sudo systemctl stop nginx")
 }
