@@ -170,7 +170,9 @@ func TestGeneratedRequests(t *testing.T) {
 		case n < 19:
 			c.change(g.event())
 			c.read(request{0, "GET", "event/list" + pick(g, "", "?name=deploy"), ""})
-		case n < 25:
+		case n < 21:
+			c.change(g.external())
+		case n < 27:
 			c.change(g.entry())
 		case n < 55:
 			c.read(elsewhere(g.catalog(), 40))
@@ -180,6 +182,8 @@ func TestGeneratedRequests(t *testing.T) {
 			c.read(elsewhere(g.local(), 10))
 		case n < 92:
 			c.read(elsewhere(g.question(), 40))
+		case n < 93:
+			c.watch(g.catalog(), g.external(), false)
 		case n < 96:
 			c.watch(g.catalog(), g.registration(), false)
 		case n < 98:

@@ -52,7 +52,7 @@ func (g generator) instance() (id, name string) {
 func (g generator) name() string {
 	return pick(g, "web", "web", "WEB", "OrderApi", "orderapi", "db", "ext-db", "none")
 }
-func (g generator) node() string { return pick(g, "n1", "n1", "N1", "n2", "none") }
+func (g generator) node() string { return pick(g, "n1", "n1", "N1", "n2", "ext", "none") }
 func (g generator) tag() string  { return pick(g, "v1", "V1", "v2", "eu", "none") }
 func (g generator) key() string {
 	return pick(g, "a", "app", "app/", "app/a", "app/A", "app/b/c", "app/b/d", "apple", "app/with%20space", "app/%E9%94%AE")
@@ -143,6 +143,30 @@ func (g generator) registration() request {
 	return g.report()
 }
 
+// external returns a change of a node without an agent.
+func (g generator) external() request {
+	id := pick(g, "ext-db", "web")
+	if g.oneIn(4) {
+		o := pick(g, object{}, object{"ServiceID": id}, object{"ServiceID": id}, object{"CheckID": "c-" + id})
+		o["Node"] = "ext"
+		return request{0, "PUT", "catalog/deregister", text(o)}
+	}
+	o := object{"Node": "ext", "Address": pick(g, "10.9.7.7", "10.9.7.8")}
+	g.sometimes(2, o, "NodeMeta", object{"env": "prod"})
+	g.sometimes(4, o, "SkipNodeUpdate", true)
+	if !g.oneIn(5) {
+		s := object{"Service": id, "Port": 5432}
+		g.sometimes(2, s, "Tags", []string{"v1"})
+		g.sometimes(3, s, "Address", "10.1.0.7")
+		g.sometimes(3, s, "Meta", object{"env": "prod"})
+		o["Service"] = s
+	}
+	if g.oneIn(2) {
+		o["Check"] = object{"Name": "c-" + id, "ServiceID": id, "Status": pick(g, "passing", "passing", "warning", "")}
+	}
+	return request{0, "PUT", "catalog/register", text(o)}
+}
+
 func (g generator) event() request {
 	return request{0, "PUT", "event/fire/" + pick(g, "deploy", "restart") + pick(g, "", "", "?node=n1", "?node=^n2", "?service=none", "?tag=v1"), pick(g, "", "v2")}
 }
@@ -186,7 +210,7 @@ func (g generator) catalog() request {
 		"catalog/service/"+g.name()+g.options(mode, "tag="+g.tag(), "tag="+g.tag(), g.filter("ServicePort == 80", "v1 in ServiceTags", "ServiceMeta.env != prod")),
 		"catalog/node/"+g.node()+g.options(mode, g.serviceFilter()),
 		"catalog/node-services/"+g.node()+g.options(mode, g.serviceFilter()),
-		"health/service/"+g.name()+g.options(mode, "tag="+g.tag(), pick(g, "passing", "passing=1", "passing=false"), "node-meta=a:b"),
+		"health/service/"+g.name()+g.options(mode, "tag="+g.tag(), pick(g, "passing", "passing=1", "passing=false"), "node-meta=env:prod"),
 		"health/service/"+g.name()+"?passing",
 		"health/service/"+g.name()+"?"+g.filter("Service.Meta.env == prod", "Checks.Status == warning", "not Checks.Status != passing",
 			"Node.Node == n2 or Service.Tags is empty", "Service.Weights.Passing == 10", "Checks.CheckID == disk", "Service.Port >"),

@@ -379,7 +379,11 @@ func (c *catalog) lastDefinition() uint64 {
 }
 
 // ip returns the own address of the instance, or the zero address if it has none or a host name.
+// Consul derives no tagged addresses from that of an external service.
 func (i *instance) ip() netip.Addr {
+	if i.node.external != nil {
+		return netip.Addr{}
+	}
 	ip, _ := netip.ParseAddr(i.Address) // a host name is no address
 	return ip
 }

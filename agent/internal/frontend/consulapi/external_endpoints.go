@@ -66,6 +66,9 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 // catalogDefinition reads a service as the catalog has it: its name is in the field Service, and
 // weights of 0 are the defaults.
 func catalogDefinition(object map[string]any) (definition.Service, error) {
+	for _, key := range []string{"CreateIndex", "ModifyIndex", "ContentHash", "Datacenter"} { // clients send back what they have read
+		delete(object, key)
+	}
 	for key, value := range object {
 		if strings.EqualFold(key, "service") {
 			delete(object, key)
