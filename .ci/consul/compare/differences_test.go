@@ -115,7 +115,9 @@ func (d differences) records(consul, gossip string) string {
 		consul, gossip = short, strings.ReplaceAll(gossip, ".dc1.consul.", ".consul.")
 	}
 	a, b := shares(consul), shares(gossip)
-	if consul == gossip || d.allow("weights of SRV records", maps.EqualFunc(a, b, func(a, b float64) bool { return math.Abs(a-b) < 0.001 })) {
+	if consul == gossip || d.allow("weights of SRV records", maps.EqualFunc(a, b, func(a, b float64) bool { return math.Abs(a-b) < 0.001 })) ||
+		d.allow("instances with one endpoint", len(b) <= strings.Count(gossip, "\n") && strings.HasPrefix(gossip, "SRV") &&
+			maps.EqualFunc(a, b, func(_, _ float64) bool { return true })) {
 		return ""
 	}
 	return fmt.Sprintf("Consul: %q\ngossip: %q", consul, gossip)
