@@ -69,8 +69,8 @@ func awaitReaders(t *testing.T, a *agent.Agent, w *client.Watcher, want ...strin
 func watchNodes(t *testing.T, a *agent.Agent, external bool) *client.Watcher {
 	w := client.NewWatcher(client.WatcherConfig{Client: client.Config{Addr: a.RPCAddr()}, External: external})
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() { done <- w.Run(ctx) }()
+	done := make(chan struct{})
+	go func() { defer close(done); _ = w.Run(ctx) }()
 	t.Cleanup(func() { cancel(); <-done })
 	return w
 }
