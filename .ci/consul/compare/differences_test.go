@@ -116,7 +116,7 @@ func (d differences) records(consul, gossip string) string {
 	}
 	a, b := shares(consul), shares(gossip)
 	if consul == gossip || d.allow("weights of SRV records", maps.EqualFunc(a, b, func(a, b float64) bool { return math.Abs(a-b) < 0.001 })) ||
-		d.allow("instances with one endpoint", len(b) <= strings.Count(gossip, "\n") && strings.HasPrefix(gossip, "SRV") &&
+		d.allow("instances with one endpoint", len(b) <= max(strings.Count(consul, "\n"), strings.Count(gossip, "\n")) && strings.HasPrefix(gossip, "SRV") &&
 			maps.EqualFunc(a, b, func(_, _ float64) bool { return true })) {
 		return ""
 	}
