@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/permit"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/record"
+	"github.com/gossip/gossip/lbsync/internal/render"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
@@ -162,7 +163,7 @@ func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.C
 			err = errors.New("changes of state_dir and http require a restart")
 		}
 		if err == nil {
-			_, err = newTargets(cfg, record.Peek(cfg.StateDir)) // checks the templates
+			err = d.tryTemplates(cfg)
 		}
 		if err == nil {
 			err = d.store.Lock(dests(cfg.Targets)...)
@@ -174,6 +175,31 @@ func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.C
 		}
 		return cfg, result
 	}
+}
+
+// tryTemplates executes the templates of a new configuration. A valid one may fail for the sample
+// servers of check, which have no tags, or lack an entry that is not read yet. So other errors than
+// unknown names count only if the current members cause one, too.
+func (d *daemon) tryTemplates(cfg *config.Config) error {
+	targets, err := newTargets(cfg, record.Peek(cfg.StateDir))
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		current, complete := d.loop.Load().Input(t)
+		sample := samples(cfg)
+		sample.Entries = current.Entries
+		sampleErr, currentErr := t.Try(sample), t.Try(current)
+		switch {
+		case errors.As(sampleErr, new(render.NameError)):
+			return sampleErr
+		case errors.As(currentErr, new(render.NameError)):
+			return currentErr
+		case sampleErr != nil && currentErr != nil && complete && len(t.Traits().Entries) == 0:
+			return currentErr
+		}
+	}
+	return nil
 }
 
 // take creates the loop for a new configuration.

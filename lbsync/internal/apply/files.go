@@ -41,6 +41,14 @@ func (t *Updater) Services() ([]string, error) {
 	return rec.Services, nil
 }
 
+// Try renders the pools, and discards the result.
+func (t *Updater) Try(pools adapter.Pools) error {
+	if _, err := t.adapter.Render(pools); err != nil {
+		return t.fail(StageRender, err)
+	}
+	return nil
+}
+
 // Check renders the pools and checks the result in the directory dir. It changes neither the
 // files nor the load balancer.
 func (t *Updater) Check(ctx context.Context, pools adapter.Pools, dir string) error {

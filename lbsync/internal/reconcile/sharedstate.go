@@ -135,6 +135,13 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 	return o, b.changed
 }
 
+// Input returns what the loop knows now of the input of a target, which may be of another
+// configuration, and whether that is all.
+func (l *Loop) Input(t Updater) (pools adapter.Pools, complete bool) {
+	o, _ := l.shared.watch(t)
+	return o.pools(), o.waits == ""
+}
+
 // report stores the state of a load balancer. Without gens, the generations applied before stay
 // valid.
 func (b *sharedState) report(id string, found observed) {

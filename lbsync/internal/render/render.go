@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"text/template"
 
@@ -96,7 +97,11 @@ func (t *Template) Execute(data Data) ([]byte, error) {
 	t.entries = data.entries
 	out := t.newOutput(data)
 	if err := t.tmpl.Execute(out, data); err != nil {
-		return nil, errors.New(typeNames.Replace(err.Error()))
+		text := typeNames.Replace(err.Error())
+		if unknownName.MatchString(text) {
+			return nil, NameError(text)
+		}
+		return nil, errors.New(text)
 	}
 	text := out.text.Bytes()
 	if len(text) > 0 && text[len(text)-1] != '\n' {
@@ -104,6 +109,15 @@ func (t *Template) Execute(data Data) ([]byte, error) {
 	}
 	return text, nil
 }
+
+// NameError means that a template uses a field, variable or service that does not exist. Other
+// members or entries cannot repair that.
+type NameError string
+
+func (e NameError) Error() string { return string(e) }
+
+// unknownName matches these errors of text/template, which have no types.
+var unknownName = regexp.MustCompile(`>: can't evaluate field |at <\$?\.(Vars|Services)\.[^>]*>: map has no entry`)
 
 // typeNames replaces the Go types in errors of text/template by the terms of the manual.
 var typeNames = strings.NewReplacer(
