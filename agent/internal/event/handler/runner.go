@@ -240,7 +240,19 @@ func (r *Runner) Stop(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		r.quit()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.dropWaiting()
 		return ctx.Err()
+	}
+}
+
+// dropWaiting empties all queues. It cannot be left to the workers, whose scripts may outlive the
+// agent. The caller holds mu.
+func (r *Runner) dropWaiting() {
+	r.serial.drop()
+	for _, w := range r.parallel {
+		w.drop()
 	}
 }
 
@@ -319,6 +331,9 @@ func (r *Runner) finish() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.halt() // also when the log was closed: Replace starts no more workers
+	if r.ended.Err() != nil {
+		r.dropWaiting()
+	}
 	r.serial.close()
 	for _, w := range r.parallel {
 		w.close()

@@ -361,6 +361,28 @@ func TestStopLeavesRunningScriptsAlone(t *testing.T) {
 	r.runner.Replace(r.specs("true"))
 }
 
+func TestStopNamesDroppedEvents(t *testing.T) {
+	t.Parallel()
+	r := start(t, nil, "user=until test -e DIR/free; do sleep 0.01; done", "user:a=echo x > DIR/out")
+	for _, name := range []string{"a", "b", "c", "b"} {
+		r.events.Append(&event.User{Name: name})
+	}
+	r.until("events wait", func() bool { return r.runner.Stats() == handler.Stats{Running: 1, Waiting: 3} })
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := r.runner.Stop(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("Stop = %v, want context.Canceled", err)
+	}
+	r.logged(`events=4 names="user-event: a, user-event: b, user-event: c"`)
+	if err := os.WriteFile(r.path("free"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.finish()
+	if s := r.runner.Stats(); s != (handler.Stats{Run: 1, Dropped: 4}) {
+		t.Errorf("Stats = %+v", s)
+	}
+}
+
 func TestClosedLogEndsTheRunner(t *testing.T) {
 	t.Parallel()
 	r := start(t, nil, "echo x >> DIR/out")

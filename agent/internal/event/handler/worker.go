@@ -2,6 +2,8 @@ package handler
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/event"
@@ -74,6 +76,7 @@ type worker struct {
 	closed  bool   // nothing is pushed any more
 	full    bool   // the overflow was logged, and the queue has not been empty since
 	running string // the command that runs now
+	rest    job    // the commands of the current job that have not started
 }
 
 func (r *Runner) startWorker() *worker {
@@ -110,15 +113,34 @@ func (w *worker) close() {
 	w.nudge()
 }
 
-// drop empties the queue.
+// maxNamed limits the names in the log line about dropped events.
+const maxNamed = 50
+
+// drop empties the queue, and logs the names of its events. Once the runner has ended, it also drops
+// the rest of the current job.
 func (w *worker) drop() {
-	n := w.queue.len()
-	if n == 0 {
-		return
+	r := w.runner
+	var names []string
+	n := 0
+	drop := func(j *job) {
+		if len(j.commands) == 0 {
+			return
+		}
+		r.dropped(*j)
+		n++
+		if name := j.event.String(); len(names) < maxNamed && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
-	w.queue.each(func(j *job) { w.runner.dropped(*j) })
+	if r.ended.Err() != nil {
+		drop(&w.rest)
+		w.rest = job{}
+	}
+	w.queue.each(drop)
 	w.queue = queue{}
-	w.runner.cfg.Logger.Warn("Dropped events that waited for event handlers", "events", n)
+	if n > 0 {
+		r.cfg.Logger.Warn("Dropped events that waited for event handlers", "events", n, "names", strings.Join(names, ", "))
+	}
 }
 
 // loop runs the jobs until the worker is closed and its queue is empty.
@@ -133,12 +155,12 @@ func (w *worker) loop() {
 			release := r.slots.acquire(r.ended)
 			r.mu.Lock()
 			if r.ended.Err() != nil {
-				r.dropped(job{event: j.event, commands: j.commands[i:]})
+				w.drop()
 				r.mu.Unlock()
 				release()
 				break
 			}
-			w.running = command
+			w.running, w.rest.commands = command, j.commands[i+1:]
 			r.mu.Unlock()
 
 			report := w.reportSlow(command)
@@ -161,6 +183,7 @@ func (w *worker) next() (job, bool) {
 			w.drop()
 		}
 		j, ok := w.queue.pop()
+		w.rest = j
 		if !ok {
 			w.full = false
 		}
