@@ -81,8 +81,16 @@ func seedLabels(texts []string) []string {
 
 // resolveSeed returns the current addresses of a seed; see seed.Resolver.
 func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPort, error) {
+	return c.streamSeed(ctx, text, func([]netip.AddrPort) {})
+}
+
+// streamSeed is resolveSeed, and also passes the addresses to found as they arrive.
+func (c *Cluster) streamSeed(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
 	port := uint16(c.gossip.BindPort())
-	addrs, err := seed.Resolver{DNS: c.place.DNS, Port: port, Configured: c.seeds.all}.Resolve(ctx, text)
+	err = seed.Resolver{DNS: c.place.DNS, Port: port, Configured: c.seeds.all}.Each(ctx, text, func(more []netip.AddrPort) {
+		addrs = append(addrs, more...)
+		found(more)
+	})
 	if len(addrs) > 0 && config.IsSeedCommand(text) {
 		c.seeds.mu.Lock()
 		c.seeds.printed[text] = slices.Clone(addrs)
@@ -94,19 +102,27 @@ func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPor
 // seedAddrs yields the addresses of all seeds before the agent listens. Those without a lookup are first.
 func (c *Cluster) seedAddrs(yield func(netip.AddrPort) bool) {
 	resolver := seed.Resolver{DNS: c.place.DNS, Port: config.DefaultBindPort, Configured: c.seeds.all}
+	ctx, cancel := context.WithCancel(c.life)
+	defer cancel()
+	wanted := true
+	found := func(addrs []netip.AddrPort) {
+		for _, addr := range addrs {
+			if wanted = wanted && yield(addr); !wanted {
+				cancel()
+			}
+		}
+	}
 	for _, literal := range []bool{true, false} {
 		for _, text := range c.seeds.all {
 			if isLiteral(text) != literal {
 				continue
 			}
-			addrs, err := resolver.Resolve(c.life, text)
+			err := resolver.Each(ctx, text, found)
+			if !wanted {
+				return
+			}
 			if err != nil {
 				c.log.Warn("cannot find the route to a seed", "err", err)
-			}
-			for _, addr := range addrs {
-				if !yield(addr) {
-					return
-				}
 			}
 		}
 	}
@@ -124,16 +140,20 @@ func (c *Cluster) peekSeed(ctx context.Context, text string) []netip.AddrPort {
 }
 
 // resolveForJoin is gossip.Config.Resolve.
-func (c *Cluster) resolveForJoin(ctx context.Context, text string) (addrs []string, list bool, err error) {
-	list = config.IsSeedList(text)
+func (c *Cluster) resolveForJoin(ctx context.Context, text string, join func(addrs []string, list bool)) error {
+	list := config.IsSeedList(text)
 	s, err := config.ParseSeed(text, 0)
 	if _, literal := s.Literal(); !list && (literal || err != nil) {
-		return []string{text}, false, nil // memberlist reports wrong ones as in Serf
+		join([]string{text}, false) // memberlist reports wrong ones as in Serf
+		return nil
 	}
-	found, err := c.resolveSeed(ctx, text)
-	for _, addr := range found {
-		addrs = append(addrs, strings.TrimPrefix(s.Node+"/"+addr.String(), "/"))
-	}
+	_, err = c.streamSeed(ctx, text, func(found []netip.AddrPort) {
+		var addrs []string
+		for _, addr := range found {
+			addrs = append(addrs, strings.TrimPrefix(s.Node+"/"+addr.String(), "/"))
+		}
+		join(addrs, list)
+	})
 	if list && slices.Contains(c.seeds.all, text) {
 		c.seeds.mu.Lock()
 		defer c.seeds.mu.Unlock()
@@ -143,7 +163,7 @@ func (c *Cluster) resolveForJoin(ctx context.Context, text string) (addrs []stri
 			c.log.Warn("cannot list the seeds", "err", err)
 		}
 	}
-	return addrs, list, err
+	return err
 }
 
 // Seeds returns the configured seeds, sorted.

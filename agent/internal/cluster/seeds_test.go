@@ -57,11 +57,12 @@ func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
 		many = append(many, strconv.Itoa(i))
 	}
 	for name, seeds := range map[string][]string{
-		"addresses":   {"10.1.0.50", "10.1.0.51", "10.1.0.52", "10.1.0.0"},
-		"host name":   {"host50.51.52.0"},
-		"SRV":         {"srv=50.51.52.0"},
-		"long list":   {"srv=" + strings.Join(many, ".") + ".0"},
-		"slow lookup": {"srv=slow", "slow", "10.1.0.0"},
+		"addresses":    {"10.1.0.50", "10.1.0.51", "10.1.0.52", "10.1.0.0"},
+		"host name":    {"host50.51.52.0"},
+		"SRV":          {"srv=50.51.52.0"},
+		"long list":    {"srv=" + strings.Join(many, ".") + ".0"},
+		"slow targets": {"srv=" + strings.Repeat("slow.", 40) + "0"},
+		"slow lookup":  {"srv=slow", "slow", "10.1.0.0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
@@ -75,6 +76,16 @@ func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowTargetDoesNotDelayRetryJoin(t *testing.T) {
+	withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
+		m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = []string{"srv=slow.9.0"} })
+		time.Sleep(2 * time.Second)
+		if snap := m.view.Load(); len(snap.Members) != 3 || !snap.Confidence.Synced {
+			t.Errorf("%d members, %+v", len(snap.Members), m.progress())
+		}
+	})
 }
 
 func TestReadyAloneOnlyWithAllLists(t *testing.T) {

@@ -96,9 +96,9 @@ type Config struct {
 	Recognize func(state.Contact) bool
 	// Reached receives each address of a join that has answered, as it was given. It may be nil.
 	Reached func(addr string)
-	// Resolve returns the addresses behind an address of a join, and whether they are a list of
-	// members. It may return addresses and an error. If it is nil, memberlist resolves names.
-	Resolve func(ctx context.Context, addr string) (addrs []string, list bool, err error)
+	// Resolve passes the addresses behind an address of a join to found as they arrive, and whether
+	// they are a list of members. It may find addresses and fail. If it is nil, memberlist resolves names.
+	Resolve func(ctx context.Context, addr string, found func(addrs []string, list bool)) error
 	// Inbox receives everything else.
 	Inbox Inbox
 	Log   hclog.Logger

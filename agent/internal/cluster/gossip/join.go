@@ -125,29 +125,44 @@ func (g *Gossip) joinEach(ctx context.Context, addrs []string) (int, error) {
 // joinOne joins the addresses behind one address. A list may name the whole cluster, so it skips the
 // members that an earlier answer has named.
 func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
-	addrs, list := []string{given}, false
+	var (
+		members  atomic.Pointer[map[string]bool]
+		running  sync.WaitGroup
+		mu       sync.Mutex
+		sum      int
+		failures []error
+	)
+	found := func(addrs []string, list bool) {
+		running.Go(func() {
+			n, err := staggered(len(addrs), func(i int) (int, error) {
+				if known := members.Load(); known != nil && (*known)[addrs[i]] {
+					return 0, nil
+				}
+				n, err := g.list.Join(addrs[i : i+1])
+				if n > 0 && list {
+					members.Store(new(g.peerList.addrs()))
+				}
+				if n > 0 && g.cfg.Reached != nil {
+					g.cfg.Reached(given)
+				}
+				return n, err
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			sum, failures = sum+n, append(failures, err)
+		})
+	}
 	var unresolved error
 	if g.cfg.Resolve != nil {
-		addrs, list, unresolved = g.cfg.Resolve(ctx, given)
+		unresolved = g.cfg.Resolve(ctx, given, found)
+	} else {
+		found([]string{given}, false)
 	}
-	var members atomic.Pointer[map[string]bool]
-	n, err := staggered(len(addrs), func(i int) (int, error) {
-		if known := members.Load(); known != nil && (*known)[addrs[i]] {
-			return 0, nil
-		}
-		n, err := g.list.Join(addrs[i : i+1])
-		if n > 0 && list {
-			members.Store(new(g.peerList.addrs()))
-		}
-		if n > 0 && g.cfg.Reached != nil {
-			g.cfg.Reached(given)
-		}
-		return n, err
-	})
-	if n > 0 {
-		return n, nil
+	running.Wait()
+	if sum > 0 {
+		return sum, nil
 	}
-	return 0, multierror.Append(unresolved, err).ErrorOrNil()
+	return 0, multierror.Append(unresolved, failures...).ErrorOrNil()
 }
 
 // Rejoin exchanges state with a member whose name and address, ip:port, are known, after

@@ -22,8 +22,10 @@ const (
 	lookupTimeout  = 10 * time.Second
 	commandTimeout = 30 * time.Second // the command lines of clouds need several seconds
 	maxOutput      = 256 << 10
-	// parallelLookups is how many host names of one list are resolved at the same time.
+	// parallelLookups is how many host names of one list are resolved at the same time, without slow ones.
 	parallelLookups = 32
+	// slowLookup is how long a lookup may hold back other names and addresses.
+	slowLookup = 100 * time.Millisecond
 )
 
 // ErrNotConfigured means that a command comes from elsewhere than the settings.
@@ -44,39 +46,46 @@ type Resolver struct {
 
 // Resolve returns the current addresses of a seed. With an error, they are incomplete: the lookup of
 // some names of a list has failed. Without one, there is at least one address.
-func (r Resolver) Resolve(ctx context.Context, text string) ([]netip.AddrPort, error) {
-	if r.DNS == nil {
-		r.DNS = net.DefaultResolver
-	}
-	addrs, err := r.resolve(ctx, text)
-	if err != nil {
-		err = fmt.Errorf("failed to resolve %s: %w", config.SeedLabel(text), err)
-	}
+func (r Resolver) Resolve(ctx context.Context, text string) (addrs []netip.AddrPort, err error) {
+	err = r.Each(ctx, text, func(more []netip.AddrPort) { addrs = append(addrs, more...) })
 	return addrs, err
 }
 
-func (r Resolver) resolve(ctx context.Context, text string) ([]netip.AddrPort, error) {
+// Each is Resolve for callers that must not wait for the slowest lookup. It calls found, in the
+// goroutine of the caller, whenever there are new addresses.
+func (r Resolver) Each(ctx context.Context, text string, found func([]netip.AddrPort)) error {
+	if r.DNS == nil {
+		r.DNS = net.DefaultResolver
+	}
+	err := r.resolve(ctx, text, found)
+	if err != nil {
+		err = fmt.Errorf("failed to resolve %s: %w", config.SeedLabel(text), err)
+	}
+	return err
+}
+
+func (r Resolver) resolve(ctx context.Context, text string, found func([]netip.AddrPort)) error {
 	s, err := config.ParseSeed(text, r.Port)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	hosts := []config.Seed{s}
 	if s.Command != "" {
 		if !slices.Contains(r.Configured, text) {
-			return nil, ErrNotConfigured
+			return ErrNotConfigured
 		}
 		if hosts, err = r.run(ctx, s.Command); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if s.SRV != "" {
 		if hosts, err = r.targets(ctx, s.SRV); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return r.lookupAll(ctx, hosts)
+	return r.lookupAll(ctx, hosts, found)
 }
 
 // targets returns the hosts of SRV records, in the order of their priorities and weights.
@@ -123,41 +132,84 @@ func parseOutput(output string, port uint16) ([]config.Seed, error) {
 	return hosts, nil
 }
 
-// lookupAll keeps the order of the hosts. A name that does not exist is no error if another one
-// does: lists keep removed hosts for a while.
-func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed) ([]netip.AddrPort, error) {
-	found, failures := make([][]netip.Addr, len(hosts)), make([]error, len(hosts))
-	var running sync.WaitGroup
-	slots := make(chan struct{}, parallelLookups)
+// answer is the result for one host of a list.
+type answer struct {
+	index int
+	ips   []netip.Addr
+	err   error
+}
+
+// lookup sends one answer for each host. The channel must have room for all.
+func (r Resolver) lookup(ctx context.Context, hosts []config.Seed, answers chan<- answer) {
+	var names []int
 	for i, host := range hosts {
 		if addr, ok := host.Literal(); ok { // also after ctx has ended
-			found[i] = []netip.Addr{addr.Addr()}
-			continue
+			answers <- answer{index: i, ips: []netip.Addr{addr.Addr()}}
+		} else {
+			names = append(names, i)
 		}
-		slots <- struct{}{}
-		running.Go(func() {
-			found[i], failures[i] = r.DNS.LookupNetIP(ctx, "ip", host.Host)
-			<-slots
-		})
 	}
-	running.Wait()
-	var addrs []netip.AddrPort
+	slots := make(chan struct{}, parallelLookups)
+	for _, i := range names {
+		slots <- struct{}{}
+		go func() {
+			release := sync.OnceFunc(func() { <-slots })
+			slow := time.AfterFunc(slowLookup, release)
+			ips, err := r.DNS.LookupNetIP(ctx, "ip", hosts[i].Host)
+			slow.Stop()
+			release()
+			answers <- answer{i, ips, err}
+		}()
+	}
+}
+
+// lookupAll keeps the order of the hosts, except for slow ones. A name that does not exist is no
+// error if another one does: lists keep removed hosts for a while.
+func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed, found func([]netip.AddrPort)) error {
+	answers := make(chan answer, len(hosts))
+	go r.lookup(ctx, hosts, answers)
+	failures := make([]error, len(hosts))
 	seen := map[netip.AddrPort]bool{}
-	for i, ips := range found {
-		for _, ip := range ips {
-			if addr := netip.AddrPortFrom(ip.Unmap(), hosts[i].Port); !seen[addr] {
-				seen[addr], addrs = true, append(addrs, addr)
+	for open := len(hosts); open > 0; {
+		batch := collect(answers, open)
+		open -= len(batch)
+		var addrs []netip.AddrPort
+		for _, a := range batch {
+			failures[a.index] = a.err
+			for _, ip := range a.ips {
+				if addr := netip.AddrPortFrom(ip.Unmap(), hosts[a.index].Port); !seen[addr] {
+					seen[addr], addrs = true, append(addrs, addr)
+				}
 			}
+		}
+		if len(addrs) > 0 {
+			found(addrs)
 		}
 	}
 	for _, err := range failures {
 		var dns *net.DNSError
-		if err != nil && (len(addrs) == 0 || !errors.As(err, &dns) || !dns.IsNotFound) {
-			return addrs, err
+		if err != nil && (len(seen) == 0 || !errors.As(err, &dns) || !dns.IsNotFound) {
+			return err
 		}
 	}
-	if len(addrs) == 0 {
-		return nil, errors.New("it lists no address")
+	if len(seen) == 0 {
+		return errors.New("it lists no address")
 	}
-	return addrs, nil
+	return nil
+}
+
+// collect waits for an answer, and briefly for the other open ones. The result is in the order of the hosts.
+func collect(answers <-chan answer, open int) []answer {
+	batch := []answer{<-answers}
+	limit := time.After(slowLookup)
+	for late := false; !late && len(batch) < open; {
+		select {
+		case a := <-answers:
+			batch = append(batch, a)
+		case <-limit:
+			late = true
+		}
+	}
+	slices.SortFunc(batch, func(a, b answer) int { return a.index - b.index })
+	return batch
 }
