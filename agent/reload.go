@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
@@ -27,8 +28,8 @@ func reloadHook(r Reloader) func(context.Context) (api.ReloadResponse, error) {
 
 // Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, and the keys and
 // access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run
-// time stay. Other changes are only logged. After an error nothing has changed, except if the new tags could not be announced:
-// they come last.
+// time stay. Other changes are only logged. After an error nothing has changed, except if valid tags could not be saved or
+// announced. Then all other settings are applied, and the error says so.
 func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.reload.Lock()
 	defer a.reload.Unlock()
@@ -57,6 +58,10 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err != nil {
 		return a.settings, err
 	}
+	if err := a.cluster.CheckTags(next.Tags); err != nil {
+		return a.settings, fmt.Errorf("failed to update tags: %w", err)
+	}
+	// This is the last step that can refuse, and the first that changes something.
 	if err := a.services.Configure(next.Services, next.Checks); err != nil {
 		return a.settings, err
 	}
@@ -67,10 +72,10 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.handlers.Replace(specs)
 	a.kv.SetHandlers(entrySpecs)
 	reloadDNS()
-	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
-		return a.settings, fmt.Errorf("failed to update tags: %w", err)
-	}
 	a.settings = next
+	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
+		return next, fmt.Errorf("failed to update tags: %w (%w)", err, config.ErrOthersApplied)
+	}
 	a.log.Info("configuration reloaded")
 	return next, nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
+	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/subprocess"
 	"github.com/gossip/gossip/agent/systemd"
 )
@@ -175,7 +176,7 @@ func (p *process) listFiles(files []config.File) {
 func (p *process) refuse(err error) (last error) {
 	list, ok := errors.AsType[config.Errors](err)
 	if !ok {
-		return fatal("", err)
+		return fatal("", p.locate(err))
 	}
 	for _, err := range list {
 		if err == nil {
@@ -187,6 +188,16 @@ func (p *process) refuse(err error) (last error) {
 		last = p.refuse(err)
 	}
 	return last
+}
+
+// locate adds to an error about the size of the tags where they are set.
+func (p *process) locate(err error) error {
+	if errors.Is(err, wire.ErrTagsTooLong) {
+		if origins := p.src.TagOrigins(); origins != "" {
+			return fmt.Errorf("%w (%s)", err, origins)
+		}
+	}
+	return err
 }
 
 // say prints a status message.
@@ -274,7 +285,7 @@ func (p *process) start(ctx context.Context) error {
 	case errors.Is(err, agent.ErrSyslog):
 		return fatal("", err)
 	case err != nil:
-		return fatal("Failed to start the gossip agent: ", err)
+		return fatal("Failed to start the gossip agent: ", p.locate(err))
 	}
 	return nil
 }
@@ -399,7 +410,7 @@ func (p *process) leave(ctx context.Context) error {
 	return nil
 }
 
-// reload reads files and flags again. After an error, the old settings remain.
+// reload reads files and flags again. After a refusal, the old settings remain.
 func (p *process) reload() reloaded {
 	p.say("Reloading configuration...")
 	cfg, warnings, err := loadConfig(p.src)
@@ -410,7 +421,13 @@ func (p *process) reload() reloaded {
 	if err == nil {
 		cfg, err = p.agent.Reload(cfg)
 	}
+	if errors.Is(err, config.ErrOthersApplied) {
+		p.cfg = cfg
+		p.complain("Failed to reload configs: %w", err)
+		return reloaded{err: err}
+	}
 	if err != nil {
+		err = p.locate(err)
 		p.complain("Failed to reload configs: %w (the old ones stay)", err)
 		return reloaded{err: fmt.Errorf("%w (the agent keeps its old configuration)", err)}
 	}

@@ -41,5 +41,8 @@ func (c *Cluster) announceTags(tags map[string]string, meta []byte) error {
 // Tags returns the tags of this agent. They must not be modified.
 func (c *Cluster) Tags() map[string]string { return c.tags.Current() }
 
+// CheckTags returns the error with which ConfigureTags would refuse tags now.
+func (c *Cluster) CheckTags(tags map[string]string) error { return c.tags.Check(tags) }
+
 // ConfigureTags replaces the tags of the settings, and keeps changes made at run time.
 func (c *Cluster) ConfigureTags(tags map[string]string) error { return c.tags.Configure(tags) }

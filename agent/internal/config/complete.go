@@ -173,11 +173,13 @@ func (c *Config) validate(errs *Errors) {
 	case c.Protocol < ProtocolMin:
 		errs.add(about("protocol", fmt.Errorf("protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)))
 	}
-	_, events, err := kvhandler.Split(c.EventHandlers)
-	if err == nil {
-		_, err = handler.ParseAll(events)
+	for _, text := range c.EventHandlers {
+		_, events, err := kvhandler.Split([]string{text})
+		if err == nil {
+			_, err = handler.ParseAll(events)
+		}
+		errs.add(about(handlerKey(text), err))
 	}
-	errs.add(about("", err)) // several files can add to the list
 	if (c.TLSCert == "") != (c.TLSKey == "") || (c.HTTPSAddr != "" || c.RPCTLSAddr != "") && c.TLSCert == "" {
 		errs.add(errors.New("TLS needs both a certificate and its key (set tls_cert and tls_key)"))
 	}

@@ -200,6 +200,12 @@ func TestEverySetting(t *testing.T) {
 			} {
 				got := Default()
 				err := Load(&got, file)
+				if form == "json, then text" {
+					if len(got.warnings) != 1 || !strings.Contains(got.warnings[0], "line 2: the text after") {
+						t.Errorf("%s: got the warnings %q", form, got.warnings)
+					}
+					got.warnings = nil
+				}
 				check(form, got, err)
 			}
 			if tc.flags != nil {
@@ -383,6 +389,7 @@ func TestFileErrors(t *testing.T) {
 // mistake.
 func TestFilesOfSerf(t *testing.T) {
 	t.Parallel()
+	const ignored = "the text after the end of the JSON value is ignored; put all settings into one object"
 	for name, tc := range map[string]struct {
 		content string
 		want    func(*Config)
@@ -395,7 +402,10 @@ func TestFilesOfSerf(t *testing.T) {
 		"null as tag":    {`{"tags": {"a": null}}`, func(c *Config) { c.Tags = map[string]string{"a": ""} }, "line 1: 'tags' contains null, which counts as empty"},
 		"Latin-1":        {"{\n\"bind\": \"\xe9\"}", func(c *Config) { c.Bind = "\uFFFD" }, "line 2: a character is not in UTF-8; save the file as UTF-8"},
 		"null":           {`null`, func(*Config) {}, ""},
-		"text behind":    {`{"bind": "a"} x`, func(c *Config) { c.Bind = "a" }, ""},
+		"text behind":    {`{"bind": "a"} x`, func(c *Config) { c.Bind = "a" }, "line 1: " + ignored},
+		"second object":  {"{\"bind\": \"a\"}\n\n{\"encrypt_key\": \"k\"}\n", func(c *Config) { c.Bind = "a" }, "line 3: " + ignored},
+		"behind null":    {"null\n{}", func(*Config) {}, "line 2: " + ignored},
+		"space behind":   {"{} \t\r\n\n", func(*Config) {}, ""},
 	} {
 		path := write(t, "c.json", tc.content)
 		want, got := Default(), Default()

@@ -112,6 +112,9 @@ func (f *consulFiles) last(key string) *consulValue {
 // applyConsul applies and reports the keys that take has collected.
 func (l *loader) applyConsul() {
 	f := &l.consul
+	if f.token != "" {
+		l.note("%s: the token of a service or check is not used: definitions in files need none", f.token)
+	}
 	if len(f.values) == 0 {
 		l.checkConsulSeeds()
 		return
@@ -245,8 +248,8 @@ func listenerAddr(host string, port float64) string {
 	return fmt.Sprintf("%s:%v", host, port)
 }
 
-// checkConsulSeeds reports seeds that only Consul can use. It does not print them, because those of
-// a cloud can contain secrets.
+// checkConsulSeeds reports malformed seeds, and those that only Consul can use.
+// It does not print them, because those of a cloud can contain secrets.
 func (l *loader) checkConsulSeeds() {
 	ports := []float64{8301}
 	if v := l.consul.last("ports.serf_lan"); v != nil {
@@ -259,12 +262,15 @@ func (l *loader) checkConsulSeeds() {
 		s, _ := find(key)
 		for i, text := range s.value(&l.cfg).([]string) {
 			var problem string
-			seed, _ := ParseSeed(text, own)
+			seed, err := ParseSeed(text, own)
 			switch {
 			case !IsSeedList(text) && strings.Contains(text, "provider="):
 				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/joining.md)"
 			case consuls && seed.Port != 0 && seed.Port != own && slices.Contains(ports, float64(seed.Port)):
 				problem = fmt.Sprintf("has the port %d of Consul's agents, which gossip agents must not join: remove the port", seed.Port)
+			case err != nil && !IsSeedList(text):
+				l.note("seed %d of %s cannot be joined: write HOST or HOST:PORT, with a port up to 65535", i+1, key)
+				continue
 			default:
 				continue
 			}
@@ -281,9 +287,6 @@ func (l *loader) checkConsulSeeds() {
 func (l *loader) noteConsulDefaults() {
 	if shared := l.consul.shared; len(shared) > 0 {
 		l.note("these keys of Consul are read under the same name: %s", strings.Join(slices.Sorted(slices.Values(shared)), ", "))
-	}
-	if l.consul.token != "" {
-		l.note("%s: the token of a service or check is not used: definitions in files need none", l.consul.token)
 	}
 	if origin := l.origins["data_dir"]; origin != "" {
 		l.note("%s: the agent reads none of Consul's data in data_dir, and needs the right to write there", origin)

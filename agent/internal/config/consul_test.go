@@ -102,6 +102,8 @@ func TestConsulWarnings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`retry_join = ["provider=aws", "a:8301"]`: "seed 1 of retry_join is Consul's cloud auto-join",
+		`retry_join = ["a", "10.0.0.1:99999"]`:    "seed 2 of retry_join cannot be joined",
+		`service { name = "a" token = "hidden" }`: "'a.hcl' line 1: the token of a service or check is not used",
 		`server = true`:                                      "the files set no encryption key",
 		`client_addr = "0.0.0.0"`:                            "other hosts always need a token",
 		`addresses { http = "unix:///s" }`:                   "every user of this host can control the agent",

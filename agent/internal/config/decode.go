@@ -78,10 +78,26 @@ func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 			continue
 		}
 		s.set(&l.cfg, v)
-		l.origins[s.key] = fmt.Sprintf("'%s' line %d", file, e.line)
+		l.noteOrigin(s.key, v, fmt.Sprintf("'%s' line %d", file, e.line))
 	}
 	return errs
 }
+
+// noteOrigin remembers where a value is set. Several files can add handlers and tags.
+func (l *loader) noteOrigin(key string, value any, origin string) {
+	l.origins[key] = origin
+	switch key {
+	case "event_handlers":
+		for _, text := range value.([]string) {
+			l.origins[handlerKey(text)] = origin
+		}
+	case "tags", "node_meta", "role":
+		l.tagOrigins = append(l.tagOrigins, key+" in "+origin)
+	}
+}
+
+// handlerKey is the key of one handler in loader.origins.
+func handlerKey(text string) string { return "event_handlers " + text }
 
 // withoutNull removes nulls from a list and replaces nulls in an object by empty strings, as Serf
 // does. found reports whether there were any.

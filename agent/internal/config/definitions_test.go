@@ -17,7 +17,7 @@ func TestConsulFiles(t *testing.T) {
 	if err := Load(&c, filepath.Join("testdata", "consul.d")); err != nil {
 		t.Fatal(err)
 	}
-	if warnings, err := c.Complete(); err != nil || len(warnings) > 0 {
+	if warnings, err := c.Complete(); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "the token of a service") {
 		t.Errorf("got %q, %v", warnings, err)
 	}
 	var got []string

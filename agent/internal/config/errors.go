@@ -1,12 +1,16 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
 
 // maxErrors limits the errors of a file that is no configuration at all.
 const maxErrors = 100
+
+// ErrOthersApplied marks the error of a reload that has failed in its last step.
+var ErrOthersApplied = errors.New("all other settings were reloaded")
 
 // Errors are the mistakes of a configuration, so that the user can repair all of them at once.
 type Errors []error

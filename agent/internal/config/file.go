@@ -39,6 +39,8 @@ type loader struct {
 	errs    Errors
 	origins map[string]string // file and line of the last value of each setting, by key
 	consul  consulFiles
+
+	tagOrigins []string // file and line of each value that adds tags
 }
 
 func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }
@@ -81,6 +83,11 @@ func (l *loader) loadFile(file string, src []byte) (errs Errors) {
 		errs.add(err)
 	} else {
 		errs = l.apply(file, serf, entries)
+	}
+	if serf && err == nil { // the object is valid, so this is about the text after it
+		if rest := jsontext.CheckSyntax(src); rest != nil {
+			l.warn(file, rest.Line, "the text after the end of the JSON value is ignored; put all settings into one object")
+		}
 	}
 	if bad := jsontext.CheckEncoding(src); bad != nil && err == nil { // Serf accepts that
 		l.warn(file, bad.Line, "%s", bad.Cause)

@@ -92,6 +92,19 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 	return l.cfg, l.files, warnings, l.errs.orNil()
 }
 
+// TagOrigins describes where the tags are set, for an error about all of them. It may be empty.
+func (src *Source) TagOrigins() string {
+	l := src.load()
+	var parts []string
+	if len(l.cfg.NodeMeta) > 0 {
+		parts = append(parts, "node_meta counts as tags")
+	}
+	if len(l.tagOrigins) > 0 {
+		parts = append(parts, "see "+strings.Join(l.tagOrigins, ", "))
+	}
+	return strings.Join(parts, "; ")
+}
+
 // filesGroup is the group of options that -config-file and -config-dir belong to.
 const filesGroup = "Files"
 

@@ -97,6 +97,21 @@ func (s *Set) Update(set map[string]string, del []string) error {
 	return errors.Join(s.saveChanges(), s.cfg.Announce(s.Current(), meta))
 }
 
+// Check validates tags of the settings together with the changes, and changes nothing.
+func (s *Set) Check(configured map[string]string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, err := s.encode(combine(configured, s.changes))
+	return err
+}
+
+func (s *Set) encode(tags map[string]string) ([]byte, error) {
+	if _, ok := tags[""]; ok {
+		return nil, errors.New("invalid tag: the key is empty")
+	}
+	return wire.EncodeTags(tags, s.cfg.Protocol)
+}
+
 // Configure replaces the tags of the settings.
 func (s *Set) Configure(configured map[string]string) error {
 	s.mu.Lock()
@@ -115,10 +130,7 @@ func (s *Set) Configure(configured map[string]string) error {
 // nothing has changed. The caller holds mu.
 func (s *Set) adopt(configured map[string]string, changes map[string]change) ([]byte, error) {
 	tags := combine(configured, changes)
-	if _, ok := tags[""]; ok {
-		return nil, errors.New("invalid tag: the key is empty")
-	}
-	meta, err := wire.EncodeTags(tags, s.cfg.Protocol)
+	meta, err := s.encode(tags)
 	if err != nil {
 		return nil, err
 	}
