@@ -18,8 +18,10 @@ type ExternalRegisterRequest struct {
 	Definition []byte
 }
 
-// ExternalDeregisterRequest removes an external service. It is no error if that does not exist.
+// ExternalDeregisterRequest removes an external service.
 type ExternalDeregisterRequest struct {
 	Node string
 	ID   string // "" removes the node with all its services
+	// MustExist makes it an error if there is nothing to remove.
+	MustExist bool
 }

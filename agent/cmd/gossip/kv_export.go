@@ -56,7 +56,10 @@ func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, st
 	progress := progressLog{out: c.stderr, last: time.Now()} // a quick backup by cron prints nothing
 	for page, err := range cl.KVExport(ctx, prefix, stale) {
 		if err != nil {
-			return failed("Error reading entries", fmt.Errorf("%w; -stale exports what this agent has", err))
+			if !stale && !errors.Is(err, client.ErrAuth) {
+				err = fmt.Errorf("%w; -stale exports what this agent has", err)
+			}
+			return failed("Error reading entries", err)
 		}
 		entries = append(entries, page...)
 		progress.printf("Read %d entries\n", len(entries))

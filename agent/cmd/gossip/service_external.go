@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/service"
 )
 
 func externalFlag(fs *flag.FlagSet) *string {
@@ -25,20 +22,10 @@ func externalFlag(fs *flag.FlagSet) *string {
 
 // deregisterExternal fails if there is nothing to remove, so that a typing error is noticed.
 func deregisterExternal(ctx context.Context, cl *client.Client, req api.ExternalDeregisterRequest) (any, string, error) {
-	nodes, _, err := cl.Nodes(ctx)
-	if err != nil {
-		return nil, "", err
-	}
 	what := "the external node " + clean(req.Node)
 	if req.ID != "" {
 		what = clean(req.ID) + " on " + what
 	}
-	has := func(i service.Instance) bool { return i.ID == req.ID }
-	found := slices.ContainsFunc(nodes, func(m api.Member) bool { // a member may hide the node
-		return m.Name == req.Node && (!m.External || m.Status == api.StatusAlive && (req.ID == "" || slices.ContainsFunc(m.Registered, has)))
-	})
-	if !found {
-		return nil, "", fmt.Errorf("cannot find %s ('gossip service ls -all' lists all services)", what)
-	}
+	req.MustExist = true
 	return map[string]string{"node": req.Node, "id": req.ID}, "Deregistered " + what + "\n", cl.ExternalDeregister(ctx, req)
 }

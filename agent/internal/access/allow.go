@@ -57,12 +57,14 @@ const (
 	// Records are the agents' own entries. Those of rollouts have old values and output of handlers.
 	Records        Kind = "internal entries"
 	RolloutRecords Kind = "internal entries of rollouts"
+	// Externals are the entries of external services. A scope needs their key, and all services.
+	Externals Kind = "entries of external services"
 )
 
 // rules has what each level adds to those below. Operate allows everything.
 var rules = map[Action]map[Kind]Level{
 	See: {
-		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read,
+		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read, Externals: Read,
 		Handlers: Write, Deleted: Write, RolloutRecords: Write,
 	},
 	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write},

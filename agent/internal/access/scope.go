@@ -85,6 +85,9 @@ func (s *Scope) has(action Action, kind Kind, name string, below bool) bool {
 	if s == nil || action == See && kind == Members {
 		return true
 	}
+	if kind == Externals {
+		return s.has(action, Entries, name, below) && s.has(action, Services, "", false)
+	}
 	list, prefixes := s.patterns(kind)
 	return slices.ContainsFunc(list, func(pattern string) bool {
 		start, open := strings.CutSuffix(pattern, All)

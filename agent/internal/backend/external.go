@@ -30,7 +30,7 @@ func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterR
 
 // ExternalDeregister removes an external service or node.
 func (s Session) ExternalDeregister(ctx context.Context, req api.ExternalDeregisterRequest) (api.Done, error) {
-	return api.Done{}, s.ChangeExternal(ctx, external.Deregistration{Name: req.Node, ServiceID: req.ID})
+	return api.Done{}, s.ChangeExternal(ctx, external.Deregistration{Name: req.Node, ServiceID: req.ID, MustExist: req.MustExist})
 }
 
 // ChangeExternal changes an external node. The caller must be allowed to change each service that this
@@ -42,7 +42,7 @@ func (s Session) ChangeExternal(ctx context.Context, req external.Request) error
 	s.b.externals.Lock() // the plan must be for the present entries
 	defer s.b.externals.Unlock()
 	change, invalid := req.Plan(s.b.cfg.Entries)
-	if err := s.allow(access.Change, access.Services, change.Services...); err != nil {
+	if err := s.allowFound(access.Change, access.Services, change.Services...); err != nil {
 		return err
 	}
 	operation := "external-deregister"

@@ -19,6 +19,16 @@ func (s Session) allow(action access.Action, kind access.Kind, names ...string) 
 	return nil
 }
 
+// allowFound is allow for names that the agent has looked up. Only the log has one that the caller may
+// not read.
+func (s Session) allowFound(action access.Action, kind access.Kind, names ...string) error {
+	err := s.allow(action, kind, names...)
+	if denied, ok := errors.AsType[*access.DeniedError](err); ok && !s.sees(kind, denied.Name) {
+		denied.Name = ""
+	}
+	return err
+}
+
 // allowSome is access.AllowSome, and logs a refusal.
 func (s Session) allowSome(action access.Action, kind access.Kind, prefix string) error {
 	return s.refused(access.AllowSome(s.caller, action, kind, prefix))

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -15,6 +16,8 @@ func kindOf(key string) access.Kind {
 	switch {
 	case rollout.IsRecord(key):
 		return access.RolloutRecords
+	case strings.HasPrefix(key, kv.ExternalPrefix):
+		return access.Externals
 	case kv.Internal(key):
 		return access.Records
 	default:

@@ -24,7 +24,7 @@ func (s Session) allowID(action access.Action, id string) error {
 		return err
 	}
 	if name, found := s.b.cfg.Registry.NameOf(id); found {
-		return s.allow(action, access.Services, name)
+		return s.allowFound(action, access.Services, name)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (s Session) allowCheck(id string) error {
 		return err
 	}
 	if name, _, found := s.b.cfg.Registry.OwnerOf(id); found {
-		return s.allow(access.Change, access.Checks, name)
+		return s.allowFound(access.Change, access.Checks, name)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (s Session) confine(c *definition.Check) error {
 	}
 	if c.AliasService != "" {
 		name, _ := s.b.cfg.Registry.NameOf(c.AliasService) // an unknown ID may become any service
-		return s.allow(access.See, access.Services, name)
+		return s.allowFound(access.See, access.Services, name)
 	}
 	if c.HTTP != "" {
 		header := map[string][]string{}

@@ -30,9 +30,6 @@ func serviceOwner(key string) (node, id string, ok bool) {
 	return node, id, ok && err == nil
 }
 
-// maxPublished limits the output of checks that this agent accepts from others, in bytes.
-const maxPublished = 1024
-
 // checkInstanceFormat refuses the entry of a service in a later format. Version 1 is written without
 // a marker, so that an upgrade neither rewrites the entries nor needs more room in the store.
 func checkInstanceFormat(value []byte) error {
@@ -148,10 +145,10 @@ func decode(value []byte) (service.Instance, error) {
 			if result.Status != service.Passing && result.Status != service.Warning {
 				result.Status = service.Critical
 			}
-			r.Results.Checks[n] = service.Result{Status: result.Status, Output: definition.Printable(check.Shorten(result.Output, maxPublished))}
+			r.Results.Checks[n] = service.Result{Status: result.Status, Output: check.Published(result.Output)}
 		}
 	}
-	i.Output = definition.Printable(check.Shorten(i.Output, maxPublished))
+	i.Output = check.Published(i.Output)
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}, i.Status) {
 		i.Status = service.Critical
 	}

@@ -44,7 +44,7 @@ func TestParseInstance(t *testing.T) {
 		t.Errorf("an unknown status became %q, %v", got.Status, err)
 	}
 	got, err := parse(func(i *service.Instance) { i.Output = "\x1b[31m" + strings.Repeat("long\n", 10_000) })
-	if err != nil || strings.ContainsAny(got.Output, "\x1b\n") || len(got.Output) > maxPublished {
+	if err != nil || strings.ContainsAny(got.Output, "\x1b\n") || len(got.Output) > 1024 {
 		t.Errorf("got an output of %d bytes, %v: %.40q", len(got.Output), err, got.Output)
 	}
 	for version, ok := range map[string]bool{"1": true, "2": false} {

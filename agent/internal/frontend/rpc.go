@@ -28,7 +28,8 @@ func (f *Frontend) StartRPC() error {
 	}
 	f.cfg.Backend.SetRPC(f.rpcAddr, f.rpcRestricted(), f.openToUsers)
 	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
-	server := rpc.New(rpc.Config{Access: f.rpcCaller, Watch: f.access.Watch, Logger: log}, open)
+	audit := access.Audit{Log: f.cfg.Logs.Logger("access")}
+	server := rpc.New(rpc.Config{Access: f.rpcCaller, Watch: f.access.Watch, Audit: audit, Logger: log}, open)
 	f.life.Go(func() {
 		if err := server.Serve(l); err != nil {
 			f.cfg.Quit(fmt.Errorf("RPC listener failed: %w", err))

@@ -18,6 +18,7 @@ type rule struct {
 	request any
 	body    string
 	logs    string // the operation in the log, if the request changes something
+	warns   string // the request of a refusal that is logged although the scope allows it
 	fails   string // part of the error that is expected inside the scope
 }
 
@@ -114,7 +115,7 @@ func always(body any) func(string) any { return func(string) any { return body }
 // rpcRules has a rule for each command.
 var rpcRules = map[string]rule{
 	api.CommandHandshake:       {access: open, request: always(api.HandshakeRequest{Version: api.Version}), fails: "already"},
-	api.CommandAuth:            {access: open, request: always(api.AuthRequest{AuthKey: "wrong"}), fails: "Invalid"},
+	api.CommandAuth:            {access: open, request: always(api.AuthRequest{AuthKey: "wrong"}), fails: "Invalid", warns: "RPC auth"},
 	api.CommandStop:            {access: open, request: always(api.StopRequest{})},
 	api.CommandMembers:         {access: listed},
 	api.CommandMembersFiltered: {access: listed, request: always(api.MembersFilteredRequest{Name: "n1"})},

@@ -89,7 +89,8 @@ func (f *fixture) checkInside(route string, r rule, got result, log string) {
 		f.Errorf("%s shows the wrong names: %s", route, got.text)
 	}
 	logged := strings.Count(log, "\n") == 1 && strings.Contains(log, "caller=team") && strings.Contains(log, "operation="+r.logs+" ")
-	if r.logs == "" && log != "" || r.logs != "" && !logged || strings.Contains(log, "secret") || strings.Contains(log, f.scoped) {
+	warned := strings.Count(log, "\n") == 1 && strings.Contains(log, "refused: ") && strings.Contains(log, r.warns)
+	if r.logs+r.warns == "" && log != "" || r.warns != "" && !warned || r.logs != "" && !logged || strings.Contains(log, "secret") || strings.Contains(log, f.scoped) {
 		f.Errorf("%s: want the operation %q in the log, got %q", route, r.logs, log)
 	}
 }

@@ -46,6 +46,7 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 	if i.Status == service.Passing {
 		return nil
 	}
+	i.Output = check.Published(i.Output) // readers find the failing check by its name in this text
 	var told []service.Result
 	for _, result := range i.EachCheck {
 		told = append(told, result)
@@ -78,8 +79,8 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 	return results
 }
 
-// nodeRecord returns the checks and the maintenance of the node, as an instance without an ID. It
-// reports false if there are none. The caller holds mu.
+// nodeRecord returns the checks, the maintenance and the drain of the node, as an instance without an
+// ID. It reports false if there are none. The caller holds mu.
 func (r *Registry) nodeRecord(all []Check) (service.Instance, bool) {
 	var checks []Check
 	for _, c := range all {
@@ -87,10 +88,8 @@ func (r *Registry) nodeRecord(all []Check) (service.Instance, bool) {
 			checks = append(checks, c)
 		}
 	}
-	if len(checks) == 0 && !r.states[""].Maintenance {
+	if len(checks) == 0 && !r.states[""].Maintenance && !r.states[""].Drain {
 		return service.Instance{}, false
 	}
-	i := r.instance(definition.Service{Name: "node", Weights: definition.Weights{Passing: 1, Warning: 1}}, checks)
-	i.Drain = false
-	return i, true
+	return r.instance(definition.Service{Name: "node", Weights: definition.Weights{Passing: 1, Warning: 1}}, checks), true
 }

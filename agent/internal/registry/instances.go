@@ -179,10 +179,15 @@ func (r *Registry) restate(c Check) bool {
 func (r *Registry) Close() {
 	r.publishing.Lock()
 	defer r.publishing.Unlock()
-	if !r.closed {
-		r.closed = true
-		r.cfg.Publish(nil)
+	if r.closed {
+		return
 	}
+	r.closed = true
+	var kept []service.Instance
+	if len(r.published) > 0 && r.published[0].ID == "" && !r.published[0].Available() {
+		kept = r.published[:1:1] // or the services of tags would get traffic until the member has left
+	}
+	r.cfg.Publish(kept)
 }
 
 // instance combines a definition, the results of its checks, and the orders of operators. The caller holds mu.

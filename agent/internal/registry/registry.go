@@ -43,7 +43,7 @@ type Config struct {
 	// checks are saved beside it.
 	Path string
 	// Publish receives the instances after each change, sorted by ID. Calls do not overlap. If the
-	// node has checks or is in maintenance, the first one has no ID and stands for the node.
+	// node has checks, a drain or maintenance, the first one has no ID and stands for the node.
 	Publish func([]service.Instance)
 	// Admit receives all instances as they would be after a registration or reload. An error refuses
 	// the change. It must not call the registry. Optional.

@@ -2,6 +2,7 @@ package view
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/service"
 )
@@ -99,6 +100,33 @@ func (c *catalog) withServices(m *Member) *Member {
 	with := *m
 	if with.Registered = c.services[m.Name]; with.Registered[0].ID == "" {
 		with.Own, with.Registered = &with.Registered[0], with.Registered[1:]
+		if !with.Own.Available() {
+			with.Registered = withStoppedTags(with.Registered, m.Tags, with.Own)
+		}
 	}
 	return &with
+}
+
+// withStoppedTags adds the services of tags to the registered ones, with the state of a node that is out
+// of traffic. Registered services win over tags, so every reader follows, also over RPC.
+func withStoppedTags(registered []service.Instance, tags map[string]string, node *service.Instance) []service.Instance {
+	fromTags, _ := service.FromTags(tags) // the DNS server logs tags that cannot be read
+	all := slices.Clip(registered)
+	for _, i := range fromTags {
+		if slices.ContainsFunc(registered, func(r service.Instance) bool { return r.Name == i.Name }) {
+			continue
+		}
+		for slices.ContainsFunc(all, func(r service.Instance) bool { return r.ID == i.ID }) {
+			i.ID = service.TagPrefix + i.ID
+		}
+		i.Status, i.Since, i.Output, i.Drain = node.Status, node.Since, node.Output, i.Drain || node.Drain
+		if i.Status == service.Maintenance {
+			i.Results = &service.Results{NodeMaintenance: true}
+		}
+		all = append(all, i)
+	}
+	if len(all) > len(registered) { // else it is still the shared list
+		slices.SortFunc(all, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
+	}
+	return all
 }

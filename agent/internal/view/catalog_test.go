@@ -58,3 +58,24 @@ func TestRegister(t *testing.T) {
 		last = snap
 	}
 }
+
+// TestTagsFollowTheirNode: IDs stay sorted and unique, and a registered service still wins over its tag.
+func TestTagsFollowTheirNode(t *testing.T) {
+	t.Parallel()
+	st := view.NewStore("a")
+	st.Publish([]*view.Member{{Name: "a", Tags: map[string]string{"svc:a": "1", "svc:id": "2", "role": "web"}}})
+	for want, node := range map[string]service.Instance{
+		"id=passing ":                                  {Status: service.Warning},
+		"a=critical id=passing svc:id=critical ":       {Status: service.Critical},
+		"a=maintenance id=passing svc:id=maintenance ": {Status: service.Maintenance},
+	} {
+		st.Register(map[string][]service.Instance{"a": {node, {ID: "id", Name: "web", Status: service.Passing}}})
+		got := ""
+		for _, i := range st.Load().Members[0].Registered {
+			got += fmt.Sprintf("%s=%s ", i.ID, i.Status)
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -50,9 +50,10 @@ type Member struct {
 	Port   uint16
 	Tags   map[string]string // never nil; read-only
 	Status Status
-	// Registered are the services that the member's agent has registered, sorted by ID. Use Instances.
+	// Registered are the services that the member's agent has registered, sorted by ID. While Own is out
+	// of traffic, they include those of its tags. Use Instances.
 	Registered []service.Instance
-	// Own has the checks and the maintenance of the member itself, or is nil. They count in the status
+	// Own has the checks, maintenance and drain of the member itself, or is nil. They count in the state
 	// of each of Registered, so RPC leaves them out.
 	Own *service.Instance
 	// External is nil, except for the external nodes of Snapshot.Nodes.

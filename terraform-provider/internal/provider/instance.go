@@ -82,7 +82,7 @@ func instanceAttributes() map[string]schema.Attribute {
 		"endpoint": computedString("`address` and `port` as `host:port`, with IPv6 in brackets. " +
 			"Empty without a port."),
 		"status": computedString("Result of the health checks: `passing`, `warning` or `critical`; or " +
-			"`maintenance`. Services in tags have no checks and are `passing`."),
+			"`maintenance`. Services in tags are `passing`, unless their node is out of traffic."),
 		"draining":     computedBool("Whether the instance is draining and must not receive new connections."),
 		"weight":       computedInt64("Share of the traffic, relative to other instances with the same priority."),
 		"priority":     computedInt64("Priority. Clients use the instances with the lowest value first."),

@@ -159,7 +159,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	}
 	for _, node := range view.External {
 		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == state.id() })
-		if node.Name == state.Node.ValueString() && at >= 0 {
+		if strings.EqualFold(node.Name, state.Node.ValueString()) && at >= 0 {
 			node.Instance = &node.Services[at]
 			state.refresh(ctx, node, &resp.Diagnostics)
 			saveSharing(ctx, resp.Private, r.agent.ExternalObject(node.Name, state.id()).Read(ctx), &resp.Diagnostics)

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -10,7 +11,7 @@ import (
 
 // ExternalObject returns the object of an external service.
 func (a *Agent) ExternalObject(node, id string) *Object {
-	return a.object("external " + node + "/" + id)
+	return a.object("external " + strings.ToLower(node) + "/" + id)
 }
 
 // RegisterExternal adds or replaces an external service, whose definition has this ID.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -40,7 +41,10 @@ type Registration struct {
 }
 
 // Deregistration removes a service with its checks, or else a check, or else the whole node.
-type Deregistration struct{ Name, ServiceID, CheckID string }
+type Deregistration struct {
+	Name, ServiceID, CheckID string
+	MustExist                bool // a missing node or service is an error
+}
 
 // planner collects a Change.
 type planner struct {
@@ -51,8 +55,8 @@ type planner struct {
 }
 
 func newPlanner(store kv.Reader, name string) *planner {
-	p := &planner{Change: Change{Node: name}, records: Records{}, err: checkName(name)}
-	store.Each(Prefix+name+"/", "", func(e *kv.Entry) bool {
+	p := &planner{Change: Change{Node: storedName(store, name)}, records: Records{}, err: checkName(name)}
+	store.Each(Prefix+p.Node+"/", "", func(e *kv.Entry) bool {
 		if !e.Deleted {
 			_ = p.records.Apply(e) // the catalog logs it
 			p.keys, p.Exists = append(p.keys, e.Key), true
@@ -60,6 +64,24 @@ func newPlanner(store kv.Reader, name string) *planner {
 		return true
 	})
 	return p
+}
+
+// storedName returns the spelling that a node has in the store, or name for a new one. The exact name
+// has priority, because two agents can register different spellings at the same time.
+func storedName(store kv.Reader, name string) string {
+	found := ""
+	for _, prefix := range []string{Prefix + name + "/", Prefix} {
+		store.Each(prefix, "", func(e *kv.Entry) bool {
+			if node := NodeOf(e.Key); !e.Deleted && strings.EqualFold(node, name) {
+				found = node
+			}
+			return found == ""
+		})
+		if found != "" {
+			return found
+		}
+	}
+	return name
 }
 
 func (p *planner) fail(err error) { p.err = cmp.Or(p.err, err) }
@@ -103,8 +125,8 @@ func (p *planner) done() (Change, error) {
 func (r Registration) Plan(store kv.Reader) (Change, error) {
 	p := newPlanner(store, r.Name)
 	p.Adds = true
-	if r.Node != nil && (!r.KeepNode || r.Node.Address != "" && p.records.Member(r.Name) == nil) {
-		if old := p.records[key(r.Name, kindNode, "")].node; old == nil || !old.equal(r.Node) {
+	if r.Node != nil && (!r.KeepNode || r.Node.Address != "" && p.records.Member(p.Node) == nil) {
+		if old := p.records[key(p.Node, kindNode, "")].node; old == nil || !old.equal(r.Node) {
 			p.affect("")
 		}
 		p.put(kindNode, "", r.Node)
@@ -113,12 +135,12 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 		p.affect(s.ID)
 		p.Services = append(p.Services, s.Name)
 		p.fail(validateService(s))
-		if s.Address == "" && p.records[key(r.Name, kindNode, "")].node == nil {
+		if s.Address == "" && p.records[key(p.Node, kindNode, "")].node == nil {
 			p.fail(errors.New("an external service needs an address"))
 		}
 		p.put(kindService, s.ID, s)
 	}
-	if p.records.Member(r.Name) == nil {
+	if p.records.Member(p.Node) == nil {
 		p.fail(fmt.Errorf("there is no external node %q; give its address", r.Name))
 	}
 	for _, c := range r.Checks {
@@ -145,29 +167,38 @@ func (p *planner) putCheck(c Check) {
 	p.put(kindCheck, c.ID, c)
 }
 
+const listHint = " ('gossip service ls -all' lists all services)"
+
 // Plan implements Request. It also deletes a key that seems to be missing, so that a store refuses
 // that cannot know.
 func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 	p := newPlanner(store, d.Name)
 	switch {
+	case !d.MustExist:
+	case d.ServiceID != "" && !slices.Contains(p.keys, key(p.Node, kindService, d.ServiceID)):
+		p.fail(fmt.Errorf("cannot find %s on the external node %s%s", definition.Printable(d.ServiceID), p.Node, listHint))
+	case !p.Exists:
+		p.fail(fmt.Errorf("cannot find the external node %s%s", p.Node, listHint))
+	}
+	switch {
 	case d.ServiceID != "":
 		p.affect(d.ServiceID)
-		p.delete(key(d.Name, kindService, d.ServiceID))
+		p.delete(key(p.Node, kindService, d.ServiceID))
 		for _, k := range p.keys {
 			if c := p.records[k].check; c != nil && c.ServiceID == d.ServiceID {
 				p.delete(k)
 			}
 		}
 	case d.CheckID != "":
-		if c := p.records[key(d.Name, kindCheck, d.CheckID)].check; c != nil {
+		if c := p.records[key(p.Node, kindCheck, d.CheckID)].check; c != nil {
 			p.affect(c.ServiceID)
 		}
-		p.delete(key(d.Name, kindCheck, d.CheckID))
+		p.delete(key(p.Node, kindCheck, d.CheckID))
 	default:
 		p.affect("")
-		p.Writes = []api.KVWrite{{Key: Prefix + d.Name + "/", Prefix: true, Delete: true}}
+		p.Writes = []api.KVWrite{{Key: Prefix + p.Node + "/", Prefix: true, Delete: true}}
 		if !p.Exists {
-			p.delete(key(d.Name, kindNode, ""))
+			p.delete(key(p.Node, kindNode, ""))
 		}
 	}
 	return p.done()

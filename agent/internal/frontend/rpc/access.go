@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -50,7 +51,7 @@ func (c *conn) identify(token string) access.Caller {
 // become makes all further requests those of a caller.
 func (c *conn) become(caller access.Caller) {
 	caller.Addr = c.name
-	c.level, c.backend = caller.Level, c.srv.open(caller)
+	c.caller, c.level, c.backend = caller.Name, caller.Level, c.srv.open(caller)
 }
 
 // permit rejects the commands of unknown clients. The backend decides about all others.
@@ -59,7 +60,13 @@ func (c *conn) permit(command string) api.ProtocolError {
 		return ""
 	}
 	c.srv.cfg.Logger.Warn("Client sending commands before auth: client: " + c.name)
+	c.refused(c.caller, command)
 	return api.ErrAuthRequired
+}
+
+// refused logs a command of a caller without a level.
+func (c *conn) refused(caller, command string) {
+	c.srv.cfg.Audit.Refused(access.Caller{Name: cmp.Or(caller, access.Anonymous), Addr: c.name}, "RPC "+command, "needs a valid token")
 }
 
 // run carries out a command. A client that may not use it gets Serf's error, because other errors are

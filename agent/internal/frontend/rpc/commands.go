@@ -181,6 +181,7 @@ func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
 	caller := c.identify(req.AuthKey)
 	if caller.Level == access.None {
 		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: "+c.name, "caller", caller.Name)
+		c.refused(caller.Name, api.CommandAuth)
 		return answer{err: api.ErrInvalidToken}
 	}
 	c.become(caller)

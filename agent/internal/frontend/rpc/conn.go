@@ -37,6 +37,7 @@ type conn struct {
 	// Only serve uses these.
 	in       *frame.Reader
 	greeted  bool         // the handshake is done
+	caller   string       // its name
 	level    access.Level // what the client may do after the handshake
 	backend  Backend      // for this client; nil before the handshake
 	unwatch  func()       // stops watching the token

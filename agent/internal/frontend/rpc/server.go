@@ -40,6 +40,8 @@ type Config struct {
 	WriteTimeout time.Duration
 	// MaxBody is the maximum size of a request's body in bytes. Default 1 MiB.
 	MaxBody int
+	// Audit logs the refusals of clients without a level. The backend logs all others.
+	Audit access.Audit
 	// Logger is the logger agent.ipc. Default: none.
 	Logger hclog.Logger
 }

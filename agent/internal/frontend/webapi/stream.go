@@ -105,12 +105,21 @@ func (d decided) member(m *view.Member) Member {
 	}
 }
 
+// present returns nil for an external node that has left: it is deregistered, or hidden from the caller.
+func present(m *view.Member) *view.Member {
+	if m != nil && m.External != nil && m.Status == view.StatusLeft {
+		return nil
+	}
+	return m
+}
+
 // change returns what differs between two snapshots. A change of one member can change the traffic
 // of others.
 func change(old, next decided) View {
 	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Members: []Member{}}
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
+		was, m = present(was), present(m)
 		switch {
 		case was == nil, m != nil && (was.External == nil) == (m.External == nil):
 		case was.External == nil:
@@ -127,6 +136,9 @@ func change(old, next decided) View {
 	}
 	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
 	for _, m := range next.Nodes() {
+		if present(m) == nil {
+			continue
+		}
 		if changed[m.Name] || old.versions[m.Name] != next.versions[m.Name] ||
 			!slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
 			if m.External == nil {

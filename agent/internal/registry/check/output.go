@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 // maxLogged is how much of the output of a check is logged.
@@ -14,6 +16,12 @@ const maxLogged = 256
 func Shorten(output string, limit int) string {
 	return cut(strings.Join(strings.Fields(output[:min(len(output), 4*limit)]), " "), limit)
 }
+
+// maxPublished limits the output that an agent accepts in entries, in bytes.
+const maxPublished = 1024
+
+// Published returns an output as agents read it from an entry.
+func Published(output string) string { return definition.Printable(Shorten(output, maxPublished)) }
 
 // cut returns at most limit bytes without splitting a character.
 func cut(text string, limit int) string {

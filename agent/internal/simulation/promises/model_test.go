@@ -180,7 +180,7 @@ func (m *member) record() {
 		open := min(m.off(), i.off(), max(not(i.checked), i.result()))
 		kept := min(m.off(), i.off(), i.kept())
 		if slot == tagSlot {
-			open = max(m.off(), maybe) // the manual does not say whether the switches apply to tags
+			open = max(m.off(), maybe) // tags arrive before the switches, and earlier releases ignore these
 			kept = open
 		}
 		for version, defined := range i.defined {
