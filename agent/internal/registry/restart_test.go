@@ -71,7 +71,9 @@ func (n *node) start() {
 		defer n.lock.Unlock()
 		n.instances = list
 		for _, i := range list {
-			n.statuses[i.Status] = true
+			if i.ID != "" { // not the node
+				n.statuses[i.Status] = true
+			}
 		}
 	}})
 	runner := check.New(check.Config{
@@ -115,7 +117,8 @@ func (n *node) is(want service.Status) {
 	synctest.Wait()
 	n.lock.Lock()
 	defer n.lock.Unlock()
-	if len(n.instances) != 1 || n.instances[0].Status != want {
+	list := slices.DeleteFunc(slices.Clone(n.instances), func(i service.Instance) bool { return i.ID == "" })
+	if len(list) != 1 || list[0].Status != want {
 		n.t.Errorf("got %+v, want one %s instance", n.instances, want)
 	}
 }
@@ -227,6 +230,20 @@ func TestStatusAfterCrash(t *testing.T) {
 			"status":"critical","type":"ttl","ttl":600000000000,"output_max_size":4096}]}},"reports":{"service:web":{"status":"passing"}}}`)
 		n.restartAfter(time.Hour)
 		n.always(service.Passing)
+	})
+}
+
+// The services of tags exist until the member has left, so they must stay out of traffic.
+func TestCloseKeepsMaintenance(t *testing.T) {
+	onNode(t, "leave", func(n *node) {
+		n.must(n.register(unchecked))
+		n.must(n.Maintenance("", true, ""))
+		n.Close()
+		n.lock.Lock()
+		defer n.lock.Unlock()
+		if len(n.instances) != 1 || n.instances[0].ID != "" || n.instances[0].Status != service.Maintenance {
+			n.t.Errorf("got %+v, want only the node", n.instances)
+		}
 	})
 }
 
