@@ -109,8 +109,11 @@ func TestUnsavedChanges(t *testing.T) {
 	for _, path := range []string{
 		"service/register", "check/register", "check/warn/web", "check/deregister/web", "service/maintenance/web?enable=true",
 	} {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+a.HTTPAddr().String()+"/v1/agent/"+path,
-			strings.NewReader(`{"name":"web","ttl":"1m"}`))
+		definition := `{"name":"web","ttl":"1m"}`
+		if path == "service/register" {
+			definition = `{"name":"web"}`
+		}
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://"+a.HTTPAddr().String()+"/v1/agent/"+path, strings.NewReader(definition))
 		if err != nil {
 			t.Fatal(err)
 		}

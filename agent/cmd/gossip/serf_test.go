@@ -262,7 +262,7 @@ func TestFilesLikeSerf(t *testing.T) {
 			r := runProgram(t, program, "agent", "-protocol=9", "-bind=127.0.0.1:1", "-rpc-addr=127.0.0.1:1", "-config-file", file)
 			// Serf stops at the first error, and gossip lists all.
 			out := r.stdout + r.stderr
-			return strings.Contains(out, "Protocol version '9' too high") && !strings.Contains(out, "Error decoding '"+file)
+			return strings.Contains(out, "Protocol version '9' too high") && !strings.Contains(out, "Error decoding") && !strings.Contains(out, "Invalid log level")
 		}
 		if serf, gossip := read("serf"), read("gossip"); serf != gossip {
 			t.Errorf("%s: Serf reads it: %v, gossip: %v", text, serf, gossip)

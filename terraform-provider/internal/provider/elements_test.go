@@ -100,6 +100,9 @@ func TestNullElements(t *testing.T) {
 		}
 	}
 	for name, schema := range s.schemas.ResourceSchemas {
+		if name == "gossip_external_service" {
+			continue // it needs a real agent: TestAccExternalService has its null elements
+		}
 		arguments, n := withNull(schema.Block, given[name])
 		if n == 0 {
 			continue

@@ -43,6 +43,7 @@ func TestAccExternalService(t *testing.T) {
 		}
 	}
 	full, registered := config("db", "rds", "port = 5432\nweight = 2\nservice_tags = [\"v16\"]\nmeta = { env = \"prod\" }"), "db.invalid 5432 200 [v16] map[env:prod]"
+	nulls := config("db", "rds", "port = 5432\nweight = 2\nservice_tags = [null, \"v16\"]\nmeta = { env = \"prod\", nothing = null }")
 	apply(t,
 		resource.TestStep{Config: config("db", "external-1", ""), ExpectError: regexp.MustCompile(`is\s+a\s+member`)},
 		resource.TestStep{
@@ -61,7 +62,7 @@ func TestAccExternalService(t *testing.T) {
 		},
 		resource.TestStep{
 			PreConfig: func() { must(c.ExternalDeregister(t.Context(), api.ExternalDeregisterRequest{Node: "rds"})) },
-			Config:    full, ConfigPlanChecks: planned(plancheck.ResourceActionCreate, address), Check: has(registered),
+			Config:    nulls, ConfigPlanChecks: planned(plancheck.ResourceActionCreate, address), Check: has(registered),
 		},
 		resource.TestStep{Config: config("renamed", "rds", "service_tags = []"), Check: has("db.invalid 0 100 [] map[]")},
 	)

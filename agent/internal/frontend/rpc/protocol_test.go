@@ -347,6 +347,7 @@ func TestConnectionLimit(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatal("the place of a closed connection stays taken")
 		}
+		time.Sleep(5 * time.Millisecond) // a flood of connections gets no answers
 	}
 }
 
