@@ -160,6 +160,13 @@ func (d differences) content(r request, answer reply) string {
 func (d differences) reduce(r request, field string, value any) any {
 	switch v := value.(type) {
 	case object:
+		for _, prefix := range []string{"", "Service"} {
+			tagged, _ := v[prefix+"TaggedAddresses"].(object)
+			if d.allow("tagged addresses", v[prefix+"Address"] == "" && tagged["lan_ipv4"] != nil) {
+				delete(tagged, "lan_ipv4")
+				delete(tagged, "wan_ipv4")
+			}
+		}
 		for key, inner := range v {
 			switch {
 			case d.allow("the service `consul`", key == "consul"),

@@ -378,11 +378,14 @@ func (c *catalog) lastDefinition() uint64 {
 	return c.defined
 }
 
-// ip returns the own address of the instance, or the zero address if it has none or a host name.
+// ip returns the address of the instance, or the zero address if it has a host name.
 // Consul derives no tagged addresses from that of an external service.
 func (i *instance) ip() netip.Addr {
 	if i.node.external != nil {
 		return netip.Addr{}
+	}
+	if i.Address == "" {
+		return i.node.addr
 	}
 	ip, _ := netip.ParseAddr(i.Address) // a host name is no address
 	return ip
