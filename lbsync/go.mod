@@ -6,8 +6,8 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261225210309-c3c7b3e2a92c
-	github.com/gossip/gossip/dnsserver v0.0.0-20261225200314-b01250ee12dd
+	github.com/gossip/gossip/agent v0.0.0-20261225233600-0efe021a16d2
+	github.com/gossip/gossip/dnsserver v0.0.0-20261225233314-227518501ddf
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6
 )
