@@ -106,7 +106,12 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 // ModifyPlan plans a new version if the value changes, and complete as true if wait is set.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
-		return // destroy
+		var key types.String
+		resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("key"), &key)...)
+		if r.shared != nil && r.agent.EntryObject(key.ValueString()).PlanDestroy(ctx) {
+			saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
+		}
+		return
 	}
 	var plan, state entryModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -117,7 +122,10 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 		return
 	}
 	if r.shared != nil && known(plan.Key) {
-		r.agent.EntryObject(plan.Key.ValueString()).Plan()
+		object := r.agent.EntryObject(plan.Key.ValueString())
+		if object.Plan(); plan.Key.Equal(state.Key) {
+			object.Hold()
+		}
 	}
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 	plan.Version = state.Version

@@ -16,6 +16,7 @@ import (
 type Object struct {
 	handover time.Duration
 	planned  *signal // a resource of the configuration has the object
+	held     *signal // that resource had it before this run
 	wanted   *signal // a resource has begun to take it
 	released *signal // a resource is being destroyed
 
@@ -56,7 +57,7 @@ func (a *Agent) object(name string) *Object {
 		a.objects = map[string]*Object{}
 	}
 	if a.objects[name] == nil {
-		a.objects[name] = &Object{handover: a.cfg.Handover, planned: newSignal(), wanted: newSignal(), released: newSignal()}
+		a.objects[name] = &Object{handover: a.cfg.Handover, planned: newSignal(), held: newSignal(), wanted: newSignal(), released: newSignal()}
 	}
 	return a.objects[name]
 }
@@ -102,6 +103,13 @@ func (o *Object) Read(ctx context.Context) Sharing {
 
 // Plan registers a resource of the configuration.
 func (o *Object) Plan() { o.planned.set() }
+
+// Hold registers a resource that has the object both in the state and in the configuration.
+func (o *Object) Hold() { o.held.set() }
+
+// PlanDestroy reports whether another resource holds the object. Terraform can plan to destroy a
+// resource before it reads it, and then ignores the result of Read.
+func (o *Object) PlanDestroy(ctx context.Context) (held bool) { return o.held.await(ctx, o.handover/2) }
 
 // Take calls create. After a success, no other resource of this run removes the object.
 func (o *Object) Take(create func() (ok bool)) {
