@@ -12,7 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// bubble is a cluster of agents on a network in memory.
+// bubble is a cluster of agents on a network in memory. Its tests are not parallel: a simulation
+// never waits, so it would starve the agents with real sockets in this process.
 type bubble struct {
 	t      *testing.T
 	net    *simnet.Network
@@ -117,10 +118,9 @@ func (b *bubble) startNth(i int, change func(*Config)) {
 	})
 }
 
-// withCluster runs a parallel test with agents that have known each other for a while. They start at
+// withCluster runs a test with agents that have known each other for a while. They start at
 // once, and must know each other after three seconds.
 func withCluster(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*Agent{}}
 		defer b.end()

@@ -31,7 +31,6 @@ func deploys(c *event.Cursor) string {
 
 // The isolated agent sends v1. Later, the others send newer releases.
 func TestOldEventAfterPartition(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		coalesce         bool
 		newer            []string

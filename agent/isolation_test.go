@@ -15,7 +15,6 @@ import (
 // TestIsolatedPart: twenty agents are partitioned, in virtual time. Only the agents in the smaller
 // part report that they are isolated. When the network is repaired, no agent does.
 func TestIsolatedPart(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		part, lost int // so many are on one side, or lost with their hosts
 		isolated   int // how many say it
@@ -28,7 +27,6 @@ func TestIsolatedPart(t *testing.T) {
 		{lost: 8, isolated: 0, within: 2 * time.Minute},
 	} {
 		t.Run(fmt.Sprintf("%d apart, %d lost", tt.part, tt.lost), func(t *testing.T) {
-			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				const n = 20
 				b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}), agents: map[string]*Agent{}}

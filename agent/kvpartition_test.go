@@ -65,7 +65,6 @@ func newBubble(t *testing.T) *bubble {
 // TestPartitionedEntries: both halves of a cluster are written for a minute. When they are connected again, the newest value of each
 // key wins on all agents, and nothing else is lost.
 func TestPartitionedEntries(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.end()
@@ -119,7 +118,6 @@ func TestPartitionedEntries(t *testing.T) {
 // TestServicesOfReapedMember: no other member can change the services of a member. When it is forgotten, they are deleted on all agents
 // alike. When it returns, so do they.
 func TestServicesOfReapedMember(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.end()
@@ -189,7 +187,6 @@ func TestServicesOfReapedMember(t *testing.T) {
 // TestLongAbsence: an agent that was away for longer than kv_tombstone_ttl brings back no deleted entry, and keeps what the
 // others still have.
 func TestLongAbsence(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.end()

@@ -20,7 +20,6 @@ type fleet struct {
 }
 
 func withFleet(t *testing.T, test func(*testing.T, fleet)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := fleet{newBubble(t), t.TempDir()}
 		defer f.end()

@@ -14,13 +14,10 @@ import (
 // the network is repaired, the parts rejoin, by their seeds or by remembered addresses. Members
 // that died or were removed in the meantime keep their status.
 func TestPartitionHeals(t *testing.T) {
-	t.Parallel()
 	t.Run("without seeds", func(t *testing.T) {
-		t.Parallel()
 		synctest.Test(t, func(t *testing.T) { partition(t, 40, false) })
 	})
 	t.Run("with seeds", func(t *testing.T) {
-		t.Parallel()
 		synctest.Test(t, func(t *testing.T) { partition(t, 10, true) })
 	})
 }

@@ -14,7 +14,6 @@ import (
 
 // withServices runs a parallel test with agents that each offer the service web.
 func withServices(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.end()

@@ -71,7 +71,6 @@ func (b rejoinBubble) check(when, name string, synced, isolated bool) {
 // TestAloneAfterRestart: if the peers of a restarted agent no longer exist, it waits for a limited
 // time, and not again after the next restart.
 func TestAloneAfterRestart(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.end()
@@ -104,7 +103,6 @@ func TestAloneAfterRestart(t *testing.T) {
 
 // TestRestartAfterScaleDown: a restarted agent does not wait for members that left.
 func TestRestartAfterScaleDown(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.end()
@@ -127,7 +125,6 @@ func TestRestartAfterScaleDown(t *testing.T) {
 // TestRestartInSmallerPart: an agent restarts in the smaller part of a partition. It finds the
 // other agents of this part, and reports that members are missing.
 func TestRestartInSmallerPart(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.end()
@@ -157,7 +154,6 @@ func TestRestartInSmallerPart(t *testing.T) {
 // TestRestartOfAll: all agents restart one after the other, and find each other at once, no matter
 // in which order they stopped.
 func TestRestartOfAll(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.end()
@@ -182,7 +178,6 @@ func TestRestartOfAll(t *testing.T) {
 // complete for the first agent of a cluster and for the last one, but not for an agent that had
 // peers.
 func TestRetryJoinOfItself(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.end()

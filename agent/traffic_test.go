@@ -28,7 +28,6 @@ func (b *bubble) expectActive(when string, agent, want int) {
 
 // TestHold: an isolated agent holds failed members until the limit, also if a tag changes meanwhile.
 func TestHold(t *testing.T) {
-	t.Parallel()
 	small := map[netip.AddrPort]int{nthAddr(0): 1, nthAddr(1): 1}
 	for name, tt := range map[string]struct {
 		fault        func(*simnet.Network)
