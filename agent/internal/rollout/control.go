@@ -38,7 +38,7 @@ func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
 	if why := snap.Confidence.Distrust(); why != "" {
 		return why
 	}
-	if driver, ok := snap.Member(r.Driver()); !ok || driver.Status != view.StatusAlive || !driver.RunsGossip() {
+	if driver, ok := snap.Member(r.Driver()); !ok || !up(driver) {
 		return "its driver " + r.Driver() + " is lost; resume or abort on any agent takes over"
 	}
 	return ""

@@ -108,7 +108,7 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 	h.Name, h.Now = w.cfg.Self, w.cfg.Now()
 	h.Up = func(name string) bool {
 		m, ok := snap.Member(name)
-		return ok && m.Status == view.StatusAlive
+		return ok && up(m)
 	}
 	// With one other agent, the view never shows isolation.
 	if snap.Confidence.Distrust() == "" && (w.mayBeAlone(r) || len(peers(snap, 1)) > 0) {

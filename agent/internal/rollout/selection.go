@@ -20,6 +20,10 @@ func instances(m *view.Member, o api.RolloutOptions) (list []service.Candidate, 
 	return list, selected && (len(o.Members) == 0 || slices.Contains(o.Members, m.Name))
 }
 
+// up reports whether a member can do its part. If Serf has replaced its agent, the member is alive
+// and its last report remains, but no other will follow.
+func up(m *view.Member) bool { return m.Status == view.StatusAlive && m.RunsGossip() }
+
 func serving(list []service.Candidate) bool {
 	return slices.ContainsFunc(list, func(c service.Candidate) bool {
 		state, _ := service.Classify(c.Node, c.Instance)
@@ -112,7 +116,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 		member := decide.Member{Name: name, Wave: wave}
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
-			member.Up, member.Left, member.Serving = m.Status == view.StatusAlive, m.Status == view.StatusLeft, serving(own)
+			member.Up, member.Left, member.Serving = up(m), m.Status == view.StatusLeft, serving(own)
 			member.Critical = critical(own)
 		}
 		list = append(list, member)
@@ -131,7 +135,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 		}
 	}
 	for _, m := range snap.Members {
-		if !seen[m.Name] && !p.State.Ended() && m.Status == view.StatusAlive && m.RunsGossip() {
+		if !seen[m.Name] && !p.State.Ended() && up(m) {
 			if _, selected := instances(m, plan.Options); selected {
 				late = append(late, m.Name)
 			}

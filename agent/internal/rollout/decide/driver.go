@@ -13,7 +13,7 @@ import (
 type Member struct {
 	Name    string
 	Wave    int
-	Up      bool // alive, and it answers
+	Up      bool // alive, runs gossip, and answers
 	Left    bool // on purpose
 	Serving bool
 	// Critical means that the checks keep an instance out of traffic.

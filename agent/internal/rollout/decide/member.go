@@ -21,7 +21,7 @@ type Host struct {
 	Warning  bool // of a check
 	// Isolated is since when the agent has not reached its cluster; zero if it does.
 	Isolated time.Time
-	// Up reports whether another member is alive.
+	// Up reports whether another member is alive and runs gossip.
 	Up func(member string) bool
 }
 
