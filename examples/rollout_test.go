@@ -50,7 +50,7 @@ func (d *deploys) command(ctx context.Context, options ...string) deployer {
 	}
 }
 
-func (d *deploys) terraform(ctx context.Context, options string) deployer {
+func (d *deploys) terraform(ctx context.Context, options ...string) deployer {
 	tf := must(d.stage.Terraform(fmt.Sprintf(`terraform {
   required_providers {
     gossip = { source = "gossip/gossip" }
@@ -65,9 +65,12 @@ import {
 resource "gossip_entry" "release" {
   key     = %[2]q
   value   = var.release
-  rollout = { service = "web", %[3]s }
+  rollout {
+    service = "web"
+    %[3]s
+  }
 }
-`, d.Hosts[0].RPC, releaseKey, options)))(d.t)
+`, d.Hosts[0].RPC, releaseKey, strings.Join(options, "\n"))))(d.t)
 	must(tf.Must(ctx, "init"))(d.t)
 	return func(release string) (harness.Result, error) {
 		return tf.Run(ctx, "apply", "-auto-approve", "-var=release="+release)
@@ -183,7 +186,7 @@ func TestRolloutByTerraform(t *testing.T) {
 	need(t, "terraform", "tofu")
 	ctx := within(t)
 	d := startDeploys(ctx, t, 2, 50)
-	apply := d.terraform(ctx, `watch = "0s", drain = "0s", timeout = "8s"`)
+	apply := d.terraform(ctx, `watch = "0s"`, `drain = "0s"`, `timeout = "8s"`)
 	d.withoutFailure(ctx, apply, "v2", "")
 	d.withoutFailure(ctx, apply, fleet.Answers500, causes[fleet.Answers500])
 }

@@ -121,6 +121,10 @@ func (c *core) plan(s served, prior tftypes.Value, private []byte, b block, errs
 			proposed[attribute.Name] = was
 		}
 	}
+	for _, nested := range s.schemas.ResourceSchemas[c.kind].Block.BlockTypes {
+		absent := tftypes.NewValue(nested.ValueType(), nil)
+		config[nested.TypeName], proposed[nested.TypeName] = absent, absent
+	}
 	resp, err := s.server.PlanResourceChange(c.t.Context(), &tfprotov6.PlanResourceChangeRequest{
 		TypeName: c.kind, PriorState: c.dynamic(s, prior), PriorPrivate: private,
 		Config: c.dynamic(s, tftypes.NewValue(kind, config)), ProposedNewState: c.dynamic(s, tftypes.NewValue(kind, proposed)),

@@ -37,13 +37,20 @@ func newRelease(t *testing.T) release {
 }
 
 func (r release) configure(name, value, rollout string) {
+	if !strings.Contains(rollout, "watch") {
+		rollout += "\nwatch = \"0s\""
+	}
 	r.Write(r.t, "main.tf", source+fmt.Sprintf(`
 provider "gossip" { address = %q }
 resource "gossip_entry" %q {
   key     = "release"
   value   = %q
-  rollout = { tags = { role = "web" }, watch = "0s", no_drain = true, %s }
   wait    = {}
+  rollout {
+    tags     = { role = "web" }
+    no_drain = true
+    %s
+  }
 }
 `, r.addr, name, value, rollout))
 }
@@ -171,7 +178,7 @@ func TestEntryRolloutInterrupted(t *testing.T) {
 	proceed()
 	r.expect("apply plan", "1 changed")
 	r.has("v2", "v1 v1 v2 v2")
-	r.configure("e", "v2", `watch = "2s", waves = [2]`)
+	r.configure("e", "v2", "watch = \"2s\"\nwaves = [2]")
 	r.expect(applyNow, "1 changed")
 	r.has("v2", "v1 v1 v2 v2")
 }
@@ -183,21 +190,30 @@ func TestEntryRolloutArguments(t *testing.T) {
 	config, want := source+`resource "terraform_data" "later" {}`, []string{"Error"}
 	for i, c := range []struct{ rollout, want string }{
 		{``, "No member is selected"},
-		{`service_tags = ["a"], names = ["a"]`, "require the name of the service"},
-		{`service = "web", waves = [2, 1]`, `"2,1" do not grow`},
-		{`names = [terraform_data.later.id], waves = ["0%"]`, `Invalid waves: "0%"`},
-		{`service = "web", max_unavailable = "half"`, `"half" is neither`},
-		{`service = "web", no_drain = true, drain = "1s"`, "exclude each other"},
-		{`service = "web", watch = "25h"`, "Invalid watch 25h"},
-		{`service = "web", on_failure = "ignore"`, `Invalid on-failure "ignore"`},
-		{`service = "web", names = []`, "The value is empty"},
-		{`service = "web", waves = [1, null]`, "null value"},
-		{`service = terraform_data.later.id, service_tags = ["a"], waves = [1, terraform_data.later.id]`, ""},
+		{`service_tags = ["a"]; names = ["a"]`, "require the name of the service"},
+		{`service = "web"; waves = [2, 1]`, `"2,1" do not grow`},
+		{`names = [terraform_data.later.id]; waves = ["0%"]`, `Invalid waves: "0%"`},
+		{`service = "web"; max_unavailable = "half"`, `"half" is neither`},
+		{`service = "web"; no_drain = true; drain = "1s"`, "exclude each other"},
+		{`service = "web"; watch = "25h"`, "Invalid watch 25h"},
+		{`service = "web"; on_failure = "ignore"`, `Invalid on-failure "ignore"`},
+		{`service = "web"; names = []`, "The value is empty"},
+		{`service = "web"; waves = [1, null]`, "null value"},
+		{`service = terraform_data.later.id; service_tags = ["a"]; waves = [1, terraform_data.later.id]`, ""},
+		{`service = "web"; name = ["a"]`, `An argument named "name" is not expected here`},
 	} {
-		config += fmt.Sprintf("\nresource \"gossip_entry\" \"e%d\" {\n  key = \"k\"\n  value = \"v\"\n  rollout = { %s }\n}", i, c.rollout)
+		config += fmt.Sprintf("\nresource \"gossip_entry\" \"e%d\" {\n  key = \"k\"\n  value = \"v\"\n  rollout {\n%s\n}\n}", i, strings.ReplaceAll(c.rollout, ";", "\n"))
 		want = append(want, c.want)
 	}
-	r.Write(t, "main.tf", config)
+	r.Write(t, "main.tf", config+`
+resource "gossip_entry" "e10_dynamic" {
+  key   = "k"
+  value = "v"
+  dynamic "rollout" {
+    for_each = terraform_data.later.output
+    content { service = rollout.value }
+  }
+}`)
 	out, err := r.Try(t, "validate")
 	if r.check(out, err, want...); strings.Contains(out, "e10") {
 		t.Errorf("unknown values are rejected:\n%s", out)

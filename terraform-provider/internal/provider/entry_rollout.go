@@ -23,7 +23,7 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
-// This file has the argument rollout of gossip_entry.
+// This file has the block rollout of gossip_entry.
 
 const defaultRolloutWait = time.Hour
 
@@ -42,7 +42,9 @@ type rolloutModel struct {
 	OnFailure      types.String      `tfsdk:"on_failure"`
 }
 
-func rolloutAttribute() schema.Attribute {
+// rolloutBlock is a block, because Terraform drops unknown names inside an attribute without an
+// error. A misspelt names or watch would then deploy to more members, or faster.
+func rolloutBlock() schema.Block {
 	// An empty set is an error: it would select all members, not none.
 	set := func(description string) schema.Attribute {
 		return schema.SetAttribute{
@@ -50,11 +52,11 @@ func rolloutAttribute() schema.Attribute {
 			Validators: []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
 		}
 	}
-	return optionalObject("Changes the value in waves. Each selected member is drained, runs its handlers, and "+
-		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state "+
-		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. "+
-		"Changing only this argument starts no rollout. Destroying the resource deletes the entry on all members "+
-		"at once.", map[string]schema.Attribute{
+	return schema.SingleNestedBlock{MarkdownDescription: "Changes the value in waves. Each selected member is drained, runs its handlers, and " +
+		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
+		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
+		"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
+		"at once.", Attributes: map[string]schema.Attribute{
 		"service": optionalString("Selects the members with this service. Without it, all services of a member "+
 			"are drained and checked.", stringvalidator.LengthAtLeast(1)),
 		"service_tags": set("Selects the instances of `service` with all these tags."),
@@ -76,7 +78,7 @@ func rolloutAttribute() schema.Attribute {
 		"no_drain": optionalBool("Whether members stay in traffic, as for a graceful reload. Defaults to `false`."),
 		"on_failure": optionalString("What follows a failure: `rollback`, or `pause`, which leaves the new value on " +
 			"the failed member for inspection. Both fail the apply. Defaults to `rollback`."),
-	})
+	}}
 }
 
 // rolloutOptions returns the options of an argument whose values are all known.
@@ -97,7 +99,7 @@ func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOpti
 	}, diags
 }
 
-// ValidateConfig checks the argument rollout by the rules of the agent. Unknown values count as not
+// ValidateConfig checks the block rollout by the rules of the agent. Unknown values count as not
 // set; Terraform validates again when they are known.
 func (r *entryResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	var argument types.Object
@@ -112,7 +114,7 @@ func (r *entryResource) ValidateConfig(ctx context.Context, req resource.Validat
 			values[name], err = v.Type(ctx).ValueFromTerraform(ctx, tftypes.NewValue(raw.Type(), nil))
 		}
 		if err != nil {
-			addError(&resp.Diagnostics, "The argument rollout could not be read", err)
+			addError(&resp.Diagnostics, "The block rollout could not be read", err)
 			return
 		}
 	}

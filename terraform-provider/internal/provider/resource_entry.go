@@ -51,6 +51,10 @@ type entryModel struct {
 	Complete       types.Bool   `tfsdk:"complete"`
 }
 
+func (m *entryModel) object(a *session.Agent) *session.Object {
+	return a.EntryObject(m.Key.ValueString())
+}
+
 func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Writes an entry of the key-value store, which every gossip agent has. " +
@@ -79,7 +83,6 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),
 			"overwrite": optionalBool("Whether to overwrite or delete the entry even if it existed before " +
 				"the resource or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
-			"rollout": rolloutAttribute(),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
 				"are ignored.", map[string]schema.Attribute{
@@ -95,6 +98,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 			"complete": computedBool("Whether `wait` has succeeded. If not, the next apply waits again. " +
 				"Null without `wait`."),
 		},
+		Blocks: map[string]schema.Block{"rollout": rolloutBlock()},
 	}
 }
 
@@ -105,12 +109,7 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 
 // ModifyPlan plans a new version if the value changes, and complete as true if wait is set.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() {
-		var key types.String
-		resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("key"), &key)...)
-		if r.shared != nil && r.agent.EntryObject(key.ValueString()).PlanDestroy(ctx) {
-			saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
-		}
+	if r.planDestroy(ctx, req, resp, &entryModel{}) {
 		return
 	}
 	var plan, state entryModel
@@ -122,10 +121,7 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 		return
 	}
 	if r.shared != nil && known(plan.Key) {
-		object := r.agent.EntryObject(plan.Key.ValueString())
-		if object.Plan(); plan.Key.Equal(state.Key) {
-			object.Hold()
-		}
+		plan.object(r.agent).Plan(plan.Key.Equal(state.Key))
 	}
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 	plan.Version = state.Version
@@ -280,6 +276,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	defer state.object(r.agent).Reading()()
 	entry, exists, err := r.agent.Entry(ctx, state.Key.ValueString())
 	if err == nil && !exists { // an isolated agent may not have received the entry
 		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
@@ -293,7 +290,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		if known(state.Rollout) {
 			r.warnUnfinished(ctx, entry.Key, &resp.Diagnostics)
 		}
-		saveSharing(ctx, resp.Private, r.agent.EntryObject(entry.Key).Read(ctx), &resp.Diagnostics)
+		saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	}
 }

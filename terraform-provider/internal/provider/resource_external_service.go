@@ -85,6 +85,10 @@ func (m *externalServiceModel) id() string {
 	return cmp.Or(m.InstanceID.ValueString(), m.Name.ValueString())
 }
 
+func (m *externalServiceModel) object(a *session.Agent) *session.Object {
+	return a.ExternalObject(m.Node.ValueString(), m.id())
+}
+
 func (m *externalServiceModel) weight() int64 { return cmp.Or(m.Weight.ValueInt64(), 1) }
 
 func (m *externalServiceModel) endpoint() types.String {
@@ -99,15 +103,18 @@ func (m *externalServiceModel) endpoint() types.String {
 
 // ModifyPlan plans the endpoint. It is unknown if the service must be registered again.
 func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() {
-		return // destroy
+	if r.planDestroy(ctx, req, resp, &externalServiceModel{}) {
+		return
 	}
-	var plan externalServiceModel
+	var plan, state externalServiceModel
+	if !req.State.Raw.IsNull() {
+		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	}
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
 		return
 	}
 	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
-		r.agent.ExternalObject(plan.Node.ValueString(), plan.id()).Plan()
+		plan.object(r.agent).Plan(plan.object(r.agent) == state.object(r.agent))
 	}
 	endpoint := plan.endpoint()
 	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {
@@ -153,6 +160,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
 		return
 	}
+	defer state.object(r.agent).Reading()()
 	view, err := r.agent.View(ctx)
 	if readFailed(&resp.Diagnostics, "The external service could not be read", err) {
 		return
@@ -162,7 +170,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 		if strings.EqualFold(node.Name, state.Node.ValueString()) && at >= 0 {
 			node.Instance = &node.Services[at]
 			state.refresh(ctx, node, &resp.Diagnostics)
-			saveSharing(ctx, resp.Private, r.agent.ExternalObject(node.Name, state.id()).Read(ctx), &resp.Diagnostics)
+			saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
 			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 			return
 		}

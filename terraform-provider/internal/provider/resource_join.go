@@ -60,6 +60,13 @@ type joinModel struct {
 	Joined       types.Bool   `tfsdk:"joined"`
 }
 
+func (m *joinModel) object(a *session.Agent) *session.Object {
+	if m.OnDestroy.ValueString() != destroyLeave {
+		return nil
+	}
+	return a.JoinObject()
+}
+
 // joinIdentity identifies the resource by the node name of the agent.
 type joinIdentity struct {
 	Node types.String `tfsdk:"node"`
@@ -142,8 +149,8 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 
 // ModifyPlan always plans joined as true, so that an isolated agent causes an update.
 func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() {
-		return // destroy
+	if r.planDestroy(ctx, req, resp, &joinModel{}) {
+		return
 	}
 	var plan joinModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -151,7 +158,7 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		return
 	}
 	if r.shared != nil {
-		r.agent.JoinObject().Plan()
+		r.agent.JoinObject().Plan(!req.State.Raw.IsNull())
 	}
 	plan.Joined = types.BoolValue(true)
 	plan.Node, plan.Contacted = types.StringUnknown(), types.Int64Unknown()
@@ -213,6 +220,7 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	defer r.agent.JoinObject().Reading()()
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, joinIdentity{state.Node})...)
 	view, err := r.agent.View(ctx)
 	if err == nil && view.Observer != state.Node.ValueString() {

@@ -41,6 +41,10 @@ type keyModel struct {
 	Complete     types.Bool   `tfsdk:"complete"`
 }
 
+func (m *keyModel) object(a *session.Agent) *session.Object {
+	return a.KeyObject(m.KeyID.ValueString())
+}
+
 // keyIdentity identifies a key by its fingerprint.
 type keyIdentity struct {
 	KeyID types.String `tfsdk:"key_id"`
@@ -115,8 +119,8 @@ func (r *keyResource) ValidateConfig(ctx context.Context, req resource.ValidateC
 // ModifyPlan plans complete as true if require_all is set, so that a node without the key causes an
 // update. A different key replaces the resource.
 func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() {
-		return // destroy
+	if r.planDestroy(ctx, req, resp, &keyModel{}) {
+		return
 	}
 	var config, plan, state keyModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
@@ -126,7 +130,7 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 		if config.hasDifferentKey(&state) {
 			resp.RequiresReplace.Append(path.Root("key_wo_version"), path.Root("generate"))
 		} else if r.shared != nil {
-			r.agent.KeyObject(state.KeyID.ValueString()).Plan()
+			state.object(r.agent).Plan(true)
 		}
 	}
 	// A configuration that Terraform generates for an imported key has neither attribute.
@@ -257,6 +261,7 @@ func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	defer state.object(r.agent).Reading()()
 	// The framework requires the identity even if the resource is then removed from the state.
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{state.KeyID})...)
 	ring, err := r.agent.Keyring(ctx)
@@ -299,7 +304,7 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 		ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "update", defaultKeyTimeout))
 		defer cancel()
 		plan.Complete = types.BoolValue(true)
-		r.agent.KeyObject(state.KeyID.ValueString()).Take(func() bool {
+		state.object(r.agent).Take(func() bool {
 			if renew && config.hasSameKey(&state) { // the other resource may have removed it
 				plan.setComplete(r.agent.InstallKey(ctx, config.KeyWO.ValueString()), &resp.Diagnostics)
 			} else {
@@ -325,7 +330,7 @@ func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, re
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultKeyTimeout))
 	defer cancel()
 	force := known(state.RequireAll) && !state.RequireAll.ValueBool()
-	err := r.agent.KeyObject(state.KeyID.ValueString()).Release(ctx, func() error {
+	err := state.object(r.agent).Release(ctx, func() error {
 		risks, err := r.agent.RemoveKey(ctx, state.KeyID.ValueString(), force)
 		warnRisks(risks, &resp.Diagnostics)
 		return err

@@ -51,8 +51,13 @@ func TestSchemaQuality(t *testing.T) {
 		if name != "provider" {
 			describes(t, name, block.Description, block.DescriptionKind)
 		}
-		if len(block.BlockTypes) > 0 {
-			t.Errorf("%s has nested blocks; nested attributes are what this provider uses", name)
+		for _, nested := range block.BlockTypes {
+			name := name + "." + nested.TypeName
+			if name != "resource gossip_entry.rollout" {
+				t.Errorf("%s is a nested block; nested attributes are what this provider uses", name)
+			}
+			describes(t, name, nested.Block.Description, nested.Block.DescriptionKind)
+			walk(t, name, nested.Block.Attributes)
 		}
 		walk(t, name, block.Attributes)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -27,4 +28,28 @@ func saveSharing(ctx context.Context, private privateState, sharing session.Shar
 		data = []byte(`"` + sharing + `"`)
 	}
 	diags.Append(private.SetKey(ctx, sharingKey, data)...)
+}
+
+// sharer is the model of a resource whose object another resource can have, too.
+type sharer interface {
+	// object returns nil if destroying the resource removes nothing.
+	object(*session.Agent) *session.Object
+}
+
+// planDestroy reports whether a plan destroys the resource. If so, it reads the state, and lets
+// Delete keep an object that another resource holds.
+func (r *resourceBase) planDestroy(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, state sharer) bool {
+	if !req.Plan.Raw.IsNull() {
+		return false
+	}
+	if r.shared == nil || req.State.Raw.IsNull() {
+		return true
+	}
+	if resp.Diagnostics.Append(req.State.Get(ctx, state)...); resp.Diagnostics.HasError() {
+		return true
+	}
+	if object := state.object(r.agent); object != nil && object.PlanDestroy(ctx) {
+		saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
+	}
+	return true
 }

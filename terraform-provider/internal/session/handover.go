@@ -20,6 +20,8 @@ type Object struct {
 	wanted   *signal // a resource has begun to take it
 	released *signal // a resource is being destroyed
 
+	reading sync.RWMutex // shared by the resources that are being read
+
 	mu       sync.Mutex // held while the object changes
 	read     bool
 	taken    bool
@@ -101,15 +103,33 @@ func (o *Object) Read(ctx context.Context) Sharing {
 	return Renew
 }
 
-// Plan registers a resource of the configuration.
-func (o *Object) Plan() { o.planned.set() }
+// Reading registers a resource that asks the agent for the object, until it calls done.
+func (o *Object) Reading() (done func()) {
+	o.reading.RLock()
+	return o.reading.RUnlock
+}
 
-// Hold registers a resource that has the object both in the state and in the configuration.
-func (o *Object) Hold() { o.held.set() }
+// Plan registers a resource of the configuration. held means that its state has the object, too.
+func (o *Object) Plan(held bool) {
+	if o.planned.set(); held {
+		o.held.set()
+	}
+}
 
 // PlanDestroy reports whether another resource holds the object. Terraform can plan to destroy a
 // resource before it reads it, and then ignores the result of Read.
-func (o *Object) PlanDestroy(ctx context.Context) (held bool) { return o.held.await(ctx, o.handover/2) }
+func (o *Object) PlanDestroy(ctx context.Context) (held bool) {
+	if o.held.await(ctx, o.handover/2) {
+		return true
+	}
+	var limit time.Duration
+	if !o.reading.TryLock() { // the agent is slow, and the plan of another resource may follow
+		o.reading.Lock()
+		limit = o.handover / 2
+	}
+	o.reading.Unlock()
+	return o.held.await(ctx, limit)
+}
 
 // Take calls create. After a success, no other resource of this run removes the object.
 func (o *Object) Take(create func() (ok bool)) {

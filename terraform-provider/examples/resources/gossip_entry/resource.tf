@@ -23,7 +23,8 @@ resource "gossip_entry" "password" {
 resource "gossip_entry" "release" {
   key   = "release/web"
   value = "v42"
-  rollout = {
+
+  rollout {
     service = "web"
     waves   = [1, "25%", "100%"]
     watch   = "30s"

@@ -63,11 +63,14 @@ func convert[S any](schemas map[string]S, one func(S) object) object {
 	return o
 }
 
-// schema describes a schema. A test ensures that the provider has no nested blocks.
-func schema(s *tfprotov6.Schema) object {
-	return object{"version": s.Version, "block": object{
-		"description": s.Block.Description, "description_kind": "markdown", "attributes": attributes(s.Block.Attributes),
-	}}
+func schema(s *tfprotov6.Schema) object { return object{"version": s.Version, "block": block(s.Block)} }
+
+func block(b *tfprotov6.SchemaBlock) object {
+	nested := object{}
+	for _, n := range b.BlockTypes {
+		nested[n.TypeName] = object{"block": block(n.Block), "nesting_mode": strings.ToLower(n.Nesting.String())}
+	}
+	return object{"description": b.Description, "description_kind": "markdown", "attributes": attributes(b.Attributes), "block_types": nested}
 }
 
 func attributes(list []*tfprotov6.SchemaAttribute) object {
