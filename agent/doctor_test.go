@@ -9,7 +9,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// These tests do not run in parallel: they measure packets in real time, and the simulated clusters
+// These tests do not run in parallel: they measure packets in real time, and busy tests
 // of this package can delay an answer beyond its timeout.
 
 // levels formats the findings about a member as one line.

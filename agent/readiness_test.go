@@ -12,7 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// withServices runs a parallel test with agents that each offer the service web.
+// withServices runs a test with agents that each offer the service web.
 func withServices(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
