@@ -40,6 +40,9 @@ func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 		last[strings.ToLower(e.key)] = i
 	}
 	for i, e := range entries {
+		if len(errs) > maxErrors {
+			break
+		}
 		if !isPlain(e.key) {
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}

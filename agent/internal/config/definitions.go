@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -64,11 +65,8 @@ func (c *Config) addService(object map[string]any) error {
 
 // checkID returns an error if there is a check with the ID, in any service.
 func (c *Config) checkID(id string) error {
-	checks := slices.Clone(c.Checks)
-	for _, s := range c.Services {
-		checks = append(checks, s.Checks...)
-	}
-	if slices.ContainsFunc(checks, func(other definition.Check) bool { return other.ID == id }) {
+	same := func(other definition.Check) bool { return other.ID == id }
+	if slices.ContainsFunc(c.Checks, same) || slices.ContainsFunc(c.Services, func(s definition.Service) bool { return slices.ContainsFunc(s.Checks, same) }) {
 		return fmt.Errorf("there are two checks with the ID %q; give each its own 'id'", id)
 	}
 	return nil
@@ -95,6 +93,18 @@ func (e entry) lineOf(path string) int {
 		}
 	}
 	return e.line
+}
+
+// maxPath limits the paths of entry.lines, because each value repeats the keys above it. lineOf does
+// not find a value whose path was cut.
+const maxPath = 200
+
+func keyPath(outer, key string) string {
+	return outer[:min(len(outer), maxPath)] + "." + key[:min(len(key), maxPath)]
+}
+
+func itemPath(outer string, i int) string {
+	return outer[:min(len(outer), maxPath)] + "[" + strconv.Itoa(i) + "]"
 }
 
 // withoutFirst removes the index [0] from a path. So the first of several blocks has the same path
@@ -129,7 +139,7 @@ func jsonLines(src []byte, line int) (map[string]int, error) {
 					return &entryError{line, fmt.Errorf("%q is given twice; put the values into a list", key)}
 				}
 				keys[key] = true
-				at := fmt.Sprintf("%s.%s", path, key)
+				at := keyPath(path, fmt.Sprint(key))
 				lines[withoutFirst(at)] = line
 				if err := walk(at); err != nil {
 					return err
@@ -138,7 +148,7 @@ func jsonLines(src []byte, line int) (map[string]int, error) {
 			next()
 		case json.Delim('['):
 			for i := 0; dec.More(); i++ {
-				if err := walk(fmt.Sprintf("%s[%d]", path, i)); err != nil {
+				if err := walk(itemPath(path, i)); err != nil {
 					return err
 				}
 			}

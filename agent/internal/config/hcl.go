@@ -24,7 +24,45 @@ import (
 // MiB larger and adds 1 MiB to the memory of every agent. This function uses the scanner of the HCL
 // 1 library but not its parser. That parser accepts a file that ends after "=", has no limit for
 // nesting, and shows values in errors, which may be secrets.
-func parseHCL(src []byte) (entries []entry, err error) {
+func parseHCL(src []byte) ([]entry, error) {
+	if len(src) > maxValues { // refuse too many values before the work that each of them causes
+		if err := countHCL(src); err != nil {
+			return nil, err
+		}
+	}
+	return readHCL(src)
+}
+
+// countHCL returns an error for more than maxValues values. It leaves other mistakes to the parser.
+func countHCL(src []byte) error {
+	scan := scanner.New(src)
+	scan.Error = func(token.Pos, string) {}
+	values, depth, quoted := 0, 0, false
+	for tok := scan.Scan(); tok.Type != token.EOF && scan.ErrorCount == 0 && depth <= textfile.MaxDepth; tok = scan.Scan() {
+		if tok.Type == token.COMMENT {
+			continue
+		}
+		if quoted && tok.Type != token.ASSIGN && tok.Type != token.LBRACE { // the string was no key
+			values++
+		}
+		quoted = tok.Type == token.STRING
+		switch tok.Type {
+		case token.LBRACE, token.LBRACK:
+			values, depth = values+1, depth+1
+		case token.RBRACE, token.RBRACK:
+			depth--
+		case token.BOOL, token.NUMBER, token.FLOAT, token.HEREDOC:
+			values++
+		default:
+		}
+		if values > maxValues {
+			return &entryError{tok.Pos.Line, fmt.Errorf("there are more than %d values", maxValues)}
+		}
+	}
+	return nil
+}
+
+func readHCL(src []byte) (entries []entry, err error) {
 	p := &hclParser{scan: scanner.New(src)}
 	p.scan.Error = func(pos token.Pos, msg string) {
 		if p.fault == nil {
@@ -35,7 +73,7 @@ func parseHCL(src []byte) (entries []entry, err error) {
 	for p.tok.Type != token.EOF && err == nil {
 		var e entry
 		p.path, p.lines = "", map[string]int{}
-		if e, _, err = p.item(0); err == nil {
+		if e, _, err = p.item(0, nil); err == nil {
 			e.lines = p.lines
 			entries = append(entries, e)
 		}
@@ -49,8 +87,6 @@ func parseHCL(src []byte) (entries []entry, err error) {
 // hclParser is a recursive descent parser. Each method starts at tok, and sets tok to the first
 // token after its result.
 type hclParser struct {
-	values int // read so far
-
 	scan  *scanner.Scanner
 	tok   token.Token
 	fault error // first error of the scanner
@@ -74,8 +110,8 @@ func (p *hclParser) errorf(format string, args ...any) error {
 }
 
 // item reads KEY = VALUE or KEY { ... }, and a comma if it follows. block is true for the second
-// form.
-func (p *hclParser) item(depth int) (e entry, block bool, err error) {
+// form. blocks has the earlier blocks of the object, by key.
+func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block bool, err error) {
 	e.line = p.tok.Pos.Line
 	switch p.tok.Type {
 	case token.IDENT:
@@ -100,7 +136,10 @@ func (p *hclParser) item(depth int) (e entry, block bool, err error) {
 	}
 	outer := p.path
 	if depth > 0 {
-		p.path = p.newPath(outer + "." + e.key)
+		p.path = keyPath(outer, e.key)
+		if n := len(blocks[e.key]); n > 0 {
+			p.path = itemPath(p.path, n)
+		}
 		p.lines[p.path] = e.line
 	}
 	e.value, err = p.value(depth)
@@ -114,20 +153,8 @@ func (p *hclParser) item(depth int) (e entry, block bool, err error) {
 	return e, block, nil
 }
 
-// newPath returns a unique path for a value: further blocks with the same key get a number.
-func (p *hclParser) newPath(path string) string {
-	at := path
-	for n := 1; p.lines[at] != 0; n++ {
-		at = fmt.Sprintf("%s[%d]", path, n)
-	}
-	return at
-}
-
 // value reads a value. It has the same Go type as from encoding/json.
 func (p *hclParser) value(depth int) (v any, err error) {
-	if p.values++; p.values > maxValues {
-		return nil, p.errorf("there are more than %d values", maxValues)
-	}
 	if depth == textfile.MaxDepth {
 		return nil, p.errorf("lists and objects are nested more than %d deep", textfile.MaxDepth)
 	}
@@ -161,7 +188,7 @@ func (p *hclParser) object(depth int) (map[string]any, error) {
 	object := map[string]any{}
 	blocks := map[string][]any{}
 	for p.next(); p.tok.Type != token.RBRACE; {
-		e, block, err := p.item(depth + 1)
+		e, block, err := p.item(depth+1, blocks)
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +214,7 @@ func (p *hclParser) list(depth int) ([]any, error) {
 	outer := p.path
 	for p.next(); p.tok.Type != token.RBRACK; {
 		if len(items) > 0 {
-			p.path = fmt.Sprintf("%s[%d]", outer, len(items))
+			p.path = itemPath(outer, len(items))
 			p.lines[p.path] = p.tok.Pos.Line
 		}
 		item, err := p.value(depth + 1)
