@@ -110,7 +110,7 @@ func TestHealthWakesOnlyItsWatchers(t *testing.T) {
 	}
 }
 
-func TestEqualValueWakesNobody(t *testing.T) {
+func TestEqualValueWakesNoWatcher(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for _, path := range []string{"kv/app/a", "kv/app/?recurse"} {

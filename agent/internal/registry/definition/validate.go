@@ -239,8 +239,8 @@ func validateName(name string) error {
 	return validateID(name)
 }
 
-// validateID checks the ID of a service. It is printable text, so whoever writes it into a file must
-// escape it. It is also an argument of commands and the end of a URL.
+// validateID checks the ID of a service. It is printable text, so code that writes it into a file
+// must escape it. It is also an argument of commands and the end of a URL.
 func validateID(id string) error {
 	if len(id) > maxID {
 		return fmt.Errorf("longer than %d bytes", maxID)
