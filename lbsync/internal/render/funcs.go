@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,8 +23,8 @@ import (
 // maxInclude is the maximum size of a file for the function file, in bytes.
 const maxInclude = 1 << 20
 
-// Funcs returns the functions for templates, in addition to those of text/template. The last
-// argument is the one for pipes. The function file reads from the directory dir.
+// Funcs returns the functions for templates, in addition to those of text/template, regexMatch
+// and entryFuncs. The last argument is the one for pipes. The function file reads from dir.
 // To add functions, add them to one of the maps below, or add a map for their topic.
 func Funcs(dir string) template.FuncMap {
 	all := template.FuncMap{"file": func(name string) (string, error) { return include(dir, name) }}
@@ -186,14 +185,13 @@ var words = template.FuncMap{
 	},
 	// As in text/template, but limited: a template that doubles a text for each server would fill
 	// the memory.
-	"print":      func(args ...any) (string, error) { return bound(fmt.Sprint(args...)) },
-	"printf":     func(format string, args ...any) (string, error) { return bound(fmt.Sprintf(format, args...)) },
-	"println":    func(args ...any) (string, error) { return bound(fmt.Sprintln(args...)) },
-	"html":       func(args ...any) (string, error) { return bound(template.HTMLEscaper(args...)) },
-	"js":         func(args ...any) (string, error) { return bound(template.JSEscaper(args...)) },
-	"urlquery":   func(args ...any) (string, error) { return bound(template.URLQueryEscaper(args...)) },
-	"trim":       strings.TrimSpace,
-	"regexMatch": regexp.MatchString,
+	"print":    func(args ...any) (string, error) { return bound(fmt.Sprint(args...)) },
+	"printf":   printf,
+	"println":  func(args ...any) (string, error) { return bound(fmt.Sprintln(args...)) },
+	"html":     func(args ...any) (string, error) { return bound(template.HTMLEscaper(args...)) },
+	"js":       func(args ...any) (string, error) { return bound(template.JSEscaper(args...)) },
+	"urlquery": func(args ...any) (string, error) { return bound(template.URLQueryEscaper(args...)) },
+	"trim":     strings.TrimSpace,
 	// indent N TEXT: with N spaces before each line that is not empty.
 	"indent": func(n int, text string) (string, error) {
 		var b strings.Builder

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"text/template"
 	"text/template/parse"
-	"time"
 )
 
 const (
@@ -25,11 +24,11 @@ const (
 	// each of 1,000 servers with all others. Unlike a time, this gives the same result on a busy host.
 	baseSteps = 1_000_000
 	itemSteps = 10_000
-	// maxTime ends executions with few, but slow steps.
-	maxTime = time.Minute
 )
 
 var errTooLarge = fmt.Errorf("the result is larger than %d bytes", MaxSize)
+
+func endless(cause string) error { return fmt.Errorf("%s; look for an endless loop", cause) }
 
 // bound returns an error if a text is larger than MaxSize.
 func bound(text string) (string, error) {
@@ -37,6 +36,40 @@ func bound(text string) (string, error) {
 		return "", errTooLarge
 	}
 	return text, nil
+}
+
+// printf is fmt.Sprintf within MaxSize. Widths and repeated arguments can make a short format fill the
+// memory, so they are estimated first.
+func printf(format string, args ...any) (string, error) {
+	var size, longest, widest int64
+	for _, arg := range args {
+		longest = max(longest, textSize(reflect.ValueOf(arg)))
+		if n, ok := arg.(int); ok {
+			widest = max(widest, min(int64(n), MaxSize), min(-int64(n), MaxSize))
+		}
+	}
+	inVerb, number := false, int64(0)
+	for _, c := range []byte(format) {
+		if inVerb && c >= '0' && c <= '9' {
+			number = min(10*number+int64(c-'0'), MaxSize)
+			continue
+		}
+		size, number = size+number, 0
+		switch {
+		case inVerb && c == '[':
+			size += longest
+		case inVerb && c == '*':
+			size += widest
+		case c == '%':
+			inVerb = !inVerb
+		default:
+			inVerb = inVerb && strings.IndexByte("+-# .]", c) >= 0
+		}
+	}
+	if size > 4*MaxSize {
+		return "", errTooLarge
+	}
+	return bound(fmt.Sprintf(format, args...))
 }
 
 // checkActions refuses a text for which the parser would exhaust the memory.
@@ -144,7 +177,7 @@ type output struct {
 	checkpoints  map[*byte]checkpoint
 	steps, limit int
 	depth        int
-	start        time.Time
+	budget       *budget
 }
 
 func (t *Template) newOutput(data Data) *output {
@@ -152,7 +185,8 @@ func (t *Template) newOutput(data Data) *output {
 	for _, s := range data.Services {
 		items += int64(1 + len(s.Servers))
 	}
-	return &output{name: t.tmpl.Name(), checkpoints: t.checkpoints, limit: int(min(baseSteps+itemSteps*items, 1<<30)), start: time.Now()}
+	t.budget.begin(items, data.entries)
+	return &output{name: t.tmpl.Name(), checkpoints: t.checkpoints, limit: int(min(baseSteps+itemSteps*items, 1<<30)), budget: &t.budget}
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -177,11 +211,11 @@ func (o *output) pass(c checkpoint) error {
 		cause = fmt.Sprintf("templates call each other more than %d deep", maxNesting)
 	case o.steps > o.limit:
 		cause = fmt.Sprintf("it takes more than %d steps", o.limit)
-	case time.Since(o.start) > maxTime:
-		cause = fmt.Sprintf("it runs for more than %v", maxTime)
 	default:
-		return nil
+		if cause = o.budget.lateness(); cause == "" {
+			return nil
+		}
 	}
 	at, _ := c.tmpl.ErrorContext(c.node)
-	return fmt.Errorf("template: %s: %s; look for an endless loop", at, cause)
+	return fmt.Errorf("template: %s: %w", at, endless(cause))
 }

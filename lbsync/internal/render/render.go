@@ -1,6 +1,7 @@
 // Package render executes templates of users, for files without a built-in format. They are
 // text/template with [Data] and [Funcs]. There is no clock and no random number, and templates
-// cannot run programs: the same servers give the same file. limits.go bounds size and work.
+// cannot run programs: the same servers give the same file. limits.go bounds size and
+// steps, and budget.go time and memory.
 package render
 
 import (
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"text/template"
 
@@ -59,6 +61,7 @@ type Template struct {
 	entries  []api.Entry // of the current execution, sorted by key
 
 	checkpoints map[*byte]checkpoint
+	budget      budget
 }
 
 // Load reads and parses the template file.
@@ -81,9 +84,11 @@ func newTemplate(name, text, dir string) (*Template, error) {
 	if err := checkNesting(name, text); err != nil {
 		return nil, err
 	}
-	t := &Template{}
+	t := &Template{budget: budget{base: baseTime}}
+	funcs := Funcs(dir)
+	funcs["regexMatch"] = t.budget.regexMatch
 	var err error
-	if t.tmpl, err = template.New(name).Option("missingkey=error").Funcs(Funcs(dir)).Funcs(t.entryFuncs()).Parse(text); err != nil {
+	if t.tmpl, err = template.New(name).Option("missingkey=error").Funcs(t.budget.guard(funcs)).Funcs(t.budget.guard(t.entryFuncs())).Parse(text); err != nil {
 		return nil, err // says "template: name:line: what" itself
 	}
 	t.prefixes, err = findPrefixes(t.tmpl)
@@ -95,6 +100,8 @@ func newTemplate(name, text, dir string) (*Template, error) {
 // without one.
 func (t *Template) Execute(data Data) ([]byte, error) {
 	t.entries = data.entries
+	runtime.LockOSThread() // for threadTime
+	defer runtime.UnlockOSThread()
 	out := t.newOutput(data)
 	if err := t.tmpl.Execute(out, data); err != nil {
 		text := typeNames.Replace(err.Error())

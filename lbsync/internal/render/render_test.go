@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -84,6 +85,7 @@ func TestExecute(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			tmpl.AllowTime(time.Minute) // the race detector makes steps slow
 			got, err := tmpl.Execute(data())
 			switch {
 			case tt.err == "\x00":

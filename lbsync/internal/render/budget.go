@@ -1,0 +1,147 @@
+package render
+
+import (
+	"fmt"
+	"io"
+	"reflect"
+	"regexp"
+	"runtime/metrics"
+	"strings"
+	"text/template"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const (
+	// An execution may use the processor for baseTime, for itemTime with each server and entry, and for
+	// byteTime with each byte of entries. Unlike elapsed time, this does not grow on a busy host.
+	baseTime = 500 * time.Millisecond
+	itemTime = 5 * time.Millisecond
+	byteTime = 250 * time.Nanosecond
+	// maxTime limits the elapsed time.
+	maxTime = time.Minute
+	// maxKept limits the texts that variables keep, in bytes.
+	maxKept = 128 << 20
+	// maxPattern limits regular expressions, whose compilation cannot be stopped.
+	maxPattern = 256 << 10
+)
+
+// budget ends an execution with few, but expensive steps: those on large texts and lists.
+type budget struct {
+	base, limit time.Duration // of processor time
+	start       time.Time
+	before      time.Duration // threadTime at the start
+	next        time.Duration // after start: the limit cannot be reached earlier
+	made        int64         // bytes in the results of functions
+	heap        int64         // liveHeap at the start
+}
+
+// begin starts an execution, which must stay on its thread.
+func (b *budget) begin(items int64, entries []api.Entry) {
+	limit := b.base + time.Duration(items)*itemTime
+	for _, e := range entries {
+		limit += time.Duration(len(e.Value)) * byteTime
+	}
+	limit = min(limit.Round(time.Millisecond), maxTime)
+	*b = budget{base: b.base, limit: limit, next: limit, start: time.Now(), before: threadTime(), heap: liveHeap()}
+}
+
+// lateness returns which time is over, as a clause; empty if none is.
+func (b *budget) lateness() string {
+	elapsed := time.Since(b.start)
+	if elapsed < b.next {
+		return ""
+	}
+	if elapsed > maxTime {
+		return fmt.Sprintf("it runs for more than %v", maxTime)
+	}
+	left := b.limit - (threadTime() - b.before)
+	if left < 0 {
+		return fmt.Sprintf("it uses the processor for more than %v", b.limit)
+	}
+	b.next = min(elapsed+left, maxTime)
+	return ""
+}
+
+// guard makes the functions fail when the budget is spent. They panic, because not all of them return
+// an error; text/template reports both alike.
+func (b *budget) guard(funcs template.FuncMap) template.FuncMap {
+	guarded := template.FuncMap{}
+	for name, f := range funcs {
+		inner := reflect.ValueOf(f)
+		call := inner.Call
+		if inner.Type().IsVariadic() {
+			call = inner.CallSlice
+		}
+		guarded[name] = reflect.MakeFunc(inner.Type(), func(args []reflect.Value) []reflect.Value {
+			if inner.Type().IsVariadic() && textSize(args[len(args)-1]) > 2*MaxSize {
+				panic(errTooLarge)
+			}
+			results := call(args)
+			b.made += textSize(results[0])
+			if b.made > maxKept && liveHeap()-b.heap > maxKept {
+				panic(endless(fmt.Sprintf("it keeps more than %d MiB of text", maxKept>>20)))
+			}
+			if cause := b.lateness(); cause != "" {
+				panic(endless(cause))
+			}
+			return results
+		}).Interface()
+	}
+	return guarded
+}
+
+// textSize returns about the bytes of a text or list.
+func textSize(v reflect.Value) (n int64) {
+	switch v.Kind() {
+	case reflect.String:
+		return int64(v.Len())
+	case reflect.Interface:
+		return textSize(v.Elem())
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Interface {
+			for i := range v.Len() {
+				n += textSize(v.Index(i))
+			}
+		}
+		return n + int64(v.Len())*int64(v.Type().Elem().Size()) //nolint:gosec // a small size
+	default:
+		return 0
+	}
+}
+
+// liveHeap returns the bytes that the process used at the last garbage collection.
+func liveHeap() int64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64()) //nolint:gosec // the size of the memory
+}
+
+// regexMatch is regexp.MatchString within the budget: one call can take minutes.
+func (b *budget) regexMatch(pattern, text string) (bool, error) {
+	if len(pattern) > maxPattern {
+		return false, fmt.Errorf("the pattern is larger than %d KiB", maxPattern>>10)
+	}
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return false, err
+	}
+	if literal, complete := re.LiteralPrefix(); len(text) < 1<<10 || complete && literal == pattern {
+		return re.MatchString(text), nil
+	}
+	return re.MatchReader(&timedReader{strings.NewReader(text), b}), nil // guard reports an early end
+}
+
+// timedReader ends early when the time is over.
+type timedReader struct {
+	text   *strings.Reader
+	budget *budget
+}
+
+func (r *timedReader) ReadRune() (c rune, size int, err error) {
+	if r.text.Len()%64 < 4 && r.budget.lateness() != "" { // a character has up to 4 bytes
+		return 0, 0, io.EOF
+	}
+	return r.text.ReadRune()
+}
