@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"slices"
@@ -70,7 +71,7 @@ func run(ctx context.Context, in invocation) (int, error) {
 	d.loop.Store(loop)
 	if !in.opt.dryRun { // the socket belongs to the owner of the directory
 		d.reloads = make(chan chan<- error)
-		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load, func() error { return d.reload(ctx) })
+		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load, func() ([]string, error) { return d.reload(ctx) })
 		if err != nil {
 			return exitError, err
 		}
@@ -131,15 +132,27 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 	}
 }
 
-// reload is SIGHUP with a result.
-func (d *daemon) reload(ctx context.Context) error {
+// reloadWait is how long a reload waits for the targets. It is below the timeout of package control.
+const reloadWait = 7 * time.Second
+
+// reload is SIGHUP with a result, which includes the first pass of each target. untried has the
+// targets without one.
+func (d *daemon) reload(ctx context.Context) (untried []string, err error) {
+	wait, cancel := context.WithTimeout(ctx, reloadWait)
+	defer cancel()
 	result := make(chan error, 1)
 	select {
 	case d.reloads <- result:
-		return <-result
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
+	if err := <-result; err != nil {
+		return nil, err
+	}
+	if untried, err = d.loop.Load().FirstPasses(wait); err != nil {
+		err = fmt.Errorf("the new configuration is in use, but a target fails with it, and keeps its old files: %w", err)
+	}
+	return untried, err
 }
 
 // until handles signals and requests until there is a new configuration, and locks its files. It also returns where to

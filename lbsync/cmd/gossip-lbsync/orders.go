@@ -31,12 +31,15 @@ func ask[T any](ctx context.Context, in invocation, request string, argument any
 
 // reloadDaemon makes the running gossip-lbsync read its configuration again, and returns the result.
 func reloadDaemon(ctx context.Context, in invocation) (int, error) {
-	_, offline, err := ask[bool](ctx, in, control.Reload, control.Subject{})
+	untried, offline, err := ask[[]string](ctx, in, control.Reload, control.Subject{})
 	if offline {
 		err = fmt.Errorf("%s: %w; a change of state_dir requires a restart", in.cfg.StateDir, control.ErrNotRunning)
 	}
 	if err != nil {
 		return exitError, err
+	}
+	for _, text := range untried {
+		progress(in.stderr)("warning: " + text)
 	}
 	return write(in.stdout, "configuration reloaded\n")
 }

@@ -29,6 +29,7 @@ target "template" "list" {
   file {
     template = "t"
     dest     = "list"
+    check    = ["sh", "-c", "! grep refused $0", "{candidate}"]
   }
 }
 `, cluster.rpc))
@@ -58,6 +59,19 @@ target "template" "list" {
 	} {
 		lbtest.Write(t, dir, "t", template)
 		if r := command(ctx, "reload", "-config", path); r.code != exitError || !strings.Contains(r.stderr, want) {
+			t.Errorf("%s: got %+v", template, r)
+		}
+	}
+	content("a\n")
+
+	// These fail only with the real input, or in the check of the result.
+	for template, want := range map[string]string{
+		`{{range ready .Services.web}}{{if .Tags}}{{div 1 0}}{{end}}{{end}}`:    "by zero",
+		`{{range ready .Services.web}}{{if .Tags}}{{.Tags.nope}}{{end}}{{end}}`: "nope",
+		`refused`: "check",
+	} {
+		lbtest.Write(t, dir, "t", template)
+		if r := command(ctx, "reload", "-config", path); r.code != exitError || !strings.Contains(r.stderr, want) || !strings.Contains(r.stderr, "is in use") {
 			t.Errorf("%s: got %+v", template, r)
 		}
 	}

@@ -65,7 +65,7 @@ func path(stateDir string) string { return filepath.Join(stateDir, SocketName) }
 
 // Listen accepts orders for the current loop on the socket in the state directory. The caller must
 // own the directory.
-func Listen(stateDir string, loop func() *reconcile.Loop, reload func() error) (*Server, error) {
+func Listen(stateDir string, loop func() *reconcile.Loop, reload func() ([]string, error)) (*Server, error) {
 	sock := path(stateDir)
 	if err := os.Remove(sock); err != nil && !errors.Is(err, os.ErrNotExist) { // left over from a killed process
 		return nil, fmt.Errorf("control socket: %w", err)
@@ -83,7 +83,7 @@ func Listen(stateDir string, loop func() *reconcile.Loop, reload func() error) (
 	handle(mux, Why, func(s Subject) (decide.Why, error) { return loop().Why(s.Service, s.Member) })
 	handle(mux, Resume, func(s Subject) (int, error) { return loop().Resume(s.Service, s.Member, s.Target) })
 	handle(mux, Override, func(o decide.Override) (decide.Override, error) { return o, loop().Override(o) })
-	handle(mux, Reload, func(Subject) (bool, error) { return true, reload() })
+	handle(mux, Reload, func(Subject) ([]string, error) { return reload() })
 	return serve(l, acceptQueries(mux)), nil
 }
 
@@ -92,7 +92,7 @@ const (
 	Status   = "/status"   // Subject: reconcile.Status
 	Why      = "/why"      // Subject: decide.Why
 	Resume   = "/resume"   // Subject: the number of orders that it ends
-	Reload   = "/reload"   // Subject: true, once the new configuration is in use
+	Reload   = "/reload"   // Subject: the targets that have not tried the new configuration, with reasons
 	Override = "/override" // decide.Override: the same
 )
 

@@ -66,6 +66,7 @@ type worker struct {
 	mu      sync.Mutex
 	status  TargetStatus
 	refused refusal
+	tried   map[string]uint64 // generations of the last pass
 
 	// Only for the goroutine of follow.
 	retry    time.Duration // pause after a failure; 0 after a success
@@ -303,6 +304,7 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 	}
 	w.loop.shared.report(w.ID(), found)
 	w.set(func(s *TargetStatus) {
+		w.tried = o.gens()
 		if s.take(res, err); err != nil && (s.State == BadTmpl || s.State == Rejected) {
 			w.refused = refusal{o.commonGen, s.Error}
 		}

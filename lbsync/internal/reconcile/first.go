@@ -1,0 +1,49 @@
+package reconcile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+)
+
+// FirstPasses waits until each target has made a pass with the current input, or ctx ends. The error
+// names the targets whose new files could not be made, were refused, or could not be written. untried
+// has a line for each target without a pass.
+func (l *Loop) FirstPasses(ctx context.Context) (untried []string, err error) {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for !l.triedAll() && ctx.Err() == nil {
+		<-tick.C
+	}
+	var errs []error
+	for _, w := range l.workers {
+		switch s := w.snapshot(); s.State {
+		case BadTmpl, Rejected, IOErr:
+			errs = append(errs, errors.New(s.Error))
+		case Waiting, OnHold:
+			untried = append(untried, fmt.Sprintf("target %s has not tried the new configuration (%s: %s); see status later", s.Target, s.State, cmp.Or(s.Waits, "its update still runs")))
+		default:
+		}
+	}
+	return untried, errors.Join(errs...)
+}
+
+// triedAll reports whether no target has a pass ahead for what the agent has sent.
+func (l *Loop) triedAll() bool {
+	l.mu.Lock()
+	decided := !l.view.Updated.IsZero()
+	l.mu.Unlock()
+	for _, w := range l.workers {
+		input, _ := l.shared.watch(w.Updater)
+		w.mu.Lock()
+		done := w.status.State == OnHold || decided && maps.Equal(w.tried, input.gens())
+		w.mu.Unlock()
+		if !done {
+			return false
+		}
+	}
+	return true
+}
