@@ -21,13 +21,19 @@ import (
 // recipe returns the code block of docs/recipes.md that contains the text.
 func recipe(t *testing.T, text string) string {
 	t.Helper()
-	page := string(must(os.ReadFile("../docs/recipes.md"))(t))
-	for _, m := range regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```").FindAllStringSubmatch(page, -1) {
+	return block(t, "recipes", text)
+}
+
+// block returns the code block of a page of the manual that contains the text.
+func block(t *testing.T, name, text string) string {
+	t.Helper()
+	page := string(must(os.ReadFile("../docs/" + name + ".md"))(t))
+	for _, m := range regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```").FindAllStringSubmatch(page, -1) {
 		if strings.Contains(m[1], text) {
 			return m[1]
 		}
 	}
-	t.Fatalf("docs/recipes.md has no block with %q", text)
+	t.Fatalf("docs/%s.md has no block with %q", name, text)
 	return ""
 }
 
