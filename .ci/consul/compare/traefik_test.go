@@ -1,6 +1,11 @@
 package compare
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -49,7 +54,7 @@ func TestTraefikFollowsRollout(t *testing.T) {
 	front := newHost() + ":8080"
 	background(t, "traefik", "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false", "--entryPoints.web.address="+front,
 		"--providers.providersThrottleDuration=100ms", "--providers.consulCatalog.watch=true", "--providers.consulCatalog.refreshInterval=1h",
-		"--providers.consulCatalog.endpoint.address="+agents[0].http)
+		"--providers.file.filename="+defaultCertificate(t), "--providers.consulCatalog.endpoint.address="+agents[0].http)
 	get := func() reply { return (&agent{http: front}).send(t.Context(), "GET", "/", "") }
 	serves := func(version string) {
 		t.Helper()
@@ -86,4 +91,22 @@ func TestTraefikFollowsRollout(t *testing.T) {
 	serves("v2")
 	end()
 	t.Logf("%d of %d requests failed", failed.Load(), sent.Load())
+}
+
+// defaultCertificate returns a file with settings of Traefik. Without them, it generates an RSA key
+// before it applies each change. That takes a random time, on a busy machine longer than the drain.
+func defaultCertificate(t *testing.T) string {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	template := &x509.Certificate{DNSNames: []string{"localhost"}, NotAfter: time.Now().Add(time.Hour)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	must(t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	must(t, err)
+	path := filepath.Join(t.TempDir(), "tls.toml")
+	must(t, os.WriteFile(path, fmt.Appendf(nil, "[tls.stores.default.defaultCertificate]\ncertFile = %q\nkeyFile = %q\n",
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})), 0o600))
+	return path
 }
