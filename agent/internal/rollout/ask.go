@@ -62,7 +62,7 @@ func (m *Manager) answer(q question) answer {
 	m.mu.Lock()
 	a := answer{Supported: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
 	m.mu.Unlock()
-	records, _ := m.load()
+	records, _ := m.loadOwn()
 	if q.ID != "" {
 		if plan := records.plans[q.ID]; plan != nil {
 			r := records.rollout(plan, m.store)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -98,8 +99,16 @@ func BenchmarkWave(b *testing.B) {
 }
 
 // startAgents returns a cluster in which each agent has a data directory and the service web.
-func startAgents(b *testing.B, n int, handler func()) (agents []*agent.Agent) {
+func startAgents(b *testing.B, n int, handler func()) []*agent.Agent {
+	var agents []*agent.Agent
 	ctx := host.With(b.Context(), host.Host{Shell: func(string, []string, []byte) error { handler(); return nil }})
+	b.Cleanup(func() { // at once, or the remaining agents would examine each failure
+		var all sync.WaitGroup
+		for _, a := range agents {
+			all.Go(func() { agenttest.Stop(b, a) })
+		}
+		all.Wait()
+	})
 	for i := range n {
 		cfg := agenttest.Config(name(i))
 		cfg.Profile, cfg.LogLevel, cfg.DataDir, cfg.EventHandlers = "lan", "ERR", b.TempDir(), []string{"entry:release/=./deploy"}
@@ -113,11 +122,10 @@ func startAgents(b *testing.B, n int, handler func()) (agents []*agent.Agent) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Cleanup(func() { agenttest.Stop(b, a) })
+		agents = append(agents, a)
 		if _, err := a.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80}`)}); err != nil {
 			b.Fatal(err)
 		}
-		agents = append(agents, a)
 	}
 	for _, a := range agents {
 		serving := func() (count int) {

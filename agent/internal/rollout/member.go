@@ -45,11 +45,12 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 	defer w.stopWork()
 	w.resume(r, restored)
 	for outcome := (decide.Host{}); m.life.Err() == nil; {
-		records, changed := m.load()
-		snap, next := m.cfg.View.Watch()
-		if r = records.rollout(w.plan, m.store); records.plans[w.plan.ID] == nil { // deleted while this member was away
-			r.Progress = map[string]decide.Progress{"": {State: api.RolloutRolledBack}}
+		records, changed := m.loadOwn()
+		if r = w.rollout(records); r.TakesTurns() {
+			records, changed = m.load()
+			r = w.rollout(records)
 		}
+		snap, next := m.cfg.View.Watch()
 		report, wake := decide.Next(w.report, r, w.host(r, snap, outcome))
 		if outcome = (decide.Host{}); report != w.report {
 			w.enter(report, r)
@@ -72,6 +73,14 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 		case <-m.life.Done():
 		}
 	}
+}
+
+func (w *member) rollout(records records) decide.Rollout {
+	r := records.rollout(w.plan, w.store)
+	if records.plans[w.plan.ID] == nil { // deleted while this member was away
+		r.Progress = map[string]decide.Progress{"": {State: api.RolloutRolledBack}}
+	}
+	return r
 }
 
 // resume continues with the report in the store.

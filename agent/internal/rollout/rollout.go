@@ -8,6 +8,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -51,11 +52,13 @@ type Manager struct {
 	mu      sync.Mutex
 	watcher *kv.Watcher
 	records records
-	keys    []string          // of the rollouts that have not ended
-	changed chan struct{}     // closed when the records, or the entries of their keys, change
-	driving map[string]bool   // by ID
-	taking  map[string]bool   // by key: this member takes part
-	claims  map[string]string // by key: the ID of a rollout that this agent is about to start
+	unread  map[string]*kv.Entry // by key: reports of other members that are not in records yet
+	keys    []string             // of the rollouts that have not ended
+	changed chan struct{}        // closed when the records, or the entries of their keys, change
+	ordered chan struct{}        // the same, but not for reports of other members
+	driving map[string]bool      // by ID
+	taking  map[string]bool      // by key: this member takes part
+	claims  map[string]string    // by key: the ID of a rollout that this agent is about to start
 }
 
 // Start continues the rollouts in the store, and follows new ones until ctx ends. Call it before the
@@ -63,7 +66,8 @@ type Manager struct {
 func Start(ctx context.Context, cfg Config) *Manager {
 	store := cfg.Entries.Stable()
 	m := &Manager{
-		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""), changed: make(chan struct{}),
+		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""),
+		unread: map[string]*kv.Entry{}, changed: make(chan struct{}), ordered: make(chan struct{}),
 		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
 	}
 	m.watcher.Skip = func(key string) bool { return kv.Reserved(key) && !strings.HasPrefix(key, prefix) }
@@ -74,7 +78,7 @@ func Start(ctx context.Context, cfg Config) *Manager {
 	m.life.Go(func() {
 		for w := store.Watch(""); m.life.Err() == nil && w.Wait(m.life) == nil; {
 			w.Continue(store.Changes())
-			m.load()
+			m.loadOwn()
 		}
 	})
 	return m
@@ -98,32 +102,61 @@ func (m *Manager) ActiveKeys() []string {
 func (m *Manager) load() (records, <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.read() {
-		close(m.changed)
-		m.changed = make(chan struct{})
-		m.dispatch(false)
+	if m.catchUp(); len(m.unread) > 0 {
+		m.records = m.records.with(slices.Collect(maps.Values(m.unread)))
+		clear(m.unread)
 	}
 	return m.records, m.changed
 }
 
-// read takes over the changes of the store, and reports whether any concerns a rollout.
-func (m *Manager) read() (changed bool) {
+// loadOwn is load for callers that need no reports of other members, which may be outdated. All agents
+// get all reports, but usually only the driver and the agents of operators need to decode them.
+func (m *Manager) loadOwn() (records, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.catchUp()
+	return m.records, m.ordered
+}
+
+// catchUp reads the changes of the store, and tells those whom they concern. The caller holds mu.
+func (m *Manager) catchUp() {
+	own, others := m.read()
+	if own || others {
+		close(m.changed)
+		m.changed = make(chan struct{})
+	}
+	if own {
+		close(m.ordered)
+		m.ordered = make(chan struct{})
+		m.dispatch(false)
+	}
+}
+
+// read takes over the changes of the store. It reports whether there are reports of other members,
+// and whether anything else concerns a rollout.
+func (m *Manager) read() (own, others bool) {
 	changes, all := m.watcher.Poll()
 	if all {
 		m.records = records{}
+		clear(m.unread)
 	}
-	var own []*kv.Entry
+	var now []*kv.Entry
 	for _, e := range changes {
-		if strings.HasPrefix(e.Key, prefix) {
-			own = append(own, e)
-		} else if !changed && !kv.Reserved(e.Key) {
-			changed = m.taking[e.Key] || m.planned(e.Key)
+		if !IsRecord(e.Key) {
+			own = own || !kv.Reserved(e.Key) && (m.taking[e.Key] || m.planned(e.Key))
+		} else if id, _, member := splitKey(e.Key); id != reports || member == m.cfg.Self {
+			now = append(now, e)
+		} else if others = true; e.Deleted { // at once, so that unread does not grow with past rollouts
+			delete(m.unread, e.Key)
+			now = append(now, e)
+		} else {
+			m.unread[e.Key] = e
 		}
 	}
-	if len(own) > 0 {
-		m.records = m.records.with(own)
+	if len(now) > 0 {
+		m.records = m.records.with(now)
 	}
-	return changed || all || len(own) > 0
+	return own || all || len(now) > 0, others
 }
 
 func (m *Manager) planned(key string) bool {
@@ -162,7 +195,7 @@ func (m *Manager) involved(r decide.Rollout, report decide.Report) bool {
 }
 
 func (m *Manager) release(running map[string]bool, name string) {
-	m.load()
+	m.loadOwn()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(running, name)

@@ -71,7 +71,7 @@ func (w *member) awaitApplied(ctx context.Context) error {
 // awaitCandidate waits for a large value, which may arrive after the admission.
 func (w *member) awaitCandidate(ctx context.Context) error {
 	for {
-		_, changed := w.load()
+		_, changed := w.loadOwn()
 		if candidate(w.plan, w.store) != nil {
 			return nil
 		}
@@ -148,7 +148,7 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, max(deadline.Sub(w.cfg.Now()), contactWait))
 	defer cancel()
 	for {
-		records, _ := w.load()
+		records, _ := w.loadOwn()
 		snap, q := w.cfg.View.Load(), question{Key: w.plan.Key, ID: w.plan.ID}
 		others := peers(snap, 3)
 		switch {

@@ -179,10 +179,13 @@ func (m *member) cutOff() bool {
 	return true
 }
 
-// turn reports whether the member may drain to return. Members that missed the rollback have no
-// driver any more, and take turns by name.
+// TakesTurns reports whether Next needs the reports of other members. Those that missed the rollback
+// have no driver any more, and take turns by name.
+func (r Rollout) TakesTurns() bool { return r.Current().State == api.RolloutRolledBack }
+
+// turn reports whether the member may drain to return.
 func (m *member) turn() bool {
-	if m.progress.State != api.RolloutRolledBack {
+	if !m.rollout.TakesTurns() {
 		return slices.Contains(m.progress.Return, m.host.Name)
 	}
 	ahead := 0
