@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"slices"
@@ -181,6 +182,27 @@ func TestOldEventsNeverRun(t *testing.T) {
 			h.up(x, 0)
 			h.fire(1, "new")
 			h.hasRun(x, "new")
+		},
+		"move back to a cluster that still lists the host": func(h *hosts) {
+			h.up(x, 0)
+			time.Sleep(time.Second)
+			h.fire(0, "once")
+			time.Sleep(time.Second)
+			h.kill(x)
+			delete(h.dirs, x) // as the store does when it notices a move
+			h.isolate(5, x)
+			h.form(5, x)
+			h.kill(x)
+			h.kill(5)
+			h.isolate()
+			snapshot := h.dirs[x] + "/snapshot" // the other cluster's clock of members is ahead
+			saved, err := os.ReadFile(snapshot)
+			if err = errors.Join(err, os.WriteFile(snapshot, append(saved, "clock: 100\n"...), 0o600)); err != nil {
+				h.t.Fatal(err)
+			}
+			h.up(x, 0)
+			h.fire(0, "new")
+			h.hasRun(x, "once", "new")
 		},
 		"the whole cluster restarts": func(h *hosts) {
 			h.up(x, 0)

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
@@ -73,15 +75,19 @@ func (s *State) resumes(pp *wire.PushPull) bool {
 	if last.Private && !last.Left && pp.StatusLTimes[s.name] > last.Member {
 		return false
 	}
-	remembered := 0
+	remembered, common := 0, 0
 	for name, addr := range last.Members {
+		if _, listed := pp.StatusLTimes[name]; listed || slices.Contains(pp.Absent, name) {
+			common++
+		}
 		if m, ok := s.members.byName[name]; ok && m.pub.Status == view.StatusAlive && m.pub.AddrPort() == addr {
 			remembered++
 		}
 	}
 	// A few remembered members may have moved to this cluster before this host, and miss it there.
+	// And the peer may list this host from an earlier run, although its last one was in another cluster.
 	_, listed := pp.StatusLTimes[s.name]
-	return listed || 2*remembered > s.members.counts.Alive-1
+	return listed && 2*common >= len(last.Members) || 2*remembered > s.members.counts.Alive-1
 }
 
 // releaseEarly handles the events that have waited.
