@@ -57,6 +57,9 @@ type File struct {
 	meta     meta      // as saved
 	pauseEnd time.Time // see stormPause
 
+	marking      sync.Mutex // after writing, before mu
+	unsavedMarks markChanges
+
 	mu      sync.Mutex
 	db      *bbolt.DB     // nil until there is an entry, and after damage
 	saved   uint64        // number of changes in the file
@@ -71,7 +74,9 @@ type File struct {
 // Open loads the file into the empty store. A damaged file is renamed and reported in the log, after loading what can be read.
 // Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
-	f := &File{cfg: cfg, watcher: cfg.Store.Watch(""), written: make(chan struct{}), hurry: make(chan struct{}, 1)}
+	f := &File{
+		cfg: cfg, watcher: cfg.Store.Watch(""), unsavedMarks: markChanges{}, written: make(chan struct{}), hurry: make(chan struct{}, 1),
+	}
 	f.complete.Store(true)
 	if _, err := os.Stat(cfg.Path); errors.Is(err, fs.ErrNotExist) {
 		cfg.Store.TakeUnsaved()
@@ -238,8 +243,8 @@ func (f *File) collect(ctx context.Context) {
 	}
 }
 
-// Save writes what has changed without a change of an entry: forgotten tombstones, the presence and
-// the origin. Err reports a failure.
+// Save writes what has changed without a change of an entry: forgotten tombstones, the presence, the
+// origin and unsaved marks. Err reports a failure.
 func (f *File) Save() { _, _ = f.write(false) }
 
 // attempt saves all changes, and returns their number since the start. With final, it also saves
@@ -276,7 +281,11 @@ func (f *File) write(final bool) (position uint64, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	for err = errSetAside; errors.Is(err, errSetAside); { // a new file is written next
-		position, err = f.attempt(final)
+		if position, err = f.attempt(final); err == nil {
+			if marksErr := f.retryMarks(); errors.Is(marksErr, errSetAside) { // the handlers have reported other errors
+				err = marksErr
+			}
+		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -147,4 +148,28 @@ func TestStopWithUnsavedEntries(t *testing.T) {
 		t.Fatal("saved into a folder that does not exist")
 	}
 	o.stop() // must not retry forever
+}
+
+func TestMarksAreSavedWhenTheDiskHasRoom(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "missing")
+	path := filepath.Join(dir, "kv.db")
+	a := open(t, path)
+	for _, key := range []string{"kept", "removed", "replaced"} {
+		if a.SetHandled("h", key, kv.Stamp{Version: 1}) == nil {
+			t.Fatal("a mark was saved without a folder")
+		}
+	}
+	_ = a.Unmark("h", "removed")
+	if err := errors.Join(os.Mkdir(dir, 0o700), a.SetHandled("h", "replaced", kv.Stamp{Version: 2})); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]kv.Stamp{"kept": {Version: 1}, "replaced": {Version: 2}}
+	if got, err := a.Handled("h"); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	a.stop()
+	if got, err := open(t, path).Handled("h"); err != nil || !maps.Equal(got, want) {
+		t.Errorf("after reopening: got %v, %v", got, err)
+	}
 }

@@ -3,6 +3,7 @@ package kvfile
 import (
 	"encoding/binary"
 	"errors"
+	"maps"
 
 	"go.etcd.io/bbolt"
 
@@ -15,6 +16,8 @@ func sumKey(key string) []byte { return []byte("\x00" + key) }
 
 // Handled returns the marks of a handler by key.
 func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
+	f.marking.Lock()
+	defer f.marking.Unlock()
 	marks := map[string]kv.Stamp{}
 	err := f.update(func(db *bbolt.DB) error {
 		return db.View(func(tx *bbolt.Tx) error {
@@ -36,42 +39,93 @@ func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
 			})
 		})
 	}, false)
+	for id, mark := range f.unsavedMarks {
+		switch {
+		case id.handler != handler:
+		case mark == nil:
+			delete(marks, id.key)
+		default:
+			marks[id.key] = *mark
+		}
+	}
 	return marks, err
 }
 
 // SetHandled saves the mark of a handler for a key. It stays until Unmark, also without the entry.
+// After an error, saving is repeated with each write of the file.
 func (f *File) SetHandled(handler, key string, mark kv.Stamp) error {
-	return f.changeMarks(handler, func(one *bbolt.Bucket) error {
-		return errors.Join(
-			one.Put([]byte(key), binary.BigEndian.AppendUint64(nil, uint64(mark.Version))),
-			one.Put(sumKey(key), binary.BigEndian.AppendUint32(nil, mark.Sum)))
-	})
+	return f.changeMarks(markChanges{{handler, key}: &mark})
 }
 
-// Unmark removes the marks of a handler for keys.
+// Unmark removes the marks of a handler for keys. It is repeated like SetHandled.
 func (f *File) Unmark(handler string, keys ...string) error {
-	return f.changeMarks(handler, func(one *bbolt.Bucket) error {
-		for _, key := range keys {
-			if err := errors.Join(one.Delete([]byte(key)), one.Delete(sumKey(key))); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	changes := make(markChanges, len(keys))
+	for _, key := range keys {
+		changes[markID{handler, key}] = nil
+	}
+	return f.changeMarks(changes)
 }
 
-func (f *File) changeMarks(handler string, change func(*bbolt.Bucket) error) error {
+type markID struct{ handler, key string }
+
+// markChanges has new marks, and nil for those to remove.
+type markChanges map[markID]*kv.Stamp
+
+// changeMarks does not include unsaved marks: each script would then cost as much as all before it.
+func (f *File) changeMarks(changes markChanges) error {
+	f.marking.Lock()
+	defer f.marking.Unlock()
+	if err := f.saveMarks(changes); err != nil {
+		maps.Copy(f.unsavedMarks, changes)
+		return err
+	}
+	for id := range changes {
+		delete(f.unsavedMarks, id)
+	}
+	return nil
+}
+
+// retryMarks saves the marks for which that has failed. A handler without its mark would miss a
+// deletion while the agent is down.
+func (f *File) retryMarks() error {
+	f.marking.Lock()
+	defer f.marking.Unlock()
+	if len(f.unsavedMarks) == 0 {
+		return nil
+	}
+	err := f.saveMarks(f.unsavedMarks)
+	if err == nil {
+		clear(f.unsavedMarks)
+	}
+	return err
+}
+
+func (f *File) saveMarks(changes markChanges) error {
 	return f.update(func(db *bbolt.DB) error {
 		return f.commit(db, func(tx *bbolt.Tx) error {
 			handled, err := tx.CreateBucketIfNotExists(handledBucket)
 			if err != nil {
 				return err
 			}
-			one, err := handled.CreateBucketIfNotExists([]byte(handler))
-			if err != nil {
-				return err
+			for id, mark := range changes {
+				one, err := handled.CreateBucketIfNotExists([]byte(id.handler))
+				if err == nil {
+					err = putMark(one, id.key, mark)
+				}
+				if err != nil {
+					return err
+				}
 			}
-			return change(one)
+			return nil
 		})
 	}, true)
+}
+
+func putMark(handler *bbolt.Bucket, key string, mark *kv.Stamp) error {
+	if mark == nil {
+		return errors.Join(handler.Delete([]byte(key)), handler.Delete(sumKey(key)))
+	}
+	return errors.Join(
+		handler.Put([]byte(key), binary.BigEndian.AppendUint64(nil, uint64(mark.Version))),
+		handler.Put(sumKey(key), binary.BigEndian.AppendUint32(nil, mark.Sum)))
 }

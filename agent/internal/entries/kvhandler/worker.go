@@ -212,7 +212,7 @@ func (w *worker) handle(t *task) {
 		w.unmark(t.key)
 	default:
 		if err := w.cfg.Marks.SetHandled(w.spec.Text, t.key, mark); err != nil {
-			w.cfg.Log.Warn("the entry will be handled again when the agent restarts", "key", t.key, "err", err)
+			w.cfg.Log.Warn("the entry may be handled again when the agent restarts", "key", t.key, "err", err)
 		}
 	}
 	w.finish(t, took, output, err)
