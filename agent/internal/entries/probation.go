@@ -140,7 +140,7 @@ func (s *Store) atHome() bool {
 				return found
 			})
 			if len(s.cfg.Identity.Unmet(awaited, others)) < len(awaited) {
-				p.guard.End()
+				p.guard.Arrive()
 			}
 		}
 	}
@@ -193,6 +193,7 @@ func (s *Store) claim(loading bool) origin.Claim {
 	p := &s.probation
 	return origin.Claim{
 		IDs: s.kv.ClusterIDs(origin.MaxIDs), Doubt: p.guard.Doubt(), Shared: p.guard.Shared(), Loading: loading,
+		Newcomer:    p.guard.Newcomer(),
 		Established: !p.firstPeer.IsZero() && time.Since(p.firstPeer) >= origin.EstablishedAfter,
 	}
 }

@@ -81,6 +81,8 @@ type Claim struct {
 	Loading bool `json:",omitzero"`
 	// Established means that the agent has had peers for EstablishedAfter.
 	Established bool `json:",omitzero"`
+	// Newcomer means that the agent has never had a peer, and has now reached the seeds of its last run.
+	Newcomer bool `json:",omitzero"`
 	// Related, in an answer, means that the store has an ID of the question.
 	Related bool `json:",omitzero"`
 }
@@ -118,6 +120,8 @@ func meet(mine, theirs Claim, related, joined bool) Verdict {
 		return Home
 	case related:
 		return Share
+	case mine.Newcomer, theirs.Newcomer && theirs.Doubt != None:
+		return Share
 	case blank && theirs.Loading:
 		return Later
 	case blank && theirs.Established && mine.Doubt == Renamed:
@@ -136,15 +140,17 @@ func meet(mine, theirs Claim, related, joined bool) Verdict {
 
 // Guard is the probation of one agent. The zero Guard has none.
 type Guard struct {
-	doubt  Doubt
-	record Record // while there is a doubt, that of the last run
-	since  time.Time
-	met    map[string]contact
+	doubt    Doubt
+	record   Record // while there is a doubt, that of the last run
+	newcomer bool   // see Claim
+	since    time.Time
+	met      map[string]contact
 }
 
 type contact struct {
 	stranger bool
 	id       string // its first cluster ID
+	renamed  bool
 }
 
 // Start returns the Guard for a saved store with a cluster ID. hasMembers means that the agent knows
@@ -192,14 +198,29 @@ func (g *Guard) Recognise(remembered, alive int) {
 	}
 }
 
-// Awaited returns the seeds that the agent had in its last run too, but has never met. A member there
-// ends the probation: the host has not moved, and the two would have merged without the restart.
+// Awaited returns the seeds that the agent had in its last run too, but has never met. If a member is
+// there, call Arrive. After a new name or key, the seeds of a shared store prove nothing: only the old
+// name or key may have kept them apart.
 func (g *Guard) Awaited(seeds []string) []string {
-	if g.doubt != Restarted {
+	if g.doubt == None || g.newcomer || g.doubt == Renamed && g.record.Shared {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(g.record.Unmet), func(seed string) bool { return !slices.Contains(seeds, seed) })
 }
+
+// Arrive notes a member at an awaited seed. The host has not moved, and the two would have merged
+// without the restart. After a new name or key the probation continues, because the others may be on
+// probation, too, and would yield to a store that is not.
+func (g *Guard) Arrive() {
+	if g.doubt == Renamed {
+		g.newcomer = true
+	} else {
+		g.End()
+	}
+}
+
+// Newcomer is Claim.Newcomer.
+func (g *Guard) Newcomer() bool { return g.newcomer }
 
 // Inherit puts an agent with a blank store on the probation of another one, if it will get that one's
 // entries. Otherwise it would pass them on to a cluster that they do not belong to.
@@ -226,9 +247,9 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 	case verdict == Home:
 		g.End()
 	case verdict == Share:
-		g.met[member], g.since = contact{}, cmp.Or(g.since, now)
+		g.met[member], g.since = contact{renamed: theirs.Doubt == Renamed}, cmp.Or(g.since, now)
 	case verdict == Stranger:
-		g.met[member], g.since = contact{stranger: true, id: theirs.IDs[0]}, cmp.Or(g.since, now)
+		g.met[member], g.since = contact{stranger: true, id: theirs.IDs[0], renamed: theirs.Doubt == Renamed}, cmp.Or(g.since, now)
 		g.record.Probation = true
 	default:
 		delete(g.met, member)
@@ -256,17 +277,23 @@ func (g *Guard) hasCompany(besides string) bool {
 }
 
 // Outnumbered reports whether the store of strangers is more likely that of the cluster. Of equal
-// groups, the one with the older ID prevails.
+// groups, the one that already had this name and key prevails, and else the one with the older ID.
 func (g *Guard) Outnumbered(id string) bool {
-	lead, older := 1, false
+	lead, older, weKept, theyKept := 1, false, g.doubt != Renamed, false
 	for _, c := range g.met {
 		if c.stranger {
-			lead, older = lead-1, older || c.id < id
+			lead, older, theyKept = lead-1, older || c.id < id, theyKept || !c.renamed
 		} else {
-			lead++
+			lead, weKept = lead+1, weKept || !c.renamed
 		}
 	}
-	return lead < 0 || lead == 0 && older
+	switch {
+	case lead != 0:
+		return lead < 0
+	case weKept != theyKept:
+		return theyKept
+	}
+	return older
 }
 
 // Tick ends a probation that has lasted long enough in the company of others. It ends sooner if a

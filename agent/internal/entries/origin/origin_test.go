@@ -53,8 +53,9 @@ func TestMembersProveNothingAfterLeave(t *testing.T) {
 func TestMeetIsConsistent(t *testing.T) {
 	t.Parallel()
 	var claims []Claim
-	for bits := range 3 << 4 {
-		c := Claim{Doubt: Doubt(bits >> 4), Shared: bits&1 != 0, Loading: bits&2 != 0, Established: bits&4 != 0}
+	for bits := range 3 << 5 {
+		c := Claim{Doubt: Doubt(bits >> 5), Shared: bits&1 != 0, Loading: bits&2 != 0, Established: bits&4 != 0}
+		c.Newcomer = bits&16 != 0 && c.Doubt == Renamed && !c.Shared
 		if bits&8 != 0 || c.Doubt != None {
 			c.IDs = []string{"id"}
 		}
@@ -104,6 +105,36 @@ func TestEqualStrangers(t *testing.T) {
 			if want := ids[0] == "1" && wait == time.Hour; (g.Doubt() == None) != want {
 				t.Errorf("ID %s after %v: got %d", ids[0], wait, g.Doubt())
 			}
+		}
+	}
+}
+
+func TestRenamedStrangerLosesATie(t *testing.T) {
+	t.Parallel()
+	for _, ids := range [][2]string{{"1", "2"}, {"2", "1"}} {
+		kept, renamed := Start(Record{Shared: true}, Record{}, true), Start(Record{Shared: true, Name: "x"}, Record{}, true)
+		a, b := Claim{IDs: ids[:1], Doubt: Restarted, Shared: true}, Claim{IDs: ids[1:], Doubt: Renamed, Shared: true}
+		kept.Meet(time.Now(), "b", a, b, false, true)
+		renamed.Meet(time.Now(), "a", b, a, false, true)
+		if kept.Outnumbered(ids[0]) || !renamed.Outnumbered(ids[1]) {
+			t.Errorf("IDs %v: the renamed store prevails", ids)
+		}
+	}
+}
+
+// A host that never had a peer merges with its seeds after a new name, and makes none of them yield.
+func TestNewcomer(t *testing.T) {
+	t.Parallel()
+	g := Start(Record{Unmet: []string{"seed"}}, Settings("x", nil), false)
+	if len(g.Awaited([]string{"seed"})) != 1 {
+		t.Fatal("the seed is not awaited")
+	}
+	g.Arrive()
+	mine := Claim{IDs: []string{"1"}, Doubt: g.Doubt(), Newcomer: g.Newcomer()}
+	for _, doubt := range []Doubt{None, Restarted, Renamed} {
+		theirs := Claim{IDs: []string{"2"}, Doubt: doubt, Shared: true}
+		if ab, ba := meet(mine, theirs, false, true), meet(theirs, mine, false, true); ab != Share || ba != Share {
+			t.Errorf("doubt %d: got %d and %d", doubt, ab, ba)
 		}
 	}
 }
