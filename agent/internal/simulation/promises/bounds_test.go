@@ -7,12 +7,13 @@ import (
 
 // The bounds of docs/guarantees.md. Change them there first.
 const (
-	localBound  = 200 * time.Millisecond // a change shows on its own agent
-	spreadBound = 10 * time.Second       // a change or a started agent shows on all agents
-	rejoinBound = 30 * time.Second       // the same during and after a partition
-	slowBound   = 60 * time.Second       // all of these without UDP, or after a change of address
-	holdLimit   = 5 * time.Minute        // an isolated agent keeps its answers
-	flapReturns = 3                      // returns after which a member may be damped
+	localBound   = 200 * time.Millisecond // a change shows on its own agent
+	spreadBound  = 10 * time.Second       // a change or a started agent shows on all agents
+	rejoinBound  = 30 * time.Second       // the same during and after a partition
+	slowBound    = 60 * time.Second       // all of these without UDP, or after a change of address
+	contestBound = 90 * time.Second       // a host that has moved is a member of a cluster that has just restarted
+	holdLimit    = 5 * time.Minute        // an isolated agent keeps its answers
+	flapReturns  = 3                      // returns after which a member may be damped
 )
 
 // failureBound is the time until an unreachable member is out, or the agent is not ready.
@@ -37,6 +38,9 @@ type presence struct {
 	slow    time.Time // until then, slowBound applies
 	returns int       // how often others may have seen it fail
 	links   [maxHosts]link
+
+	wasReady bool // since its start
+	moving   bool // it has not been ready since its move
 }
 
 // link is the relation of an observer to another member.
@@ -158,7 +162,8 @@ func (m *model) started(h *member, wiped, moved bool) {
 		m.firstJoin(h)
 	}
 	h.starts++
-	h.running, h.changed, h.settled = true, time.Now(), after(spreadBound)
+	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
+	m.contest(h.cluster)
 	if !m.connected() || !passed(m.calm) { // its first peer may have a wrong view
 		h.unsure = latest(h.unsure, after(rejoinBound))
 	}
@@ -230,6 +235,9 @@ func (m *model) relink() {
 				m.detected = after(m.failureBound())
 				if works != yes {
 					l.breaks++
+					if !passed(o.settled) && !o.wasReady { // it may never have reached h
+						l.horizon = time.Time{}
+					}
 				}
 			}
 		}

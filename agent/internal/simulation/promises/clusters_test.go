@@ -55,7 +55,8 @@ func (w *world) move(m *machine, s step) {
 	}
 	end := step{verb: "leave"}
 	for _, verb := range []string{"stop", "kill"} {
-		if s.has(verb) {
+		// Without entries, only a leave, a name or a key keeps the host from connecting the clusters.
+		if s.has(verb) && (m.hasEntries() || w.identities[0] != w.identities[1]) {
 			end.verb = verb
 			w.model.abandoned[m.cluster]++
 		}
@@ -130,7 +131,7 @@ func (m *model) established(cluster int) bool {
 		if !h.running {
 			return false
 		}
-		written = written || slices.ContainsFunc(h.shown[:], func(e entry) bool { return e.value != "" })
+		written = written || h.hasEntries()
 	}
 	return written
 }
@@ -140,9 +141,24 @@ func (m *model) moved(h *member, cluster int) {
 	for _, o := range m.members {
 		o.links[h.index].horizon = time.Time{}
 	}
+	h.moving = true
 	m.setAside(h)
 	m.firstJoin(h)
 	m.relink()
+}
+
+// contest applies a start in a cluster. A host that has moved there must wait if all others have just started.
+func (m *model) contest(cluster int) {
+	hosts := m.runningIn(cluster)
+	if slices.ContainsFunc(hosts, func(h *member) bool { return h.wasReady && passed(h.changed.Add(contestBound)) }) ||
+		!slices.ContainsFunc(hosts, func(h *member) bool { return !h.moving && !h.wasReady }) {
+		return
+	}
+	for _, h := range hosts {
+		if h.moving {
+			h.unsure = latest(h.unsure, after(contestBound))
+		}
+	}
 }
 
 func (m *model) merged() {

@@ -56,6 +56,11 @@ type store struct {
 	shown       entries
 	shownSince  [len(keys)]time.Time
 	handled     [len(keys)]string // the last value that its handler has installed
+	unrecorded  [len(keys)]bool   // the agent stopped before its disk had room for that run
+}
+
+func (s *store) hasEntries() bool {
+	return slices.ContainsFunc(s.shown[:], func(e entry) bool { return e.value != "" })
 }
 
 // writeLog has the writes of all clients.
@@ -139,6 +144,14 @@ func (m *model) crashed(h *member) {
 	})
 }
 
+// unsaved applies the end of an agent that could never create its file of entries.
+func (m *model) unsaved(h *member) {
+	m.release(h, func(w *write) bool { return !w.saved || w.writer != h.index })
+	for key, value := range h.handled {
+		h.unrecorded[key] = value != ""
+	}
+}
+
 // reopen applies a start of the agent to its entries.
 func (m *model) reopen(h *member, wiped bool) {
 	if wiped {
@@ -219,7 +232,8 @@ func (m *model) checkEntries(o *member, r entryReading) []violation {
 		if !e.failed {
 			v.checkEntry(key, e, r.trusted)
 		}
-		if e == o.shown[key] && !e.failed && o.handled[key] != e.value && passed(latest(o.shownSince[key], o.changed).Add(handlerBound)) {
+		differs := o.handled[key] != e.value && (e.value != "" || !o.unrecorded[key])
+		if e == o.shown[key] && !e.failed && differs && passed(latest(o.shownSince[key], o.changed).Add(handlerBound)) {
 			v.add("entries: handler ends with another value", "has %s = %q, but its handler %q", keys[key], e.value, o.handled[key])
 		}
 	}

@@ -20,10 +20,11 @@ type machine struct {
 	settings agent.Config
 	addr     netip.AddrPort
 	clock    time.Duration
-	seed     bool     // it is in retry_join of the others
-	spare    bool     // it never is
-	silent   bool     // it has no power
-	process  *process // nil: no agent runs
+	seed     bool      // it is in retry_join of the others
+	spare    bool      // it never is
+	silent   bool      // it has no power
+	freed    time.Time // when its disk was last full
+	process  *process  // nil: no agent runs
 	site     site
 	serf     *memberlist.Memberlist
 }
@@ -148,7 +149,11 @@ func (w *world) stop(m *machine, s step) {
 	if s.verb == "leave" || w.model.deserted(m.member) {
 		m.left = time.Now()
 	}
+	hadNoRoom := m.diskFull || crash && !passed(m.freed.Add(spreadBound))
 	w.freeDisk(m, s)
+	if _, err := os.Stat(filepath.Join(dir, m.settings.NodeName, "kv.db")); err != nil && hadNoRoom {
+		w.model.unsaved(m.member)
+	}
 }
 
 func (w *world) replace(dir, by string) {
@@ -168,7 +173,7 @@ func (w *world) fillDisk(m *machine, _ step) {
 
 func (w *world) freeDisk(m *machine, _ step) {
 	if m.diskFull {
-		m.diskFull = false
+		m.diskFull, m.freed = false, time.Now()
 		w.replace(m.settings.DataDir, m.settings.DataDir+".full")
 	}
 }

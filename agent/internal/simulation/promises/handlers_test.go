@@ -59,9 +59,13 @@ func (w *world) observeScripts(m *machine, p *process) {
 	v := verdict{model: w.model, o: m.member}
 	for _, s := range scripts {
 		w.log(fmt.Sprintf("%s ran %s%s %q", hostName(m.index), s.variable("ENTRY_KEY"), s.variable("USER_EVENT"), s.input))
-		if key := s.variable("ENTRY_KEY"); key == "" {
+		key := s.variable("ENTRY_KEY")
+		if key == "" {
 			v.ran(w.model.events[must(strconv.Atoi(s.input))], must(strconv.ParseUint(s.variable("USER_LTIME"), 10, 64)))
-		} else if m.handled[keyIndex(key)] = s.input; (s.input == "") != (s.variable("ENTRY_DELETED") == "true") {
+			continue
+		}
+		m.handled[keyIndex(key)], m.unrecorded[keyIndex(key)] = s.input, false
+		if (s.input == "") != (s.variable("ENTRY_DELETED") == "true") {
 			v.add("entries: handler gets a wrong input", "got %q with %v", s.input, s.env)
 		}
 	}

@@ -219,6 +219,9 @@ func (w *world) observeServices(m *machine) bool {
 	view, _ := p.watcher.Watch()
 	w.report(w.model.checkMembers(m.member, view)...)
 	p.last = p.read(w.services, w.warnings)
+	if p.last.trusted {
+		m.wasReady, m.moving = true, false
+	}
 	if passed(p.reread) {
 		p.last.active, p.reread = p.readMetrics(), after(rereadInterval)
 	}
