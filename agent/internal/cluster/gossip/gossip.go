@@ -145,6 +145,8 @@ type Gossip struct {
 	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
 
 	incarnations incarnationCache
+	// askForRefutations starts an exchange of state, unless there were too many; see limitAsks.
+	askForRefutations func(name, addr string)
 
 	mu       sync.Mutex // guards the step from running to stopping
 	stop     chan struct{}
@@ -189,6 +191,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.gate = g.newGate()
+	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) })
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
 	g.pauses = newPauseFilter(ml, &g.peerList, cfg.Inbox.Post, g.reportPause)
@@ -261,8 +264,7 @@ func (g *Gossip) Listen() (err error) {
 	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
-	exchange := func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) }
-	g.spawn(func() { g.pauses.run(exchange, g.stop) })
+	g.spawn(func() { g.pauses.run(g.askForRefutations, g.stop) })
 	return nil
 }
 

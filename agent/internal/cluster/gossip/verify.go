@@ -4,11 +4,13 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/rate"
 )
 
 // An agent that returns from a short partition still gossips the failures that it has declared.
@@ -17,6 +19,26 @@ import (
 
 // verifyDivisor divides the probe timeout into the time limit of that ping. It delays real failures.
 const verifyDivisor = 5
+
+// An exchange of state brings all refutations, so many failures need no more of them than a few. On
+// overloaded hosts, further ones would take the time that probes need, and cause the next failures.
+const (
+	askBurst = 4 * pauseExchanges
+	askPause = 4 // probe intervals for each further exchange
+)
+
+// limitAsks returns a function that drops the calls of exchange above that limit.
+func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) func(name, addr string) {
+	var mu sync.Mutex
+	budget := rate.Bucket{PerSecond: 1 / (askPause * probeInterval).Seconds(), Burst: askBurst}
+	return func(name, addr string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if budget.Take(time.Now(), 1) {
+			exchange(name, addr)
+		}
+	}
+}
 
 // verifyFailure calls done when the member does not answer, or has had time to refute its failure.
 func (g *Gossip) verifyFailure(n state.Node, done func()) {
@@ -28,7 +50,7 @@ func (g *Gossip) verifyFailure(n state.Node, done func()) {
 		// Gossip can miss this agent. The member itself is not asked; see pauseFilter.run.
 		if _, refuted := g.peerList.find(n.Name); !refuted {
 			for _, p := range g.peerList.choose(pauseExchanges, rand.IntN) {
-				g.spawn(func() { g.Exchange(p.name, p.addr) })
+				g.askForRefutations(p.name, p.addr)
 			}
 			sleep(g.ml.ProbeTimeout, g.stop)
 		}
