@@ -191,7 +191,7 @@ func (c *Cluster) watchTrust() {
 		}
 		c.trustTracker.tick(c.gossip.HealthScore())
 		c.view.Reassess()
-		snap := c.view.Load()
+		snap := c.view.Roster()
 		confidence := snap.Confidence
 		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
 		if silent { // no pushes arrive; comparisons fetch the changes, or show that they cannot

@@ -13,7 +13,6 @@ type catalog struct {
 	services map[string][]service.Instance // by member
 	changed  map[string]bool               // members with new services since the last join
 	base     []*Member                     // as published by the core
-	joined   []*Member                     // base with services
 
 	unmaintained map[string]bool // see Store.SetUnmaintained
 }
@@ -30,9 +29,9 @@ func (st *Store) SetUnmaintained(member string, unmaintained bool) {
 	if c.unmaintained[member] = true; !unmaintained {
 		delete(c.unmaintained, member)
 	}
-	if snap := st.Load(); len(c.services[member]) > 0 {
+	if len(c.services[member]) > 0 {
 		c.changed[member] = true
-		st.publish(c.rejoin(), Assessment{snap.Confidence, snap.Marks})
+		st.rejoin()
 	}
 }
 
@@ -57,10 +56,10 @@ func (c *catalog) register(services map[string][]service.Instance) bool {
 	return len(services) > 0
 }
 
-// join returns the members with their services.
-func (c *catalog) join(members []*Member) []*Member {
+// join returns the members with their services. last is base with its services.
+func (c *catalog) join(members, last []*Member) []*Member {
 	if len(c.services) == 0 && len(c.changed) == 0 {
-		c.base, c.joined = members, members
+		c.base = members
 		return members
 	}
 	joined := make([]*Member, len(members))
@@ -71,26 +70,25 @@ func (c *catalog) join(members []*Member) []*Member {
 		}
 		switch {
 		case old < len(c.base) && c.base[old] == m && !c.changed[m.Name]:
-			joined[i] = c.joined[old]
+			joined[i] = last[old]
 		default:
 			joined[i] = c.withServices(m)
 		}
 	}
-	c.base, c.joined = members, joined
+	c.base = members
 	clear(c.changed)
 	return joined
 }
 
-// rejoin is join for the same members as before. It visits only those with new services.
-func (c *catalog) rejoin() []*Member {
-	c.joined = slices.Clone(c.joined)
+// rejoin is join for the same members as before. It returns only those with new services.
+func (c *catalog) rejoin() (replaced []replacement) {
 	for name := range c.changed {
 		if i, found := search(c.base, name); found {
-			c.joined[i] = c.withServices(c.base[i])
+			replaced = append(replaced, replacement{i, c.withServices(c.base[i])})
 		}
 	}
 	c.changed = map[string]bool{} // clear takes as long as the map was large
-	return c.joined
+	return replaced
 }
 
 func (c *catalog) withServices(m *Member) *Member {

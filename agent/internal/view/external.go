@@ -47,7 +47,11 @@ func (s *Snapshot) Node(name string) (*Member, bool) {
 func (st *Store) SetExternal(nodes map[string]*Member) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	if len(nodes) == 0 {
+		return
+	}
 	changed := false
+	st.external = slices.Clone(st.external)
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		switch i, known := search(st.external, name); {
 		case nodes[name] == nil && known:
@@ -83,7 +87,7 @@ func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 			st.external = append(st.external, m)
 		}
 	}
-	members = st.catalog.join(members)
+	members = st.catalog.join(members, st.Load().Members)
 	return st.publish(members, st.assess(members))
 }
 

@@ -12,7 +12,7 @@ import (
 // Only returns a store for readers that has the snapshots of st with some services only. It has no
 // goroutine: the first reader of a revision filters the members that have changed.
 func (st *Store) Only(keep func(service string) bool) *Store {
-	return &Store{filter: &filter{source: st, keep: keep, from: &Snapshot{}, last: &published{snap: &Snapshot{}}}}
+	return &Store{filter: &filter{source: st, keep: keep, from: &Snapshot{}, last: publishedAs(&Snapshot{})}}
 }
 
 type filter struct {
@@ -28,16 +28,18 @@ func (f *filter) load() *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.source.load()
-	if p.snap == f.from {
+	source, last := p.snapshot(), f.last.snapshot()
+	if source == f.from {
 		return f.last
 	}
-	members := f.apply(p.snap.Members, f.from.Members, f.last.snap.Members)
+	members := f.apply(source.Members, f.from.Members, last.Members)
 	// Fields are named one by one, so that a new one stays hidden until it is filtered here.
-	snap := &Snapshot{Rev: p.snap.Rev, Local: p.snap.Local, Members: members, Confidence: p.snap.Confidence, Marks: p.snap.Marks}
-	if p.snap.nodes != nil {
-		snap.nodes = f.apply(p.snap.nodes, f.from.Nodes(), f.last.snap.Nodes())
+	snap := &Snapshot{Rev: source.Rev, Local: source.Local, Members: members, Confidence: source.Confidence, Marks: source.Marks}
+	if source.nodes != nil {
+		snap.nodes = f.apply(source.nodes, f.from.Nodes(), last.Nodes())
 	}
-	f.from, f.last = p.snap, &published{snap: snap, superseded: p.superseded}
+	f.from, f.last = source, &published{superseded: p.superseded}
+	f.last.built.Store(snap)
 	return f.last
 }
 

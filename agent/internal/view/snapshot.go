@@ -4,10 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
-
-	"github.com/gossip/gossip/agent/service"
 )
 
 // Snapshot is the view of an agent at one revision. It is immutable.
@@ -84,99 +80,4 @@ func (s *Snapshot) Count(status Status) int {
 		}
 	}
 	return n
-}
-
-// Store passes the newest snapshot from one writer to any number of readers. Readers take no lock
-// and never delay the writer. A slow reader may skip revisions, but always learns of the newest.
-type Store struct {
-	cur      atomic.Pointer[published]
-	mu       sync.Mutex // serialises Publish, Register and Reassess
-	assessor Assessor
-	catalog  catalog
-	filter   *filter   // see Only
-	external []*Member // sorted by name; not shared with snapshots
-}
-
-type published struct {
-	snap       *Snapshot
-	superseded chan struct{}
-}
-
-// NewStore returns a store with an empty snapshot of revision 0.
-func NewStore(local string) *Store {
-	st := &Store{}
-	st.cur.Store(&published{snap: &Snapshot{Local: local}, superseded: make(chan struct{})})
-	return st
-}
-
-// SetAssessor sets the Assessor of all further snapshots. Call it before the first Publish.
-func (st *Store) SetAssessor(j Assessor) { st.assessor = j }
-
-// Load returns the newest snapshot, never nil.
-func (st *Store) Load() *Snapshot { return st.load().snap }
-
-func (st *Store) load() *published {
-	if st.filter != nil {
-		return st.filter.load()
-	}
-	return st.cur.Load()
-}
-
-// Watch returns the newest snapshot and a channel that is closed when there is a newer one.
-func (st *Store) Watch() (*Snapshot, <-chan struct{}) {
-	p := st.load()
-	return p.snap, p.superseded
-}
-
-// Publish publishes members, which must be sorted by name and not be modified later. It adds the services that are registered
-// for them.
-func (st *Store) Publish(members []*Member) *Snapshot {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	members = st.catalog.join(members)
-	return st.publish(members, st.assess(members))
-}
-
-// Register sets the services that members have registered, sorted by ID, by the name of the member. nil deletes those of a member.
-// The names need not be those of members yet. An instance without an ID becomes Member.Own.
-func (st *Store) Register(services map[string][]service.Instance) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	if snap := st.cur.Load().snap; st.catalog.register(services) && len(snap.Members) > 0 {
-		st.publish(st.catalog.rejoin(), Assessment{snap.Confidence, snap.Marks})
-	}
-}
-
-// Reassess publishes the same members again if their assessment has changed. It returns whether it
-// has.
-func (st *Store) Reassess() bool {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	snap := st.cur.Load().snap
-	v := st.assess(snap.Members)
-	if v.Confidence.Synced == snap.Confidence.Synced && v.Confidence.Isolated == snap.Confidence.Isolated &&
-		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale &&
-		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Marks.Equal(snap.Marks) {
-		return false
-	}
-	st.publish(snap.Members, v)
-	return true
-}
-
-func (st *Store) assess(members []*Member) Assessment {
-	if st.assessor == nil {
-		return Assessment{}
-	}
-	return st.assessor.Assess(members)
-}
-
-func (st *Store) publish(members []*Member, v Assessment) *Snapshot {
-	old := st.cur.Load()
-	snap := &Snapshot{
-		Rev: old.snap.Rev + 1, Local: old.snap.Local, Members: members, Confidence: v.Confidence, Marks: v.Marks,
-		nodes: merge(members, st.external),
-	}
-	st.cur.Store(&published{snap: snap, superseded: make(chan struct{})})
-	close(old.superseded)
-	return snap
 }

@@ -79,7 +79,7 @@ func (d *Detector) Compared(member string, knowsDigests bool) {
 func (d *Detector) Run(ctx context.Context) {
 	var last []*view.Member
 	for {
-		snap, changed := d.cfg.View.Watch()
+		snap, changed := d.cfg.View.WatchRoster()
 		d.probe(ctx, d.follow(last, snap))
 		last = snap.Members
 		select {

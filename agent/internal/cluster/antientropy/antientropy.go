@@ -95,7 +95,7 @@ func (c *Comparer) Run(ctx context.Context) {
 // round compares digests with a random member, and exchanges state if the schedule requires it.
 func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 	all := schedule.IncludesSerf(time.Now())
-	picked := c.View.Load().RandomPeers(1, func(m *view.Member) bool { return all || m.RunsGossip() })
+	picked := c.View.Roster().RandomPeers(1, func(m *view.Member) bool { return all || m.RunsGossip() })
 	if len(picked) == 0 {
 		schedule.Skipped()
 		return
@@ -137,7 +137,7 @@ func (c *Comparer) CatchUp(ctx context.Context, member string) error {
 	}
 	equal := true
 	c.Core.Inspect(func(s *state.State) { equal = s.MembersHash() == d.Members })
-	if m, ok := c.View.Load().Member(member); ok && !equal {
+	if m, ok := c.View.Roster().Member(member); ok && !equal {
 		c.Network.ExchangeAnswered(m.Name, m.AddrPort().String())
 	}
 	return nil

@@ -23,7 +23,7 @@ const (
 // watched by one other, whatever the size of the cluster.
 func (d *Detector) watchNext(ctx context.Context) {
 	for ctx.Err() == nil {
-		snap, changed := d.View.Watch()
+		snap, changed := d.View.WatchRoster()
 		addr := next(snap)
 		watching, stop := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -36,7 +36,7 @@ func (d *Detector) watchNext(ctx context.Context) {
 			}
 			select {
 			case <-changed:
-				snap, changed = d.View.Watch()
+				snap, changed = d.View.WatchRoster()
 			case <-ctx.Done():
 			}
 		}

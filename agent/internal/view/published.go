@@ -1,0 +1,63 @@
+package view
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// published is one revision. If only services have changed, its first reader builds the snapshot. So
+// a change that no one reads does not copy the list of members.
+type published struct {
+	built      atomic.Pointer[Snapshot]
+	building   sync.Once // many readers wake at the same time
+	superseded chan struct{}
+
+	// What the snapshot is built from.
+	rev      uint64
+	base     *Snapshot
+	replaced []replacement // oldest first; later revisions append to the same array
+	external []*Member
+}
+
+// replacement is a new record for a position in Snapshot.Members.
+type replacement struct {
+	at     int
+	member *Member
+}
+
+func publishedAs(snap *Snapshot) *published {
+	p := &published{superseded: make(chan struct{})}
+	p.built.Store(snap)
+	return p
+}
+
+// with returns the next revision. It may be called once.
+func (p *published) with(replaced []replacement, external []*Member) *published {
+	next := &published{superseded: make(chan struct{}), external: external}
+	if snap := p.built.Load(); snap != nil {
+		next.rev, next.base, next.replaced = snap.Rev+1, snap, replaced
+	} else {
+		next.rev, next.base, next.replaced = p.rev+1, p.base, append(p.replaced, replaced...)
+	}
+	return next
+}
+
+// snapshot returns the same pointer to all callers.
+func (p *published) snapshot() *Snapshot {
+	if snap := p.built.Load(); snap != nil {
+		return snap
+	}
+	p.building.Do(p.build)
+	return p.built.Load()
+}
+
+func (p *published) build() {
+	snap := *p.base
+	snap.Rev, snap.Members = p.rev, slices.Clone(snap.Members)
+	for _, r := range p.replaced {
+		snap.Members[r.at] = r.member
+	}
+	snap.nodes = merge(snap.Members, p.external)
+	p.built.Store(&snap)
+}

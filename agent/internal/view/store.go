@@ -1,0 +1,148 @@
+package view
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Store passes the newest snapshot from one writer to any number of readers. Readers do not wait
+// for the writer. A slow reader may skip revisions, but always learns of the newest.
+type Store struct {
+	cur      atomic.Pointer[published]
+	roster   atomic.Pointer[published] // see Roster
+	deferred int                       // members that were replaced since roster
+	mu       sync.Mutex                // serialises Publish, Register and Reassess
+	assessor Assessor
+	catalog  catalog
+	filter   *filter   // see Only
+	external []*Member // sorted by name; immutable
+}
+
+// NewStore returns a store with an empty snapshot of revision 0.
+func NewStore(local string) *Store {
+	st := &Store{}
+	st.cur.Store(publishedAs(&Snapshot{Local: local}))
+	st.roster.Store(publishedAs(st.Load()))
+	return st
+}
+
+// SetAssessor sets the Assessor of all further snapshots. Call it before the first Publish.
+func (st *Store) SetAssessor(j Assessor) { st.assessor = j }
+
+// Load returns the newest snapshot, never nil.
+func (st *Store) Load() *Snapshot { return st.load().snapshot() }
+
+func (st *Store) load() *published {
+	if st.filter != nil {
+		return st.filter.load()
+	}
+	return st.cur.Load()
+}
+
+// Watch returns the newest snapshot and a channel that is closed when there is a newer one.
+func (st *Store) Watch() (*Snapshot, <-chan struct{}) {
+	p := st.load()
+	return p.snapshot(), p.superseded
+}
+
+// Roster is Load for readers that need no instances. It differs from the newest snapshot only in Rev,
+// in Own, and in the contents of Registered, but not in whether that is empty.
+func (st *Store) Roster() *Snapshot {
+	snap, _ := st.WatchRoster()
+	return snap
+}
+
+// WatchRoster is Watch for Roster. Most results of checks do not close its channel.
+func (st *Store) WatchRoster() (*Snapshot, <-chan struct{}) {
+	if st.filter != nil {
+		return st.Watch()
+	}
+	p := st.roster.Load()
+	return p.snapshot(), p.superseded
+}
+
+// Publish publishes members, which must be sorted by name and not be modified later. It adds the services that are registered
+// for them.
+func (st *Store) Publish(members []*Member) *Snapshot {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	members = st.catalog.join(members, st.Load().Members)
+	return st.publish(members, st.assess(members))
+}
+
+// Register sets the services that members have registered, sorted by ID, by the name of the member. nil deletes those of a member.
+// The names need not be those of members yet. An instance without an ID becomes Member.Own.
+func (st *Store) Register(services map[string][]service.Instance) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.catalog.register(services) {
+		st.rejoin()
+	}
+}
+
+// maxDeferred limits the outdated members that the roster keeps in memory.
+const maxDeferred = 512
+
+// rejoin publishes the members with new services. The caller holds mu.
+func (st *Store) rejoin() {
+	roster, old := st.Roster(), st.cur.Load()
+	if len(roster.Members) == 0 {
+		return
+	}
+	replaced := st.catalog.rejoin()
+	next := old.with(replaced, st.external)
+	st.deferred += len(replaced)
+	minor := st.deferred <= maxDeferred
+	for _, r := range replaced {
+		minor = minor && r.member.Status != StatusFailed && // the assessor reads its instances
+			(len(r.member.Registered) == 0) == (len(roster.Members[r.at].Registered) == 0)
+	}
+	if minor {
+		close(st.cur.Swap(next).superseded)
+	} else {
+		st.install(next.snapshot())
+	}
+}
+
+// Reassess publishes the same members again if their assessment has changed. It returns whether it
+// has.
+func (st *Store) Reassess() bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	snap := st.Roster()
+	v := st.assess(snap.Members)
+	if v.Confidence.Synced == snap.Confidence.Synced && v.Confidence.Isolated == snap.Confidence.Isolated &&
+		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale &&
+		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Marks.Equal(snap.Marks) {
+		return false
+	}
+	st.publish(st.Load().Members, v)
+	return true
+}
+
+func (st *Store) assess(members []*Member) Assessment {
+	if st.assessor == nil {
+		return Assessment{}
+	}
+	return st.assessor.Assess(members)
+}
+
+func (st *Store) publish(members []*Member, v Assessment) *Snapshot {
+	old := st.Load()
+	snap := &Snapshot{
+		Rev: old.Rev + 1, Local: old.Local, Members: members, Confidence: v.Confidence, Marks: v.Marks,
+		nodes: merge(members, st.external),
+	}
+	st.install(snap)
+	return snap
+}
+
+// install publishes a revision for all readers. Those that it wakes find it in both places.
+func (st *Store) install(snap *Snapshot) {
+	oldRoster, old := st.roster.Swap(publishedAs(snap)), st.cur.Swap(publishedAs(snap))
+	st.deferred = 0
+	close(old.superseded)
+	close(oldRoster.superseded)
+}
