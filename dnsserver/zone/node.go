@@ -13,7 +13,7 @@ type node struct {
 	name       string
 	label      string // "" if the member has no name of its own
 	tags       map[string]string
-	services   []Service
+	services   []*Service // see update.share
 	nameserver bool
 	live       bool
 	down       bool
@@ -47,7 +47,8 @@ type taggedEntry struct {
 	entry *entry
 }
 
-// newNode builds the node of a member with this label. old is its previous version, or nil.
+// newNode builds the node of a member with this label. old is its previous version, or nil. The caller
+// sets services.
 func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	if old == nil {
 		old = &node{}
@@ -60,7 +61,6 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		name:       m.Name,
 		label:      label,
 		tags:       m.Tags,
-		services:   m.Services,
 		nameserver: m.Nameserver,
 		live:       m.Live && !m.Down,
 		down:       m.Down,
@@ -97,8 +97,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		itself.rank = rankExcluded
 	}
 	n.tagEntry = n.newEntry([]instance{itself}, old.tagEntry)
-	n.offers = n.newOffers(cfg, n.services, old)
-	n.plain = !slices.ContainsFunc(n.services, func(s Service) bool { return !isLabel(s.Name) })
+	n.offers = n.newOffers(cfg, m.Services, old)
+	n.plain = !slices.ContainsFunc(m.Services, func(s Service) bool { return !isLabel(s.Name) })
 	return n
 }
 
@@ -140,7 +140,15 @@ func (n *node) findOffer(label string) (int, bool) {
 // matches reports whether newNode would return an equal node for the member.
 func (n *node) matches(m *Member) bool {
 	return n.sameHost(m) && len(n.services) == len(m.Services) &&
-		slices.EqualFunc(normalServices(n.services, n.live), normalServices(m.Services, n.live), func(a, b Service) bool { return a.equal(&b) })
+		slices.EqualFunc(normalServices(n.serviceValues(), n.live), normalServices(m.Services, n.live), func(a, b Service) bool { return a.equal(&b) })
+}
+
+func (n *node) serviceValues() []Service {
+	values := make([]Service, len(n.services))
+	for i, s := range n.services {
+		values[i] = *s
+	}
+	return values
 }
 
 // sameHost is matches without the services.

@@ -21,7 +21,7 @@ func (u *update) restate(old *node, m *Member) bool {
 		}
 	}
 	n := *old
-	n.services, n.offers, n.targets = m.Services, slices.Clone(old.offers), slices.Clip(old.targets)
+	n.services, n.offers, n.targets = u.share(m.Services, old), slices.Clone(old.offers), slices.Clip(old.targets)
 	changed := false
 	for _, o := range n.newOffers(u.cfg, services, old) {
 		at, _ := old.findOffer(o.label)
@@ -55,13 +55,13 @@ func (u *update) contested(n *node) bool {
 
 // restatedLabels returns the labels of the services that differ. It reports false if the lists
 // differ in more than states, so that groups or targets may come or go.
-func restatedLabels(old, now []Service) (labels map[string]bool, ok bool) {
+func restatedLabels(old []*Service, now []Service) (labels map[string]bool, ok bool) {
 	if len(old) != len(now) {
 		return nil, false
 	}
 	labels = map[string]bool{}
 	for i := range now {
-		a, b := &old[i], &now[i]
+		a, b := old[i], &now[i]
 		if a.equal(b) {
 			continue
 		}

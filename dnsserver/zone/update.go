@@ -18,6 +18,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		names:          z.names.edit(),
 		servers:        z.servers.edit(),
 		labelConflicts: z.labelConflicts,
+		services:       make(map[string]*Service),
 		groups:         make(map[string]map[string]*entry),
 		pointers:       make(map[pointer]map[string]*entry),
 	}
@@ -61,6 +62,7 @@ type update struct {
 	ownLabelConflicts bool                          // labelConflicts was copied and may be modified
 	groups            map[string]map[string]*entry  // by key and member; nil removes the member
 	pointers          map[pointer]map[string]*entry // the same for PTR records
+	services          map[string]*Service           // by name; see share
 	changed           bool
 	renamed           bool // names of members or services may have changed
 }
@@ -133,7 +135,27 @@ func (u *update) make(c Change, label string, old *node) *node {
 	}
 	m := *c.Member
 	m.Name = c.Name
-	return newNode(u.cfg, &m, label, old)
+	n := newNode(u.cfg, &m, label, old)
+	n.services = u.share(m.Services, old)
+	return n
+}
+
+// share returns copies of services. Most instances of a service are equal, and so have one copy for
+// all members of an update. old may be nil.
+func (u *update) share(services []Service, old *node) []*Service {
+	shared := make([]*Service, len(services))
+	for i := range services {
+		s := &services[i]
+		if old != nil && i < len(old.services) && old.services[i].equal(s) {
+			shared[i] = old.services[i]
+			continue
+		}
+		if shared[i] = u.services[s.Name]; shared[i] == nil || !shared[i].equal(s) {
+			shared[i] = new(*s)
+			u.services[s.Name] = shared[i]
+		}
+	}
+	return shared
 }
 
 // claimants returns the members that claim a label. The first one has it.
@@ -165,17 +187,19 @@ func (u *update) setLabelConflicts(label string, claimants []*node) {
 
 // relabelled returns the node with another label.
 func (n *node) relabelled(cfg *settings, label string) *node {
-	return newNode(cfg, &Member{
+	next := newNode(cfg, &Member{
 		Name:       n.name,
 		Addrs:      slices.Concat(n.host.A.Addrs, n.host.AAAA.Addrs),
 		Tags:       n.tags,
-		Services:   n.services,
+		Services:   n.serviceValues(),
 		Nameserver: n.nameserver,
 		Live:       n.live,
 		Down:       n.down,
 		Flapping:   n.flapping,
 		Stale:      n.stale,
 	}, label, n)
+	next.services = n.services
+	return next
 }
 
 // replace replaces a node without a label.

@@ -20,8 +20,11 @@ const (
 	busyRoom       = 6 << 20
 	maxGCPercent   = 250
 	// A large heap may grow by largeRoom, but by at least minGCPercent.
-	largeRoom    = 40 << 20
-	minGCPercent = 25
+	largeRoom    = 32 << 20
+	minGCPercent = 15
+	// When the live heap has shrunk by shrinkage, as after a join, free memory is returned at once.
+	// Go would keep a tenth of the heap.
+	shrinkage = 8 << 20
 	// startGCPercent applies for startGCTime. An agent that joins receives much data at once,
 	// and would collect garbage all the time while others wait for it.
 	startGCPercent = 400
@@ -64,6 +67,7 @@ func heapBytes(metric string) uint64 {
 
 // followHeap adjusts the garbage collector after each collection, until ctx ends.
 func followHeap(ctx context.Context) {
+	var peak uint64
 	for percent, busy := gcPercent, false; ; {
 		began, collected := time.Now(), make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
@@ -73,9 +77,14 @@ func followHeap(ctx context.Context) {
 			return
 		}
 		busy = time.Since(began) < busyGC || busy && time.Since(began) < calmGC
-		if next := heapGrowth(heapBytes("/gc/heap/live:bytes"), busy); next != percent {
+		live := heapBytes("/gc/heap/live:bytes")
+		if next := heapGrowth(live, busy); next != percent {
 			percent = next
 			debug.SetGCPercent(percent)
+		}
+		if peak = max(peak, live); peak-live > shrinkage && time.Since(began) >= busyGC {
+			peak = live
+			debug.FreeOSMemory()
 		}
 	}
 }

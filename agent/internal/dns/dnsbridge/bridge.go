@@ -298,7 +298,7 @@ func (b *Bridge) apply(snap *view.Snapshot) {
 	if last := b.follower.last.Rev; last > 0 && snap.Rev <= last {
 		return
 	}
-	changes := b.follower.changes(snap)
+	touched := b.follower.touched(snap)
 	b.stale.Store(int64(snap.Marks.Held()))
 	trust := zone.Trusted
 	if snap.Confidence.Isolated || snap.Confidence.Stale {
@@ -309,8 +309,8 @@ func (b *Bridge) apply(snap *view.Snapshot) {
 		b.lapsed.Store(true) // before a secondary can get this zone
 	}
 	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
-		for part := range slices.Chunk(changes, updateSize) {
-			z = z.Update(part)
+		for part := range slices.Chunk(touched, updateSize) {
+			z = z.Update(b.follower.changes(snap, part))
 		}
 		return z.WithTrust(trust)
 	})

@@ -190,7 +190,8 @@ func TestChanges(t *testing.T) {
 		}
 		f := follower{log: hclog.NewNullLogger(), last: view.Snapshot{Members: list(tt.old)}}
 		var got []string
-		changes := f.changes(&view.Snapshot{Members: list(tt.now)})
+		snap := &view.Snapshot{Members: list(tt.now)}
+		changes := f.changes(snap, f.touched(snap))
 		for _, c := range changes {
 			sign := "+"
 			if c.Member == nil {

@@ -85,8 +85,8 @@ type follower struct {
 	problems map[string]struct{} // by text
 }
 
-// changes returns the differences since the last call.
-func (f *follower) changes(snap *view.Snapshot) []zone.Change {
+// touched returns the names of the nodes that differ since the last call.
+func (f *follower) touched(snap *view.Snapshot) []string {
 	touched := snap.Marks.Changed(f.last.Marks)
 	for was, is := range view.Changes(f.last.Nodes(), snap.Nodes()) {
 		touched = append(touched, cmp.Or(is, was).Name)
@@ -98,8 +98,13 @@ func (f *follower) changes(snap *view.Snapshot) []zone.Change {
 	}
 	f.last = *snap
 	slices.Sort(touched)
-	changes := make([]zone.Change, 0, len(touched))
-	for _, name := range slices.Compact(touched) {
+	return slices.Compact(touched)
+}
+
+// changes returns the changes of the zone for some nodes.
+func (f *follower) changes(snap *view.Snapshot, names []string) []zone.Change {
+	changes := make([]zone.Change, 0, len(names))
+	for _, name := range names {
 		changes = append(changes, zone.Change{Name: name, Member: f.show(snap, name)})
 	}
 	return changes

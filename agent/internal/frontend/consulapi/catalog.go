@@ -133,7 +133,7 @@ func (c *catalog) follow(name string) {
 	}
 	var names []string
 	for _, m := range c.snap.Nodes() {
-		if c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.follows(i.Name) }) {
+		if c.mayOffer(m) {
 			names = append(names, m.Name)
 		}
 	}
@@ -146,7 +146,12 @@ func (c *catalog) follows(name string) bool {
 
 // mayOffer reports whether a member may have a service that is followed. Other nodes are left out.
 func (c *catalog) mayOffer(m *view.Member) bool {
-	return c.followed == nil || len(m.Tags) > 0 || slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return c.follows(i.Name) })
+	followed := func(i service.Instance) bool { return c.follows(i.Name) }
+	if c.followed == nil || slices.ContainsFunc(m.Registered, followed) {
+		return true
+	}
+	fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read
+	return slices.ContainsFunc(fromTags, followed)
 }
 
 // refresh updates the nodes of members.
