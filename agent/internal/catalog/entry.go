@@ -47,6 +47,12 @@ func encodeInstance(i service.Instance) ([]byte, error) {
 	return json.Marshal(record{i.Detail, i, i.Results})
 }
 
+// Write returns the write with which a member publishes an instance.
+func Write(node string, i service.Instance) (kv.Write, error) {
+	value, err := encodeInstance(i)
+	return put(serviceKey(node, i.ID), value), err
+}
+
 // parser reads the entries of services. An entry is a JSON object with the definition first, and then
 // the state. Many entries have the same definition, as does the next version of an entry, and many
 // have the same state. So each half is decoded once, and instances share their texts, tags and meta.

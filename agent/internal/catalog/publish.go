@@ -115,11 +115,11 @@ func (c *Catalog) writeChanged(instances []service.Instance) bool {
 	var writes []kv.Write
 	for at := range instances {
 		if i := &instances[at]; !i.Equal(c.published[at]) {
-			value, err := encodeInstance(*i)
+			w, err := Write(c.cfg.Self, *i)
 			if err != nil || i.ID != c.published[at].ID {
 				return false
 			}
-			writes = append(writes, put(serviceKey(c.cfg.Self, i.ID), value))
+			writes = append(writes, w)
 		}
 	}
 	if c.cfg.Store.WriteReserved(writes...) != nil {
@@ -144,7 +144,7 @@ func (c *Catalog) Announce(ctx context.Context) {
 		return m.Name != c.cfg.Self && m.Status == view.StatusAlive && m.RunsGossip()
 	}
 	for alone := true; ; {
-		snap, changed := c.cfg.View.Watch()
+		snap, changed := c.cfg.View.WatchRoster()
 		joined := slices.ContainsFunc(snap.Members, isPeer)
 		if alone && joined {
 			c.resendOwn()

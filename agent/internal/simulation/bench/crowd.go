@@ -176,11 +176,12 @@ func (c *crowd) serveStream(conn net.Conn) {
 // state returns the crowd's half of an exchange of state.
 func (c *crowd) state() []byte {
 	serf := wire.Encode(&wire.PushPull{})
+	tags, _ := wire.EncodeTags(nil, 5) // none are too long
 	values := []any{map[string]any{"Nodes": c.members, "UserStateLen": len(serf)}}
 	for i := range c.members {
 		values = append(values, map[string]any{
 			"Name": crowdName(i), "Addr": c.addr(i).Addr().AsSlice(), "Port": c.addr(i).Port(),
-			"Incarnation": 1, "Vsn": []byte{1, 5, 2, 2, view.GossipVersion, 5},
+			"Meta": tags, "Incarnation": 1, "Vsn": []byte{1, 5, 2, 2, view.GossipVersion, 5},
 		})
 	}
 	return append(memberlistMessage(pushPullType, values...), serf...)

@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
@@ -159,14 +159,19 @@ type largeCatalog struct {
 	web *webCluster
 }
 
-// instance returns instance k of a member.
+// instance returns instance k of a member. It has an HTTP check.
 func (l *largeCatalog) instance(member, k int, status service.Status) kv.Write {
 	name := fmt.Sprint("app-", (member*perMember+k)%max(perMember, l.members*perMember/perService))
-	value, _ := json.Marshal(service.Instance{ //nolint:errchkjson // a valid time
+	i := service.Instance{
 		ID: name, Name: name, Port: 8080, Tags: []string{"v1"}, Weight: service.DefaultWeight, Status: status,
-		Since: time.Now().UTC().Truncate(time.Second).Add(-time.Duration(member) * time.Second),
-	})
-	return kv.Write{Key: catalog.Prefix + crowdName(member) + "/" + name, Value: value}
+		Since:  time.Now().UTC().Truncate(time.Second).Add(-time.Duration(member) * time.Second),
+		Detail: &service.Detail{Checks: []service.Check{{Type: definition.TypeHTTP}}},
+	}
+	if status != service.Passing {
+		i.Output = service.DefaultCheck(name, name).Name + ": HTTP GET http://localhost:8080/health: 503 Service Unavailable"
+	}
+	w, _ := catalog.Write(crowdName(member), i) // the time is valid
+	return w
 }
 
 func (l *largeCatalog) start(b *bench) (err error) {
