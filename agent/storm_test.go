@@ -19,9 +19,13 @@ var stormAgents = flag.Int("storm-agents", 20, "number of agents in TestStorm")
 
 // While all checks change again and again, agents send few packets, each shows its own results at
 // once, and all have the last results soon after.
-func TestStorm(t *testing.T) {
+func TestStorm(t *testing.T) { storm(t, *stormAgents, false) }
+
+// No one forwards what a writer sends to all in a storm. Comparisons bring what a member has missed.
+func TestStormWithBrokenLink(t *testing.T) { storm(t, 14, true) }
+
+func storm(t *testing.T, n int, brokenLink bool) {
 	const checks, turns, step = 10, 4, 200 * time.Millisecond
-	n := *stormAgents
 	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
 		for k := range n * checks {
 			if err := b.register(k%n, fmt.Sprintf(`{"name": "s%d", "check": {"ttl": "1h", "status": "passing"}}`, k/n)); err != nil {
@@ -58,6 +62,9 @@ func TestStorm(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 
+		if brokenLink {
+			b.net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(0) && to == nthAddr(5) })
+		}
 		before, began := b.net.Counters(), time.Now()
 		for k := range turns * checks * n {
 			report(k%n, k/n%checks, []service.Status{service.Critical, service.Passing}[k/n/checks%2])
@@ -68,8 +75,14 @@ func TestStorm(t *testing.T) {
 		late := passing(n * checks)
 		t.Logf("%.2f packets for each change and agent, %.1f connections a second for each agent; the last change is %v late",
 			packets, float64(after.Dials-before.Dials)/float64(n)/seconds, late)
-		if packets > 0.8 || late > 1500*time.Millisecond {
-			t.Error("want at most 0.8 packets, and 1.5 s")
+		if brokenLink {
+			if late > 30*time.Second {
+				t.Error("want at most 30 s")
+			}
+			return
+		}
+		if packets > 0.65 || late > 1500*time.Millisecond {
+			t.Error("want at most 0.65 packets, and 1.5 s")
 		}
 
 		time.Sleep(2 * time.Second)

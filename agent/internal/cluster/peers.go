@@ -38,7 +38,7 @@ func (c *Cluster) startPeers() {
 }
 
 func (c *Cluster) findPeer(name string) (peer.Member, bool) {
-	m, ok := c.view.Load().Member(name)
+	m, ok := c.view.Roster().Member(name)
 	if !ok {
 		return peer.Member{}, false
 	}
@@ -65,7 +65,10 @@ func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
 func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
 
 // PushEntries is PushEntry for many messages, which all go to the same members.
-func (c *Cluster) PushEntries(msgs [][]byte) { c.gossip.PushEntries(msgs) }
+func (c *Cluster) PushEntries(msgs [][]byte, own bool) { c.gossip.PushEntries(msgs, own) }
+
+// DirectPeers is gossip.Gossip.DirectPeers.
+func (c *Cluster) DirectPeers() int { return c.gossip.DirectPeers() }
 
 // EntryRoom is the maximum size of a message for PushEntry, in bytes.
 func (c *Cluster) EntryRoom() int { return c.gossip.EntryRoom() }

@@ -14,11 +14,19 @@ import (
 // Waking a process for a packet costs more than handling dozens of entries. So while many entries of
 // members change, as in a bad deploy, they are merged and forwarded in rounds, and only the newest
 // version of each. All that follows the store then works at that pace, too.
+//
+// In a small cluster, the writer sends its entries to all members, so that each handles them once.
+// These are more packets, so it sends them less often, and at the same time as the other writers.
 const (
-	// busyRate is the number of changes, at once or in a second, above which they are collected.
-	busyRate = 50
+	// busyRate is the number of changes, at once or in a second, above which they are collected. Below
+	// calmRate that ends; the gap outlasts the pauses between the packets of writers.
+	busyRate, calmRate = 50, 25
 	// roundPause is the time between two rounds. A change is late by half of it for each hop.
 	roundPause = 200 * time.Millisecond
+	// A writer that sends to all members pauses for one round for each peersPerRound of them, up to
+	// maxOwnPause, while other members write, too.
+	peersPerRound = 6
+	maxOwnPause   = time.Second
 	// roundSize limits the burst of packets. Further entries wait for the next round.
 	roundSize = 1024
 	// maxCollected limits the entries that wait, in each direction. Comparisons bring the others.
@@ -27,13 +35,14 @@ const (
 
 // collector has the entries that wait for the next round. Safe for concurrent use.
 type collector struct {
-	mu               sync.Mutex
-	load             float64 // recent changes; it decays by a factor of e each second
-	measured         time.Time
-	userChange       time.Time // when an entry of a user last changed
-	ended            time.Time // of the last rounds
-	busy             bool      // rounds are running
-	received, unsent batch
+	mu                    sync.Mutex
+	load                  float64 // recent changes; it decays by a factor of e each second
+	measured              time.Time
+	userChange            time.Time // when an entry of a user last changed
+	ended                 time.Time // of the last rounds
+	busy                  bool      // rounds are running
+	othersChange          time.Time // when an entry of another member last changed
+	received, unsent, own batch     // unsent has the entries of other members
 }
 
 // batch has the newest version of entries, by key.
@@ -58,25 +67,30 @@ func (b batch) take(n int) []*kv.Entry {
 	return taken
 }
 
-// count adds changes to the load, and reports whether that is high. The limit lets rounds end soon
+// count adds changes to the load, and returns that. The limit lets rounds end soon
 // after a storm. The caller holds mu.
-func (c *collector) count(changes int) bool {
+func (c *collector) count(changes int) float64 {
 	now := time.Now()
 	c.load = min(c.load*math.Exp(-now.Sub(c.measured).Seconds())+float64(changes), 2*busyRate)
 	c.measured = now
-	return c.load > busyRate
+	return c.load
 }
 
 // send reports whether new entries wait for a round, and whether the caller must start the rounds.
-func (c *collector) send(entries []*kv.Entry) (kept, start bool) {
+func (c *collector) send(self string, entries []*kv.Entry) (kept, start bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if start = c.count(len(entries)) && !c.busy; start {
-		c.busy, c.received, c.unsent = true, batch{}, batch{}
+	if start = c.count(len(entries)) > busyRate && !c.busy; start {
+		c.busy, c.received, c.unsent, c.own = true, batch{}, batch{}, batch{}
 	}
 	if c.busy {
 		for _, e := range entries {
-			c.unsent.add(e)
+			if e.Writer == self {
+				c.own.add(e)
+			} else {
+				c.unsent.add(e)
+				c.othersChange = c.measured
+			}
 		}
 	}
 	return c.busy, start
@@ -102,10 +116,22 @@ func (c *collector) take(from *batch, n int) []*kv.Entry {
 func (c *collector) end() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.count(0) && len(c.received)+len(c.unsent) == 0 {
-		c.busy, c.received, c.unsent, c.ended = false, nil, nil, time.Now()
+	if c.count(0) <= calmRate && len(c.received)+len(c.unsent)+len(c.own) == 0 {
+		c.busy, c.received, c.unsent, c.own, c.ended = false, nil, nil, nil, time.Now()
 	}
 	return !c.busy
+}
+
+// ownPause returns how long this agent's entries wait after some were sent to so many peers. Agents
+// with equal clocks end their pauses together, so that one wake-up reads the packets of many.
+func (c *collector) ownPause(peers int) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, period := time.Now(), min(time.Duration(1+peers/peersPerRound)*roundPause, maxOwnPause)
+	if period == roundPause || now.Sub(c.othersChange) > 2*period {
+		return 0
+	}
+	return now.Truncate(period).Add(period).Sub(now)
 }
 
 // userChanged notes a new entry of a user.
@@ -150,7 +176,7 @@ func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
 		s.collector.userChanged()
 		return entries
 	}
-	kept, start := s.collector.send(entries)
+	kept, start := s.collector.send(s.cfg.Self, entries)
 	if start {
 		s.life.Go(s.rounds)
 	}
@@ -170,12 +196,17 @@ func (s *Store) compared(gained []*kv.Entry) {
 	if len(members) < len(gained) {
 		s.collector.userChanged()
 	}
-	if len(members) <= roundSize { // with more, this agent was behind
-		s.pushTogether(members)
+	if len(members) > roundSize { // this agent was behind
+		return
 	}
+	if s.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
+		now := s.cfg.Now()
+		members = slices.DeleteFunc(members, func(e *kv.Entry) bool { return now.Sub(e.Version.Time()).Abs() < maxOwnPause+roundPause })
+	}
+	s.pushTogether(members, false)
 }
 
-func (s *Store) pushTogether(entries []*kv.Entry) {
+func (s *Store) pushTogether(entries []*kv.Entry, own bool) {
 	if len(entries) == 0 {
 		return
 	}
@@ -183,7 +214,7 @@ func (s *Store) pushTogether(entries []*kv.Entry) {
 	for i, e := range entries {
 		msgs[i] = s.message(e)
 	}
-	s.cfg.Network.PushEntries(msgs)
+	s.cfg.Network.PushEntries(msgs, own)
 }
 
 // rounds merges and sends collected entries until the load is low.
@@ -193,15 +224,25 @@ func (s *Store) rounds() {
 	defer s.Wake()
 	pause := time.NewTicker(roundPause)
 	defer pause.Stop()
+	var ownDue <-chan time.Time // nil: in each round
 	for {
 		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), c.take(&c.received, maxCollected)...))...)
-		s.pushTogether(c.take(&c.unsent, roundSize))
+		s.pushTogether(c.take(&c.unsent, roundSize), false)
+		if ownDue == nil {
+			own := c.take(&c.own, roundSize)
+			s.pushTogether(own, true)
+			if wait := c.ownPause(s.cfg.Network.DirectPeers()); wait > 0 && len(own) > 0 && len(own) < roundSize {
+				ownDue = time.After(wait)
+			}
+		}
 		count("rounds", 1)
 		if c.end() {
 			return
 		}
 		select {
 		case <-pause.C:
+		case <-ownDue:
+			ownDue = nil
 		case <-s.life.Done():
 			return
 		}

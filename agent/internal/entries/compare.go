@@ -139,7 +139,7 @@ func (s *Store) record(member string, c kv.Compared, err error) {
 	s.mu.Lock()
 	r := &s.readiness
 	complete, was := r.complete, r.stalled
-	r.compared(time.Now(), s.cfg.View.Load().Members, member, c, stats.Size > stats.Limit, err)
+	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, err)
 	stalled := r.stalled
 	s.mu.Unlock()
 	switch {
@@ -158,7 +158,7 @@ func (s *Store) record(member string, c kv.Compared, err error) {
 func (s *Store) wanted() (member string, untried, urgent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	member, untried = s.readiness.next(s.cfg.View.Load())
+	member, untried = s.readiness.next(s.cfg.View.Roster())
 	return member, untried, member != "" || len(s.readiness.failed) > 0
 }
 
@@ -167,7 +167,7 @@ func (s *Store) wanted() (member string, untried, urgent bool) {
 func (s *Store) pickPeer() []*view.Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	snap := s.cfg.View.Load()
+	snap := s.cfg.View.Roster()
 	if picked := snap.RandomPeers(1, func(m *view.Member) bool { return m.RunsGossip() && !s.readiness.failed[m.Name] }); len(picked) > 0 {
 		return picked
 	}

@@ -34,8 +34,11 @@ import (
 type Network interface {
 	// PushEntry sends a message to a few random members. It does not wait, and messages may get lost.
 	PushEntry(msg []byte)
-	// PushEntries is PushEntry for many messages, which all go to the same members.
-	PushEntries(msgs [][]byte)
+	// PushEntries is PushEntry for many messages, which all go to the same members. Those of
+	// this agent's own entries go to all of DirectPeers.
+	PushEntries(msgs [][]byte, own bool)
+	// DirectPeers is the number of other members in a small cluster, and 0 in a large one.
+	DirectPeers() int
 	// EntryRoom is the maximum size of such a message in bytes.
 	EntryRoom() int
 	// Call is peer.Peer.Call.

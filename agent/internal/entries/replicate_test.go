@@ -96,9 +96,11 @@ func (a *agent) FetchMembers(context.Context, string) error { return nil }
 
 func (a *agent) EntryRoom() int { return 1300 }
 
-func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}) }
+func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}, false) }
 
-func (a *agent) PushEntries(msgs [][]byte) {
+func (a *agent) DirectPeers() int { return 0 }
+
+func (a *agent) PushEntries(msgs [][]byte, _ bool) {
 	a.mu.Lock()
 	a.pushes++
 	next := a.agents[(a.index+1)%len(a.agents)]

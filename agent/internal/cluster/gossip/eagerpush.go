@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	// directRate limits the packets a second of this kind, and their number at once.
 	directMembers = 128
 	directRate    = 1000
+	// directBurst limits these packets for one call of pushAll.
+	directBurst = 512
 	// copyDelay, times the number of members, is how long the copy for the next member waits. It only
 	// repairs losses, and would compete with the first sender's packets on hosts that share processors.
 	copyDelay = 250 * time.Microsecond
@@ -216,10 +219,27 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 	}
 }
 
-// pushAll sends messages at once to the same few gossip agents. The caller limits their rate.
-func (p *eagerPush) pushAll(msgs [][]byte) {
+func (p *eagerPush) directPeers() int {
+	if others, extended := p.peerList.size(); p.fanout > 0 && others == extended && others <= directMembers {
+		return others
+	}
+	return 0
+}
+
+// pushAll sends messages at once to the same few gossip agents, or own ones to all. The caller limits
+// their rate.
+func (p *eagerPush) pushAll(msgs [][]byte, own bool) {
+	if len(msgs) == 0 {
+		return
+	}
+	groups := pack(msgs, p.limit)
+	tooLarge := func(msg []byte) bool { return len(msg)+1+wire.BatchItemOverhead > p.limit }
+	if n := p.directPeers(); own && n > 0 && n*len(groups) <= directBurst && !slices.ContainsFunc(msgs, tooLarge) {
+		p.metric("packets", p.sendDirect(msgs, n))
+		return
+	}
 	var batches [][]byte
-	for _, group := range pack(msgs, p.limit) {
+	for _, group := range groups {
 		batches = append(batches, join(group))
 	}
 	others, _ := p.peerList.size()

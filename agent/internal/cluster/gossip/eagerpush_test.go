@@ -377,3 +377,33 @@ func TestSeen(t *testing.T) {
 		t.Errorf("the first message is still known: %d", got)
 	}
 }
+
+func TestPushAll(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name            string
+		peers           int
+		own             bool
+		msgs, size      int
+		packets, direct int
+	}{
+		{"own", 100, true, 5, 100, 100, 100},
+		{"none", 100, true, 0, 100, 0, 0},
+		{"of others", 100, false, 5, 100, 3, 0},
+		{"large cluster", 200, true, 5, 100, 3, 0},
+		{"too many packets", 100, true, 6, 600, 18, 0},
+		{"fills a packet", 100, true, 1, 999, 3, 0},
+	} {
+		msg := append([]byte{byte(wire.TypeEntry)}, make([]byte, tc.size-1)...)
+		sent, _ := push(t, nodes(tc.peers, delegateMax), func(p *eagerPush) { p.pushAll(slices.Repeat([][]byte{msg}, tc.msgs), tc.own) })
+		direct := 0
+		for _, s := range sent {
+			if wire.Type(s.msg[0]) == wire.TypeDirect {
+				direct++
+			}
+		}
+		if len(sent) != tc.packets || direct != tc.direct {
+			t.Errorf("%s: %d packets, %d of them direct; want %d and %d", tc.name, len(sent), direct, tc.packets, tc.direct)
+		}
+	}
+}

@@ -82,14 +82,21 @@ func (g *Gossip) PushEntry(msg []byte) {
 }
 
 // PushEntries is PushEntry for many messages. They go to the same members, so that each wakes once.
-func (g *Gossip) PushEntries(msgs [][]byte) {
-	typed := make([][]byte, len(msgs))
-	for i, msg := range msgs {
-		typed[i] = append(append(make([]byte, 0, 1+len(msg)), byte(wire.TypeEntry)), msg...)
-		g.seen.forward(typed[i])
+// own messages go to all of DirectPeers, unless they are too many. No one forwards these under load.
+func (g *Gossip) PushEntries(msgs [][]byte, own bool) {
+	var typed [][]byte
+	for _, msg := range msgs {
+		msg = append(append(make([]byte, 0, 1+len(msg)), byte(wire.TypeEntry)), msg...)
+		if g.seen.forward(msg) != routeDirect || own {
+			typed = append(typed, msg)
+		}
 	}
-	g.eagerPush.pushAll(typed)
+	g.eagerPush.pushAll(typed, own)
 }
+
+// DirectPeers returns the number of members that get the messages of this agent from itself: all in
+// a small cluster of gossip agents, and otherwise none.
+func (g *Gossip) DirectPeers() int { return g.eagerPush.directPeers() }
 
 // EntryRoom is the maximum size of a message for PushEntry, in bytes.
 func (g *Gossip) EntryRoom() int { return g.pushRoom() - 1 }

@@ -30,8 +30,8 @@ const (
 	// The delay is repeated up to maxDelays times while it brings floodChanges changes.
 	maxDelays    = 15
 	floodChanges = 1000
-	// stormPause follows a save of at least stormKeys entries, all of them of agents. These change
-	// often, and their writers have them, too.
+	// stormPause follows saves of at least stormKeys entries within that time, all of them of agents.
+	// These change often, and their writers have them, too.
 	stormPause, stormKeys = 3 * time.Second, 16
 	// Time between attempts to write after a failure. It doubles with each.
 	firstRetry = time.Second
@@ -53,9 +53,11 @@ type File struct {
 	watcher  *kv.Watcher // of Run
 	complete atomic.Bool // all entries in the file have checksums
 
-	writing  sync.Mutex
-	meta     meta      // as saved
-	pauseEnd time.Time // see stormPause
+	writing    sync.Mutex
+	meta       meta      // as saved
+	pauseEnd   time.Time // see stormPause
+	counted    int       // entries of agents that were saved since countStart
+	countStart time.Time
 
 	marking      sync.Mutex // after writing, before mu
 	unsavedMarks markChanges
@@ -243,6 +245,20 @@ func (f *File) collect(ctx context.Context) {
 	}
 }
 
+// pace begins a stormPause if it is due. The caller holds writing.
+func (f *File) pace(now time.Time, u *kv.Unsaved) {
+	users := !u.OnlyReserved()
+	if users || now.Sub(f.countStart) > stormPause {
+		f.counted, f.countStart = 0, now
+	}
+	if users {
+		return
+	}
+	if f.counted += len(u.Keys); f.counted >= stormKeys {
+		f.counted, f.pauseEnd = 0, now.Add(stormPause)
+	}
+}
+
 // Save writes what has changed without a change of an entry: forgotten tombstones, the presence, the
 // origin and unsaved marks. Err reports a failure.
 func (f *File) Save() { _, _ = f.write(false) }
@@ -262,9 +278,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 		store.ReturnUnsaved(store.TakeUnsaved(), true)
 	}
 	u := store.TakeUnsaved()
-	if len(u.Keys) >= stormKeys && u.OnlyReserved() {
-		f.pauseEnd = time.Now().Add(stormPause)
-	}
+	f.pace(time.Now(), &u)
 	if len(u.Keys) == 0 && !u.Reset && !failed && !final && !f.meta.outdated(m) {
 		return u.Position, nil
 	}

@@ -55,7 +55,9 @@ func (alone) FetchMembers(context.Context, string) error { return nil }
 
 func (alone) PushEntry([]byte) {}
 
-func (alone) PushEntries([][]byte) {}
+func (alone) PushEntries([][]byte, bool) {}
+
+func (alone) DirectPeers() int { return 0 }
 func (alone) EntryRoom() int       { return 1000 }
 
 func (session) FireEvent(_ context.Context, name string, payload []byte, audience event.Audience) (*event.User, error) {
