@@ -13,6 +13,7 @@ import (
 type host struct {
 	t             *testing.T
 	name, ip, dir string
+	key           string // the first one of the cluster
 	settings      object // beyond those of start
 	build         *build
 	stop          func()
@@ -42,22 +43,33 @@ func (b *build) has(t *testing.T, name string) bool {
 // newCluster starts the hosts n1, n2, ... with these builds. Each publishes the service web by a tag.
 func newCluster(t *testing.T, settings object, members ...*build) []*host {
 	var hosts []*host
-	key := newKey()
 	for i, b := range members {
-		h := &host{t: t, name: fmt.Sprint("n", i+1), ip: newIP(), dir: tempDir(t), settings: settings}
-		write(t, h.dir, "keyring", encode(t, []string{key}))
-		write(t, h.dir, "tags", `{"svc:web": "19005"}`)
-		write(t, h.dir, "events", "")
-		// The payload of a deploy names the host on which it fails.
-		write(t, h.dir, "deploy", `p=$(cat); echo "$p" >>events; echo deployed; [ "$p" != `+h.name+` ]`)
-		h.start(b)
-		if i > 0 {
-			h.cli("join", hosts[0].bind()).ok(t)
+		if name := fmt.Sprint("n", i+1); i == 0 {
+			hosts = append(hosts, newHost(t, name, newKey(), settings, b))
+		} else {
+			hosts = append(hosts, hosts[0].add(name, b))
 		}
-		hosts = append(hosts, h)
 	}
 	awaitMembers(t, hosts)
 	return hosts
+}
+
+func newHost(t *testing.T, name, key string, settings object, b *build) *host {
+	h := &host{t: t, name: name, ip: newIP(), dir: tempDir(t), key: key, settings: settings}
+	write(t, h.dir, "keyring", encode(t, []string{key}))
+	write(t, h.dir, "tags", `{"svc:web": "19005"}`)
+	write(t, h.dir, "events", "")
+	// The payload of a deploy names the host on which it fails.
+	write(t, h.dir, "deploy", `p=$(cat); echo "$p" >>events; echo deployed; [ "$p" != `+h.name+` ]`)
+	h.start(b)
+	return h
+}
+
+// add starts another host, which joins this one.
+func (h *host) add(name string, b *build) *host {
+	added := newHost(h.t, name, h.key, h.settings, b)
+	added.cli("join", h.bind()).ok(h.t)
+	return added
 }
 
 // start replaces the running agent. It has no seeds, so it must find its peers in its files.
