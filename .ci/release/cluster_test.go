@@ -25,7 +25,8 @@ func testGuide(t *testing.T, dir string) {
 		{"setup", c.setup}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
-		{"templates", c.templates}, {"nginx", c.nginx}, {"documents", c.documents}, {"replace", c.replace}, {"purge", c.purge},
+		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
+		{"documents", c.documents}, {"replace", c.replace}, {"purge", c.purge},
 	} {
 		start := time.Now()
 		step.run()

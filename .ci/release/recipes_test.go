@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 )
@@ -166,18 +167,83 @@ func (c *cluster) templates() {
 	c.run(edge, "sudo systemctl stop gossip-lbsync; sudo rm /etc/gossip/{*.tmpl,verify}") // a purge keeps the files of users
 }
 
+const requests = "for i in 1 2 3 4; do curl -fsS http://127.0.0.1/; done"
+
 // nginx replaces HAProxy. After the earlier steps, web-1 answers with v2, and web-2 with v1.
 func (c *cluster) nginx() {
 	const page = "docs/load-balancers.md"
-	const requests = "for i in 1 2 3 4; do curl -fsS http://127.0.0.1/; done"
 	c.run(edge, "sudo systemctl stop gossip-lbsync haproxy")
 	c.install(edge, "/etc/nginx/conf.d/web.conf", c.block(page, "proxy_pass http://web"))
 	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `target "nginx"`))
 	prepare, _, _ := strings.Cut(c.block(page, "sites-enabled/default"), "gossip-lbsync run")
 	c.run(edge, "sudo sh -e <<'END'\n"+prepare+"systemctl start gossip-lbsync\nEND")
+	c.followsDrain()
+	c.run(edge, "sudo systemctl stop nginx")
+}
+
+// followsDrain checks that the load balancer on edge uses web-1 until it drains.
+func (c *cluster) followsDrain() {
+	c.Helper()
 	c.await(edge, requests, "v2")
-	c.run(edge, "sudo gossip-lbsync drain web web-1 -config /etc/gossip/lbsync.hcl")
-	c.await(edge, requests, "v1 v1 v1 v1")
+	c.run(edge, "sudo gossip-lbsync drain web web-1")
+	c.await(edge, "for round in 1 2 3 4 5; do "+requests+"; done", strings.Repeat("v1 ", 20))
+	c.run(edge, "sudo gossip-lbsync resume web web-1")
+}
+
+func (c *cluster) caddy() {
+	const page = "docs/load-balancers.md"
+	c.install(edge, "/etc/caddy/Caddyfile", c.block(page, "import services.caddy"))
+	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `"template" "caddy"`))
+	c.run(edge, "sudo cp /usr/share/doc/gossip-lbsync/examples/caddy.tmpl /etc/gossip/; sudo systemctl reload gossip-lbsync")
+	c.followsDrain()
+	c.run(edge, "sudo rm /etc/gossip/caddy.tmpl")
+}
+
+// traefik uses the program that the tests in .ci/consul have installed, because Debian has none.
+func (c *cluster) traefik() {
+	cache, err := os.UserCacheDir()
+	check(c.T, err)
+	found, err := filepath.Glob(filepath.Join(cache, "gossip", "*traefik*", "bin", "traefik"))
+	if check(c.T, err); len(found) == 0 {
+		c.Log("Traefik is skipped: run .ci/test consul first")
+		return
+	}
+	program, err := os.Open(found[0])
+	check(c.T, err)
+	defer func() { _ = program.Close() }()
+	upload := exec.CommandContext(c.Context(), "../hosts", "on", c.dir, edge, "sudo install /dev/stdin /usr/local/bin/traefik")
+	upload.Stdin = program
+	_, err = expect(upload, "")
+	check(c.T, err)
+
+	c.run(edge, "sudo mkdir -p /etc/traefik/dynamic; sudo cp /usr/share/doc/gossip-lbsync/examples/traefik.yml.tmpl /etc/gossip/")
+	c.install(edge, "/etc/traefik/dynamic/routers.yml", "http: {routers: {all: {rule: 'PathPrefix(`/`)', service: web}}}")
+	c.install(edge, "/etc/gossip/lbsync.hcl", strings.NewReplacer("envoy-eds.json", "traefik.yml", "envoy/eds.json", "traefik/dynamic/services.yml").
+		Replace(c.block("docs/load-balancers.md", `"template" "envoy"`)))
+	c.run(edge, `sudo systemctl reload gossip-lbsync; sudo systemctl stop caddy
+		sudo systemd-run -u traefik traefik --global.checkNewVersion=false --global.sendAnonymousUsage=false --entryPoints.web.address=:80 \
+			--providers.providersThrottleDuration=100ms --providers.file.directory=/etc/traefik/dynamic`)
+	c.followsDrain()
+	c.run(edge, "sudo systemctl stop traefik; sudo rm /etc/gossip/traefik.yml.tmpl /usr/local/bin/traefik")
+}
+
+func (c *cluster) twemproxy() {
+	for _, host := range []string{web1, web2} {
+		c.run(host, `sudo sed -i 's/^-l .*/-l 0.0.0.0/' /etc/memcached.conf; sudo systemctl start memcached
+			gossip service register -name memcached -port 11211`)
+	}
+	c.await(edge, "gossip resolve memcached.service | grep -c 10.0.0", "2")
+	c.install(edge, "/etc/gossip/lbsync.hcl", c.block("docs/load-balancers.md", `target "twemproxy"`))
+	c.run(edge, "sudo systemctl reload gossip-lbsync")
+	c.await(edge, `exec 3<>/dev/tcp/127.0.0.1/22121; printf 'set %s 0 0 1\r\nx\r\n' $(seq -f %g-key 100) >&3
+		timeout 10 head -n 100 <&3 | grep -c ^STORED`, "100")
+	for _, host := range []string{web1, web2} {
+		c.await(host, `exec 3<>/dev/tcp/127.0.0.1/11211; printf 'stats\r\nquit\r\n' >&3; grep 'curr_items [1-9]' <&3`, "")
+	}
+	c.run(edge, "sudo systemctl stop gossip-lbsync nutcracker")
+	for _, host := range []string{web1, web2} {
+		c.run(host, "gossip service deregister memcached")
+	}
 }
 
 // documents checks that the package has each page that its files name.
