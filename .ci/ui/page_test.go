@@ -214,6 +214,9 @@ func TestSingleChecks(t *testing.T) {
 		p.sees("warning lag", "behind "+a.host)
 		p.shot("checks")
 	}
+	b.put(t, "agent/service/register", `{"ID": "<b>订单</b> #1", "Name": "web", "Port": 80, "Meta": {"m": "<i>a</i>\tb"}}`)
+	p := open(t, agents[0].url()+"ui/#/members/b")
+	p.sees("<b>订单</b> #1") // the page shows no meta
 }
 
 func TestAccess(t *testing.T) {
