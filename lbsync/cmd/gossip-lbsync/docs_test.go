@@ -46,7 +46,7 @@ func TestDocumentation(t *testing.T) {
 	_, setup, _ := strings.Cut(string(tutorial), "lbsync.hcl <<'END'\n")
 	setup, _, _ = strings.Cut(setup, "END\n")
 	hcl, cfg := append([]string{setup}, blocks("hcl")...), blocks("haproxy")
-	if len(hcl) != 4 || len(cfg) != 2 {
+	if len(hcl) != 5 || len(cfg) != 2 {
 		t.Fatalf("the page has %d and %d blocks; the test must learn of them", len(hcl), len(cfg))
 	}
 
