@@ -209,15 +209,16 @@ const (
 
 // follow applies each new view.
 func (b *Bridge) follow(newer <-chan struct{}) {
-	for used := time.Now(); ; {
+	for used, looked := time.Now(), time.Now(); ; {
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-newer:
 		}
 		if b.asked.Swap(false) {
-			used = time.Now()
+			used = looked // or later: a query long before this change does not count as recent
 		}
+		looked = time.Now()
 		if time.Since(used) > unusedTime && !b.unsynced.Load() && !b.replication.active() {
 			newer = b.putOff()
 			continue
