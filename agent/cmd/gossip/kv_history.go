@@ -45,7 +45,7 @@ func findVersion(history []api.Entry, key string, version uint64) (api.Entry, er
 	i := slices.IndexFunc(history, func(e api.Entry) bool { return e.Version == version })
 	switch {
 	case i < 0:
-		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q any more", version, key)
+		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q; 'gossip kv history' lists those that it keeps", version, key)
 	case history[i].Deleted:
 		return api.Entry{}, fmt.Errorf("version %d of %q is a deletion, and has no value", version, key)
 	}

@@ -80,6 +80,9 @@ func rolloutText(r api.Rollout) string {
 	rows := [][]string{{"MEMBER", "WAVE", "PHASE"}}
 	for _, m := range r.Members {
 		row := []string{clean(m.Name), waveText(m), string(m.Phase)}
+		if m.Phase == api.PhaseReturned && m.Error != "" { // it is healthy again
+			m.Error = "with the candidate: " + m.Error
+		}
 		if detail := memberDetail(m); detail != "" {
 			row = append(row, detail)
 		}

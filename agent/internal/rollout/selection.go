@@ -60,7 +60,7 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no member is selected: none of the %d members has all the tags", len(snap.Members))
+		return nil, fmt.Errorf("no member is selected: none of the %d members matches all of the service, its tags and the member tags", len(snap.Members))
 	}
 	return chosen, nil
 }

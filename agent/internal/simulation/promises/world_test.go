@@ -17,7 +17,7 @@ import (
 // rereadInterval is how often an agent is read without a new revision, including its metrics.
 const rereadInterval = 15 * time.Second
 
-// hangLimit is the real time that a scenario may take on a busy machine with the race detector.
+// hangLimit is the real time in which virtual time must advance, on a busy machine with the race detector.
 const hangLimit = 3 * time.Minute
 
 // today is when a scenario begins. Virtual time starts in 2000, which agents treat as a wrong clock.
@@ -28,6 +28,7 @@ type world struct {
 	t        *testing.T
 	dir      string
 	began    time.Time
+	reached  *atomic.Int64 // the virtual time of the last observation
 	net      *simnet.Network
 	machines [maxHosts]*machine
 	model    *model
@@ -48,6 +49,25 @@ type world struct {
 	found    []violation     // the first of each kind
 }
 
+// watchProgress ends the process if a value stays the same for hangLimit.
+func watchProgress(value *atomic.Int64, message string) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for last := value.Load(); ; last = value.Load() {
+			select {
+			case <-done:
+				return
+			case <-time.After(hangLimit):
+			}
+			if value.Load() == last {
+				debug.SetTraceback("all")
+				panic(message)
+			}
+		}
+	}()
+	return func() { close(done) }
+}
+
 // run returns the violations in a scenario. After the last step, it repairs the network and waits
 // until all bounds have passed.
 func run(t *testing.T, sc scenario) (found []violation) {
@@ -57,14 +77,12 @@ func run(t *testing.T, sc scenario) (found []violation) {
 		dir = t.TempDir()
 	}
 	defer os.RemoveAll(dir)
-	defer time.AfterFunc(hangLimit, func() {
-		debug.SetTraceback("all")
-		panic(fmt.Sprintf("%s hangs: a goroutine spins, or waits for a mutex\n%v", t.Name(), sc))
-	}).Stop()
+	var reached atomic.Int64
+	defer watchProgress(&reached, fmt.Sprintf("%s hangs: a goroutine spins, or waits for a mutex\n%v", t.Name(), sc))()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(today))
 		w := &world{
-			t: t, dir: dir, began: time.Now(), model: newModel(),
+			t: t, dir: dir, began: time.Now(), model: newModel(), reached: &reached,
 			net:     simnet.New(simnet.Options{Delay: time.Millisecond, Jitter: time.Millisecond}),
 			revised: make(chan struct{}, 1), pending: map[string]bool{}, finished: make(chan func()),
 			watchEntries: slices.ContainsFunc(sc, func(s step) bool { return s.verb == "put" || s.verb == "delete" }),
@@ -190,6 +208,7 @@ func (w *world) next(d time.Duration) {
 
 func (w *world) observe() {
 	synctest.Wait()
+	w.reached.Store(time.Now().UnixNano())
 	w.model.advance()
 	var revised [maxHosts]bool
 	for h, m := range w.machines {
