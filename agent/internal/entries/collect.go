@@ -124,14 +124,14 @@ func (c *collector) end() bool {
 
 // ownPause returns how long this agent's entries wait after some were sent to so many peers. Agents
 // with equal clocks end their pauses together, so that one wake-up reads the packets of many.
-func (c *collector) ownPause(peers int) time.Duration {
+func (c *collector) ownPause(peers, slowdown int) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, period := time.Now(), min(time.Duration(1+peers/peersPerRound)*roundPause, maxOwnPause)
-	if period == roundPause || now.Sub(c.othersChange) > 2*period {
+	if period == roundPause || now.Sub(c.othersChange) > 2*period*time.Duration(slowdown) {
 		return 0
 	}
-	return now.Truncate(period).Add(period).Sub(now)
+	return now.Truncate(period).Add(period * time.Duration(slowdown)).Sub(now)
 }
 
 // userChanged notes a new entry of a user.
@@ -196,7 +196,7 @@ func (s *Store) compared(gained []*kv.Entry) {
 	if len(members) < len(gained) {
 		s.collector.userChanged()
 	}
-	if len(members) > roundSize { // this agent was behind
+	if len(members) > roundSize || s.strained() { // this agent was behind
 		return
 	}
 	if s.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
@@ -222,26 +222,32 @@ func (s *Store) rounds() {
 	c := &s.collector
 	s.Wake()
 	defer s.Wake()
-	pause := time.NewTicker(roundPause)
+	period := roundPause
+	pause := time.NewTicker(period)
 	defer pause.Stop()
 	var ownDue <-chan time.Time // nil: in each round
-	for {
+	for due := time.Now(); ; {
 		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), c.take(&c.received, maxCollected)...))...)
 		s.pushTogether(c.take(&c.unsent, roundSize), false)
 		if ownDue == nil {
 			own := c.take(&c.own, roundSize)
 			s.pushTogether(own, true)
-			if wait := c.ownPause(s.cfg.Network.DirectPeers()); wait > 0 && len(own) > 0 && len(own) < roundSize {
+			if wait := c.ownPause(s.cfg.Network.DirectPeers(), s.strain.slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
 				ownDue = time.After(wait)
 			}
 		}
 		count("rounds", 1)
+		s.strain.note(time.Now(), time.Since(due))
+		if next := min(s.stretched(roundPause), maxOwnPause); next != period {
+			period = next
+			pause.Reset(period)
+		}
 		if c.end() {
 			return
 		}
 		select {
-		case <-pause.C:
-		case <-ownDue:
+		case due = <-pause.C:
+		case due = <-ownDue:
 			ownDue = nil
 		case <-s.life.Done():
 			return

@@ -44,9 +44,9 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	case untried:
 		return firstDelay
 	case !urgent && c.store.collector.onlyMembers():
-		return stormInterval
+		return c.store.stretched(stormInterval)
 	case urgent || c.equal < equalRounds && c.futile < futileRounds:
-		return busyInterval
+		return c.store.stretched(busyInterval)
 	}
 	return idleInterval
 }
@@ -67,7 +67,7 @@ func (c *comparisons) Round() {
 }
 
 func (c *comparisons) Repair(member string) {
-	if s := c.store; !s.collector.isBusy() || s.partial() || !s.atHome() {
+	if s := c.store; !s.collector.isBusy() && !s.strained() || s.partial() || !s.atHome() {
 		c.compare(member)
 	}
 }

@@ -84,6 +84,7 @@ type Store struct {
 	prefixes  indexes
 	probation probation
 	collector collector
+	strain    strain
 	inbox     inbox
 	loading   atomic.Bool // the first entries are being fetched; followers get them together afterwards
 	run       uint64      // identifies this run of the agent for clients that watch

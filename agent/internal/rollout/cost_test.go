@@ -67,12 +67,16 @@ func goroutines(pattern string) (found []string) {
 // start and of the promotion is shared among the waves. The goal is 250 ms. All agents share the
 // processors, so large waves take longer than on separate hosts.
 func BenchmarkWave(b *testing.B) {
-	const size, waves = 100, 4
+	const waves = 4
+	size, sizes := 100, []int{1, 5, 25}
+	if testing.Short() { // 100 agents need a machine of their own
+		size, sizes = 20, sizes[:2]
+	}
 	var runs atomic.Int64
 	agents := startAgents(b, size, func() { runs.Add(1) })
 	cfg, cl := client.Config{Addr: agents[size-1].RPCAddr()}, agenttest.Dial(b, agents[size-1])
 	rollouts := int64(0)
-	for _, members := range []int{1, 5, 25} {
+	for _, members := range sizes {
 		b.Run(fmt.Sprint("members=", members), func(b *testing.B) {
 			o := api.RolloutOptions{
 				Service: "web", Waves: "25%,50%,75%,100%", MaxUnavailable: fmt.Sprint(members), Watch: seconds(0), Drain: seconds(0),
@@ -90,7 +94,7 @@ func BenchmarkWave(b *testing.B) {
 					b.Fatalf("%d members updated, state %q, reason %q, error %v", r.Updated, r.State, r.Reason, err)
 				}
 				b.StopTimer()
-				agenttest.Poll(b, "the handlers of all agents", func() bool { return runs.Load() >= rollouts*size }, func() string { return fmt.Sprint(runs.Load()) })
+				agenttest.Poll(b, "the handlers of all agents", func() bool { return runs.Load() >= rollouts*int64(size) }, func() string { return fmt.Sprint(runs.Load()) })
 				b.StartTimer()
 			}
 			b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N*waves), "ms/wave")

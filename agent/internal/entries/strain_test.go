@@ -1,0 +1,31 @@
+package entries
+
+import (
+	"testing"
+	"time"
+)
+
+func TestStrain(t *testing.T) {
+	for name, tt := range map[string]struct {
+		late   time.Duration
+		rounds int
+		rest   time.Duration
+		want   int
+	}{
+		"punctual rounds":           {10 * time.Millisecond, 50, 0, 1},
+		"late rounds":               {150 * time.Millisecond, 50, 0, 3},
+		"the limit":                 {time.Minute, 50, 0, maxSlowdown},
+		"one pause counts in part":  {time.Minute, 1, 0, 1 + maxSlowdown/2},
+		"the slowdown ends in time": {time.Minute, 50, 11 * time.Second, 1},
+	} {
+		var s strain
+		now := time.Unix(1e9, 0)
+		for range tt.rounds {
+			now = now.Add(roundPause)
+			s.note(now, tt.late)
+		}
+		if got := s.slowdown(now.Add(tt.rest)); got != tt.want {
+			t.Errorf("%s: slowdown %d, want %d", name, got, tt.want)
+		}
+	}
+}
