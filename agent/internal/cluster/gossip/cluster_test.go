@@ -33,6 +33,8 @@ type cluster struct {
 	nodes []*node
 	done  chan struct{} // closed by stop
 
+	change func(*gossip.Config) // may be nil
+
 	mu    sync.Mutex
 	heard map[string][]time.Time // of each user event, when members got it
 	gone  []string               // "observer member" for each detected failure
@@ -77,11 +79,14 @@ func (c *cluster) start(i int, profile string) {
 		Reconnect: func(string, netip.AddrPort) {}, Probe: func(netip.AddrPort) {}, Reaped: func(string) {},
 		Quit: func(string) {}, Metric: func(state.Metric) {}, Log: hclog.NewNullLogger(),
 	})
-	nd.gossip, err = gossip.Start(gossip.Config{
+	settings := gossip.Config{
 		Name: name, BindAddr: addr(i).Addr().String(), BindPort: int(addr(i).Port()), Profile: profile, Protocol: 5,
 		Meta: []byte{0xff, 0x80}, Inbox: nd.core, Log: hclog.NewNullLogger(), Std: log.New(io.Discard, "", 0), Transport: ep,
-	})
-	if err != nil {
+	}
+	if c.change != nil {
+		c.change(&settings)
+	}
+	if nd.gossip, err = gossip.Start(settings); err != nil {
 		c.t.Fatal(err)
 	}
 	nd.core.Start(nd.gossip)

@@ -341,6 +341,7 @@ func (g *Gossip) UpdateMeta(meta []byte, timeout time.Duration) error {
 		return fmt.Errorf("node meta of %d bytes exceeds the limit of %d", len(meta), memberlist.MetaMaxSize)
 	}
 	g.meta.Store(&meta)
+	defer g.announce()
 	defer g.piggyback.expedite()()
 	if g.piggyback.fanout > 0 {
 		// On a busy host, the message can be sent before memberlist waits for that. Then memberlist
