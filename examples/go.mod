@@ -2,6 +2,6 @@ module github.com/gossip/gossip/examples
 
 go 1.26.0
 
-require github.com/gossip/gossip/agent v0.0.0-20261226030137-8540c9862f6e
+require github.com/gossip/gossip/agent v0.0.0-20261226032337-693ee5366dff
 
 require github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
