@@ -286,18 +286,26 @@ func TestStorm(t *testing.T) {
 					}
 				}
 				single(-1)
-				c.mu.Lock()
-				c.asked, c.pushes = 0, 0
-				c.mu.Unlock()
-				for i := range seconds * 200 {
-					c.agents[i%agents].report(t, i/agents%10, i)
-					time.Sleep(5 * time.Millisecond)
+				changes := 0
+				storm := func(seconds int) (pushes, asked float64) { // of an agent in a second
+					c.mu.Lock()
+					c.asked, c.pushes = 0, 0
+					c.mu.Unlock()
+					for end := changes + seconds*200; changes < end; changes++ {
+						c.agents[changes%agents].report(t, changes/agents%10, changes)
+						time.Sleep(5 * time.Millisecond)
+					}
+					c.mu.Lock()
+					defer c.mu.Unlock()
+					return float64(c.pushes) / float64(agents*seconds), float64(c.asked) / float64(agents*seconds)
 				}
-				c.mu.Lock()
-				if pushes, asked := c.pushes/agents/seconds, c.asked/agents/seconds; pushes > 15 || asked > 2 {
-					t.Errorf("for 200 changes a second, an agent pushes %d times and asks %d questions", pushes, asked)
+				// The first busyRate changes are pushed one by one. Each round then has two pushes.
+				if pushes, asked := storm(1); pushes > 70 || asked > 5 {
+					t.Errorf("in the first second, an agent pushes %.1f times and asks %.1f questions", pushes, asked)
 				}
-				c.mu.Unlock()
+				if pushes, asked := storm(seconds - 1); pushes > 10.5 || asked > 1 {
+					t.Errorf("for 200 changes a second, an agent pushes %.1f times and asks %.1f questions", pushes, asked)
+				}
 				c.converge(t, limit)
 				single(-2)
 			})
