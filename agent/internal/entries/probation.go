@@ -41,7 +41,7 @@ type probation struct {
 	mu        sync.Mutex // may be held while the kv.Store is used, but not Store.mu
 	guard     origin.Guard
 	firstPeer time.Time
-	opened    kv.Version // the newest at the start
+	opened    kv.Version // see origin.Guard.Open
 	unmet     []string   // for origin.Record
 
 	yielding sync.Mutex // keeps fetches from merging entries of the old cluster
@@ -68,7 +68,8 @@ func (s *Store) startProbation(saved []byte) {
 		s.probation.unmet = record.Unmet
 	}
 	_, hasMembers := s.cfg.Identity.Remembered(nil)
-	s.probation.guard, s.probation.opened = origin.Start(record, s.settings(), hasMembers), s.Stats().Newest
+	s.probation.guard = origin.Start(record, s.settings(), hasMembers)
+	s.probation.opened = kv.Version(s.probation.guard.Open(s.settings(), uint64(s.Stats().Newest)))
 }
 
 // originRecord returns what the file saves about its cluster.
@@ -308,8 +309,8 @@ func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error
 	return json.Marshal(mine)
 }
 
-// yield sets the entries of another cluster aside. It keeps what was written on this agent since its
-// start, because that was meant for this cluster.
+// yield sets the entries of another cluster aside. It keeps what was written on this agent since it
+// has moved, because that was meant for this cluster.
 func (s *Store) yield(member string) error {
 	p := &s.probation
 	p.yielding.Lock()

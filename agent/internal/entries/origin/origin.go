@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,10 @@ type Record struct {
 	Renamed bool `json:"renamed,omitempty"`
 	// Probation means that the saved members are not those with which the store was shared.
 	Probation bool `json:"probation,omitempty"`
+	// Target is the fingerprint of the other settings with which the agent has run since, on probation.
+	Target string `json:"target,omitempty"`
+	// Opened is the newest version from before Target.
+	Opened uint64 `json:"opened,omitempty"`
 }
 
 // Settings returns the Record for a cluster name and gossip keys.
@@ -167,6 +172,21 @@ func Start(saved, settings Record, hasMembers bool) Guard {
 	}
 	g.record.Probation = saved.Probation || !hasMembers || g.doubt == Renamed
 	return g
+}
+
+// Open returns the version after which the agent's own writes are meant for the cluster that it is
+// about to meet. That is the newest one, unless earlier runs already had the same new settings.
+func (g *Guard) Open(settings Record, newest uint64) uint64 {
+	r := &g.record
+	if g.doubt == None || !r.renamed(settings) && r.Seeds == settings.Seeds {
+		r.Target, r.Opened = "", 0
+		return newest
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", settings.Name, settings.Keys, settings.Seeds))
+	if target := hex.EncodeToString(sum[:8]); r.Target != target {
+		r.Target, r.Opened = target, newest
+	}
+	return r.Opened
 }
 
 // Doubt returns None unless the agent is on probation.

@@ -34,6 +34,32 @@ func TestStart(t *testing.T) {
 	}
 }
 
+func TestOpen(t *testing.T) {
+	t.Parallel()
+	seeds := func(name, seed string) Record { return Settings(name, nil).WithSeeds([]string{seed}) }
+	home, named, seeded := seeds("x", "a"), seeds("y", "a"), seeds("x", "b")
+	for name, tt := range map[string]struct {
+		runs []Record // run i starts with the version i+1
+		want uint64
+	}{
+		"same settings":   {[]Record{home, home}, 2},
+		"new name":        {[]Record{named, named, named}, 1},
+		"new seeds":       {[]Record{home, seeded, seeded}, 2},
+		"a third cluster": {[]Record{named, seeded}, 2},
+		"back in between": {[]Record{named, home, named}, 3},
+	} {
+		saved, got := home, uint64(0)
+		saved.Shared = true
+		for i, settings := range tt.runs {
+			g := Start(saved, settings, true)
+			got, saved = g.Open(settings, uint64(i+1)), g.Record(settings)
+		}
+		if got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
+	}
+}
+
 // After a leave, the saved members of the next run may be those of another cluster.
 func TestMembersProveNothingAfterLeave(t *testing.T) {
 	t.Parallel()
