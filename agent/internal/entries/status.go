@@ -60,8 +60,11 @@ func (s *Store) Status(key string) Status {
 	stamp := e.Stamp()
 	status.Version, status.Sum, status.Deleted = stamp.Version, stamp.Sum, e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
-		if !r.Stamp.Matches(stamp) {
-			r.State = kvhandler.Waiting
+		switch {
+		case !r.Stamp.Matches(stamp):
+			r.State, r.Output = kvhandler.Waiting, ""
+		case r.Again:
+			r.State = kvhandler.Failed
 		}
 		status.Handlers = append(status.Handlers, HandlerStatus{shorten(r.Command, maxHandlerCommand), r.State, shorten(r.Output, maxHandlerOutput), r.Took})
 	}

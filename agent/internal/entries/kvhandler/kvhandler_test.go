@@ -188,6 +188,28 @@ func TestRunner(t *testing.T) {
 	})
 }
 
+// A failure is remembered during its repetition, and forgotten with a new version.
+func TestStatusDuringRepetition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		h.fail["bad"], h.took = true, 10*time.Second
+		r := h.start(t, "entry:=./apply")
+		h.write(t, "x", "bad")
+		h.scripts(15 * time.Second)
+		if got := r.Status("x")[0]; got.State != Running || !got.Again || got.Output != "no such file" {
+			t.Errorf("the second run: got %+v", got)
+		}
+		h.write(t, "x", "good")
+		h.scripts(10 * time.Second)
+		if got := r.Status("x")[0]; got.State != Running || got.Again || got.Output != "" {
+			t.Errorf("a new version: got %+v", got)
+		}
+		h.scripts(time.Minute)
+		_ = r.Stop(t.Context())
+	})
+}
+
 // TestSplay: on many hosts, the scripts start at different times.
 func TestSplay(t *testing.T) {
 	t.Parallel()

@@ -38,6 +38,7 @@ type Result struct {
 	Command string
 	Stamp   kv.Stamp // zero if the store does not have the key
 	State   State
+	Again   bool          // it is Running, after a failure with this version
 	Took    time.Duration // of the last run since the start of the agent
 	Output  string        // the last line of that run, if it failed
 }
@@ -159,7 +160,7 @@ func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 			due = time.Now().Add(rand.N(w.spec.Splay)) //nolint:gosec // spreads load
 		}
 	}
-	t.Stamp, t.deleted, t.State, t.failures = stamp, deleted, Waiting, 0
+	t.Stamp, t.deleted, t.State, t.Output, t.failures = stamp, deleted, Waiting, "", 0
 	w.fresh.put(t, due)
 }
 
@@ -222,7 +223,9 @@ func (w *worker) handle(t *task) {
 func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCauseFunc) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t.dequeue()
+	if t.dequeue(); !t.Stamp.Matches(e.Stamp()) {
+		t.Output, t.failures = "", 0
+	}
 	t.Stamp, t.deleted = e.Stamp(), e == nil || e.Deleted
 	switch {
 	case t.deleted && !t.seen:
@@ -283,6 +286,7 @@ func (w *worker) status(key string) Result {
 	r := Result{State: Waiting}
 	if t := w.tasks[key]; t != nil {
 		r = t.Result
+		r.Again = t.State == Running && t.failures > 0
 	} else if e := w.cfg.Store.Get(key); w.restored && (e == nil || e.Deleted) {
 		r = Result{Stamp: e.Stamp(), State: Done}
 	}
