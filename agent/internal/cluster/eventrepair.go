@@ -23,6 +23,9 @@ const (
 	repairRounds = 3
 	// repairTries is how many members are asked in one round if they do not answer.
 	repairTries = 3
+	// repairWait is the time until a question is first repeated. A search has many questions in a row, so
+	// a lost packet must cost little.
+	repairWait = 45 * time.Millisecond
 )
 
 // hint is the range in which another member has events that this agent lacks.
@@ -123,7 +126,7 @@ func (c *Cluster) fetchEvents(member string, r repair.Range) (clock lamport.Time
 	clock, err = repair.Fetch(c.eventSlots, r, func(question []byte) ([]byte, error) {
 		// A request is padded to the length of its answer, and most answers contain no events.
 		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
-		reply, err := c.peers.Call(c.life, member, peer.KindEvents, question, peer.Options{Tries: 1, Length: short})
+		reply, err := c.peers.Call(c.life, member, peer.KindEvents, question, peer.Options{Wait: repairWait, Tries: 3, Length: short})
 		return reply.Body, err
 	}, func(raw [][]byte) {
 		if had < 0 {

@@ -90,7 +90,14 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 		time.Sleep(time.Second / 400)
 	}
 	b.net.Loss(0)
-	time.Sleep(2 * time.Second)
+	// Repairs ask random members, so only the bound of docs/guarantees.md is certain.
+	until := time.Now().Add(10 * time.Second)
+	for _, u := range got {
+		for synctest.Wait(); len(u.names) < events && time.Now().Before(until); synctest.Wait() {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	time.Sleep(time.Second) // an event may still come twice
 	synctest.Wait()
 	for name, u := range got {
 		slices.Sort(u.names)
