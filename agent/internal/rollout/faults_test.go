@@ -154,7 +154,7 @@ func TestAbsentAndNewHostsEndWithTheFinalValue(t *testing.T) {
 	withDisks(t, 6, "v1", []int{3, 4, 5}, func(t *testing.T, f *fleet) {
 		f.kill(4)
 		f.kill(5)
-		time.Sleep(10 * time.Second)
+		f.seesFailed(0, 4, 5)
 		plan := f.start(0, "v2", func(o *api.RolloutOptions) { o.Watch = seconds(10) })
 		if m := plan.Members[0]; m.Name != "web4" || m.Phase != api.PhaseSkipped || m.Note != "is down" {
 			t.Errorf("plan: %+v", plan)

@@ -164,6 +164,23 @@ func (f *fleet) kill(i int) {
 	}
 }
 
+// seesFailed waits until an agent lists some hosts as failed, and trusts that.
+func (f *fleet) seesFailed(observer int, hosts ...int) {
+	f.t.Helper()
+	for until := time.Now().Add(45 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		snap := f.hosts[observer].agent.View().Load()
+		if snap.Confidence.Distrust() == "" && !slices.ContainsFunc(hosts, func(i int) bool {
+			m, _ := snap.Member(name(i))
+			return m.Status.String() != api.StatusFailed
+		}) {
+			return
+		}
+		if time.Now().After(until) {
+			f.t.Fatalf("%s does not list %v as failed", name(observer), hosts)
+		}
+	}
+}
+
 func (f *fleet) partition(hosts ...int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/reload"
 	"github.com/gossip/gossip/lbsync/internal/twemproxy"
@@ -108,6 +109,13 @@ func TestRunsWithoutStatistics(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
+	// A process that another test is starting can hold the socket for a moment.
+	lbtest.Eventually(t, func() error {
+		if conn, err := net.Dial("tcp", l.Addr().String()); err == nil {
+			return errors.Join(errors.New("the port is still open"), conn.Close())
+		}
+		return nil
+	})
 	expect("it does not", true)
 }
 
