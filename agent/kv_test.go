@@ -27,7 +27,7 @@ func writeEntry(t *testing.T, a *agent.Agent, key, value string) api.Entry {
 	return resp.Entries[0]
 }
 
-// entries returns all entries of an agent as text.
+// entries returns all entries of an agent as text, or why it cannot list them yet.
 func entries(t *testing.T, a *agent.Agent) string {
 	t.Helper()
 	var texts []string
@@ -35,7 +35,7 @@ func entries(t *testing.T, a *agent.Agent) string {
 	for more := true; more; {
 		resp, err := a.KVList(t.Context(), req)
 		if err != nil {
-			t.Fatal(err)
+			return "error: " + err.Error()
 		}
 		for _, e := range resp.Entries {
 			texts = append(texts, fmt.Sprintf("%s=%.20s", e.Key, e.Value))
@@ -317,5 +317,9 @@ func TestRestartDuringWrites(t *testing.T) {
 	}
 	cancel()
 	wg.Wait()
-	waitEntries(t, a, entries(t, writer))
+	var got, want string
+	agenttest.Poll(t, "the last write", func() bool {
+		got, want = entries(t, a), entries(t, writer)
+		return got == want && strings.HasPrefix(want, "k=")
+	}, func() string { return fmt.Sprintf("got %q, want %q", got, want) })
 }

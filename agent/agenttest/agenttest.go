@@ -88,7 +88,7 @@ func Stop(t testing.TB, a *agent.Agent) {
 }
 
 // Cluster starts n agents with the names PREFIX-1 to PREFIX-n in one cluster, and waits until each
-// of them sees all others alive.
+// of them sees all others alive, and has the entries of the cluster.
 func Cluster(t testing.TB, prefix string, n int, change func(i int, cfg *agent.Config)) []*agent.Agent {
 	t.Helper()
 	agents := make([]*agent.Agent, n)
@@ -104,6 +104,7 @@ func Cluster(t testing.TB, prefix string, n int, change func(i int, cfg *agent.C
 	}
 	for _, a := range agents {
 		WaitMembers(t, a, n, api.StatusAlive)
+		Poll(t, "a complete view", func() bool { return a.Confidence().Synced }, func() string { return fmt.Sprintf("%+v", a.Confidence()) })
 	}
 	return agents
 }

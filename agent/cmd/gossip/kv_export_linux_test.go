@@ -191,9 +191,19 @@ func TestBackupAndRestore(t *testing.T) {
 			onHost(dir, rpc, prepare)
 			h := &restartable{name: fmt.Sprint("host-", i), dir: dir}
 			h.args = append([]string{"agent", "-node=" + h.name, "-dns-addr=", "-http-addr=", "-rpc-addr=" + rpc, "-data-dir=" + dir, "-keyring-file=" + dir + "/keyring"}, join...)
+			h.args = append(h.args, "-profile=wan") // 'kv verify' does not wait for a busy host that is taken for a failed one
 			h.start(t)
 			t.Cleanup(func() { h.kill() })
 			hosts[rpc] = h
+		}
+		for rpc, h := range hosts {
+			cl := dialKV(t, rpc)
+			if err := within(h.name+" knows its cluster", func() bool {
+				members, confidence, err := cl.View(t.Context())
+				return err == nil && len(members) == len(hosts) && confidence.Synced
+			}); err != nil {
+				t.Fatal(err)
+			}
 		}
 		return hosts
 	}
