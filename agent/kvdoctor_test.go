@@ -17,7 +17,8 @@ func TestDoctorComparesStores(t *testing.T) {
 	t.Parallel()
 	var small string
 	agents := agenttest.Cluster(t, "store", 2, func(i int, cfg *agent.Config) {
-		if cfg.DataDir = t.TempDir(); i == 1 {
+		if i == 1 { // a write on the other agent must not depend on the speed of the disk
+			cfg.DataDir = t.TempDir()
 			cfg.KVLimit, small = 1, cfg.NodeDir()
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 )
 
@@ -79,11 +80,11 @@ func waitChecked(t *testing.T, a *agent.Agent) {
 // during a restart of its agent, and after a leave.
 func TestServices(t *testing.T) {
 	t.Parallel()
-	web, err := net.Listen("tcp", "127.0.0.1:0")
+	addr := loopback.Addr(t) // stays free while the service is down
+	web, err := net.Listen("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := web.Addr().String()
 	dir, bind := t.TempDir(), ""
 	a := agenttest.Start(t, "svc-a", nil)
 	start := func() *agent.Agent {

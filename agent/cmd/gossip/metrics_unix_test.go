@@ -43,10 +43,11 @@ func TestMetrics(t *testing.T) {
 			t.Logf("output of the agent:\n%s", r.out.String())
 		}
 	})
-	if err := within("event", func() bool {
-		return runProgram(t, "gossip", "event", "-rpc-addr", rpc, "deploy").code == 0
-	}); err != nil {
+	if err := within("the start", func() bool { return strings.Contains(r.out.String(), "Log data will now stream in") }); err != nil {
 		t.Fatal(err)
+	}
+	if got := runProgram(t, "gossip", "event", "-rpc-addr", rpc, "deploy"); got.code != 0 {
+		t.Fatalf("gossip event: %+v", got)
 	}
 	if code := runProgram(t, "gossip", "resolve", "-dns-addr", dns, "a.node").code; code != 0 {
 		t.Errorf("gossip resolve: code %d", code)

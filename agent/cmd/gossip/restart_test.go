@@ -177,7 +177,8 @@ func TestRestarts(t *testing.T) {
 	for i, a := range []*restartable{agents[2], agents[1], agents[0]} { // the seed comes last
 		a.start(t)
 		if i == 0 {
-			if got := a.lookup(t.Context(), service); got != "SERVFAIL 0" {
+			var got string
+			if err := within("an answer", func() bool { got = a.lookup(t.Context(), service); return got != "" }); err != nil || got != "SERVFAIL 0" {
 				t.Errorf("the first agent answers %q for %s, want SERVFAIL", got, service)
 			}
 			continue

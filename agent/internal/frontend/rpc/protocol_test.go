@@ -322,8 +322,13 @@ func TestLastAnswerArrives(t *testing.T) {
 	}
 }
 
+// In virtual time, because a refused client has only a short time for its request.
 func TestConnectionLimit(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testConnectionLimit)
+}
+
+func testConnectionLimit(t *testing.T) {
 	s := serve(t, rpc.Config{MaxConns: 2, MaxPerClient: 2}, newBackend())
 	first, second := rawDial(t, s), rawDial(t, s)
 	for _, busy := range []*rawClient{first, second} {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
@@ -63,13 +64,6 @@ func answer(t *testing.T, f func(net.Conn)) string {
 	return l.Addr().String()
 }
 
-func closedPort(t *testing.T) string {
-	t.Helper()
-	l := listen(t)
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func TestHTTP(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
@@ -107,7 +101,7 @@ func TestHTTP(t *testing.T) {
 		}
 	})
 
-	short := 200 * time.Millisecond
+	short, long := 200*time.Millisecond, 5*time.Second // the headers must arrive within long
 	for _, tt := range []struct {
 		name  string
 		check definition.Check
@@ -122,9 +116,9 @@ func TestHTTP(t *testing.T) {
 		{"redirect loop", definition.Check{HTTP: server.URL + "/loop"}, service.Critical, "stopped after 10 redirects"},
 		{"request", definition.Check{HTTP: server.URL + "/echo", Method: "PUT", Body: "body", Header: map[string][]string{"host": {"web"}, "x-key": {"k"}}},
 			service.Passing, "PUT web k Gossip Health Check body"},
-		{"refused", definition.Check{HTTP: "http://user:secret@" + closedPort(t) + "/"}, service.Critical, "connection refused"},
+		{"refused", definition.Check{HTTP: "http://user:secret@" + loopback.Addr(t) + "/"}, service.Critical, "connection refused"},
 		{"hangs", definition.Check{HTTP: server.URL + "/hangs", Timeout: short}, service.Critical, "no complete answer within 200ms"},
-		{"slow body", definition.Check{HTTP: server.URL + "/slow", Timeout: short}, service.Critical, "200 OK|no complete answer within 200ms"},
+		{"slow body", definition.Check{HTTP: server.URL + "/slow", Timeout: long}, service.Critical, "200 OK|no complete answer within 5s"},
 		{"endless body", definition.Check{HTTP: server.URL + "/endless"}, service.Passing, "200 OK"},
 		{"endless headers", definition.Check{HTTP: "http://" + headers}, service.Critical, "exceeded"},
 		{"certificate", definition.Check{HTTP: secure.URL + "/ok"}, service.Critical, "certificate"},
@@ -190,7 +184,7 @@ func TestTCP(t *testing.T) {
 		part  string
 	}{
 		{definition.Check{TCP: plain}, service.Passing, "TCP connect " + plain + ": Success"},
-		{definition.Check{TCP: closedPort(t)}, service.Critical, "connection refused"},
+		{definition.Check{TCP: loopback.Addr(t)}, service.Critical, "connection refused"},
 		{definition.Check{TCP: secure.Listener.Addr().String(), TCPUseTLS: true, TLSSkipVerify: true}, service.Passing, "Success"},
 		{definition.Check{TCP: plain, TCPUseTLS: true, Timeout: 100 * time.Millisecond}, service.Critical, "no complete answer within"},
 	} {
@@ -289,7 +283,7 @@ func TestGRPC(t *testing.T) {
 		{definition.Check{GRPC: plain + "/other"}, service.Critical, `gRPC status "5" unknown service`},
 		{definition.Check{GRPC: secure, GRPCUseTLS: true, TLSSkipVerify: true}, service.Passing, "SERVING"},
 		{definition.Check{GRPC: http1.Listener.Addr().String()}, service.Critical, ""},
-		{definition.Check{GRPC: closedPort(t)}, service.Critical, "connection refused"},
+		{definition.Check{GRPC: loopback.Addr(t)}, service.Critical, "connection refused"},
 	} {
 		if got := probe(t, tt.check); got.status != tt.want || !strings.Contains(got.output, tt.part) {
 			t.Errorf("%s: got %+v, want %s with %q", tt.check.GRPC, got, tt.want, tt.part)

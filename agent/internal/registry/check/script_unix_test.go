@@ -27,7 +27,7 @@ func TestScript(t *testing.T) {
 		{"exit code 1", "echo so-so >&2; exit 1", 0, service.Warning, "so-so"},
 		{"exit code 2", "echo bad; exit 2", 0, service.Critical, "bad\n\nexit status 2"},
 		{"environment", `echo "$GOSSIP_SELF_NAME $GOSSIP_CHECK_ID"`, 0, service.Passing, "n1 test"},
-		{"hangs", "echo started; sleep 1000", 2 * time.Second, service.Critical, "no complete answer within 2s\nstarted"},
+		{"hangs", "echo started; sleep 1000", 5 * time.Second, service.Critical, "no complete answer within 5s\nstarted"},
 		{"prints without end", "yes", 0, service.Critical, "killed: it printed more than 1 MiB*"},
 		{"large output", "head -c 100000 /dev/zero | tr '\\0' x; echo end", 0, service.Passing, "*xend"},
 	} {
