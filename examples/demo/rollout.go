@@ -42,7 +42,7 @@ func (d *demo) rollout(ctx context.Context) error {
 		load = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
 		defer load.Stop()
 	}
-	args := []string{"rollout", "start", rpc, releaseKey, badRelease, "-service=web", "-timeout=4s"}
+	args := []string{"rollout", "start", rpc, releaseKey, badRelease, "-service=web", "-timeout=8s"}
 	d.command("gossip", args...)
 	r, err := d.Run(ctx, nil, "gossip", args...)
 	if err != nil {
