@@ -41,13 +41,16 @@ target "nginx" "www" {
 `))(t)
 
 	once := func(name, address, key string) []string {
-		more := ""
+		more, timeout := "", "2s"
+		if address == guarded.RPC { // the agent must answer in this time
+			timeout = "8s"
+		}
 		if key != "" {
 			more = fmt.Sprintf("\n  key_file = %q", must(s.Write(name+".key", key))(t))
 		}
 		text := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {\n  address = %q%s\n}\n", s.Path(name+".state"), address, more) +
 			"service \"web\" {}\ntarget \"nginx\" \"www\" {\n  file { dest = \"web.conf\" }\n  upstream \"web\" { service = \"web\" }\n}\n"
-		return []string{"once", "-timeout=2s", "-config=" + must(s.Write(name+".hcl", text))(t)}
+		return []string{"once", "-timeout=" + timeout, "-config=" + must(s.Write(name+".hcl", text))(t)}
 	}
 
 	agent := func(args ...string) []string {

@@ -225,8 +225,11 @@ func TestMixedReusedAddress(t *testing.T) {
 	down.Kill()
 	m.must(moves, "leave")
 	moves.Kill()
+	m.agree([]*harness.Agent{stays}, "left", moves.Name) // or it would contact the address again
 	other := m.start("serf-other")
 	moves = m.again(moves, m.serf, "-join="+other.Gossip)
+	// An agent answers commands before it has joined.
+	m.agree([]*harness.Agent{moves}, "alive", other.Name)
 	down = m.again(down, "gossip", snapshot)
 	m.agree([]*harness.Agent{stays, down}, "alive", stays.Name, down.Name)
 	eventually(m.ctx, t, func() error {

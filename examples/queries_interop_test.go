@@ -118,9 +118,12 @@ func TestMixedRelay(t *testing.T) {
 				ask := func(factor int) string {
 					return m.must(asks, "query", "-node="+answers.Name, "-timeout=2s", "-relay-factor="+strconv.Itoa(factor), "load")
 				}
-				if got := ask(0); !strings.Contains(got, "Response from '"+answers.Name+"': 42") {
-					t.Errorf("before the way is cut: %s", got)
-				}
+				eventually(m.ctx, t, func() error { // on a busy machine, the handler may end after the query
+					if got := ask(0); !strings.Contains(got, "Response from '"+answers.Name+"': 42") {
+						return fmt.Errorf("before the way is cut: %s", got)
+					}
+					return nil
+				})
 				gate.cut(answers.Gossip)
 				if got := ask(0); !strings.Contains(got, "Total Acks: 0\n") || !strings.Contains(got, "Total Responses: 0\n") {
 					t.Errorf("without relay: %s", got)

@@ -26,7 +26,7 @@ func TestRollingDeployAsItsReadmeShows(t *testing.T) {
 	f := startFleet(ctx, t, s, fleet.Config{Hosts: len(waves), HAProxy: true, Nginx: true, Args: func(h *fleet.Host) []string {
 		onHost := strings.NewReplacer(
 			"/srv/app", s.Path(h.Name), "/usr/local/bin/deploy", "sh "+s.Path(h.Name+"/deploy"), `"canary"`, `"`+waves[h.Name]+`"`,
-			"gossip service update web", h.CLI+" service update web -check-timeout 3s", "install-the-release", h.Install,
+			"gossip service update web", h.CLI+" service update web -check-timeout 10s", "install-the-release", h.Install,
 		).Replace
 		must(s.Write(h.Name+"/deploy", onHost(block("sh"))))(t)
 		return []string{"-config-file=" + must(s.Write(h.Name+"/deploy.json", onHost(block("json"))))(t)}

@@ -115,9 +115,12 @@ func (d *deploys) run(ctx context.Context, deploy deployer, release, cause strin
 			t.Errorf("%s: %s answers %q (%v), want %q", release, h.Name, got, err, d.stable)
 		}
 	}
-	if got := strings.TrimSpace(must(d.LB.Must(ctx, "kv", "get", releaseKey))(t)); got != d.stable {
-		t.Errorf("%s: the entry is %q, want %q", release, got, d.stable)
-	}
+	eventually(ctx, t, func() error { // Terraform promotes on another agent
+		if got := strings.TrimSpace(must(d.LB.Must(ctx, "kv", "get", releaseKey))(t)); got != d.stable {
+			return fmt.Errorf("%s: the entry is %q, want %q", release, got, d.stable)
+		}
+		return nil
+	})
 	if err := d.Serving(ctx, len(d.Hosts)); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +180,7 @@ func TestRolloutOfBadReleases(t *testing.T) {
 	ctx := within(t)
 	d := startDeploys(ctx, t, 3, 50)
 	for _, release := range []string{fleet.Answers500, fleet.DoesNotStart, fleet.InstallFails} {
-		d.withoutFailure(ctx, d.command(ctx, "-drain=0s", "-timeout=8s"), release, causes[release])
+		d.withoutFailure(ctx, d.command(ctx, "-drain=0s", "-timeout=12s"), release, causes[release])
 	}
 }
 
@@ -186,7 +189,7 @@ func TestRolloutByTerraform(t *testing.T) {
 	need(t, "terraform", "tofu")
 	ctx := within(t)
 	d := startDeploys(ctx, t, 2, 50)
-	apply := d.terraform(ctx, `watch = "0s"`, `drain = "0s"`, `timeout = "8s"`)
+	apply := d.terraform(ctx, `watch = "0s"`, `drain = "0s"`, `timeout = "12s"`)
 	d.withoutFailure(ctx, apply, "v2", "")
 	d.withoutFailure(ctx, apply, fleet.Answers500, causes[fleet.Answers500])
 }

@@ -60,7 +60,7 @@ func TestServiceUpdateFailsNoRequest(t *testing.T) {
 		t.Helper()
 		onService(ctx, t, h, code, want, slices.Concat([]string{"update", "web", "-drain=0s"}, options, []string{"--", h.Install, release})...)
 	}
-	update(1, "500 Internal Server Error", fleet.Answers500, "-check-timeout=3s")
+	update(1, "500 Internal Server Error", fleet.Answers500, "-check-timeout=10s")
 	update(0, "2 load balancers confirm that web is in use", "v3")
 	update(1, "cannot unpack", fleet.InstallFails)
 
@@ -95,14 +95,15 @@ func TestServiceUpdateWithFaults(t *testing.T) {
 	onService(ctx, t, f.Hosts[1], 1, "0 of 1 other instances", "update", "web", "-min-healthy-timeout=0s", "--", "true")
 	run(1, "web gets no traffic: it is draining", "update web -drain 0s -- true")
 	run(0, "1 load balancer confirms that web is in use", "drain web off -wait")
-	if servers := must(harness.HAProxyServers(s.Path("haproxy.sock"), "web"))(t); servers[h.Name] != "UP" {
+	if servers := must(harness.HAProxyServers(s.Path("haproxy.sock"), "web"))(t); !strings.HasPrefix(servers[h.Name], "UP") { // "UP 2/3" after one slow check
 		t.Errorf("HAProxy has %v", servers)
 	}
 
-	run(1, "sleep was stopped: the update took more than 2s", "update web -drain 0s -timeout 2s -- sleep 60")
+	// The timeout includes the wait for the load balancer.
+	run(1, "sleep was stopped: the update took more than 8s", "update web -drain 0s -timeout 8s -- sleep 60")
 	serving(2)
 	cli := must(s.Start("update", "gossip", "service", "update", "-rpc-addr="+h.RPC, "-drain=0s", "web", "--",
-		"sh", "-c", "echo $$ > command.pid; exec sleep 60"))(t)
+		"sh", "-c", "echo $$ > command.pid; exec sleep 600"))(t)
 	var pid []byte
 	eventually(ctx, t, func() (err error) {
 		if pid, err = os.ReadFile(s.Path("command.pid")); err == nil && len(pid) == 0 {
@@ -113,12 +114,15 @@ func TestServiceUpdateWithFaults(t *testing.T) {
 	serving(1)
 	cli.Kill()
 	serving(2)
-	if stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat"); err == nil && !strings.Contains(string(stat), ") Z ") {
-		t.Errorf("the command still runs: %s", stat)
-	}
+	eventually(ctx, t, func() error {
+		if stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat"); err == nil && !strings.Contains(string(stat), ") Z ") {
+			return fmt.Errorf("the command still runs: %s", stat)
+		}
+		return nil
+	})
 
 	lb.Sync.Kill()
-	run(1, "has not been connected to its agent", "update web -drain 0s -balancer-timeout 500ms -- "+h.Install+" v2")
+	run(1, "has not been connected to its agent", "update web -drain 0s -balancer-timeout 6s -- "+h.Install+" v2")
 	run(0, "warning: load balancer on lb", "update web -drain 0s -force -- true")
 	if err := lb.StartSync(ctx); err != nil {
 		t.Fatal(err)

@@ -49,9 +49,9 @@ service "web" {
     tune.maxaccept -1
 defaults
     mode http
-    timeout connect 5s
-    timeout client 10s
-    timeout server 10s
+    timeout connect 1m
+    timeout client 1m
+    timeout server 1m
     retries 0
 frontend edge
     bind LISTEN

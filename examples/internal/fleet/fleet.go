@@ -49,8 +49,8 @@ type Host struct {
 	CLI string
 }
 
-// Start starts a fleet, and waits until the load balancers use all hosts. Call Close, also after an
-// error.
+// Start starts a fleet, and waits until the load balancers use all hosts, and all hosts know them.
+// Call Close, also after an error.
 func Start(ctx context.Context, s *harness.Stage, cfg Config) (f *Fleet, err error) {
 	f = &Fleet{stage: s, cfg: cfg}
 	if f.LB, err = s.StartAgent(ctx, harness.AgentConfig{Name: "lb"}); err != nil {
@@ -64,7 +64,16 @@ func Start(ctx context.Context, s *harness.Stage, cfg Config) (f *Fleet, err err
 	if err := f.Serving(ctx, cfg.Hosts); err != nil {
 		return f, err
 	}
-	return f, f.startBalancers(ctx)
+	if err := f.startBalancers(ctx); err != nil {
+		return f, err
+	}
+	// A host does not wait for a load balancer whose announcement has not reached it.
+	for _, b := range f.Balancers {
+		if err := f.allPrint(ctx, b.Name+"-state", "kv", "ls", "_balancer/"); err != nil {
+			return f, err
+		}
+	}
+	return f, nil
 }
 
 // AddHost starts another host with FirstRelease.
@@ -112,15 +121,29 @@ func (h *Host) Releases() []string {
 	return strings.Fields(string(text))
 }
 
-// Serving waits until n instances get traffic, in the view of the agent lb.
+// Serving waits until n instances get traffic, in the view of each agent.
 func (f *Fleet) Serving(ctx context.Context, n int) error {
-	return harness.Eventually(ctx, func() error {
-		r, err := f.LB.Command(ctx, "why", "web")
-		if err == nil && !strings.Contains(r.Stdout, fmt.Sprintf("traffic goes to %d of", n)) {
-			err = fmt.Errorf("want %d instances with traffic: %s", n, r.Stdout)
+	return f.allPrint(ctx, fmt.Sprintf("traffic goes to %d of", n), "why", "web")
+}
+
+// allPrint waits until a command prints a text on each agent.
+func (f *Fleet) allPrint(ctx context.Context, want, command string, args ...string) error {
+	agents := []*harness.Agent{f.LB}
+	for _, h := range f.Hosts {
+		agents = append(agents, h.Agent)
+	}
+	for _, a := range agents {
+		if err := harness.Eventually(ctx, func() error {
+			r, err := a.Command(ctx, command, args...)
+			if err == nil && !strings.Contains(r.Stdout, want) {
+				err = fmt.Errorf("%s on %s does not print %q: %s%s", command, a.Name, want, r.Stdout, r.Stderr)
+			}
+			return err
+		}); err != nil {
+			return err
 		}
-		return err
-	})
+	}
+	return nil
 }
 
 // Close makes the web servers exit within a second. The stage stops all other programs.

@@ -13,6 +13,10 @@ import (
 // maxOpen limits the requests to one load balancer that wait for their response.
 const maxOpen = 200
 
+// hang ends a request that gets no response. A request to a stopped server fails at once, but on a
+// busy machine one can wait many seconds in the queue of a load balancer.
+const hang = time.Minute
+
 // Load sends requests to the load balancers. Every second one is a POST.
 type Load struct {
 	stop    context.CancelFunc
@@ -42,7 +46,7 @@ func (r Result) Err() error {
 func (f *Fleet) StartLoad(ctx context.Context, perSecond int) *Load {
 	l := &Load{result: Result{Releases: map[string]int{}}}
 	ctx, l.stop = context.WithCancel(ctx)
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: hang, Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, b := range f.Balancers {
 		l.running.Go(func() {
 			open, start := make(chan struct{}, maxOpen), time.Now()

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 )
 
 // The name of a release decides how it behaves. All other releases work.
@@ -53,11 +55,15 @@ func RunWebServer() {
 		os.Exit(0)
 	}()
 	time.Sleep(startTime)
-	l, err := net.Listen("tcp", addr)
-	if err != nil || release == DoesNotStart {
+	if release == DoesNotStart {
 		os.Exit(1)
 	}
-	server := http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	var l net.Listener
+	// The killed server holds the port until it gets a processor to exit.
+	if loopback.Rebind(func() (err error) { l, err = net.Listen("tcp", addr); return err }) != nil {
+		os.Exit(1)
+	}
+	server := http.Server{ReadHeaderTimeout: hang, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		if !strings.HasSuffix(r.URL.Path, "/health") {
 			time.Sleep(requestTime)
