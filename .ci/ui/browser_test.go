@@ -162,19 +162,20 @@ func (p *tab) visit(hash string) {
 	p.do(fmt.Sprintf("location.hash = %q", hash))
 }
 
-// click clicks the first link or button with a text.
+// click clicks the first link or button with a text, when it is enabled. One expression finds and
+// clicks it, because the page can replace it between two.
 func (p *tab) click(text string) {
 	p.t.Helper()
 	find := fmt.Sprintf("[...document.querySelectorAll('a, button')].find(n => n.checkVisibility() && "+
 		"[n.textContent.trim(), n.querySelector('.name')?.textContent].includes(%q))", text)
-	p.until(find)
-	p.do(find + ".click()")
+	p.until("(n => n && !n.matches(':disabled') && (n.click(), true))(" + find + ")")
 }
 
-// fill writes into a field as a user does.
+// fill writes into a field as a user does, when it takes the focus. Fields are locked until the
+// page knows its level.
 func (p *tab) fill(selector, text string) {
 	p.t.Helper()
-	p.do(fmt.Sprintf("{const f = document.querySelector(%q); f.focus(); f.select()}", selector))
+	p.until(fmt.Sprintf("(f => f && !f.readOnly && (f.focus(), f.select(), document.activeElement === f))(document.querySelector(%q))", selector))
 	p.run(chromedp.KeyEvent(text))
 }
 

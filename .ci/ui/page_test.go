@@ -66,7 +66,26 @@ func start(t testing.TB, names []string, args ...string) []agent {
 			}
 		}
 	}
+	if len(agents) > 1 { // an agent answers before it has joined
+		for _, a := range agents {
+			a.awaitMembers(t, len(agents))
+		}
+	}
 	return agents
+}
+
+// awaitMembers waits until the agent sees n members alive.
+func (a agent) awaitMembers(t testing.TB, n int) {
+	t.Helper()
+	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+		list := run(t, "members", "-status=alive", "-rpc-addr="+a.host+":7373")
+		if strings.Count(list, ":7946") == n {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("want %d members on %s, got:\n%s", n, a.host, list)
+		}
+	}
 }
 
 func (a agent) url() string { return "http://" + a.host + ":8500/" }
@@ -131,7 +150,7 @@ func TestViews(t *testing.T) {
 	p.fill("#payload", "v<1>")
 	p.do(`window.confirm = text => { window.asked = text; return false; }`)
 	p.click("Send")
-	p.until(`window.asked.includes('"deploy" with the payload "v<1>" to 3 members')`)
+	p.until(`window.asked?.includes('"deploy" with the payload "v<1>" to 3 members')`)
 	p.do(`window.confirm = () => true`)
 	p.click("Send")
 	p.sees("3 members did not handle the event", "exit status 3", "v<1>", "Received")

@@ -12,7 +12,7 @@ import (
 )
 
 // run runs the gossip program, and returns its output.
-func run(t *testing.T, args ...string) string {
+func run(t testing.TB, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), args...)
 	cmd.Stderr = os.Stderr
@@ -52,7 +52,7 @@ func TestRollouts(t *testing.T) {
 
 	p.click("Rollouts")
 	agents[0].rollOut(t, key, strings.Replace(stable, "4", "8", 1), "1h")
-	p.sees(key + " running wave 1 of 2, 1 of 3 updated")
+	p.sees(key+" running wave 1 of 2, 1 of 3 updated", "watching wave 1") // the last revision
 	p.shot("rollouts")
 	p.click(key)
 	p.sees("updated "+malicious, "waiting web-1", "+workers 8", "watching wave 1")
@@ -76,7 +76,7 @@ func TestRollouts(t *testing.T) {
 
 	p.do(`window.confirm = text => { window.asked = text; return false; }`)
 	p.click("Abort")
-	p.until(`window.asked.includes('Abort the rollout of ` + key + `')`)
+	p.until(`window.asked?.includes('Abort the rollout of ` + key + `')`)
 	p.click("Pause") // which an aborted rollout would refuse
 	p.sees(key + " paused")
 	p.do(`window.confirm = () => true`)
