@@ -84,7 +84,7 @@ func TestTraefikFollowsRollout(t *testing.T) {
 		})
 	}
 	// Traefik does not confirm a drain, so the drain must be longer than it needs on a busy machine.
-	rollout := command(t, "gossip", "rollout", "start", "-rpc-addr="+agents[1].host+":7373", "-service=web", "-drain=4s", "-watch=1s", "release/web", "v2")
+	rollout := command(t, "gossip", "rollout", "start", "-rpc-addr="+agents[1].host+":7373", "-service=web", "-drain=8s", "-watch=1s", "release/web", "v2")
 	if out, err := rollout.CombinedOutput(); err != nil {
 		t.Fatalf("rollout: %v\n%s", err, out)
 	}
