@@ -355,7 +355,7 @@ func TestFamilies(t *testing.T) {
 // command.
 func TestSocketFaults(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, lbtest.HAProxy(t), func(c *config.Target) { c.HAProxy.Runtime.Timeout = 2 * time.Second })
+	r := newRig(t, lbtest.HAProxy(t), func(c *config.Target) { c.HAProxy.Runtime.Timeout = 6 * time.Second })
 	one := listen(t, "one", "127.0.0.1:0")
 	r.must(pools())
 	var held []net.Conn

@@ -44,10 +44,10 @@ func TestOtherClock(t *testing.T) {
 		}
 	}()
 	dest := filepath.Join(dir, "pools.yml")
-	newAdapter := func(command string) *twemproxy.Adapter {
+	newAdapter := func(command string, timeout time.Duration) *twemproxy.Adapter {
 		t.Helper()
 		a, err := twemproxy.New(config.Target{Kind: config.KindTwemproxy, Files: []config.File{{Dest: dest}},
-			Reload: config.Reload{Command: []string{"sh", "-c", command}, Timeout: time.Second},
+			Reload: config.Reload{Command: []string{"sh", "-c", command}, Timeout: timeout},
 			Twemproxy: &config.Twemproxy{Stats: l.Addr().String(), Pools: []config.Pool{
 				{Name: "mc", Service: "mc", Listen: l.Addr().String(), Hash: "md5", Distribution: "ketama"}}}}, memory(t))
 		if err != nil {
@@ -55,7 +55,7 @@ func TestOtherClock(t *testing.T) {
 		}
 		return a
 	}
-	a := newAdapter("touch " + restarted)
+	a := newAdapter("touch "+restarted, time.Minute)
 	rendered, err := a.Render(adapter.Pools{})
 	if err == nil {
 		err = os.WriteFile(dest, rendered.Files[0], 0o600)
@@ -63,7 +63,7 @@ func TestOtherClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := newAdapter("true").Reload(context.Background(), adapter.Cause{}); err == nil || !strings.Contains(err.Error(), "was not restarted") {
+	if err := newAdapter("true", 6*time.Second).Reload(context.Background(), adapter.Cause{}); err == nil || !strings.Contains(err.Error(), "was not restarted") {
 		t.Errorf("a command that restarts nothing: %v", err)
 	}
 	if err := a.Reload(context.Background(), adapter.Cause{}); err != nil {

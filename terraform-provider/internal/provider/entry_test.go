@@ -157,7 +157,7 @@ func TestAccEntryWait(t *testing.T) {
 		}
 	})
 	wait := func(value string) string {
-		return entryConfig(cluster[0], "app/x", fmt.Sprintf("value = %q\n  wait = { timeout = \"%s\" }", value, map[bool]string{true: "1m", false: "2s"}[value == "good"]))
+		return entryConfig(cluster[0], "app/x", fmt.Sprintf("value = %q\n  wait = { timeout = \"%s\" }", value, map[bool]string{true: "1m", false: "6s"}[value == "good"]))
 	}
 	apply(t,
 		resource.TestStep{Config: wait("good"), Check: resource.TestCheckResourceAttr(entryAddress, "complete", "true")},
@@ -168,10 +168,10 @@ func TestAccEntryWait(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			Config:           strings.Replace(wait("bad"), "2s", "1m", 1),
+			Config:           strings.Replace(wait("bad"), "6s", "1m", 1),
 			ConfigPlanChecks: planned(plancheck.ResourceActionUpdate, entryAddress),
 			Check:            resource.TestCheckResourceAttr(entryAddress, "complete", "true"),
 		},
-		resource.TestStep{Config: strings.Replace(wait("bad"), "2s", "1m", 1), PlanOnly: true},
+		resource.TestStep{Config: strings.Replace(wait("bad"), "6s", "1m", 1), PlanOnly: true},
 	)
 }

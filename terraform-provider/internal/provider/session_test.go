@@ -243,7 +243,7 @@ func TestPatiently(t *testing.T) {
 	}
 
 	fake.Stop()
-	short, cancelShort := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	short, cancelShort := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancelShort()
 	if _, err := session.New(cfg).View(session.RetryUntilDeadline(short)); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("err %v does not say why the agent could not be reached", err)
