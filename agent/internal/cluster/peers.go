@@ -67,6 +67,9 @@ func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
 // PushEntries is PushEntry for many messages, which all go to the same members.
 func (c *Cluster) PushEntries(msgs [][]byte, own bool) { c.gossip.PushEntries(msgs, own) }
 
+// Overloaded is gossip.Gossip.Overloaded.
+func (c *Cluster) Overloaded() { c.gossip.Overloaded() }
+
 // DirectPeers is gossip.Gossip.DirectPeers.
 func (c *Cluster) DirectPeers() int { return c.gossip.DirectPeers() }
 

@@ -237,7 +237,9 @@ func (s *Store) rounds() {
 			}
 		}
 		count("rounds", 1)
-		s.strain.note(time.Now(), time.Since(due))
+		if s.strain.note(time.Now(), time.Since(due)); s.strained() {
+			s.cfg.Network.Overloaded()
+		}
 		if next := min(s.stretched(roundPause), maxOwnPause); next != period {
 			period = next
 			pause.Reset(period)

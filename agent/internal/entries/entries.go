@@ -39,6 +39,8 @@ type Network interface {
 	PushEntries(msgs [][]byte, own bool)
 	// DirectPeers is the number of other members in a small cluster, and 0 in a large one.
 	DirectPeers() int
+	// Overloaded reports that this agent lacks processor time, so that failure detection waits longer.
+	Overloaded()
 	// EntryRoom is the maximum size of such a message in bytes.
 	EntryRoom() int
 	// Call is peer.Peer.Call.

@@ -98,6 +98,8 @@ func (a *agent) EntryRoom() int { return 1300 }
 
 func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}, false) }
 
+func (a *agent) Overloaded() {}
+
 func (a *agent) DirectPeers() int { return 0 }
 
 func (a *agent) PushEntries(msgs [][]byte, _ bool) {

@@ -405,6 +405,31 @@ func TestFailureAfterPause(t *testing.T) {
 	})
 }
 
+func TestOverloadedAgentsSuspectNoSlowMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 4, "lan")
+		defer c.stop()
+		c.converge()
+		before := c.nodes[0].gossip.IncarnationSum()
+		c.net.DelayAt(addr(1), time.Second)
+		for range 100 {
+			for _, nd := range c.nodes {
+				nd.gossip.Overloaded()
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		c.net.DelayAt(addr(1), 0)
+		time.Sleep(20 * time.Second)
+		if after := c.nodes[0].gossip.IncarnationSum(); after != before {
+			t.Errorf("%d suspicions were refuted", after-before)
+		}
+		if score := c.nodes[0].gossip.HealthScore(); score != 0 {
+			t.Errorf("the health score is still %d", score)
+		}
+	})
+}
+
 // A failure, a leave and a join reach all members in time.
 func TestNewsOfMembers(t *testing.T) {
 	t.Parallel()

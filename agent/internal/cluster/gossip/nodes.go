@@ -16,7 +16,9 @@ func checkPrivateFields(list reflect.Type) error {
 		f, _ := t.FieldByName(name)
 		return f.Type == want
 	}
+	awareness, _ := list.FieldByName("awareness")
 	nodes, ok := list.FieldByName("nodes")
+	ok = ok && awareness.Type != nil && awareness.Type.Kind() == reflect.Pointer && awareness.Type.Implements(reflect.TypeFor[healthScore]())
 	if ok && nodes.Type.Kind() == reflect.Slice && nodes.Type.Elem().Kind() == reflect.Pointer {
 		node := nodes.Type.Elem().Elem()
 		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
@@ -26,6 +28,19 @@ func checkPrivateFields(list reflect.Type) error {
 		}
 	}
 	return errors.New("this version of memberlist is not supported; build with the one in the agent's go.mod")
+}
+
+// healthScore is the part of memberlist that knows how slow this agent is.
+type healthScore interface{ ApplyDelta(int) }
+
+// Overloaded sets the health score to its maximum, so that probes wait eight times as long for their
+// answer. memberlist itself raises it only after a failed probe, when a healthy member is already
+// suspected. Each answered probe lowers it by one.
+func (g *Gossip) Overloaded() {
+	field := reflect.ValueOf(g.list).Elem().FieldByName("awareness")
+	if score, ok := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(healthScore); ok {
+		score.ApplyDelta(g.ml.AwarenessMaxMultiplier)
+	}
 }
 
 // withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.

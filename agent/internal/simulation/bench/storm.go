@@ -220,9 +220,10 @@ func (c *webCluster) readCost() error {
 func (c *webCluster) storm(share float64) error {
 	const step = stormTurn / stormChecks
 	var wrong atomic.Int64
+	var began time.Time
 	var took time.Duration
 	used, err := c.used(func() error {
-		began := time.Now()
+		began = time.Now()
 		err := each(c.all, func(i int) (err error) {
 			offset := step * time.Duration(i) / time.Duration(len(c.all))
 			for k := 0; k < stormTurns*stormChecks && err == nil; k++ {
@@ -247,9 +248,9 @@ func (c *webCluster) storm(share float64) error {
 	c.add(c.row("storm, processor time of all"), "s", relative(share, consul), used.Seconds())
 	c.add(c.row("wrong or failed answers about another service"), "", atMost(0), float64(wrong.Load()))
 	if c.kind.failures {
-		c.mu.Lock()
-		c.add(c.row("members marked as failed"), "", atMost(0), float64(len(c.failures)))
-		c.mu.Unlock()
+		during := len(c.failuresSince(began))
+		c.add(c.row("members marked as failed"), "", atMost(0), float64(during))
+		c.add(c.row("the same before the storm, when all start at once"), "", target{}, float64(len(c.failuresSince(time.Time{}))-during))
 	}
 	c.add(c.row("all have the last change, from the start of the storm"), "s", atMost(22), took.Seconds())
 	return c.allPass()
