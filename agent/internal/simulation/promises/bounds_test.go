@@ -202,7 +202,9 @@ func (m *model) disturbed(fault step) {
 	if !m.connected() {
 		m.calm = latest(m.calm, after(rejoinBound))
 	}
+	before := m.fault
 	m.fault, m.hold = fault, span[time.Time]{}
+	m.passOn(before)
 	m.relink()
 	majority := 0
 	for _, o := range m.members {
@@ -215,6 +217,22 @@ func (m *model) disturbed(fault step) {
 	// Refused connections look like stopped agents, unless the agent hears no member at all.
 	if wasHealthy && majority > 0 && !m.twoClusters() && (fault.verb == "cut" || fault.verb == "reject" && len(fault.hosts) == 1) {
 		m.hold = span[time.Time]{after(m.failureBound()), after(min(holdLimit, m.retention))}
+	}
+}
+
+// passOn counts a return for each member that stays unreachable while one of its neighbors changes
+// sides: that one reports it as alive. Call it before relink.
+func (m *model) passOn(before step) {
+	together := func(fault step, a, b *member) bool {
+		return slices.Contains(fault.hosts, a.index) == slices.Contains(fault.hosts, b.index)
+	}
+	for _, o := range m.members {
+		for _, h := range m.members {
+			carrier := func(c *member) bool { return c.running && together(before, c, h) && together(m.fault, c, o) }
+			if l := &o.links[h.index]; l.works != yes && !together(m.fault, o, h) && slices.ContainsFunc(m.members[:], carrier) {
+				l.breaks++
+			}
+		}
 	}
 }
 
