@@ -138,7 +138,7 @@ func (s *Store) atHome() bool {
 			slices.Sort(remembered)
 			others := slices.DeleteFunc(alive, func(m *view.Member) bool {
 				_, found := slices.BinarySearch(remembered, m.Name)
-				return found
+				return found && p.guard.Shared() // otherwise it knew the member, but has not exchanged entries
 			})
 			if len(s.cfg.Identity.Unmet(awaited, others)) < len(awaited) {
 				p.guard.Arrive()
