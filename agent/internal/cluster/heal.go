@@ -95,10 +95,15 @@ func (c *Cluster) heal() {
 		var targets []heal.Target
 		c.updateKnown(&known)
 		c.healer.with(func(p *heal.Planner) { targets = p.Turn(time.Now(), known.alive, known.missing) })
+		var contacts sync.WaitGroup // together, because a silent address takes seconds
 		for _, t := range targets {
-			outcome, err := c.contact(t, &known)
-			c.settle(t, outcome, err)
+			own := known
+			contacts.Go(func() {
+				outcome, err := c.contact(t, &own)
+				c.settle(t, outcome, err)
+			})
 		}
+		contacts.Wait()
 	}
 }
 
