@@ -20,6 +20,8 @@ const (
 	// reportDelay is how long a phase that only informs operators lasts before it is reported. Each
 	// report goes to all agents.
 	reportDelay = 300 * time.Millisecond
+	// resendPause is the time until a report that could not be stored, or was replaced, is written again.
+	resendPause = time.Second
 	// maxError keeps a report within a packet.
 	maxError = 400
 )
@@ -57,6 +59,9 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			continue
 		}
 		w.show(r)
+		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
+			w.unsent = m.cfg.Now().Add(resendPause) // a clone of this host has written it
+		}
 		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
 			w.send()
 		}
@@ -181,7 +186,7 @@ func (w *member) send() {
 	w.unsent = time.Time{}
 	if err := w.write(reportKey(w.plan.Key, w.cfg.Self), w.report); err != nil {
 		w.cfg.Log.Error("cannot store the state of this member in a rollout", "key", w.plan.Key, "err", err)
-		w.unsent = w.cfg.Now().Add(time.Second)
+		w.unsent = w.cfg.Now().Add(resendPause)
 	}
 }
 
