@@ -27,6 +27,7 @@ type machine struct {
 	process  *process  // nil: no agent runs
 	site     site
 	serf     *memberlist.Memberlist
+	leaving  bool // its agent still runs, but is no longer read
 }
 
 func address(n int) netip.AddrPort {
@@ -132,6 +133,7 @@ func (w *world) stop(m *machine, s step) {
 	if crash { // what the agent writes from now on is lost
 		w.ok(os.CopyFS(dir+".crash", os.DirFS(dir)))
 	}
+	m.leaving = s.verb == "leave"
 	w.background("stop", func() error {
 		defer p.stop()
 		if s.verb == "leave" {
@@ -140,7 +142,7 @@ func (w *world) stop(m *machine, s step) {
 		return nil
 	}, w.ok)
 	w.finish()
-	if crash {
+	if m.leaving = false; crash {
 		w.replace(dir, dir+".crash")
 		w.model.crashed(m.member)
 	} else {

@@ -163,7 +163,9 @@ func (w *world) observeReleases(revised [maxHosts]bool) {
 			*r = m.process.readRelease()
 		}
 		m.site.mu.Lock()
-		r.installed, runs[h], m.site.runs = m.site.installed, m.site.runs, nil
+		if r.installed = m.site.installed; !m.leaving { // it may have promoted, which shows on others later
+			runs[h], m.site.runs = m.site.runs, nil
+		}
 		m.site.mu.Unlock()
 	}
 	for _, check := range []func(*verdict, releaseReading){ // a promotion on any host explains the values on all
