@@ -58,6 +58,7 @@ func (alone) PushEntry([]byte) {}
 func (alone) PushEntries([][]byte, bool) {}
 
 func (alone) DirectPeers() int { return 0 }
+func (alone) Overloaded()      {}
 func (alone) EntryRoom() int   { return 1000 }
 
 func (session) FireEvent(_ context.Context, name string, payload []byte, audience event.Audience) (*event.User, error) {
