@@ -7,9 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/catalog/external"
 	"github.com/gossip/gossip/agent/internal/entries/diff"
 )
 
@@ -118,6 +120,10 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 					}
 					write := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, If: cmp.Or(*o.version, &present.Version)}
 					value, text, err := c.kvWrite(ctx, cl, write, o)
+					if text != "" && strings.HasPrefix(e.Key, external.Prefix) {
+						fmt.Fprintf(c.stderr, "warning: only this entry was restored; the node, services and checks below %s%s/ are separate entries\n",
+							external.Prefix, clean(external.NodeOf(e.Key)))
+					}
 					return value, fmt.Sprintf("Restored the value of %s\n%s", versionText(e), text), err
 				})
 			}
