@@ -59,6 +59,8 @@ const (
 	RolloutRecords Kind = "internal entries of rollouts"
 	// Externals are the entries of external services. A scope needs their key, and all services.
 	Externals Kind = "entries of external services"
+	// ExternalServices, by name, differ from Services only for unprivileged callers.
+	ExternalServices Kind = "external services"
 )
 
 // rules has what each level adds to those below. Operate allows everything.
@@ -67,7 +69,7 @@ var rules = map[Action]map[Kind]Level{
 		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read, Externals: Read,
 		Handlers: Write, Deleted: Write, RolloutRecords: Write,
 	},
-	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write},
+	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write, ExternalServices: Write},
 }
 
 // Needs returns the lowest level that allows an action.

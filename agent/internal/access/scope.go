@@ -71,7 +71,7 @@ func (s *Scope) patterns(kind Kind) (list []string, prefixes bool) {
 	switch kind {
 	case Entries, Handlers, Deleted:
 		return s.Keys, true
-	case Services, Checks:
+	case Services, Checks, ExternalServices:
 		return s.Services, false
 	case Events:
 		return s.Events, false

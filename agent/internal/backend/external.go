@@ -22,7 +22,7 @@ func (e UnavailableError) Unwrap() error { return e.error }
 // ExternalRegister adds or replaces an external service.
 func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterRequest) (api.ServiceRegisterResponse, error) {
 	d, invalid := parseService(req.Definition)
-	if err := cmp.Or(s.allowSome(access.Change, access.Services, ""), invalid); err != nil {
+	if err := cmp.Or(s.allowSome(access.Change, access.ExternalServices, ""), invalid); err != nil {
 		return api.ServiceRegisterResponse{}, err
 	}
 	return api.ServiceRegisterResponse{ID: d.ID}, s.ChangeExternal(ctx, external.Registration{Name: req.Node, Service: &d})
@@ -36,7 +36,7 @@ func (s Session) ExternalDeregister(ctx context.Context, req api.ExternalDeregis
 // ChangeExternal changes an external node. The caller must be allowed to change each service that this
 // affects. When it returns, the change is saved and in the view of this agent.
 func (s Session) ChangeExternal(ctx context.Context, req external.Request) error {
-	if err := s.allowSome(access.Change, access.Services, ""); err != nil {
+	if err := s.allowSome(access.Change, access.ExternalServices, ""); err != nil {
 		return err
 	}
 	s.b.externals.Lock() // the plan must be for the present entries

@@ -59,6 +59,17 @@ func denied(operation reflect.Value) bool {
 	return access.Denied(err)
 }
 
+// External services are entries of the whole cluster, unlike those of the agent.
+func TestUnprivilegedCallerChangesNoExternalService(t *testing.T) {
+	t.Parallel()
+	session := reflect.ValueOf(new(Backend).As(access.Caller{Level: access.Write, Unprivileged: true}))
+	for name, want := range map[string]bool{"ExternalRegister": true, "ExternalDeregister": true, "ChangeExternal": true, "ServiceRegister": false} {
+		if got := denied(session.MethodByName(name)); got != want {
+			t.Errorf("%s: denied is %t", name, got)
+		}
+	}
+}
+
 func TestOnlyOperatorsIgnoreAFreeze(t *testing.T) {
 	t.Parallel()
 	s := new(Backend).As(access.Caller{Level: access.Write})

@@ -87,7 +87,7 @@ func (r *Registry) available(c definition.Check) error {
 	}
 	for _, other := range r.allChecks() {
 		if other.ID == c.ID && other.ServiceID != c.ServiceID {
-			return fmt.Errorf("there is another check with the ID %q (%s); give each check its own ID", c.ID, other.Name)
+			return fmt.Errorf("there is another check with the ID %q; give each check its own ID", c.ID) // its service may be outside the caller's scope
 		}
 	}
 	return nil
