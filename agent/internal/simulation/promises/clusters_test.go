@@ -58,8 +58,10 @@ func (w *world) move(m *machine, s step) {
 		// Without entries, only a leave, a name or a key keeps the host from connecting the clusters.
 		if s.has(verb) && (m.hasEntries() || w.identities[0] != w.identities[1]) {
 			end.verb = verb
-			w.model.abandoned[m.cluster]++
 		}
+	}
+	if end.verb != "leave" || s.option("paused") != "" && s.number("paused") == m.index { // no member hears that leave
+		w.model.abandoned[m.cluster]++
 	}
 	w.stop(m, end)
 	w.model.moved(m.member, target)
