@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +18,10 @@ import (
 )
 
 // userEvents collects the names of the user events that an agent delivers.
-type userEvents struct{ names []string }
+type userEvents struct {
+	names []string
+	count atomic.Int32 // of names, for reading while events arrive
+}
 
 func (u *userEvents) follow(a *member) {
 	r := a.events.Subscribe()
@@ -29,6 +33,7 @@ func (u *userEvents) follow(a *member) {
 			}
 			if e, ok := e.(*event.User); ok {
 				u.names = append(u.names, e.Name)
+				u.count.Add(1)
 			}
 		}
 	})
@@ -93,7 +98,7 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 	// Repairs ask random members, so only the bound of docs/guarantees.md is certain.
 	until := time.Now().Add(10 * time.Second)
 	for _, u := range got {
-		for synctest.Wait(); len(u.names) < events && time.Now().Before(until); synctest.Wait() {
+		for u.count.Load() < events && time.Now().Before(until) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}
