@@ -39,8 +39,7 @@ type Record struct {
 func Settings(name string, keys [][]byte) Record {
 	r := Record{Name: name}
 	for _, key := range keys {
-		sum := sha256.Sum256(append([]byte("gossip store "), key...))
-		r.Keys = append(r.Keys, hex.EncodeToString(sum[:8]))
+		r.Keys = append(r.Keys, fingerprint("gossip store "+string(key)))
 	}
 	slices.Sort(r.Keys)
 	return r
@@ -48,9 +47,13 @@ func Settings(name string, keys [][]byte) Record {
 
 // WithSeeds returns the Record with the fingerprint of sorted seeds.
 func (r Record) WithSeeds(seeds []string) Record {
-	sum := sha256.Sum256([]byte(strings.Join(seeds, "\n")))
-	r.Seeds = hex.EncodeToString(sum[:8])
+	r.Seeds = fingerprint(strings.Join(seeds, "\n"))
 	return r
+}
+
+func fingerprint(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
 }
 
 // renamed reports whether agents with these settings could not talk to each other.
@@ -182,8 +185,7 @@ func (g *Guard) Open(settings Record, newest uint64) uint64 {
 		r.Target, r.Opened = "", 0
 		return newest
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", settings.Name, settings.Keys, settings.Seeds))
-	if target := hex.EncodeToString(sum[:8]); r.Target != target {
+	if target := fingerprint(fmt.Sprintf("%q %q %q", settings.Name, settings.Keys, settings.Seeds)); r.Target != target {
 		r.Target, r.Opened = target, newest
 	}
 	return r.Opened
