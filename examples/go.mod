@@ -2,6 +2,6 @@ module github.com/gossip/gossip/examples
 
 go 1.26.0
 
-require github.com/gossip/gossip/agent v0.0.0-20261226054840-74457068fe99
+require github.com/gossip/gossip/agent v0.0.0-20261226071554-d0297a0c1adb
 
 require github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect

@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261226054840-74457068fe99
+	github.com/gossip/gossip/agent v0.0.0-20261226071554-d0297a0c1adb
 )
 
 require (
