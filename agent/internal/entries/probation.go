@@ -195,8 +195,17 @@ func (s *Store) claim(loading bool) origin.Claim {
 	return origin.Claim{
 		IDs: s.kv.ClusterIDs(origin.MaxIDs), Doubt: p.guard.Doubt(), Shared: p.guard.Shared(), Loading: loading,
 		Newcomer:    p.guard.Newcomer(),
+		Familiar:    p.guard.Doubt() != origin.None && s.familiar(),
 		Established: !p.firstPeer.IsZero() && time.Since(p.firstPeer) >= origin.EstablishedAfter,
 	}
+}
+
+// familiar is origin.Claim.Familiar. The caller holds probation.mu.
+func (s *Store) familiar() bool {
+	settings := s.settings()
+	others := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool { return m.Name == s.cfg.Self })
+	remembered, _ := s.cfg.Identity.Remembered(others)
+	return len(remembered) == len(others) && s.probation.guard.Record(settings).Seeds == settings.Seeds
 }
 
 // admit checks the claim of a member if that is needed. If the member has the store of this cluster

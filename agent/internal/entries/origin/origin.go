@@ -93,6 +93,8 @@ type Claim struct {
 	Newcomer bool `json:",omitzero"`
 	// Related, in an answer, means that the store has an ID of the question.
 	Related bool `json:",omitzero"`
+	// Familiar means that the agent has the seeds of its last run, and knows no other members than then.
+	Familiar bool `json:"-"`
 }
 
 const (
@@ -151,8 +153,10 @@ type Guard struct {
 	doubt    Doubt
 	record   Record // while there is a doubt, that of the last run
 	newcomer bool   // see Claim
-	since    time.Time
-	met      map[string]contact
+	// sharedWithSaved means that the saved members are those with which the store was shared.
+	sharedWithSaved bool
+	since           time.Time
+	met             map[string]contact
 }
 
 type contact struct {
@@ -173,7 +177,8 @@ func Start(saved, settings Record, hasMembers bool) Guard {
 	default:
 		return Guard{}
 	}
-	g.record.Probation = saved.Probation || !hasMembers || g.doubt == Renamed
+	g.sharedWithSaved = !saved.Probation && hasMembers
+	g.record.Probation = !g.sharedWithSaved || g.doubt == Renamed
 	return g
 }
 
@@ -260,7 +265,7 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 	if verdict == Yield && len(theirs.IDs) > 0 && !theirs.Shared { // one new host does not replace a cluster
 		if mine.Loading || theirs.Loading {
 			verdict = Later
-		} else if g.hasCompany(member) {
+		} else if g.hasCompany(member) || mine.Familiar && g.sharedWithSaved {
 			verdict = Home
 		}
 	}
