@@ -26,6 +26,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/gateway"
 	"github.com/gossip/gossip/agent/internal/system/host"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -37,6 +39,9 @@ type Config = config.Config
 
 // Secret is text that does not show when a Config is printed.
 type Secret = config.Secret
+
+// Site is an element of Config.Sites.
+type Site = config.Site
 
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.Default() }
@@ -76,6 +81,8 @@ type Agent struct {
 	kv        *entries.Store
 	catalog   *catalog.Catalog
 	externals *catalog.Externals
+	sites     *sites.Directory
+	gateway   *gateway.Gateway
 	rollbacks *rollback.Detector
 	services  *registry.Registry // of this agent
 	updates   *update.Updater
@@ -139,6 +146,9 @@ func (a *Agent) Logger(name string) hclog.Logger { return a.logs.Logger(name) }
 // RPCAddr returns the address of the RPC listener, with the port that the kernel chose if it was 0.
 // It is "" before Start.
 func (a *Agent) RPCAddr() string { return a.frontend.RPCAddr() }
+
+// RPCTLSAddr is RPCAddr for the listener with TLS. It is "" if there is none.
+func (a *Agent) RPCTLSAddr() string { return a.frontend.RPCTLSAddr() }
 
 // BindAddr returns the address at which gossip listens, with the port that the kernel chose if it
 // was 0. It may be 0.0.0.0; GossipAddr is the advertised address.

@@ -26,7 +26,7 @@ func reloadHook(r Reloader) func(context.Context) (api.ReloadResponse, error) {
 	return r.Reload
 }
 
-// Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, and the keys and
+// Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, sites, and the keys and
 // access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run
 // time stay. Other changes are only logged. After an error nothing has changed, except if valid tags could not be saved or
 // announced. Then all other settings are applied, and the error says so.
@@ -72,6 +72,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.handlers.Replace(specs)
 	a.kv.SetHandlers(entrySpecs)
 	reloadDNS()
+	a.gateway.Configure(next.Sites)
 	a.settings = next
 	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
 		return next, fmt.Errorf("failed to update tags: %w (%w)", err, config.ErrOthersApplied)

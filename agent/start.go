@@ -60,10 +60,13 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	}
 	a.startServices()
 	a.startRollouts()
+	a.openSites()
 	a.openBackend()
 	if err := a.listen(); err != nil {
 		return err
 	}
+	a.life.OnStop("gateway", a.gateway.Stop) // before the cluster stops, which sends its last entries
+	a.gateway.Configure(a.cfg.Sites)
 	a.joined, err = a.cluster.JoinSeeds(ctx)
 	return err
 }
@@ -177,6 +180,7 @@ func (a *Agent) openBackend() {
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
+		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway,
 	})
 	a.backend.AnswerMembers()
 }
@@ -222,7 +226,7 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	if s := a.host.Sockets; s != nil {
 		cfg.Server.PacketConn, cfg.Server.Listener = s.ListenPacket(a.addrs.DNS), s.Listen(a.addrs.DNS)
 	}
-	cfg.Confidence = a.cluster.Confidence
+	cfg.Confidence, cfg.Sites = a.cluster.Confidence, a.sites
 	if coordinates := a.cluster.Coordinates(); coordinates != nil {
 		cfg.RTT = coordinates.Distances
 	}

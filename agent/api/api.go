@@ -97,6 +97,10 @@ type MembersFilteredRequest struct {
 	NoServices bool `codec:",omitempty"`
 	// External also lists external nodes: see Member.External.
 	External bool `codec:",omitempty"`
+	// Datacenter lists the nodes of another site. Check StatSites first.
+	Datacenter string `codec:",omitempty"`
+	// Failover is as in WatchRequest. It cannot be combined with Datacenter.
+	Failover []string `codec:",omitempty"`
 }
 
 // MembersResponse lists members.
@@ -113,6 +117,9 @@ type Confidence struct {
 	// Isolated means that this agent has probably lost its connection to the cluster, and that the
 	// other members have not failed.
 	Isolated bool
+	// Site names the other site whose copy the list is. Isolated then means SiteStale, and a list that
+	// is not Synced means SiteDown.
+	Site string `codec:",omitempty" json:",omitempty"`
 	// Synced is false while the agent has not reached its cluster since it started, though it was
 	// asked to join one or had peers before. It is also false until the agent has fetched the entries
 	// and services of the cluster. Then the list is incomplete.
@@ -129,6 +136,8 @@ func (c *Confidence) Distrust() string {
 	switch {
 	case c == nil:
 		return ""
+	case c.Site != "" && (!c.Synced || c.Isolated):
+		return "the site " + c.Site + " is unreachable: " + c.Evidence
 	case !c.Synced && c.Evidence != "":
 		return "the agent has not joined its cluster yet: " + c.Evidence
 	case !c.Synced:
@@ -181,6 +190,8 @@ type Member struct {
 	// for such nodes get them. It is alive until it is deregistered, and has left then. If its address is
 	// a host name, Addr is empty, and each instance has an address.
 	External bool `codec:",omitempty"`
+	// Site is the other site of a node that WatchRequest.Failover has added.
+	Site string `codec:",omitempty" json:",omitempty"`
 }
 
 // Instances returns all services that the member offers: registered ones and those of its tags. The error names tags that cannot be
@@ -193,7 +204,7 @@ func (m *Member) Instances() ([]service.Instance, error) {
 func (m *Member) Equal(o *Member) bool {
 	return m.Name == o.Name && m.Addr.Equal(o.Addr) && m.Port == o.Port && m.Status == o.Status &&
 		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
-		m.External == o.External && m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
+		m.External == o.External && m.Site == o.Site && m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
 		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
 		equalTags(m.Tags, o.Tags) && equalInstances(m.Registered, o.Registered)
 }

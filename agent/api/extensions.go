@@ -253,7 +253,7 @@ type Diagnosis struct {
 
 // Finding is the result of one check of 'gossip doctor' or 'gossip dns check'.
 type Finding struct {
-	Check  string `json:"check"` // such as udp, tcp, size, clock, address, load, view, rpc, dns, members, entries, handlers, resolver
+	Check  string `json:"check"` // such as udp, tcp, size, clock, address, load, view, rpc, dns, members, entries, handlers, resolver, sites
 	Level  Level  `json:"level"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"` // of a warning or a fault

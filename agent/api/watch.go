@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/service"
+)
 
 // CommandWatch follows the members and their registered services. The answer has no body. A stream
 // of WatchRecord follows, until CommandStop or the end of the connection.
@@ -17,6 +21,14 @@ type WatchRequest struct {
 	AllServices bool
 	// External also sends external nodes as members: see Member.External.
 	External bool `codec:",omitempty"`
+	// Export sends what another site copies: only the nodes that offer a service, the WAN addresses of
+	// instances, and WatchRecord.Details.
+	Export bool `codec:",omitempty"`
+	// Failover names services whose failover rules apply; it requires External. Nodes of other sites are
+	// added as external ones, with Member.Site and the name NODE@SITE. Priorities are raised so that
+	// [service.Select] gives traffic to the site that the rule selects. The local instances and those of
+	// the next site are backups. A node that is no longer needed is listed as left for a while.
+	Failover []string `codec:",omitempty"`
 	// Heartbeat is the time without a record after which the agent sends one without changes. 0
 	// means never. Values below MinHeartbeat count as that.
 	Heartbeat time.Duration
@@ -43,4 +55,13 @@ type WatchRecord struct {
 	Deregistered map[string][]string `codec:",omitempty"`
 	// Removed has the names of members that are gone, with their instances.
 	Removed []string `codec:",omitempty"`
+	// Details has an element for each of Registered, by the name of one of Members. It is sent only
+	// for WatchRequest.Export.
+	Details map[string][]InstanceDetail `codec:",omitempty"`
+}
+
+// InstanceDetail has the fields of an instance that Member.Registered leaves out.
+type InstanceDetail struct {
+	Detail  *service.Detail  `codec:",omitempty"`
+	Results *service.Results `codec:",omitempty"`
 }

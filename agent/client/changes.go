@@ -2,14 +2,12 @@ package client
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -32,9 +30,9 @@ func newReplica() *replica {
 }
 
 func (r *replica) record(body []byte) (last bool) {
-	var record api.WatchRecord
-	if err := frame.Decode(body, &record); err != nil { // all later changes would depend on it
-		r.end(fmt.Errorf("%s: the agent sent an invalid record: %w", api.CommandWatch, err))
+	record, err := decodeWatchRecord(body)
+	if err != nil {
+		r.end(err)
 		return true
 	}
 	defer r.signal()

@@ -39,6 +39,9 @@ type WatcherConfig struct {
 	Services []string
 	// External adds the hosts of external services to the members: see [api.Member.External].
 	External bool
+	// Failover names the services whose failover rules apply: see [api.WatchRequest.Failover]. It
+	// requires External. An agent that does not know sites ignores it, and View.Datacenter is empty.
+	Failover []string
 	// Resync is how often the view is confirmed if nothing changes; 0 means DefaultResync. An agent
 	// that does not answer is noticed within this time plus Client.Timeout.
 	Resync time.Duration
@@ -68,6 +71,8 @@ type View struct {
 	Confidence *api.Confidence
 	// Node is the name of the agent's own member; empty before the first list or if it is unknown.
 	Node string
+	// Datacenter is that of the agent; empty before the first list, or if it does not know sites.
+	Datacenter string
 	// Rev is the number of the view. It does not change with a list without changes, nor with a
 	// failed attempt that has the same error as the one before.
 	Rev uint64
@@ -118,7 +123,7 @@ func NewWatcher(cfg WatcherConfig) *Watcher {
 		cfg.MaxBackoff = DefaultMaxBackoff
 	}
 	cfg.MaxBackoff = max(cfg.MaxBackoff, cfg.MinBackoff)
-	cfg.Services = slices.Clone(cfg.Services)
+	cfg.Services, cfg.Failover = slices.Clone(cfg.Services), slices.Clone(cfg.Failover)
 	cfg.Rest = max(cfg.Rest, 1)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -177,18 +182,23 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 	if refused := (*RemoteError)(nil); err != nil && !errors.As(err, &refused) {
 		return false, err
 	}
-	node := stats["agent"]["name"]
+	from := origin{node: stats["agent"]["name"], datacenter: stats["gossip"][api.StatSites]}
 	if stats["gossip"][api.StatWatch] == "" {
-		return w.followLists(ctx, c, node)
+		return w.followLists(ctx, c, from)
 	}
-	return w.followChanges(ctx, c, node)
+	return w.followChanges(ctx, c, from)
 }
 
+// origin names the agent of a view.
+type origin struct{ node, datacenter string }
+
 // followChanges is follow for an agent with api.CommandWatch.
-func (w *Watcher) followChanges(ctx context.Context, c *Client, node string) (listed bool, err error) {
+func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (listed bool, err error) {
 	state, since := newReplica(), time.Now()
 	heartbeat := max(w.cfg.Resync, api.MinHeartbeat)
-	req := api.WatchRequest{Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Heartbeat: heartbeat}
+	req := api.WatchRequest{
+		Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Failover: w.cfg.Failover, Heartbeat: heartbeat,
+	}
 	if _, err := c.subscribe(ctx, api.CommandWatch, req, state); err != nil {
 		return false, err
 	}
@@ -204,7 +214,7 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, node string) (li
 		members, confidence, ok, err := state.take()
 		if ok {
 			listed, limit = true, heartbeat+c.timeout
-			w.publish(members, confidence, node, since)
+			w.publish(members, confidence, from, since)
 		}
 		if err != nil {
 			return listed, err
@@ -215,7 +225,7 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, node string) (li
 
 // followLists is follow for other agents. Events only trigger a new list, so a lost or late event
 // costs time but causes no error.
-func (w *Watcher) followLists(ctx context.Context, c *Client, node string) (listed bool, err error) {
+func (w *Watcher) followLists(ctx context.Context, c *Client, from origin) (listed bool, err error) {
 	// Subscribe first, so that no change after the list is missed.
 	events, err := subscribeMembers(ctx, c)
 	if err != nil {
@@ -233,7 +243,7 @@ func (w *Watcher) followLists(ctx context.Context, c *Client, node string) (list
 		sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
 		w.selectServices(members)
 		listed = true
-		w.publish(members, confidence, node, since)
+		w.publish(members, confidence, from, since)
 
 		resync.Reset(w.cfg.Resync)
 		w.rest(ctx, start)
@@ -300,14 +310,17 @@ func drain(events *EventStream) error {
 }
 
 // publish replaces the view if it differs. members are sorted by name.
-func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, node string, since time.Time) {
+func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from origin, since time.Time) {
 	if last, _ := w.Watch(); !last.Connected {
 		w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(members))
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next := View{Members: members, Connected: true, Since: since, Updated: time.Now(), Confidence: confidence, Node: node, Rev: w.view.Rev}
-	if w.view.Connected && w.view.Node == node && sameConfidence(w.view.Confidence, confidence) && slices.EqualFunc(w.view.Members, members, sameMember) {
+	next := View{
+		Members: members, Connected: true, Since: since, Updated: time.Now(), Confidence: confidence,
+		Node: from.node, Datacenter: from.datacenter, Rev: w.view.Rev,
+	}
+	if w.view.Connected && w.view.Node == from.node && sameConfidence(w.view.Confidence, confidence) && slices.EqualFunc(w.view.Members, members, sameMember) {
 		next.Members = w.view.Members // readers may compare pointers
 		w.view = next
 		return

@@ -15,7 +15,7 @@ import (
 //	_SERVICE._TAG.service         SRV             _tcp: all tags; "service" may be missing
 //	ADDRESS.addr                  A, AAAA         targets of SRV records
 //
-// Config.Datacenter may follow: web.service.dc1 or web.service.dc1.dc. If no instance of a
+// Config.Datacenter or another site may follow: web.service.dc1 or web.service.dc1.dc. If no instance of a
 // service can be in an answer, the answer is NXDOMAIN. The zones are not transferred, signed or
 // stored: a query is translated to the name in the main zone.
 
@@ -61,15 +61,17 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 	if z.trust == NotReady {
 		return Result{Unready, in, nil}
 	}
-	n, exists := z.altName(in, rel)
+	site, n, exists := z.altName(in, rel)
 	g, isGroup := n.source.(*group)
 	set := n.answer(t)
 	switch empty := n.hasNoMembers(); {
+	case site.trust == NotReady:
+		return Result{Unsure, in, nil}
 	case set != nil && t == TypeSRV && isGroup:
-		return Result{Success, in, g.altSRV(set, z.origin, in.origin)}
+		return Result{Success, in, z.fromSite(site, g.altSRV(set, z.origin, in.origin))}
 	case set != nil:
-		return Result{Success, in, set}
-	case z.trust == Doubtful && (empty || !exists):
+		return Result{Success, in, z.fromSite(site, set)}
+	case site.trust == Doubtful && (empty || !exists):
 		return Result{Unsure, in, nil}
 	case !exists, empty && isGroup:
 		return Result{NXDomain, in, nil}
@@ -77,25 +79,29 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 	return Result{NoData, in, nil}
 }
 
-// altName returns the name in the main zone for a key below the origin of an alternative one. It
-// also exists if there are names below it.
-func (z *Zone) altName(in *Zone, rel []byte) (n Name, exists bool) {
+// altName returns the name for a key below the origin of an alternative zone, and the zone of its
+// site. It also exists if there are names below it.
+func (z *Zone) altName(in *Zone, rel []byte) (site *Zone, n Name, exists bool) {
 	if len(rel) == 0 {
 		n, _ = in.names.get(rel)
-		return n, true
+		return z, n, true
 	}
+	rel, marked := bytes.CutPrefix(rel, []byte("dc\x00"))
+	site, rel, named := z.site(rel)
+	switch {
+	case len(rel) == 0:
+		return z, Name{}, true
+	case marked && !named:
+		return z, Name{}, false
+	}
+	site, rel = z.query(site, rel)
+	n, exists = site.consulName(rel)
+	return site, n, exists
+}
+
+// consulName is altName for a key without a datacenter.
+func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	labels := bytes.Split(rel[:len(rel)-1], []byte{0})
-	if string(labels[0]) == "dc" {
-		if labels = labels[1:]; len(labels) > 0 && string(labels[0]) != z.cfg.datacenter {
-			return Name{}, false
-		}
-	}
-	if len(labels) > 0 && string(labels[0]) == z.cfg.datacenter {
-		labels = labels[1:]
-	}
-	if len(labels) == 0 {
-		return Name{}, true
-	}
 	fixed := 2 // labels before one that may contain dots
 	switch kind := string(labels[0]); {
 	case kind == nodeLabel:

@@ -49,6 +49,16 @@ func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 		return z.follow(z.lookupAlt(bytes.Clone(k), t), t, aliases) // a copy, so that the buffer stays on the stack
 	}
 	rel := k[len(in.origin.key):]
+	if in == z && z.sites != nil && z.trust != NotReady {
+		if r, ok := z.lookupSite(rel, t); ok {
+			return z.follow(r, t, aliases)
+		}
+	}
+	return z.follow(z.lookupStored(in, rel, t), t, aliases)
+}
+
+// lookupStored looks up a key in z or in one of its reverse zones. It does not follow aliases.
+func (z *Zone) lookupStored(in *Zone, rel []byte, t Type) Result {
 	n, ok, below := in.names.find(rel)
 	switch {
 	case n.Dynamic():
@@ -56,12 +66,10 @@ func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 	case z.trust == NotReady:
 		return Result{Unready, in, nil}
 	case !ok:
-		return z.follow(z.lookupMissing(in, rel, below, t), t, aliases)
+		return z.lookupMissing(in, rel, below, t)
 	}
-	if set := n.answer(t); set != nil && set.Type != TypeCNAME {
+	if set := n.answer(t); set != nil {
 		return Result{Success, in, set}
-	} else if set != nil {
-		return z.follow(Result{Success, in, set}, t, aliases)
 	}
 	if z.trust == Doubtful && n.hasNoMembers() {
 		return Result{Unsure, in, nil}

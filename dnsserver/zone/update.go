@@ -37,6 +37,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		trust:          z.trust,
 		labelConflicts: u.labelConflicts,
 		problems:       z.problems,
+		sites:          z.sites,
 	}
 	if u.renamed {
 		next.problems = new(problemCache)

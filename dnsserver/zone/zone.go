@@ -18,7 +18,7 @@
 //	ns-NODE                        A, AAAA         the members that serve this zone
 //	status                         TXT             provided by the server
 //
-// Reverse zones (Reverse) hold PTR records to NODE.node.
+// Reverse zones (Reverse) hold PTR records to NODE.node. WithSites adds the names of other sites.
 //
 // A name without records exists if there are names below it (an empty non-terminal, RFC 8020). The
 // name of a service also exists if all its instances drain or no member is live.
@@ -56,6 +56,7 @@ type Zone struct {
 	problems       *problemCache      // nil without members
 	reverse        []*Zone            // by key of the origin
 	alt            []*Zone            // see newAltZones
+	sites          *Sites             // nil without WithSites
 }
 
 // origin is the name of a zone.

@@ -88,6 +88,9 @@ func watchRecord(c *msgpack.Codec, r *api.WatchRecord) {
 		if decoding || len(r.Deregistered) > 0 {
 			msgpack.Field(c, "Deregistered", &r.Deregistered, reflected)
 		}
+		if decoding || len(r.Details) > 0 {
+			msgpack.Field(c, "Details", &r.Details, reflected)
+		}
 		if decoding || len(r.Members) > 0 {
 			msgpack.Field(c, "Members", &r.Members, members)
 		}
@@ -133,6 +136,9 @@ func member(c *msgpack.Codec, m *api.Member) {
 		}
 		if decoding || m.Since != 0 {
 			msgpack.Field(c, "Since", &m.Since, msgpack.Number)
+		}
+		if decoding || m.Site != "" {
+			msgpack.Field(c, "Site", &m.Site, msgpack.SharedText)
 		}
 		msgpack.Field(c, "Status", &m.Status, msgpack.SharedText)
 		msgpack.Field(c, "Tags", &m.Tags, func(c *msgpack.Codec, tags *map[string]string) { msgpack.Table(c, tags, msgpack.SharedText) })

@@ -57,10 +57,11 @@ const (
 	// Records are the agents' own entries. Those of rollouts have old values and output of handlers.
 	Records        Kind = "internal entries"
 	RolloutRecords Kind = "internal entries of rollouts"
-	// Externals are the entries of external services. A scope needs their key, and all services.
+	// Externals are the entries of external services and failover rules. A scope needs their key, and all services.
 	Externals Kind = "entries of external services"
 	// ExternalServices, by name, differ from Services only for unprivileged callers.
 	ExternalServices Kind = "external services"
+	Failover         Kind = "failover rules" // by the name of their service
 )
 
 // rules has what each level adds to those below. Operate allows everything.
@@ -69,7 +70,7 @@ var rules = map[Action]map[Kind]Level{
 		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read, Externals: Read,
 		Handlers: Write, Deleted: Write, RolloutRecords: Write,
 	},
-	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write, ExternalServices: Write},
+	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write, ExternalServices: Write, Failover: Write},
 }
 
 // Needs returns the lowest level that allows an action.

@@ -56,6 +56,14 @@ func (s *Scope) String() string {
 	return strings.Join(parts, " ")
 }
 
+// Key identifies a scope in a cache. Unlike String, it differs for nil and for a scope without names.
+func (s *Scope) Key() string {
+	if s == nil {
+		return "all"
+	}
+	return s.String()
+}
+
 type scopeList struct {
 	option string // also in the tokens file
 	names  *[]string
@@ -71,7 +79,7 @@ func (s *Scope) patterns(kind Kind) (list []string, prefixes bool) {
 	switch kind {
 	case Entries, Handlers, Deleted:
 		return s.Keys, true
-	case Services, Checks, ExternalServices:
+	case Services, Checks, ExternalServices, Failover:
 		return s.Services, false
 	case Events:
 		return s.Events, false

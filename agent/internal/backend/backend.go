@@ -24,6 +24,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/gateway"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -31,7 +33,7 @@ import (
 
 // Config has the parts of an agent.
 type Config struct {
-	Self, ClusterName, Version string
+	Self, ClusterName, Datacenter, Version string
 	// EnableScripts allows clients to register checks that run commands on this host.
 	EnableScripts bool
 	// Reload reads and applies the configuration; nil if the program cannot do that.
@@ -41,6 +43,8 @@ type Config struct {
 	View      *view.Store
 	Entries   *entries.Store
 	Externals *catalog.Externals
+	Sites     *sites.Directory
+	Gateway   *gateway.Gateway
 	Rollouts  *rollout.Manager
 	Registry  *registry.Registry
 	CheckRuns func() uint64
@@ -64,6 +68,7 @@ type Backend struct {
 
 	audit       access.Audit
 	views       scopedViews
+	sample      siteSample
 	registering sync.Mutex // see allowID
 	externals   sync.Mutex // serialises changes of external services
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -52,6 +53,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
 		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
+		l.Sites = b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {
 			if node == "" && m.Status == view.StatusFailed {

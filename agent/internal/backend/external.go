@@ -51,20 +51,21 @@ func (s Session) ChangeExternal(ctx context.Context, req external.Request) error
 	}
 	err := cmp.Or(s.b.checkExternalName(change), invalid)
 	if err == nil {
-		err = s.b.writeExternal(ctx, change.Writes)
+		err = s.b.writeInternal(ctx, s.b.cfg.Externals.CatchUp, change.Writes...)
 	} else if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the node or the service
 		err = UnavailableError{unready}
 	}
 	return s.changed(operation, err, append([]string{change.Node}, change.Services...)...)
 }
 
-func (b *Backend) writeExternal(ctx context.Context, writes []api.KVWrite) error {
+// writeInternal saves entries that have a meaning for the agent. catchUp waits until they have taken effect.
+func (b *Backend) writeInternal(ctx context.Context, catchUp func(), writes ...api.KVWrite) error {
 	cfg := b.cfg
 	if err := cfg.Entries.Ready(); err != nil {
 		return UnavailableError{err}
 	}
 	resp, err := cfg.Entries.Write(ctx, api.KVWriteRequest{Writes: writes})
-	if cfg.Externals.CatchUp(); err == nil && resp.Unsaved != "" {
+	if catchUp(); err == nil && resp.Unsaved != "" {
 		err = fmt.Errorf("%w: %s", atomicfile.ErrNotSaved, resp.Unsaved)
 	}
 	if err != nil {
@@ -88,12 +89,16 @@ func (b *Backend) checkExternalName(change external.Change) error {
 
 // allowExternalEntry checks a write that changes external services directly, as an import does.
 func (s Session) allowExternalEntry(w api.KVWrite) error {
-	covers := w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(external.Prefix, w.Key)
-	if !covers && !strings.HasPrefix(w.Key, external.Prefix) {
+	if !reaches(w, external.Prefix) {
 		return nil
 	}
 	if err := s.allow(access.Change, access.Services, ""); err != nil || w.Delete {
 		return err
 	}
 	return external.Validate(w.Key, w.Value)
+}
+
+// reaches reports whether a write can change keys below an internal prefix.
+func reaches(w api.KVWrite, prefix string) bool {
+	return strings.HasPrefix(w.Key, prefix) || w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(prefix, w.Key)
 }

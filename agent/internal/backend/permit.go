@@ -63,25 +63,28 @@ func (s Session) SeeServices(names ...string) error {
 	return s.allow(access.See, access.Services, names...)
 }
 
-// scopedViews has a view for each scope, so that its callers share the work of filtering.
+// scopedViews has a view for each scope and site, so that its callers share the work of filtering.
 type scopedViews struct {
 	mu      sync.Mutex
-	byScope map[string]*view.Store
+	byScope map[[2]string]*view.Store
 }
 
 // view returns the members with the services that the caller may read.
-func (s Session) view() *view.Store {
+func (s Session) view() *view.Store { return s.scoped("", s.b.cfg.View) }
+
+// scoped is view for a site, where "" is this one. all has all its services.
+func (s Session) scoped(site string, all *view.Store) *view.Store {
 	if s.caller.Scope == nil {
-		return s.b.cfg.View
+		return all
 	}
-	views, scope := &s.b.views, s.caller.Scope.String()
+	views, scope := &s.b.views, [2]string{s.caller.Scope.Key(), site}
 	views.mu.Lock()
 	defer views.mu.Unlock()
 	if views.byScope[scope] == nil {
 		if views.byScope == nil || len(views.byScope) >= access.MaxCachedScopes {
-			views.byScope = map[string]*view.Store{}
+			views.byScope = map[[2]string]*view.Store{}
 		}
-		views.byScope[scope] = s.b.cfg.View.Only(s.seesService)
+		views.byScope[scope] = all.Only(s.seesService)
 	}
 	return views.byScope[scope]
 }

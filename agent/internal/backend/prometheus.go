@@ -60,6 +60,7 @@ func (s Session) collect(p *monitoring.Page) {
 	}
 
 	s.collectRollouts(p)
+	s.collectSites(p)
 
 	checks := map[service.Status]int{}
 	for _, c := range s.visibleChecks() {

@@ -1,9 +1,9 @@
 package backend
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -16,7 +16,7 @@ func kindOf(key string) access.Kind {
 	switch {
 	case rollout.IsRecord(key):
 		return access.RolloutRecords
-	case strings.HasPrefix(key, kv.ExternalPrefix):
+	case kv.Internal(key) && !kv.Reserved(key):
 		return access.Externals
 	case kv.Internal(key):
 		return access.Records
@@ -52,7 +52,7 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 		return api.KVWriteResponse{}, err
 	}
 	for _, w := range req.Writes {
-		if err := s.allowExternalEntry(w); err != nil {
+		if err := cmp.Or(s.allowExternalEntry(w), s.allowRuleEntry(w)); err != nil {
 			return api.KVWriteResponse{}, err
 		}
 	}
@@ -100,7 +100,7 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 		return api.KVListResponse{}, err
 	}
 	if req.Export && req.Key == "" {
-		if err := s.allowRead(kv.ExternalPrefix, false); err != nil {
+		if err := cmp.Or(s.allowRead(kv.ExternalPrefix, false), s.allowRead(kv.FailoverPrefix, false)); err != nil {
 			return api.KVListResponse{}, err
 		}
 	}

@@ -34,6 +34,7 @@ func (b *Backend) stats() api.Stats {
 			"revision":         strconv.FormatUint(b.cfg.View.Load().Rev, 10),
 			api.StatWatch:      "1",
 			api.StatExternal:   "1",
+			api.StatSites:      b.cfg.Datacenter,
 			"handlers_run":     strconv.FormatUint(handled.Run, 10),
 			"handlers_failed":  strconv.FormatUint(handled.Failed, 10),
 			"handlers_dropped": strconv.FormatUint(handled.Dropped+handled.Lost, 10),

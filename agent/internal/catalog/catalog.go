@@ -46,7 +46,7 @@ type Catalog struct {
 	catchUp func()
 
 	mu        sync.Mutex
-	parser    parser
+	parser    Parser
 	members   map[string][]service.Instance // by name; sorted by ID, and shared with the view
 	disputed  map[string]time.Time          // by key: until when a buried instance is kept
 	orphans   map[string]time.Time          // by owner: when to bury its entries
@@ -157,7 +157,7 @@ func (c *Catalog) set(changed *edits, node, id string, e *kv.Entry) {
 	delete(c.disputed, e.Key)
 	old := c.find(node, id)
 	if !e.Deleted {
-		instance, err := c.parser.parse(id, e.Value)
+		instance, err := c.parser.Parse(id, e.Value)
 		if err == nil {
 			if old == nil || !old.Equal(instance) {
 				changed.set(node, instance)

@@ -43,20 +43,21 @@ type record struct {
 	Results *service.Results `json:"results,omitempty"`
 }
 
-func encodeInstance(i service.Instance) ([]byte, error) {
+// Encode returns the value of the entry of an instance.
+func Encode(i service.Instance) ([]byte, error) {
 	return json.Marshal(record{i.Detail, i, i.Results})
 }
 
 // Write returns the write with which a member publishes an instance.
 func Write(node string, i service.Instance) (kv.Write, error) {
-	value, err := encodeInstance(i)
+	value, err := Encode(i)
 	return put(serviceKey(node, i.ID), value), err
 }
 
-// parser reads the entries of services. An entry is a JSON object with the definition first, and then
+// Parser reads the entries of services. An entry is a JSON object with the definition first, and then
 // the state. Many entries have the same definition, as does the next version of an entry, and many
 // have the same state. So each half is decoded once, and instances share their texts, tags and meta.
-type parser struct{ definitions, states halves }
+type Parser struct{ definitions, states halves }
 
 // halves has decoded halves of entries by their text.
 type halves struct {
@@ -75,8 +76,8 @@ func put(key string, value []byte) kv.Write {
 	return kv.Write{Key: key, Value: value, Stable: max(0, bytes.LastIndex(value, []byte(stateStart)))}
 }
 
-// parse is parseInstance.
-func (p *parser) parse(id string, value []byte) (service.Instance, error) {
+// Parse reads and validates the entry of an instance.
+func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
 	at := bytes.LastIndex(value, []byte(stateStart))
 	if at < 0 {
 		return parseInstance(id, value)

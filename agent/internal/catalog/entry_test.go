@@ -68,12 +68,12 @@ func TestParserEqualsParseInstance(t *testing.T) {
 		`}`, `,"weight":100,"status":"passing"}`, `,"weight":0,"status":"odd","output":"\u001b,\"weight\":"}`, `,"weight":1,"name":"db"}`,
 		`,"weight":1,"format":2}`, `,"weight":1,"resolved":["x"]}`, `,"weight":"1"}}`, `,"weight":1`, `,"weight":1,"weights":{"passing":2}}`,
 	}
-	var p parser
+	var p Parser
 	for _, id := range []string{"a", "a", "b", "bad\n"} {
 		for _, defined := range definitions {
 			for _, state := range states {
 				want, wantErr := parseInstance(id, []byte(defined+state))
-				if got, err := p.parse(id, []byte(defined+state)); (err == nil) != (wantErr == nil) || err == nil && !got.Equal(want) {
+				if got, err := p.Parse(id, []byte(defined+state)); (err == nil) != (wantErr == nil) || err == nil && !got.Equal(want) {
 					t.Errorf("%q, %s%s: got %+v, %v; want %+v, %v", id, defined, state, got, err, want, wantErr)
 				}
 			}
@@ -91,8 +91,8 @@ func TestRecordHasChecks(t *testing.T) {
 		Checks: []service.Check{{ID: "x", Name: "x"}, {Type: "ttl"}},
 	}
 	full.Results = &service.Results{Checks: []service.Result{{Status: service.Critical, Output: "down"}, {Status: service.Warning}}}
-	value, err := encodeInstance(full)
-	if got, bad := new(parser).parse("a", value); err != nil || bad != nil || !reflect.DeepEqual(got, full) {
+	value, err := Encode(full)
+	if got, bad := new(Parser).Parse("a", value); err != nil || bad != nil || !reflect.DeepEqual(got, full) {
 		t.Errorf("%s: got %+v, %v, %v", value, got, err, bad)
 	}
 	var earlier service.Instance

@@ -79,7 +79,7 @@ func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte
 			values[key] = c.own[key]
 			continue
 		}
-		value, err := encodeInstance(i)
+		value, err := Encode(i)
 		if err != nil {
 			failed = fmt.Errorf("service %q: %w", i.ID, err)
 			continue

@@ -35,6 +35,7 @@ func (c Config) Clone() Config {
 	c.Replication, c.Outward = c.Replication.clone(), c.Outward.clone()
 	c.Services = slices.Clone(c.Services)
 	c.Checks = slices.Clone(c.Checks)
+	c.Sites = slices.Clone(c.Sites)
 	c.warnings = slices.Clone(c.warnings)
 	return c
 }
@@ -69,9 +70,10 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 		c.Role = ""
 	}
 	c.Tags = tags
-	moved, err := c.completeSite()
+	moved, err := c.completeDatacenter()
 	warnings = append(warnings, moved...)
 	errs.add(about("", err))
+	c.completeSites(&errs)
 	if c.RetryInterval < minInterval {
 		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
 		c.RetryInterval = minInterval
@@ -242,7 +244,7 @@ func CheckNodeName(name string) error {
 // settings require a restart.
 func (c Config) Reload(next Config) Config {
 	next = next.Clone()
-	c.Services, c.Checks = next.Services, next.Checks
+	c.Services, c.Checks, c.Sites = next.Services, next.Checks, next.Sites
 	c.Outward, c.appliedOutward = next.Outward, next.appliedOutward
 	for _, s := range settings {
 		if s.reload {

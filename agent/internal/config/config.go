@@ -69,6 +69,7 @@ type Config struct {
 
 	Datacenter string            // Complete makes it lower case
 	NodeMeta   map[string]string // Complete moves it into Tags
+	Sites      []Site            // that this agent follows as a gateway; SIGHUP replaces them
 
 	Bind      string // see Addresses
 	Interface string

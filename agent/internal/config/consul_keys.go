@@ -90,7 +90,7 @@ var consulRules = []consulRule{
 	{keys: "recursors recursor", refused: "the agent answers only for its zones; use a resolver that forwards these zones to the agent (docs/dns.md)"},
 	{keys: "dns_config.only_passing", refused: "instances with a warning get traffic, unless their weights.warning is 0"},
 	{keys: "retry_join_wan start_join_wan primary_gateways translate_wan_addrs",
-		refused: "datacenters cannot be federated; run one cluster with the profile wan, or separate clusters"},
+		refused: "datacenters are linked by site blocks on their gateways (docs/sites.md)"},
 	{keys: "dns_config.service_ttl", unused: "for the TTL of one service, set dns_services"},
 	{keys: "dns_config.soa", unused: "for the TTL of negative answers, set dns_negative_ttl"},
 	{keys: "dns_config.udp_answer_limit dns_config.enable_truncate dns_config.disable_compression dns_config.enable_additional_node_meta_txt",
@@ -119,7 +119,7 @@ var consulRules = []consulRule{
 		"dns_config.use_cache dns_config.cache_max_age", unused: "each agent answers from its own data"},
 	{keys: "primary_datacenter primary_gateways_interval advertise_addr_wan advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 " +
 		"serf_wan serf_wan_allowed_cidrs ports.serf_wan gossip_wan reconnect_timeout_wan retry_interval_wan retry_max_wan peering",
-		unused: "there are no connections between datacenters"},
+		unused: "datacenters are linked by site blocks, and each service can have a WAN address (docs/sites.md)"},
 	{keys: "addresses.grpc addresses.grpc_tls ports.grpc ports.grpc_tls ports.proxy_min_port ports.proxy_max_port " +
 		"ports.sidecar_min_port ports.sidecar_max_port ports.expose_min_port ports.expose_max_port tls.grpc xds " +
 		"enable_central_service_config", unused: "there is no service mesh and no gRPC port"},

@@ -55,6 +55,10 @@ func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 			}
 			continue
 		}
+		if strings.EqualFold(e.key, siteKey) {
+			l.cfg.defineSites(e, &errs)
+			continue
+		}
 		s, ok := find(e.key)
 		if !ok {
 			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)})

@@ -211,7 +211,7 @@ func parseJSON(src []byte) ([]entry, error) {
 		if err := dec.Decode(&e.value); err != nil {
 			return nil, fault(err)
 		}
-		if isDefinition(name) || isConsulKey(name) {
+		if isDefinition(name) || isConsulKey(name) || strings.EqualFold(name, siteKey) {
 			text := bytes.Replace(src[start:dec.InputOffset()], []byte(":"), []byte(" "), 1)
 			if e.lines, err = jsonLines(text, e.line); err != nil {
 				return nil, err

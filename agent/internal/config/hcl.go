@@ -126,6 +126,11 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 		return entry{}, false, p.errorf("expected a key, got %s", p.describe())
 	}
 	p.next()
+	if depth == 0 && strings.EqualFold(e.key, siteKey) && p.tok.Type == token.STRING { // the name is the key of the block
+		named, _, err := p.item(1, nil)
+		e.value = map[string]any{named.key: named.value}
+		return e, true, err
+	}
 	switch p.tok.Type {
 	case token.ASSIGN:
 		p.next()

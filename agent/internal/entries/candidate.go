@@ -3,8 +3,8 @@ package entries
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
+	"slices"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
@@ -35,8 +35,8 @@ func (s *Store) reader(stable bool) kv.Reader {
 
 // Admits returns the error that a write of a user would get.
 func (s *Store) Admits(key string, value []byte) error {
-	if strings.HasPrefix(key, kv.ExternalPrefix) {
-		return fmt.Errorf("%w %q: external services cannot be rolled out", kv.ErrKey, key)
+	if kv.Internal(key) && !kv.Reserved(key) {
+		return fmt.Errorf("%w %q: external services and failover rules cannot be rolled out", kv.ErrKey, key)
 	}
 	return s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value})
 }

@@ -161,8 +161,8 @@ func (c *collector) isBusy() bool {
 	return c.busy
 }
 
-// ofMember reports whether an entry describes its writer. Entries of users are never collected: their
-// rate is limited where they are written.
+// ofMember reports whether an entry describes its writer. Entries of users and copies of other sites
+// are never collected: their rate is limited where they are written. So they cause no rounds either.
 func (s *Store) ofMember(e *kv.Entry) bool {
 	return s.cfg.MemberPrefix != "" && strings.HasPrefix(e.Key, s.cfg.MemberPrefix)
 }
@@ -173,7 +173,7 @@ func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
 		return nil
 	}
 	if slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !s.ofMember(e) }) {
-		s.collector.userChanged()
+		s.noteUsers(entries)
 		return entries
 	}
 	kept, start := s.collector.send(s.cfg.Self, entries)
@@ -186,6 +186,13 @@ func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
 	return entries
 }
 
+// noteUsers keeps comparisons frequent if a user has changed one of the entries.
+func (s *Store) noteUsers(entries []*kv.Entry) {
+	if slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !s.ofMember(e) && !kv.Copied(e.Key) }) {
+		s.collector.userChanged()
+	}
+}
+
 // compared sends on the new entries of a comparison, during rounds and shortly after. Either they have
 // overtaken their messages, which this agent will no longer forward, or a whole round was lost.
 func (s *Store) compared(gained []*kv.Entry) {
@@ -193,9 +200,7 @@ func (s *Store) compared(gained []*kv.Entry) {
 		return
 	}
 	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !s.ofMember(e) })
-	if len(members) < len(gained) {
-		s.collector.userChanged()
-	}
+	s.noteUsers(gained)
 	if len(members) > roundSize || s.strained() { // this agent was behind
 		return
 	}

@@ -152,6 +152,7 @@ func (s *Store) openFile() (err error) {
 	if s.cfg.MemberPrefix != "" {
 		s.kv.DiscardOutdated(s.cfg.Now(), s.cfg.MemberPrefix)
 	}
+	s.kv.DiscardOutdated(s.cfg.Now(), kv.SitePrefix)
 	s.startProbation(s.file.Origin())
 	s.save()
 	saving := life.New(context.Background()) // outlives the handlers, which save their progress
@@ -176,19 +177,26 @@ func (s *Store) Saved() (hasFile, saved bool) {
 // catchUp returns when apply has received all present ones.
 func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func()) {
 	var mu sync.Mutex
+	var used atomic.Bool // there are entries below the prefix
 	watcher := s.Watch(prefix)
 	catchUp = func() {
 		mu.Lock()
 		defer mu.Unlock()
 		if changes, all := watcher.Poll(); all || len(changes) > 0 {
+			used.Store(used.Load() || len(changes) > 0)
 			apply(changes, all)
 		}
 	}
 	s.mu.Lock()
 	s.followers = append(s.followers, catchUp)
 	s.mu.Unlock()
+	first := s.Watch(prefix)
+	first.Continue(s.Changes())
 	catchUp()
 	s.life.Go(func() {
+		if !used.Load() && first.Wait(s.life) != nil { // a feature that is not in use costs no wake-ups
+			return
+		}
 		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
 		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
 			if w.Continue(s.Changes()); !s.loading.Load() {
@@ -230,6 +238,7 @@ func (s *Store) Info() map[string]string {
 		"tombstones":      strconv.Itoa(store.Tombstones),
 		"size":            strconv.Itoa(store.Size),
 		"services_size":   strconv.Itoa(store.ReservedSize),
+		"sites_size":      strconv.Itoa(store.CopiesSize),
 		"limit":           strconv.Itoa(store.Limit),
 		"digest":          store.Digest.String(),
 		"conflicts":       strconv.FormatUint(store.Conflicts, 10),

@@ -92,7 +92,7 @@ func (s *Store) clusterID() string {
 
 // identify gives a store with entries a cluster ID. IDs sort by age.
 func (s *Store) identify() {
-	if stats := s.Stats(); stats.Entries+stats.Tombstones > 0 && s.clusterID() == "" {
+	if stats := s.Stats(); stats.Entries+stats.Tombstones+stats.CopiesSize > 0 && s.clusterID() == "" {
 		id := fmt.Sprintf("%011x-%016x", max(0, s.cfg.Now().UnixMilli()), rand.Uint64())
 		if err := s.WriteReserved(kv.Write{Key: kv.ClusterKey(id)}); err != nil {
 			s.log.Warn("cannot give the store a cluster ID", "err", err)

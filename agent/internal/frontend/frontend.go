@@ -39,9 +39,9 @@ type Frontend struct {
 	// openToUsers means that every user of this host may change entries.
 	openToUsers bool
 
-	rpcAddr   string
-	httpAddr  net.Addr // nil: no HTTP
-	httpsAddr net.Addr // nil: no HTTPS
+	rpcAddr, rpcTLSAddr string
+	httpAddr            net.Addr // nil: no HTTP
+	httpsAddr           net.Addr // nil: no HTTPS
 }
 
 // New reads the tokens and certificates. Nothing listens yet.

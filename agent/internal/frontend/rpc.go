@@ -41,6 +41,7 @@ func (f *Frontend) StartRPC() error {
 			server.Close()
 			return err
 		}
+		f.rpcTLSAddr = secure.Addr().String()
 		f.life.Go(func() {
 			if err := server.Serve(tls.NewListener(secure, f.tls)); err != nil {
 				f.cfg.Quit(fmt.Errorf("RPC listener with TLS failed: %w", err))
@@ -63,3 +64,6 @@ func (f *Frontend) StartRPC() error {
 
 // RPCAddr returns the address of the RPC listener, or "" before it has started.
 func (f *Frontend) RPCAddr() string { return f.rpcAddr }
+
+// RPCTLSAddr returns the address of the RPC listener with TLS, or "".
+func (f *Frontend) RPCTLSAddr() string { return f.rpcTLSAddr }

@@ -47,6 +47,7 @@ var httpRules = map[string]rule{
 	"GET /v1/catalog/node/":          {access: listed, request: "n1"},
 	"GET /v1/catalog/node-services/": {access: listed, request: "n1"},
 	"GET /v1/health/service/":        {access: named, request: "NAME"},
+	"GET /v1/query/":                 {access: named, request: "NAME/execute"},
 	"GET /v1/health/checks/":         {access: named, request: "NAME"},
 	"GET /v1/health/node/":           {access: listed, request: "n1"},
 	"GET /v1/health/state/":          {access: listed, request: "any"},
@@ -180,7 +181,15 @@ var rpcRules = map[string]rule{
 	api.CommandServiceUpdate: {access: named, logs: "service-resume", request: func(n string) any {
 		return api.ServiceUpdateRequest{Service: n + "-1", Action: api.UpdateResume, Force: true, BalancerTimeout: time.Millisecond}
 	}},
-	api.CommandBalancer: {access: named, request: func(n string) any { return api.BalancerRequest{Name: "lb", Services: []string{n + "-tag"}} }},
+	api.CommandBalancer:     {access: named, request: func(n string) any { return api.BalancerRequest{Name: "lb", Services: []string{n + "-tag"}} }},
+	api.CommandSites:        {access: open, request: always(api.SitesRequest{})},
+	api.CommandSiteIdentity: {access: open, request: always(api.SiteIdentityRequest{})},
+	api.CommandSiteForget:   {access: whole, request: always(api.SiteForgetRequest{Name: "us"})},
+	api.CommandFailoverList: {access: open, request: always(api.FailoverListRequest{})},
+	api.CommandFailoverSet:  {access: named, logs: "failover-set", request: func(n string) any { return api.FailoverRule{Service: n} }},
+	api.CommandFailoverDelete: {access: named, logs: "failover-delete", fails: "no failover rule", request: func(n string) any {
+		return api.FailoverDeleteRequest{Service: n}
+	}},
 	// These need a random ID, which only the stream of an allowed request has.
 	api.CommandServiceUpdateFinish: {access: open, request: always(api.ServiceUpdateFinishRequest{}), fails: "already ended"},
 	api.CommandBalancerAnswer:      {access: open, request: always(api.BalancerAnswer{}), fails: "no load balancer"},

@@ -17,7 +17,7 @@ func ToAPI(m *Member, mark Mark) api.Member {
 		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
 		Damped: mark.Suppressed, Held: mark.Held, Note: mark.Reason, Since: toUnix(mark.Since), Until: toUnix(mark.Until),
-		External: m.External != nil,
+		External: m.External != nil, Site: m.Site,
 	}
 }
 
@@ -25,7 +25,7 @@ func ToAPI(m *Member, mark Mark) api.Member {
 func FromAPI(m *api.Member) (*Member, Mark) {
 	addr, _ := netip.AddrFromSlice(m.Addr) // without one, the zero address
 	out := &Member{
-		Name: m.Name, Addr: addr, Port: m.Port, Tags: m.Tags, Registered: m.Registered,
+		Name: m.Name, Addr: addr, Port: m.Port, Tags: m.Tags, Registered: m.Registered, Site: m.Site,
 		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
 	}
@@ -60,7 +60,7 @@ func fromUnix(seconds uint64) time.Time {
 
 // Equal reports whether all fields are equal.
 func (m *Member) Equal(o *Member) bool {
-	return m.Name == o.Name && m.Addr == o.Addr && m.Port == o.Port && m.Status == o.Status && m.External.Equal(o.External) &&
+	return m.Name == o.Name && m.Addr == o.Addr && m.Port == o.Port && m.Status == o.Status && m.External.Equal(o.External) && m.Site == o.Site &&
 		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
 		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
 		maps.Equal(m.Tags, o.Tags) && slices.EqualFunc(m.Registered, o.Registered, service.Instance.Equal)

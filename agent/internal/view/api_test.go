@@ -13,7 +13,7 @@ import (
 func TestAPI(t *testing.T) {
 	t.Parallel()
 	want := &Member{
-		Name: "a", Addr: netip.MustParseAddr("10.0.0.1"), Port: 1, Tags: map[string]string{"k": "v"}, Status: StatusFailed, External: &External{},
+		Name: "a", Addr: netip.MustParseAddr("10.0.0.1"), Port: 1, Tags: map[string]string{"k": "v"}, Status: StatusFailed, External: &External{}, Site: "us",
 		Registered: []service.Instance{{ID: "web"}}, ProtocolMin: 1, ProtocolMax: 2, ProtocolCur: 3, DelegateMin: 4, DelegateMax: 5, DelegateCur: 6,
 	}
 	mark := Mark{Since: time.Unix(1, 0), Reason: "flapping", Suppressed: true, Held: true, Until: time.Unix(2, 0)}

@@ -58,6 +58,8 @@ type Member struct {
 	Own *service.Instance
 	// External is nil, except for the external nodes of Snapshot.Nodes.
 	External *External
+	// Site is empty, except in a view with failover: see api.Member.Site.
+	Site string
 
 	// Versions of the memberlist protocol that the member supports and uses.
 	ProtocolMin, ProtocolMax, ProtocolCur uint8
@@ -106,6 +108,23 @@ func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 				is, next = next[0], next[1:]
 			}
 			if !yield(was, is) {
+				return
+			}
+		}
+	}
+}
+
+// NodeChanges is Changes for the Nodes of two snapshots. It also yields those of which only the mark differs.
+func NodeChanges(old, next *Snapshot) iter.Seq2[*Member, *Member] {
+	return func(yield func(was, is *Member) bool) {
+		for was, is := range Changes(old.Nodes(), next.Nodes()) {
+			if !yield(was, is) {
+				return
+			}
+		}
+		for _, name := range next.Marks.Changed(old.Marks) {
+			was, _ := old.Node(name)
+			if is, ok := next.Node(name); ok && was == is && !yield(was, is) {
 				return
 			}
 		}

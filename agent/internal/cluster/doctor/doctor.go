@@ -150,6 +150,7 @@ type Local struct {
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Stores      Stores
+	Sites       []api.Site
 }
 
 // Examine returns the findings about one member.
@@ -336,6 +337,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	}
 	if len(l.FailedNames) > 0 {
 		found = append(found, l.failedMembers())
+	}
+	for _, site := range l.Sites {
+		found = append(found, examineSite(site)...)
 	}
 	return append(found, l.Stores.examineOwn(l.Name)...)
 }

@@ -40,7 +40,8 @@ func Verdict(local []api.Finding, cases []Case) []string {
 	for _, f := range local {
 		if f.Check == checkMembers {
 			lines = append(lines, f.Text+".")
-		} else if f.Level == api.LevelFault || aboutStore(f) || f.Check == checkSeeds || f.Check == checkFamilies {
+		} else if f.Level == api.LevelFault || aboutStore(f) || f.Check == checkSeeds || f.Check == checkFamilies ||
+			f.Check == checkSites && f.Level != api.LevelOK {
 			lines = append(lines, fmt.Sprintf("This agent: %s: %s.", f.Check, f.Text))
 		}
 	}

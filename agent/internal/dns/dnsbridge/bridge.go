@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/dnsserver"
@@ -39,7 +39,9 @@ type Config struct {
 	StaleLimit time.Duration
 	// Confidence returns the present reliability of the view, for the status. Nil means that of the
 	// last change of the view.
-	Confidence  func() view.Confidence
+	Confidence func() view.Confidence
+	// Sites adds the names of other sites and of failover; optional.
+	Sites       *sites.Directory
 	SigningKeys []string // files of keys that sign the zone
 	Replication config.Replication
 	Log         hclog.Logger // nil: none
@@ -60,8 +62,9 @@ type Bridge struct {
 	writing sync.Mutex // held while zone changes
 	zone    atomic.Pointer[zone.Zone]
 
-	applying sync.Mutex // guards follower
+	applying sync.Mutex // guards follower and sites
 	follower follower
+	sites    siteZones
 	asked    atomic.Bool   // the zone was used since follow last looked
 	behind   atomic.Bool   // follow has put off an update, so the next use must make it
 	wanted   chan struct{} // capacity 1; ends putOff
@@ -94,6 +97,7 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	b.empty = empty.WithTrust(zone.NotReady)
 	b.distances.Store(&zone.Distances{Band: cfg.Band})
 	b.follower.log = b.log
+	b.sites = siteZones{cfg: cfg.Zone, log: b.log}
 	b.changed.Store(time.Now().UnixNano())
 	if b.replication, err = newReplication(b); err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
@@ -151,8 +155,7 @@ func (b *Bridge) ready() bool { return !b.unsynced.Load() && (b.cfg.Ready == nil
 // Start builds the first zone and serves it. If the address is in use, the error wraps
 // errno.AddrInUse. After an error, nothing is left running. It must be called at most once.
 func (b *Bridge) Start() error {
-	snap, newer := b.store.Watch()
-	b.apply(snap)
+	newer := b.update()
 	if err := b.server.Start(); err != nil {
 		if errors.Is(err, dnsserver.ErrTLS) {
 			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr", b.cfg.Server.TLSAddr, err)
@@ -208,12 +211,13 @@ const (
 )
 
 // follow applies each new view.
-func (b *Bridge) follow(newer <-chan struct{}) {
+func (b *Bridge) follow(newer sites.Changes) {
 	for used, looked := time.Now(), time.Now(); ; {
 		select {
 		case <-b.ctx.Done():
 			return
-		case <-newer:
+		case <-newer.Local:
+		case <-newer.Sites:
 		}
 		if b.asked.Swap(false) {
 			used = looked // or later: a query long before this change does not count as recent
@@ -223,10 +227,8 @@ func (b *Bridge) follow(newer <-chan struct{}) {
 			newer = b.putOff()
 			continue
 		}
-		var snap *view.Snapshot
 		start := time.Now()
-		snap, newer = b.store.Watch()
-		b.apply(snap)
+		newer = b.update()
 		if rest := min(restFactor*time.Since(start), maxRest); rest > 0 && !b.sleep(rest) {
 			return
 		}
@@ -234,7 +236,7 @@ func (b *Bridge) follow(newer <-chan struct{}) {
 }
 
 // putOff updates the zone after unusedDelay, or at its next use.
-func (b *Bridge) putOff() <-chan struct{} {
+func (b *Bridge) putOff() sites.Changes {
 	b.behind.Store(true)
 	defer b.behind.Store(false)
 	timer := time.NewTimer(unusedDelay)
@@ -244,15 +246,13 @@ func (b *Bridge) putOff() <-chan struct{} {
 	case <-b.wanted:
 	case <-b.ctx.Done():
 	}
-	snap, newer := b.store.Watch()
-	b.apply(snap)
-	return newer
+	return b.update()
 }
 
 // catchUp makes an update that was put off.
 func (b *Bridge) catchUp() {
 	if b.behind.Load() {
-		b.apply(b.store.Load())
+		b.update()
 		select {
 		case b.wanted <- struct{}{}:
 		default:
@@ -292,11 +292,24 @@ func (b *Bridge) advance(origin string, past uint32) {
 // update then copies most names, so a smaller one takes longer.
 const updateSize = 2048
 
-// apply updates the zone from a view, unless it has a newer one.
-func (b *Bridge) apply(snap *view.Snapshot) {
+// update applies the newest view and sites, and returns how to wait for the next.
+func (b *Bridge) update() sites.Changes {
 	b.applying.Lock()
 	defer b.applying.Unlock()
-	if last := b.follower.last.Rev; last > 0 && snap.Rev <= last {
+	if b.cfg.Sites == nil {
+		snap, newer := b.store.Watch()
+		b.apply(snap, nil)
+		return sites.Changes{Local: newer}
+	}
+	state, changes := b.cfg.Sites.Watch()
+	b.apply(state.Local, b.sites.update(state))
+	return changes
+}
+
+// apply updates the zone from a view. Unless they are nil, the other sites change in the same step, so
+// that a route never leads to a site without instances. The caller holds applying.
+func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
+	if last := b.follower.last.Rev; last > 0 && snap.Rev <= last && others == nil {
 		return
 	}
 	touched := b.follower.touched(snap)
@@ -310,8 +323,8 @@ func (b *Bridge) apply(snap *view.Snapshot) {
 		b.lapsed.Store(true) // before a secondary can get this zone
 	}
 	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
-		for part := range slices.Chunk(touched, updateSize) {
-			z = z.Update(b.follower.changes(snap, part))
+		if z = b.follower.update(z, snap, touched); others != nil {
+			z = z.WithSites(*others)
 		}
 		return z.WithTrust(trust)
 	})
@@ -334,6 +347,6 @@ func Build(cfg Config, store *view.Store) (*zone.Zone, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.apply(store.Load())
+	b.update()
 	return b.zone.Load(), b.Close()
 }

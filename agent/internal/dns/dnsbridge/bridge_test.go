@@ -90,7 +90,7 @@ func TestConversion(t *testing.T) {
 		member("h", "fd00::1", view.StatusAlive, "role=web"),
 		member("i", "10.0.0.9", view.StatusNone, "role=web"),
 	}
-	b.apply(store.Publish(members))
+	b.apply(store.Publish(members), nil)
 	tests := []struct {
 		name  string
 		qtype zone.Type
@@ -141,7 +141,7 @@ func TestInstances(t *testing.T) {
 	}
 	m.Registered = append(m.Registered, service.Instance{ID: "db", Name: "db", Port: 5432, Weight: 100, Status: service.Passing, Address: "db.example.com"},
 		service.Instance{ID: "job", Name: "job", Port: 1, Weight: 100, Status: service.Critical})
-	b.apply(store.Publish([]*view.Member{m}))
+	b.apply(store.Publish([]*view.Member{m}), nil)
 	for _, tt := range []struct {
 		name  string
 		qtype zone.Type
@@ -212,7 +212,7 @@ func TestSerial(t *testing.T) {
 		b := newBridge(t, store, nil)
 		base := uint32(time.Now().Unix())
 		a := member("a", "10.0.0.1", view.StatusAlive, "role=web")
-		b.apply(store.Publish([]*view.Member{a}))
+		b.apply(store.Publish([]*view.Member{a}), nil)
 		if got := b.zone.Load().Serial(); got != base+1 {
 			t.Errorf("first: %d, want %d", got, base+1)
 		}
@@ -220,11 +220,11 @@ func TestSerial(t *testing.T) {
 		// unknown member that left.
 		same := *a
 		same.ProtocolCur = 5
-		b.apply(store.Publish([]*view.Member{&same, member("b", "10.0.0.2", view.StatusLeft)}))
+		b.apply(store.Publish([]*view.Member{&same, member("b", "10.0.0.2", view.StatusLeft)}), nil)
 		if got := b.zone.Load().Serial(); got != base+1 {
 			t.Errorf("nothing changed: %d, want %d", got, base+1)
 		}
-		b.apply(store.Publish([]*view.Member{member("a", "10.0.0.1", view.StatusLeft), member("b", "10.0.0.2", view.StatusLeft)}))
+		b.apply(store.Publish([]*view.Member{member("a", "10.0.0.1", view.StatusLeft), member("b", "10.0.0.2", view.StatusLeft)}), nil)
 		if got := b.zone.Load().Serial(); got != base+2 {
 			t.Errorf("changed: %d, want %d", got, base+2)
 		}
@@ -245,7 +245,7 @@ func TestMistakesAreLoggedOnce(t *testing.T) {
 	b := newBridge(t, store, func(c *Config) { c.Log = hclog.New(&hclog.LoggerOptions{Output: &out}) })
 	publish := func(members ...*view.Member) string {
 		out.Reset()
-		b.apply(store.Publish(members))
+		b.apply(store.Publish(members), nil)
 		return out.String()
 	}
 	bad := func(dc string) *view.Member {
@@ -372,7 +372,7 @@ func BenchmarkChange10000(b *testing.B) {
 		members[i] = member(fmt.Sprintf("node%05d", i), fmt.Sprintf("10.1.%d.%d", i/256, i%256), view.StatusAlive,
 			"dc=eu", fmt.Sprintf("svc:s%d=8080", i%50), "env=prod")
 	}
-	bridge.apply(store.Publish(members))
+	bridge.apply(store.Publish(members), nil)
 	wire, err := zone.ParseName("prod.env.tag.gossip")
 	if err != nil {
 		b.Fatal(err)
@@ -383,7 +383,7 @@ func BenchmarkChange10000(b *testing.B) {
 		m := *members[5000]
 		m.Addr = netip.AddrFrom4([4]byte{10, 2, byte(i >> 8), byte(i)})
 		next[5000] = &m
-		bridge.apply(store.Publish(next))
+		bridge.apply(store.Publish(next), nil)
 		bridge.zone.Load().Lookup(wire, zone.TypeA) // builds the largest record set again
 	}
 }

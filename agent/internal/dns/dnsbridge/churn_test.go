@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/trust"
 )
@@ -84,7 +85,7 @@ func TestUnusedZone(t *testing.T) {
 		store := view.NewStore("a")
 		b := newBridge(t, store, nil)
 		_, newer := store.Watch()
-		b.wg.Go(func() { b.follow(newer) })
+		b.wg.Go(func() { b.follow(sites.Changes{Local: newer}) })
 		var members []*view.Member
 		add := func() (inZone int) {
 			members = append(slices.Clip(members), member(fmt.Sprint("m", len(members)), "10.0.0.1", view.StatusAlive))

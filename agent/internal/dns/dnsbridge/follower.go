@@ -101,6 +101,14 @@ func (f *follower) touched(snap *view.Snapshot) []string {
 	return slices.Compact(touched)
 }
 
+// update applies some nodes of a snapshot to a zone.
+func (f *follower) update(z *zone.Zone, snap *view.Snapshot, names []string) *zone.Zone {
+	for part := range slices.Chunk(names, updateSize) {
+		z = z.Update(f.changes(snap, part))
+	}
+	return z
+}
+
 // changes returns the changes of the zone for some nodes.
 func (f *follower) changes(snap *view.Snapshot, names []string) []zone.Change {
 	changes := make([]zone.Change, 0, len(names))

@@ -47,7 +47,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) apply() { w.bridge.apply(w.store.Publish(w.members)) }
+func (w *world) apply() { w.bridge.apply(w.store.Publish(w.members), nil) }
 
 // set changes the status of members. names has one letter for each.
 func (w *world) set(names string, s view.Status) {

@@ -92,7 +92,7 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() })
-	b.apply(store.Publish([]*view.Member{member("a", "10.0.0.1", view.StatusAlive, "svc:web=1", "svc:db=2", "svc:api=3")}))
+	b.apply(store.Publish([]*view.Member{member("a", "10.0.0.1", view.StatusAlive, "svc:web=1", "svc:db=2", "svc:api=3")}), nil)
 	for name, want := range map[string]*zone.RRset{
 		"api.service.gossip":            {TTL: 3, Order: zone.OrderStable, Answers: 2},
 		"web.service.gossip":            {TTL: 9, Order: zone.OrderStable, Answers: 2},

@@ -12,6 +12,9 @@ import (
 // It is the same on all agents. Writers check it; the store accepts new keys up to twice as much.
 const ReservedLimit = 64 << 20
 
+// copiesLimit is the budget in bytes of the copies of other sites. Gateways keep to half of it.
+const copiesLimit = 1 << 30
+
 // ErrReservedFull means that an entry with a reserved key does not fit.
 var ErrReservedFull = errors.New("the space for services is used up; deregister services, or shorten their tags and meta")
 
@@ -99,6 +102,8 @@ func (s *Store) fits(old, e *Entry) bool {
 		return true
 	case !Reserved(e.Key):
 		return s.users.size+need-s.cfg.Limit <= s.cfg.Limit
+	case Copied(e.Key):
+		return s.copies.size+need <= copiesLimit
 	case old == nil || old.Deleted:
 		return s.agents.size+need <= 2*ReservedLimit
 	}

@@ -19,15 +19,27 @@ const (
 // reserved is how keys begin that have a meaning for the agent.
 const reserved = "_"
 
-// ExternalPrefix begins the keys of external services. They have a meaning for the agent, but no agent
-// could write them again. So the store treats them as entries of users.
-const ExternalPrefix = reserved + "external/"
+// The keys of external services and of failover rules have a meaning for the agent, but no agent could
+// write them again. So the store treats them as entries of users.
+const (
+	ExternalPrefix = reserved + "external/"
+	FailoverPrefix = reserved + "failover/"
+)
+
+// SitePrefix begins the keys of the copies of other sites. They have a budget of their own, so that
+// they cannot take the room of this site's services.
+const SitePrefix = reserved + "site/"
+
+// Copied reports whether a key begins with SitePrefix.
+func Copied(key string) bool { return strings.HasPrefix(key, SitePrefix) }
 
 // Internal reports whether a key has a meaning for the agent.
 func Internal(key string) bool { return strings.HasPrefix(key, reserved) }
 
 // Reserved reports whether only the agent itself may write a key.
-func Reserved(key string) bool { return Internal(key) && !strings.HasPrefix(key, ExternalPrefix) }
+func Reserved(key string) bool {
+	return Internal(key) && !strings.HasPrefix(key, ExternalPrefix) && !strings.HasPrefix(key, FailoverPrefix)
+}
 
 // Hidden reports whether a key is left out of a list. Internal keys are listed only if the
 // prefix selects them.
@@ -100,7 +112,10 @@ func (e *Entry) reissue() *Entry {
 // overhead is the approximate memory for an entry besides its key and value.
 const overhead = 160
 
-func (e *Entry) size() int { return overhead + len(e.Key) + len(e.Value) }
+// Size returns what an entry counts in a budget. A tombstone has no value.
+func Size(key string, value []byte) int { return overhead + len(key) + len(value) }
+
+func (e *Entry) size() int { return Size(e.Key, e.Value) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

@@ -37,6 +37,7 @@ type Store struct {
 	lastWriter    string
 	buckets       [Buckets]uint64 // sum of the hashes of the entries in each bucket
 	users, agents usage           // of ordinary and of reserved keys
+	copies        usage           // of SitePrefix
 	expired       Version         // the newest forgotten tombstone
 	presence      Presence
 	witness       witness   // the latest that had forgotten tombstones which this agent missed
@@ -63,7 +64,7 @@ type Reader interface {
 // New returns an empty store.
 func New(cfg Config) *Store {
 	return &Store{
-		cfg: cfg, users: newUsage(), agents: newUsage(), overrides: map[string]*Entry{},
+		cfg: cfg, users: newUsage(), agents: newUsage(), copies: newUsage(), overrides: map[string]*Entry{},
 		tree:  btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key }),
 		parts: btree.NewG(32, func(a, b *Entry) bool { return a.bucket < b.bucket || a.bucket == b.bucket && a.Key < b.Key }),
 	}
@@ -301,7 +302,9 @@ func (s *Store) count(e *Entry, n int) {
 	s.unsaved.touch(e.Key)
 	s.buckets[e.bucket] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
 	u := &s.users
-	if Reserved(e.Key) {
+	if Copied(e.Key) {
+		u = &s.copies
+	} else if Reserved(e.Key) {
 		u = &s.agents
 	}
 	u.add(e, n)
@@ -345,6 +348,7 @@ type Stats struct {
 	Size, Limit         int // bytes, overhead included
 	TombstonesSize      int // part of Size
 	ReservedSize        int // of reserved keys, which the fields above leave out
+	CopiesSize          int // of other sites, which all fields above leave out
 	Digest              Digest
 	Newest              Version
 	Conflicts           uint64 // values overwritten by agents that did not know them
@@ -356,7 +360,7 @@ func (s *Store) Stats() Stats {
 	defer s.mu.RUnlock()
 	return Stats{
 		Entries: s.users.live, Tombstones: s.users.tombs.Len(), Size: s.users.size, Limit: s.cfg.Limit,
-		TombstonesSize: s.users.tombsSize, ReservedSize: s.agents.size,
+		TombstonesSize: s.users.tombsSize, ReservedSize: s.agents.size, CopiesSize: s.copies.size,
 		Digest: s.digest(), Newest: s.last, Conflicts: s.lost,
 	}
 }

@@ -30,7 +30,7 @@ func (s *Store) Expire(now time.Time) int {
 }
 
 func (s *Store) expire(now time.Time) (n int) {
-	for _, u := range []*usage{&s.users, &s.agents} {
+	for _, u := range []*usage{&s.users, &s.agents, &s.copies} {
 		for e, ok := u.tombs.Min(); ok && s.forgotten(now, e); e, ok = u.tombs.Min() {
 			s.remove(e)
 			s.expired = max(s.expired, e.Version)

@@ -29,6 +29,7 @@ type catalog struct {
 	removed  uint64          // of the last removal of a node or service
 	hosts    uint64          // of the last change of a node, apart from its health
 	defined  uint64          // likewise of a node or an instance
+	restated uint64          // of the last change of the state of another site
 	followed map[string]bool // by name in lower case, as services; nil means all
 	nodes    map[string]*node
 	services map[string]serviceNodes
@@ -114,6 +115,10 @@ func (c *catalog) update(snap *view.Snapshot) {
 	names := snap.Marks.Changed(c.snap.Marks)
 	for was, is := range view.Changes(c.snap.Nodes(), snap.Nodes()) {
 		names = append(names, cmp.Or(is, was).Name)
+	}
+	if is, was := snap.Confidence, c.snap.Confidence; is.Site != "" && (is.Synced != was.Synced || is.Isolated != was.Isolated) {
+		c.index = newIndex(c.index)
+		c.restated = c.index
 	}
 	c.snap = snap
 	c.refresh(names)
@@ -367,6 +372,13 @@ func (c *catalog) lastChange() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.index
+}
+
+// lastState returns the index at which another site has become up, stale or down; 0 for this site.
+func (c *catalog) lastState() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.restated
 }
 
 // lastHost returns the index of the last change of a node, apart from its health.

@@ -2,6 +2,7 @@ package consulapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -15,7 +16,6 @@ import (
 var catalogEndpoints = map[string]endpoint{
 	"GET status/leader":          func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
 	"GET status/peers":           func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
-	"GET catalog/datacenters":    func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.datacenter}}, nil },
 	"GET catalog/nodes":          (*Server).nodes,
 	"GET catalog/services":       (*Server).services,
 	"GET catalog/service/":       (*Server).catalogService,
@@ -52,10 +52,10 @@ func (s *Server) view(q *query, name string, index func() uint64) (uint64, error
 		return 0, err
 	}
 	s.catalog.follow(name)
-	return q.block(subject{
+	newest, err := q.block(subject{
 		index: func() uint64 {
 			s.catalog.update(q.view.Load())
-			return index()
+			return max(index(), s.catalog.lastState())
 		},
 		watch: func() func(context.Context) {
 			_, newer := q.view.Watch()
@@ -67,6 +67,10 @@ func (s *Server) view(q *query, name string, index func() uint64) (uint64, error
 			}
 		},
 	})
+	if err = cmp.Or(err, q.joined()); err != nil { // the copy of a site can expire meanwhile
+		return 0, err
+	}
+	return newest, nil
 }
 
 // address returns the address of this agent, in place of that of a leader. Clients only test that there is one.

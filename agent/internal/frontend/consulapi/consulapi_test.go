@@ -28,6 +28,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -100,7 +102,10 @@ func newFixture(t testing.TB) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.entries.Stop(context.Background()) })
-	b := backend.New(t.Context(), backend.Config{View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
+	group := life.New(t.Context())
+	t.Cleanup(func() { _ = group.Stop(context.Background()) })
+	others := sites.Follow(group, sites.Config{Store: f.entries, View: f.view, Now: time.Now, Log: hclog.NewNullLogger()})
+	b := backend.New(t.Context(), backend.Config{Datacenter: "dc1", Sites: others, View: f.view, Entries: f.entries, Registry: services, Logs: logs.New(logs.Options{})})
 	open := func(access.Caller) Backend { return session{b.As(access.Caller{Level: access.Operate})} }
 	f.Server = New(Config{Open: open, DNSAddr: "127.0.0.1:8600", Version: "1", Datacenter: "dc1"})
 	f.member("n1", view.StatusAlive, nil)

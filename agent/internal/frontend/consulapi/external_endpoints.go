@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/backend"
@@ -97,7 +96,7 @@ func (q *query) readRequest(body any, datacenter *string) error {
 		return badRequest("Request decode failed: " + err.Error())
 	}
 	if cmp.Or(*datacenter, q.datacenter) != q.datacenter {
-		return &statusError{http.StatusInternalServerError, "No path to datacenter"}
+		return errNoPath
 	}
 	return nil
 }

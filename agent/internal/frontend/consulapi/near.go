@@ -11,7 +11,7 @@ import (
 // a coordinate come last. If that of ?near has none, the order stays. The list is not modified.
 func nearest[T any](q *query, list []T, node func(T) string) ([]T, error) {
 	from := q.values.Get("near")
-	if from == "" || len(list) < 2 {
+	if from == "" || len(list) < 2 || q.site != "" { // other sites share no coordinates
 		return list, nil
 	}
 	if from == "_agent" {

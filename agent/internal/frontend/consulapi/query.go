@@ -50,7 +50,9 @@ type query struct {
 	values  url.Values
 	arg     string // the end of the path, such as the name of a service
 
-	datacenter string
+	scope      *access.Scope
+	datacenter string         // of this agent
+	site       string         // the other one that view has, or ""
 	filter     *filter.Filter // nil selects all
 	filterErr  error
 
@@ -68,9 +70,6 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 	if q.has("stale") && q.has("consistent") {
 		return nil, badRequest("Cannot specify ?stale with ?consistent, conflicting semantics.")
 	}
-	if dc := values.Get("dc"); dc != "" && dc != datacenter {
-		return nil, &statusError{http.StatusInternalServerError, "No path to datacenter"}
-	}
 	for _, scope := range [][2]string{{"ns", "X-Consul-Namespace"}, {"partition", "X-Consul-Partition"}} {
 		name := scope[0]
 		for _, value := range []string{values.Get(name), r.Header.Get(scope[1])} {
@@ -81,7 +80,7 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 	}
 	for _, name := range []string{"peer", "sameness-group", "wan"} { // they ask for another cluster
 		if value := values.Get(name); value != "" && (name != "wan" || value != "0" && value != "false") {
-			return nil, badRequest("?" + name + " is not supported: an agent knows only its own cluster")
+			return nil, badRequest("?" + name + " is not supported: for the services of another site, use ?dc")
 		}
 	}
 	if text := values.Get("index"); text != "" {

@@ -1,6 +1,7 @@
 package consulapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog/external"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -28,6 +31,9 @@ const Prefix = "/v1/"
 type Backend interface {
 	operations
 	View() (*view.Store, error)
+	SiteView(datacenter string) (*view.Store, error)
+	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
+	Route(service string) (failover.Route, sites.Changes, error)
 	SeeServices(names ...string) error
 	SeeServiceID(id string) error
 	Coordinate(node string) (api.CoordinateResponse, error)
@@ -63,13 +69,15 @@ type Config struct {
 type Server struct {
 	cfg     Config
 	catalog *catalog
+	queries queryIndexes
+	root    *Server // has the others
 	scoped  scopedServers
 }
 
 // New returns a Server.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, catalog: newCatalog()}
-	s.catalog.datacenter = cfg.Datacenter
+	s.root, s.catalog.datacenter = s, cfg.Datacenter
 	return s
 }
 
@@ -78,19 +86,22 @@ type endpoint func(*Server, *query) (answer, error)
 
 // answer is a successful response.
 type answer struct {
-	body  any    // JSON; []byte is sent as it is; healthList is a list of cached texts; nil is an empty body
-	index uint64 // 0: the endpoint has no index
-	code  int    // 0: 200
-	plain bool   // the body is text
-	hash  string // of the content, for queries that block without an index
-	allow string // methods, if the one of the request is not allowed
+	body  any           // JSON; []byte is sent as it is; healthList is a list of cached texts; nil is an empty body
+	index uint64        // 0: the endpoint has no index
+	code  int           // 0: 200
+	plain bool          // the body is text
+	hash  string        // of the content, for queries that block without an index
+	stale time.Duration // age of the copy of a site that is not up
+	allow string        // methods, if the one of the request is not allowed
 }
 
 // endpoints by method and path. A path that ends with a slash has an argument. Requests take the longest path that fits.
 var endpoints = map[string]map[string]endpoint{}
 
 func init() { //nolint:gochecknoinits // the tables of the other files refer to methods that refer to this one
-	for _, table := range []map[string]endpoint{operatorEndpoints, catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints, externalEndpoints} {
+	for _, table := range []map[string]endpoint{
+		operatorEndpoints, catalogEndpoints, agentEndpoints, kvEndpoints, eventEndpoints, externalEndpoints, siteEndpoints,
+	} {
 		for key, e := range table {
 			method, path, _ := strings.Cut(key, " ")
 			if endpoints[path] == nil {
@@ -170,7 +181,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if a.allow != "" {
 			w.Header().Set("Allow", a.allow)
 		}
-		if a.index == 0 { // else it is an answer about something that does not exist
+		if a.index == 0 || code != http.StatusNotFound { // else it is an answer about something that does not exist
 			http.Error(w, err.Error(), code)
 			return
 		}
@@ -182,6 +193,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header["X-Consul-Knownleader"] = knownLeader // some clients do not use the answer otherwise
 		header["X-Consul-Lastcontact"] = lastContact
 		header["X-Consul-Effective-Consistency"] = consistency
+	}
+	if a.stale > 0 {
+		header.Set("X-Consul-Lastcontact", strconv.FormatInt(a.stale.Milliseconds(), 10))
+		header.Set("X-Gossip-Stale", "true")
 	}
 	if a.hash != "" {
 		header.Set("X-Consul-ContentHash", a.hash)
@@ -215,7 +230,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) answer(r *http.Request) (answer, error) {
 	path := strings.TrimPrefix(r.URL.Path, Prefix)
-	if err := refuse(path); err != nil {
+	if err := refuse(method(r), path); err != nil {
 		return answer{}, err
 	}
 	methods, arg := find(path)
@@ -232,20 +247,22 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 		return answer{}, err
 	}
 	caller := access.CallerOf(r.Context())
-	q.backend = s.cfg.Open(caller)
+	q.backend, q.scope = s.cfg.Open(caller), caller.Scope
 	if q.view, err = q.backend.View(); err != nil {
 		return answer{}, err
 	}
-	if err := q.readFilter(strings.TrimSuffix(path, arg)); err != nil {
+	if err := cmp.Or(q.selectSite(path), q.readFilter(strings.TrimSuffix(path, arg))); err != nil {
 		return answer{}, err
 	}
-	a, err := e(s.forScope(caller.Scope), q)
-	if err == nil {
-		if a.body, err = q.refine(a.body); err != nil {
-			return answer{}, err
-		}
+	a, err := e(s.forCaller(caller.Scope, q.site), q)
+	if err != nil {
+		return a, err
 	}
-	return a, err
+	a.body, err = q.refine(a.body)
+	if err = cmp.Or(err, q.markStale(&a)); err != nil {
+		return answer{}, err
+	}
+	return a, nil
 }
 
 // refused has the answers to requests that need a leader, by the beginning of their path. An invented answer would be worse: a
@@ -257,7 +274,7 @@ var refused = []struct {
 }{
 	{"session/", http.StatusNotImplemented, errSessions},
 	{"txn", http.StatusNotImplemented, "transactions need a leader, which this cluster does not have"},
-	{"query", http.StatusNotImplemented, "prepared queries need a leader, which this cluster does not have"},
+	{"query", http.StatusNotImplemented, errQueries},
 	{"acl/", http.StatusUnauthorized, "ACL support disabled"},
 	{"connect/", http.StatusNotImplemented, errMesh},
 	{"agent/connect/", http.StatusNotImplemented, errMesh},
@@ -270,10 +287,14 @@ var refused = []struct {
 
 const (
 	errSessions = "sessions and locks need a leader, which this cluster does not have"
+	errQueries  = "prepared queries cannot be defined or listed: each service has one, /v1/query/SERVICE/execute, with the rule of 'gossip failover set'"
 	errMesh     = "service mesh is not available"
 )
 
-func refuse(path string) error {
+func refuse(method, path string) error {
+	if method == http.MethodGet && strings.HasPrefix(path, "query/") {
+		return nil
+	}
 	for _, r := range refused {
 		if strings.HasPrefix(path, r.path) {
 			return &statusError{r.code, r.text}

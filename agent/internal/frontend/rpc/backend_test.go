@@ -91,6 +91,8 @@ func (b *fakeBackend) call(format string, args ...any) error {
 // View returns Store.
 func (b *fakeBackend) View() (*view.Store, error) { return b.Store, nil }
 
+func (b *fakeBackend) SiteView(string) (*view.Store, error) { return b.View() }
+
 func (b *fakeBackend) SeeServices(...string) error { return nil }
 
 // Join records the call, and waits if Block is set.

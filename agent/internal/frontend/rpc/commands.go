@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -19,6 +20,8 @@ import (
 type Backend interface {
 	// View returns the store of the members.
 	View() (*view.Store, error)
+	SiteView(datacenter string) (*view.Store, error)
+	FailoverView(services []string) (_ *view.Store, refresh func() sites.Changes, _ error)
 	SeeServices(names ...string) error
 	Subscribe() (*event.Cursor, error)
 	Log() (*logs.Ring, error)
@@ -70,6 +73,12 @@ type Backend interface {
 	ServiceUpdateFinish(context.Context, api.ServiceUpdateFinishRequest) (api.Done, error)
 	Balancer(api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error)
 	BalancerAnswer(context.Context, api.BalancerAnswer) (api.Done, error)
+	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
+	SiteForget(context.Context, api.SiteForgetRequest) (api.Done, error)
+	SiteIdentity(context.Context, api.SiteIdentityRequest) (api.SiteIdentity, error)
+	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
+	FailoverSet(context.Context, api.FailoverRule) (api.FailoverSetResponse, error)
+	FailoverDelete(context.Context, api.FailoverDeleteRequest) (api.Done, error)
 }
 
 // commands has all commands by name. It is never modified.
@@ -128,6 +137,13 @@ var commands = map[string]command{
 	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),
 	api.CommandBalancer:            streamed(Backend.Balancer),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
+
+	api.CommandSites:          call(Backend.Sites),
+	api.CommandSiteForget:     call(Backend.SiteForget),
+	api.CommandSiteIdentity:   call(Backend.SiteIdentity),
+	api.CommandFailoverList:   call(Backend.FailoverList),
+	api.CommandFailoverSet:    call(Backend.FailoverSet),
+	api.CommandFailoverDelete: call(Backend.FailoverDelete),
 }
 
 // Commands returns the names of all commands.

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/api/frame"
+	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -62,6 +64,28 @@ func convert(members []*view.Member, marks view.Marks) []api.Member {
 	return list
 }
 
+// feed returns the newest snapshot, and how to wait for the next.
+type feed func() (*view.Snapshot, sites.Changes)
+
+// openFeed returns the nodes of a site, or those of this one with the failover of some services.
+func (c *conn) openFeed(datacenter string, failover []string, external bool) (feed, error) {
+	if len(failover) == 0 {
+		members, err := c.backend.SiteView(datacenter)
+		return func() (*view.Snapshot, sites.Changes) {
+			snap, newer := members.Watch()
+			return snap, sites.Changes{Local: newer}
+		}, err
+	}
+	if datacenter != "" || !external {
+		return nil, errors.New("failover requires External, and cannot be combined with Datacenter")
+	}
+	members, refresh, err := c.backend.FailoverView(failover)
+	return func() (*view.Snapshot, sites.Changes) {
+		changes := refresh()
+		return members.Load(), changes
+	}, err
+}
+
 func (c *conn) listMembers() answer {
 	members, err := c.backend.View()
 	if err != nil {
@@ -71,11 +95,11 @@ func (c *conn) listMembers() answer {
 }
 
 func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
-	members, err := c.backend.View()
+	source, err := c.openFeed(req.Datacenter, req.Failover, req.External)
 	if err != nil {
-		return answer{err: err}
+		return answer{err: err, body: api.MembersResponse{}}
 	}
-	snap := members.Load()
+	snap, _ := source()
 	f, err := newMemberFilter(req)
 	if err != nil {
 		// Serf hangs up. Its clients take an error, too, but always read a body.
@@ -83,7 +107,7 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		return answer{err: err, body: response(snap, nil)}
 	}
 	nodes := listed(snap, req.External)
-	if f.all() && !req.NoServices && len(nodes) == len(snap.Members) {
+	if f.all() && !req.NoServices && len(nodes) == len(snap.Members) && req.Datacenter == "" && len(req.Failover) == 0 {
 		return c.srv.members.answer(snap)
 	}
 	var found []*view.Member

@@ -18,7 +18,7 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	if err := c.backend.SeeServices(req.Services...); err != nil {
 		return answer{err: err}
 	}
-	members, err := c.backend.View()
+	members, err := c.openFeed("", req.Failover, req.External)
 	if err != nil {
 		return answer{err: err}
 	}
@@ -35,12 +35,12 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 }
 
 // streamChanges has no queue: it compares the snapshot that the client has with the newest one.
-func (c *conn) streamChanges(ctx context.Context, seq uint64, members *view.Store, req api.WatchRequest) {
+func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req api.WatchRequest) {
 	wanted, sent := newSelection(req), &view.Snapshot{}
 	var heartbeat <-chan time.Time
 	for due := true; ctx.Err() == nil; {
-		snap, changed := members.Watch()
-		for record := range wanted.records(sent, snap, req.External, due) {
+		snap, changed := members()
+		for record := range wanted.records(sent, snap, req, due) {
 			if !c.record(seq, record) {
 				return
 			}
@@ -50,7 +50,8 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members *view.Stor
 		}
 		sent, due = snap, false
 		select {
-		case <-changed:
+		case <-changed.Local:
+		case <-changed.Sites:
 		case <-heartbeat:
 			due = true
 		case <-ctx.Done():
@@ -76,10 +77,10 @@ func (s selection) has(i *service.Instance) bool { return s == nil || s[i.Name] 
 
 // records yields the changes from one snapshot to another. If there are none, it yields a record
 // only with always.
-func (s selection) records(old, next *view.Snapshot, external, always bool) iter.Seq[api.WatchRecord] {
+func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, always bool) iter.Seq[api.WatchRecord] {
 	return func(yield func(api.WatchRecord) bool) {
 		record, items := api.WatchRecord{Revision: next.Rev}, 0
-		for was, is := range changedMembers(old, next, external) {
+		for was, is := range changedMembers(old, next, req) {
 			if items >= recordItems {
 				if record.More = true; !yield(record) {
 					return
@@ -106,6 +107,9 @@ func (s selection) records(old, next *view.Snapshot, external, always bool) iter
 				continue
 			}
 			record.Members, items = append(record.Members, m), items+1+len(changed)+len(gone)
+			if req.Export {
+				addDetails(&record, m)
+			}
 		}
 		if always || items > 0 || next.Confidence.Confidence != old.Confidence.Confidence {
 			record.Confidence = confidence(next)
@@ -114,17 +118,29 @@ func (s selection) records(old, next *view.Snapshot, external, always bool) iter
 	}
 }
 
-// changedMembers is view.Changes, and also yields the members of which only the mark differs.
-func changedMembers(old, next *view.Snapshot, external bool) iter.Seq2[*view.Member, *view.Member] {
-	return func(yield func(was, is *view.Member) bool) {
-		for was, is := range view.Changes(listed(old, external), listed(next, external)) {
-			if !yield(was, is) {
-				return
-			}
+func addDetails(record *api.WatchRecord, m api.Member) {
+	if record.Details == nil {
+		record.Details = map[string][]api.InstanceDetail{}
+	}
+	for _, i := range m.Registered {
+		record.Details[m.Name] = append(record.Details[m.Name], api.InstanceDetail{Detail: i.Detail, Results: i.Results})
+	}
+}
+
+// changedMembers is view.NodeChanges for the nodes that a request selects.
+func changedMembers(old, next *view.Snapshot, req api.WatchRequest) iter.Seq2[*view.Member, *view.Member] {
+	selected := func(m *view.Member) *view.Member {
+		switch {
+		case m == nil || m.External != nil && !req.External:
+			return nil
+		case req.Export:
+			return m.Exported()
 		}
-		for _, name := range next.Marks.Changed(old.Marks) {
-			was, _ := old.Member(name)
-			if is, ok := next.Member(name); ok && was == is && !yield(was, is) {
+		return m
+	}
+	return func(yield func(was, is *view.Member) bool) {
+		for was, is := range view.NodeChanges(old, next) {
+			if was, is = selected(was), selected(is); (was != nil || is != nil) && !yield(was, is) {
 				return
 			}
 		}

@@ -17,6 +17,8 @@ type Host struct {
 	Transport gossip.Transport
 	// Sockets connects the agent to its clients.
 	Sockets Sockets
+	// Dial connects the agent to other sites.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// ClockOffset is how far the wall clock is ahead.
 	ClockOffset time.Duration
 	// ClockJump returns how far the wall clock has jumped in addition.

@@ -17,19 +17,19 @@ const DefaultDatacenter = "dc1"
 
 var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
-// checkDatacenter accepts the names that can be a label in Consul's DNS names.
-func checkDatacenter(value any) error {
-	switch name := value.(string); {
+// CheckDatacenter accepts the names that can be the label of a site in DNS names.
+func CheckDatacenter(name string) error {
+	switch {
 	case !datacenterName.MatchString(name):
 		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
-	case slices.Contains([]string{"addr", "dc", "node", "query", "service"}, name):
+	case slices.Contains([]string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}, name), strings.HasPrefix(name, "ns-"):
 		return fmt.Errorf("%q has another meaning in DNS names", name)
 	}
 	return nil
 }
 
-// completeSite normalizes Datacenter, and moves NodeMeta into Tags, which must not be nil.
-func (c *Config) completeSite() (warnings []string, err error) {
+// completeDatacenter normalizes Datacenter, and moves NodeMeta into Tags, which must not be nil.
+func (c *Config) completeDatacenter() (warnings []string, err error) {
 	c.Datacenter = strings.ToLower(cmp.Or(c.Datacenter, DefaultDatacenter))
 	if len(c.NodeMeta) > 0 && c.TagsFile != "" {
 		return nil, errors.New("node_meta sets tags, so it cannot be combined with tags_file")

@@ -1,0 +1,117 @@
+package api
+
+// Commands for other sites. A site is another cluster, whose exported services the gateways of this
+// cluster copy.
+const (
+	CommandSites          = "x-gossip-sites"           // list the other sites
+	CommandSiteForget     = "x-gossip-site-forget"     // delete the copy of a site without a gateway
+	CommandSiteIdentity   = "x-gossip-site-identity"   // identify the site of the agent, for gateways
+	CommandFailoverList   = "x-gossip-failover-list"   // list the failover rules with their effect
+	CommandFailoverSet    = "x-gossip-failover-set"    // add or replace a rule
+	CommandFailoverDelete = "x-gossip-failover-delete" // delete a rule
+)
+
+// StatSites is a key in the section "gossip" of the Stats of agents that know sites. Its value is the
+// datacenter of the agent. Other agents ignore the fields of requests that name sites.
+const StatSites = "datacenter"
+
+// SiteState is how current the copy of a site is.
+type SiteState string
+
+// The values of SiteState.
+const (
+	SiteUp SiteState = "up"
+	// SiteStale means that the copy is not followed. Questions about the site get the last copy, and
+	// failover skips the site.
+	SiteStale SiteState = "stale"
+	// SiteDown means that there is no copy, or that it is too old. Questions about the site get an error.
+	SiteDown SiteState = "down"
+)
+
+// SitesRequest is empty.
+type SitesRequest struct{}
+
+// SitesResponse lists the other sites, sorted by name.
+type SitesResponse struct {
+	Datacenter string `json:"datacenter"` // of the agent
+	Sites      []Site `json:"sites"`
+}
+
+// Site is another site, as one agent sees it.
+type Site struct {
+	Name    string    `json:"name"`
+	State   SiteState `json:"state"`
+	Problem string    `json:"problem,omitempty"` // why it is not up
+	// Age is the time since the copy was last current: 0 while the site is up, and nil without a copy.
+	Age       *Duration     `json:"age_seconds,omitempty"`
+	Instances int           `json:"instances"`
+	RoundTrip Duration      `json:"round_trip_seconds"` // 0 if unknown
+	Gateways  []SiteGateway `json:"gateways"`           // sorted by name
+}
+
+// SiteGateway is a member of this cluster that follows a site.
+type SiteGateway struct {
+	Node      string `json:"node"`
+	Connected bool   `json:"connected"`
+	// Writing means that it writes the copy. Other gateways that are connected are ready to take over.
+	Writing bool   `json:"writing"`
+	Source  string `json:"source,omitempty"` // the address that it follows
+	// Problems can also occur while it is connected, such as that of a second address.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// SiteForgetRequest names a site.
+type SiteForgetRequest struct{ Name string }
+
+// SiteIdentityRequest is empty.
+type SiteIdentityRequest struct{}
+
+// SiteIdentity tells sites apart.
+type SiteIdentity struct {
+	Datacenter string
+	// Sample has hashes of some members. The samples of two agents of one cluster overlap.
+	Sample []uint32
+}
+
+// AnyService is the FailoverRule.Service of the rule for all services that have none of their own.
+const AnyService = "*"
+
+// FailoverRule sends the clients of a service to another site while too few local instances are healthy.
+type FailoverRule struct {
+	Service string `json:"service"` // in lower case, or AnyService
+	// Sites are tried in this order. Without any, all sites are tried, the nearest first.
+	Sites []string `json:"sites,omitempty"`
+	// MinHealthy is the number of healthy instances that a site needs; 0 means 1. If no site has as many,
+	// the one with the most is used.
+	MinHealthy int `json:"min_healthy"`
+	// ReturnAfter is how long enough local instances must be healthy before traffic returns to them.
+	ReturnAfter Duration `json:"return_after_seconds"`
+}
+
+// FailoverListRequest is empty.
+type FailoverListRequest struct{}
+
+// FailoverListResponse has the rules, and the services that are in another site now. Both are sorted
+// by service.
+type FailoverListResponse struct {
+	Rules  []FailoverRule `json:"rules"`
+	Active []Failover     `json:"active"`
+}
+
+// Failover is a service whose clients get the instances of another site.
+type Failover struct {
+	Service      string `json:"service"`
+	Site         string `json:"site"`
+	Healthy      int    `json:"healthy"` // instances in that site
+	LocalHealthy int    `json:"local_healthy"`
+}
+
+// FailoverSetResponse has the rule as it was saved.
+type FailoverSetResponse struct {
+	Rule FailoverRule `json:"rule"`
+	// Unknown are the sites of the rule that no gateway follows. They are skipped.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+// FailoverDeleteRequest names the service of a rule, or AnyService.
+type FailoverDeleteRequest struct{ Service string }

@@ -1,0 +1,103 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/api/frame"
+)
+
+// Sites lists the other sites.
+func (c *Client) Sites(ctx context.Context) (api.SitesResponse, error) {
+	return call[api.SitesResponse](ctx, c, api.CommandSites, api.SitesRequest{})
+}
+
+// SiteForget deletes the copy of a site whose gateways are gone.
+func (c *Client) SiteForget(ctx context.Context, name string) error {
+	_, err := call[api.Done](ctx, c, api.CommandSiteForget, api.SiteForgetRequest{Name: name})
+	return err
+}
+
+// SiteIdentity identifies the site of the agent.
+func (c *Client) SiteIdentity(ctx context.Context) (api.SiteIdentity, error) {
+	return call[api.SiteIdentity](ctx, c, api.CommandSiteIdentity, api.SiteIdentityRequest{})
+}
+
+// FailoverList lists the failover rules, and the services that are in another site now.
+func (c *Client) FailoverList(ctx context.Context) (api.FailoverListResponse, error) {
+	return call[api.FailoverListResponse](ctx, c, api.CommandFailoverList, api.FailoverListRequest{})
+}
+
+// FailoverSet adds or replaces the rule of a service.
+func (c *Client) FailoverSet(ctx context.Context, rule api.FailoverRule) (api.FailoverSetResponse, error) {
+	return call[api.FailoverSetResponse](ctx, c, api.CommandFailoverSet, rule)
+}
+
+// FailoverDelete deletes the rule of a service. It is an error if there is none.
+func (c *Client) FailoverDelete(ctx context.Context, service string) error {
+	_, err := call[api.Done](ctx, c, api.CommandFailoverDelete, api.FailoverDeleteRequest{Service: service})
+	return err
+}
+
+// SiteNodes is Nodes for a site: the nodes with exported services, or for the agent's own datacenter
+// all nodes. If the agent does not know sites, the error is ErrUnsupported.
+func (c *Client) SiteNodes(ctx context.Context, datacenter string) ([]api.Member, *api.Confidence, error) {
+	return c.siteMembers(ctx, api.MembersFilteredRequest{External: true, Datacenter: datacenter})
+}
+
+// FailoverNodes is Nodes with the failover rules applied to some services: see
+// [api.WatchRequest.Failover]. If the agent does not know sites, the error is ErrUnsupported.
+func (c *Client) FailoverNodes(ctx context.Context, services ...string) ([]api.Member, *api.Confidence, error) {
+	return c.siteMembers(ctx, api.MembersFilteredRequest{External: true, Failover: services})
+}
+
+func (c *Client) siteMembers(ctx context.Context, req api.MembersFilteredRequest) ([]api.Member, *api.Confidence, error) {
+	if err := c.requireSites(ctx); err != nil {
+		return nil, nil, err
+	}
+	resp, err := call[api.MembersResponse](ctx, c, api.CommandMembersFiltered, req)
+	return resp.Members, resp.Confidence, err
+}
+
+// requireSites keeps an earlier agent from answering with its own members.
+func (c *Client) requireSites(ctx context.Context) error {
+	stats, err := c.Stats(ctx)
+	if err == nil && stats["gossip"][api.StatSites] == "" {
+		err = fmt.Errorf("%w: it runs Serf, or a version of gossip without sites", ErrUnsupported)
+	}
+	return err
+}
+
+// WatchExports starts a watch with [api.WatchRequest.Export], which lasts as long as the connection.
+// receive gets each record, or the error that ends the watch. While it runs, the client reads nothing
+// else. If the agent does not know sites, the error is ErrUnsupported.
+func (c *Client) WatchExports(ctx context.Context, receive func(api.WatchRecord, error)) error {
+	if err := c.requireSites(ctx); err != nil {
+		return err
+	}
+	_, err := c.subscribe(ctx, api.CommandWatch, api.WatchRequest{AllServices: true, External: true, Export: true}, recordSink(receive))
+	return err
+}
+
+type recordSink func(api.WatchRecord, error)
+
+func (receive recordSink) record(body []byte) (last bool) {
+	record, err := decodeWatchRecord(body)
+	receive(record, err)
+	return err != nil
+}
+
+func (receive recordSink) end(err error) {
+	if err != nil {
+		receive(api.WatchRecord{}, err)
+	}
+}
+
+// decodeWatchRecord returns an error that ends the watch, because all later changes depend on the record.
+func decodeWatchRecord(body []byte) (record api.WatchRecord, err error) {
+	if err := frame.Decode(body, &record); err != nil {
+		return record, fmt.Errorf("%s: the agent sent an invalid record: %w", api.CommandWatch, err)
+	}
+	return record, nil
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// nearestSites is the value of -to for all sites.
+const nearestSites = "nearest"
+
+func failoverCommand() *command {
+	return &command{
+		name:     "failover",
+		args:     "<command> [options]",
+		synopsis: "Send the clients of a service to another site",
+		help: `Manage the rules that send the clients of a service to another site while too few local instances
+are healthy. They apply to NAME.query in DNS, to /v1/query/NAME/execute, and to services with failover
+in gossip-lbsync and Terraform. NAME.service stays local. Rules reach all members of this site.`,
+		subs: []*command{failoverDeleteCommand(), failoverListCommand(), failoverSetCommand()},
+	}
+}
+
+func failoverSetCommand() *command {
+	return &command{
+		name:     "failover set",
+		args:     "[options] service|'*'",
+		synopsis: "Add or replace the rule of a service",
+		help: `Add or replace the rule of a service, or with '*' that for all services without their own. Clients get
+the first site with enough healthy instances, beginning with this one. If no site has enough, they get
+the one with the most. Sites that are not up are skipped.
+
+  gossip failover set web -to us,ap -min-healthy 2
+  gossip failover set '*' -to nearest`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			to := fs.String("to", "", "`SITE,...|nearest`: sites in their order, or all sites by their round trip")
+			minimum := fs.Int("min-healthy", 1, "`N`: healthy instances that a site needs")
+			after := fs.Duration("return-after", 30*time.Second, "`TIME`: how long this site must have enough before traffic returns")
+			return func(ctx context.Context, args []string) error {
+				switch {
+				case len(args) != 1:
+					return usagef("name one service, or '*' in quotes")
+				case *to == "":
+					return usagef("name the sites with -to, such as -to us,ap or -to nearest")
+				case *minimum < 1:
+					return usagef("-min-healthy must be at least 1")
+				}
+				rule := api.FailoverRule{Service: args[0], MinHealthy: *minimum, ReturnAfter: api.Duration(*after)}
+				if *to != nearestSites {
+					rule.Sites = strings.Split(strings.ReplaceAll(*to, " ", ""), ",")
+				}
+				return r.run(ctx, "Error setting the rule", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.FailoverSet(ctx, rule)
+					if err == nil && len(resp.Unknown) > 0 {
+						fmt.Fprintf(c.stderr, "Warning: no gateway follows %s, so failover skips it; see 'gossip sites'\n", clean(strings.Join(resp.Unknown, ", ")))
+					}
+					return resp, fmt.Sprintf("%s fails over to %s\n", clean(resp.Rule.Service), ruleSites(resp.Rule)), err
+				})
+			}
+		},
+	}
+}
+
+func ruleSites(rule api.FailoverRule) string {
+	return clean(cmp.Or(strings.Join(rule.Sites, ","), nearestSites))
+}
+
+func failoverListCommand() *command {
+	return &command{
+		name:     "failover list",
+		args:     onlyOptions,
+		synopsis: "List the rules, and the services that are in another site",
+		help:     "List the rules, and the services whose clients this agent sends to another site now.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error listing the rules", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.FailoverList(ctx)
+					return resp, c.failoverText(resp), err
+				})
+			}
+		},
+	}
+}
+
+func (st style) failoverText(resp api.FailoverListResponse) string {
+	if len(resp.Rules) == 0 {
+		return "There are no failover rules.\n"
+	}
+	var rows [][]string
+	for _, rule := range resp.Rules {
+		rows = append(rows, []string{clean(rule.Service), ruleSites(rule), strconv.Itoa(rule.MinHealthy), time.Duration(rule.ReturnAfter).String()})
+	}
+	var b strings.Builder
+	b.WriteString(st.table(rows, "SERVICE", "TO", "MIN HEALTHY", "RETURN AFTER") + "\n")
+	for i, f := range resp.Active {
+		if i == 0 {
+			b.WriteString("\n")
+		}
+		fmt.Fprintf(&b, "%s is in %s: %d healthy there, %d here\n", clean(f.Service), clean(f.Site), f.Healthy, f.LocalHealthy)
+	}
+	return b.String()
+}
+
+func failoverDeleteCommand() *command {
+	return &command{
+		name:     "failover delete",
+		args:     "[options] service|'*'",
+		synopsis: "Delete the rule of a service",
+		help:     "Delete the rule of a service. Its clients then get the local instances, unless there is a rule for '*'.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 {
+					return usagef("name one service, or '*' in quotes")
+				}
+				return r.run(ctx, "Error deleting the rule", func(cl *client.Client) (any, string, error) {
+					return map[string]string{"service": args[0]}, "Deleted the rule for " + clean(args[0]) + "\n", cl.FailoverDelete(ctx, args[0])
+				})
+			}
+		},
+	}
+}

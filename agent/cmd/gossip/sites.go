@@ -1,0 +1,104 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func sitesCommand() *command {
+	return &command{
+		name:     "sites",
+		args:     onlyOptions,
+		synopsis: "List the other sites and their gateways",
+		help: `List the other sites whose services this cluster copies: state, age of the copy, instances, round
+trip, and gateways. The gateway that writes the copy has a *. Problems follow with their cause.
+
+  up     the copy is current
+  stale  questions about the site get the last copy, and failover skips it
+  down   there is no copy, or it is too old; questions about the site get an error
+
+If a site is not up, the exit code is 1.`,
+		subs: []*command{sitesForgetCommand()},
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error listing sites", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.Sites(ctx)
+					if err == nil && slices.ContainsFunc(resp.Sites, func(s api.Site) bool { return s.State != api.SiteUp }) {
+						err = errSilent
+					}
+					return resp, c.sitesText(resp), err
+				})
+			}
+		},
+	}
+}
+
+func (st style) sitesText(resp api.SitesResponse) string {
+	if len(resp.Sites) == 0 {
+		return fmt.Sprintf("This is the site %s. No gateway follows another one.\n", clean(resp.Datacenter))
+	}
+	var rows [][]string
+	var problems strings.Builder
+	for _, site := range resp.Sites {
+		age, roundTrip, gateways, explained := "-", "-", []string{}, false
+		if site.Age != nil {
+			age = time.Duration(*site.Age).Round(time.Second).String()
+		}
+		if site.RoundTrip > 0 {
+			roundTrip = time.Duration(site.RoundTrip).Round(100 * time.Microsecond).String()
+		}
+		for _, g := range site.Gateways {
+			if g.Writing {
+				gateways = append(gateways, clean(g.Node)+"*")
+			} else if g.Connected {
+				gateways = append(gateways, clean(g.Node))
+			}
+			for _, problem := range g.Problems {
+				fmt.Fprintf(&problems, "%s: gateway %s: %s\n", clean(site.Name), clean(g.Node), clean(problem))
+				explained = true
+			}
+		}
+		if site.Problem != "" && !explained {
+			fmt.Fprintf(&problems, "%s: %s\n", clean(site.Name), clean(site.Problem))
+		}
+		rows = append(rows, []string{
+			clean(site.Name), string(site.State), age, strconv.Itoa(site.Instances), roundTrip, cmp.Or(strings.Join(gateways, ","), "-"),
+		})
+	}
+	text := st.table(rows, "SITE", "STATE", "AGE", "INSTANCES", "ROUND TRIP", "GATEWAYS") + "\n"
+	if problems.Len() > 0 {
+		text += "\n" + problems.String()
+	}
+	return text
+}
+
+func sitesForgetCommand() *command {
+	return &command{
+		name:     "sites forget",
+		args:     "[options] site",
+		synopsis: "Delete the copy of a site whose gateways are gone",
+		help: `Delete a site on all members. This is needed only if a gateway was shut down for good. Otherwise
+remove the block from the configuration of each gateway, and reload: the last one deletes the copy.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 {
+					return usagef("name one site")
+				}
+				return r.run(ctx, "Error deleting the site", func(cl *client.Client) (any, string, error) {
+					return map[string]string{"site": args[0]}, "Deleted the site " + clean(args[0]) + "\n", cl.SiteForget(ctx, args[0])
+				})
+			}
+		},
+	}
+}

@@ -1,0 +1,209 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend/monitoring"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// UnknownSiteError means that no gateway follows a site.
+type UnknownSiteError struct{ Name string }
+
+func (e UnknownSiteError) Error() string {
+	return fmt.Sprintf("there is no site %.64q; 'gossip sites' lists them", e.Name)
+}
+
+// SiteView is View for a datacenter, which may be that of this agent.
+func (s Session) SiteView(name string) (*view.Store, error) {
+	local, err := s.View()
+	if err != nil || name == "" || name == s.b.cfg.Datacenter {
+		return local, err
+	}
+	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
+		return s.scoped(name, site.View), nil
+	}
+	if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the site
+		return nil, unready
+	}
+	return nil, UnknownSiteError{name}
+}
+
+// FailoverView is View with the failover rules of some services applied. It changes only when refresh
+// is called, which returns how to wait for the next change.
+func (s Session) FailoverView(services []string) (_ *view.Store, refresh func() sites.Changes, _ error) {
+	if err := s.SeeServices(services...); err != nil {
+		return nil, nil, err
+	}
+	merged := s.b.cfg.Sites.Merge(services)
+	if s.caller.Scope != nil {
+		return merged.View.Only(s.seesService), merged.Refresh, nil
+	}
+	return merged.View, merged.Refresh, nil
+}
+
+// Route returns where the clients of a service go, and how to wait for a change.
+func (s Session) Route(name string) (failover.Route, sites.Changes, error) {
+	if err := s.SeeServices(name); err != nil {
+		return failover.Route{}, sites.Changes{}, err
+	}
+	state, changes := s.b.cfg.Sites.Watch()
+	return state.Routes[strings.ToLower(name)], changes, nil
+}
+
+// Sites lists the other sites.
+func (s Session) Sites(context.Context, api.SitesRequest) (api.SitesResponse, error) {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return api.SitesResponse{}, err
+	}
+	return api.SitesResponse{Datacenter: s.b.cfg.Datacenter, Sites: s.describeSites()}, s.b.cfg.Entries.Ready()
+}
+
+func (s Session) describeSites() []api.Site {
+	list := []api.Site{}
+	for _, site := range s.b.cfg.Sites.Load().Sites {
+		one := api.Site{Name: site.Name, State: site.State, Problem: site.Problem, RoundTrip: api.Duration(site.RoundTrip), Gateways: site.Gateways}
+		if site.State == api.SiteUp {
+			one.Age = new(api.Duration)
+		} else if !site.Confirmed.IsZero() {
+			one.Age = new(api.Duration(time.Since(site.Confirmed)))
+		}
+		for _, m := range s.scoped(site.Name, site.View).Load().Nodes() {
+			fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read
+			if len(fromTags) == 0 {
+				one.Instances += len(m.Registered)
+			} else {
+				all, _ := m.Instances()
+				one.Instances += len(all)
+			}
+		}
+		list = append(list, one)
+	}
+	return list
+}
+
+// SiteForget deletes the copy of a site whose gateways are gone.
+func (s Session) SiteForget(_ context.Context, req api.SiteForgetRequest) (api.Done, error) {
+	if err := s.allow(access.Change, access.Members, ""); err != nil {
+		return api.Done{}, err
+	}
+	return api.Done{}, s.changed("site-forget", s.b.cfg.Gateway.Forget(req.Name), req.Name)
+}
+
+// siteSample caches the sample of a roster, because each gateway asks for it twice a second.
+type siteSample struct {
+	mu     sync.Mutex
+	rev    uint64
+	hashes []uint32
+}
+
+// SiteIdentity identifies this site.
+func (s Session) SiteIdentity(context.Context, api.SiteIdentityRequest) (api.SiteIdentity, error) {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return api.SiteIdentity{}, err
+	}
+	cache := &s.b.sample
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if roster := s.b.cfg.View.Roster(); roster.Rev != cache.rev {
+		cache.rev, cache.hashes = roster.Rev, record.Sample(roster.Members)
+	}
+	return api.SiteIdentity{Datacenter: s.b.cfg.Datacenter, Sample: cache.hashes}, nil
+}
+
+// FailoverList returns the rules that concern the services of the caller, and their effect.
+func (s Session) FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error) {
+	if err := s.allowSome(access.See, access.Services, ""); err != nil {
+		return api.FailoverListResponse{}, err
+	}
+	state := s.b.cfg.Sites.Load()
+	resp := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: s.visibleFailovers(state)}
+	for _, name := range slices.Sorted(maps.Keys(state.Rules)) {
+		if name == api.AnyService || s.seesService(name) {
+			resp.Rules = append(resp.Rules, state.Rules[name])
+		}
+	}
+	return resp, s.b.cfg.Entries.Ready()
+}
+
+func (s Session) visibleFailovers(state *sites.State) []api.Failover {
+	return slices.DeleteFunc(state.Failovers(), func(f api.Failover) bool { return !s.seesService(f.Service) })
+}
+
+// allowRule checks a change of the rule for a service. That for all services needs all of them.
+func (s Session) allowRule(name string) error {
+	if name == api.AnyService {
+		name = ""
+	}
+	return s.allow(access.Change, access.Failover, strings.ToLower(name))
+}
+
+// FailoverSet adds or replaces a rule. When it returns, the rule is saved and applies on this agent.
+func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp api.FailoverSetResponse, err error) {
+	if err := s.allowRule(rule.Service); err != nil {
+		return resp, err
+	}
+	if resp.Rule, err = failover.Normalize(rule); err != nil {
+		return resp, err
+	}
+	value, err := json.Marshal(resp.Rule)
+	if err == nil {
+		err = s.b.writeInternal(ctx, s.b.cfg.Sites.CatchUp, api.KVWrite{Key: failover.Key(rule.Service), Value: value})
+	}
+	state := s.b.cfg.Sites.Load()
+	resp.Unknown = slices.DeleteFunc(slices.Clone(resp.Rule.Sites), func(name string) bool {
+		return name == s.b.cfg.Datacenter || state.Site(name) != nil
+	})
+	return resp, s.changed("failover-set", err, resp.Rule.Service)
+}
+
+// FailoverDelete deletes a rule.
+func (s Session) FailoverDelete(ctx context.Context, req api.FailoverDeleteRequest) (api.Done, error) {
+	if err := s.allowRule(req.Service); err != nil {
+		return api.Done{}, err
+	}
+	key := failover.Key(req.Service)
+	var err error
+	if e := s.b.cfg.Entries.Stored(key); e == nil || e.Deleted {
+		err = cmp.Or(s.b.cfg.Entries.Ready(), fmt.Errorf("there is no failover rule for %.64q", req.Service))
+	} else {
+		err = s.b.writeInternal(ctx, s.b.cfg.Sites.CatchUp, api.KVWrite{Key: key, Delete: true})
+	}
+	return api.Done{}, s.changed("failover-delete", err, req.Service)
+}
+
+// allowRuleEntry checks a write that changes failover rules directly, as an import does.
+func (s Session) allowRuleEntry(w api.KVWrite) error {
+	if !reaches(w, kv.FailoverPrefix) {
+		return nil
+	}
+	if err := s.allowRule(api.AnyService); err != nil || w.Delete {
+		return err
+	}
+	if _, err := failover.Parse(w.Key, w.Value); err != nil {
+		return fmt.Errorf("%q is not a failover rule: %w", w.Key, err)
+	}
+	return nil
+}
+
+// collectSites adds the metrics of other sites, if there are any.
+func (s Session) collectSites(p *monitoring.Page) {
+	if list := s.describeSites(); len(list) > 0 {
+		p.Sites(list, s.visibleFailovers(s.b.cfg.Sites.Load()))
+	}
+}

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const checkSites = "sites"
+
+// examineSite returns the findings about another site. A problem of one gateway is only a warning while
+// the site is up.
+func examineSite(site api.Site) (found []api.Finding) {
+	if site.State != api.SiteUp {
+		return []api.Finding{{
+			Check: checkSites, Level: api.LevelFault, Text: fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
+			Remedy: "`gossip sites` shows each gateway; if the site is no longer needed, remove its block, or run `gossip sites forget`",
+		}}
+	}
+	for _, g := range site.Gateways {
+		for _, problem := range g.Problems {
+			found = append(found, api.Finding{
+				Check: checkSites, Level: api.LevelWarn, Text: fmt.Sprintf("%s is up, but gateway %s: %s", site.Name, g.Node, problem),
+				Remedy: "repair it before the other gateways or addresses fail",
+			})
+		}
+	}
+	if len(found) > 0 {
+		return found
+	}
+	return []api.Finding{{Check: checkSites, Level: api.LevelOK, Text: fmt.Sprintf("%s is up: %d instances, round trip %v",
+		site.Name, site.Instances, time.Duration(site.RoundTrip).Round(100*time.Microsecond))}}
+}

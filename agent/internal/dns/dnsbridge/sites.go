@@ -1,0 +1,63 @@
+package dnsbridge
+
+import (
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/dnsserver/zone"
+)
+
+// siteZones builds the zones of other sites. It is not safe for concurrent use.
+type siteZones struct {
+	cfg   zone.Config
+	log   hclog.Logger
+	rev   uint64 // of the last state, if zones is not nil
+	zones map[string]*siteZone
+}
+
+type siteZone struct {
+	zone     *zone.Zone // nil if the name of the site is too long for the zone
+	follower follower
+	applied  *view.Snapshot
+}
+
+var siteTrust = map[api.SiteState]zone.Trust{api.SiteUp: zone.Trusted, api.SiteStale: zone.Doubtful, api.SiteDown: zone.NotReady}
+
+// update returns the sites of a state, or nil if they are those of the last call.
+func (s *siteZones) update(state *sites.State) *zone.Sites {
+	if s.zones != nil && s.rev == state.Rev {
+		return nil
+	}
+	out, kept := &zone.Sites{Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}, map[string]*siteZone{}
+	for _, site := range state.Sites {
+		z := s.zones[site.Name]
+		if z == nil {
+			z = s.add(site.Name)
+		}
+		if kept[site.Name] = z; z.zone == nil {
+			continue
+		}
+		if z.applied != site.Snapshot {
+			z.zone = z.follower.update(z.zone, site.Snapshot, z.follower.touched(site.Snapshot)).WithTrust(siteTrust[site.State])
+			z.applied = site.Snapshot
+		}
+		out.Zones[site.Name] = z.zone
+	}
+	for name, route := range state.Routes {
+		if label, ok := zone.Label(name); ok {
+			out.Routes[label] = zone.Route{Site: route.Site, Unsure: route.Unsure}
+		}
+	}
+	s.rev, s.zones = state.Rev, kept
+	return out
+}
+
+func (s *siteZones) add(name string) *siteZone {
+	z, err := zone.NewSite(s.cfg, name)
+	if err != nil {
+		s.log.Error("a site gets no DNS names", "site", name, "error", err)
+	}
+	return &siteZone{zone: z, follower: follower{log: s.log.With("site", name)}}
+}

@@ -1,0 +1,160 @@
+// Package gateway follows other sites, and writes their copies into the store.
+//
+// Each gateway keeps a watch open to every address of a site, so that losing one changes nothing. Only
+// one gateway writes: with two writers, the slower one would bring old states back. Package sites
+// derives which one from the links, so there is no election.
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// Store has the entries; see package entries.
+type Store interface {
+	sites.Store
+	WriteReserved(...kv.Write) error
+}
+
+// Config sets up a Gateway.
+type Config struct {
+	Self      string
+	Store     Store
+	Directory *sites.Directory
+	// Dial replaces the network; optional.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Now  func() time.Time // wall clock
+	Log  hclog.Logger
+}
+
+// Gateway runs on every agent. Without sites it only removes the links of earlier runs. Safe for
+// concurrent use.
+type Gateway struct {
+	cfg  Config
+	life *life.Group
+
+	following   sync.Once
+	configuring sync.Mutex
+	mu          sync.Mutex
+	links       map[string]*link
+	removed     map[string]bool // sites that this agent no longer follows, and whose copy still exists
+}
+
+// New returns a Gateway that runs from the first Configure until the group ends.
+func New(group *life.Group, cfg Config) *Gateway {
+	return &Gateway{cfg: cfg, life: group, links: map[string]*link{}, removed: map[string]bool{}}
+}
+
+// Configure replaces the sites. A link that stays keeps its connections, unless their settings change.
+func (g *Gateway) Configure(followed []config.Site) {
+	g.configuring.Lock()
+	defer g.configuring.Unlock()
+	defer g.following.Do(func() { g.cfg.Store.Follow(kv.SitePrefix, g.apply) }) // last, or it would remove the links
+	for _, l := range g.running() {
+		if !slices.ContainsFunc(followed, func(s config.Site) bool { return s.Name == l.name }) {
+			l.stop()
+			g.mu.Lock()
+			delete(g.links, l.name)
+			g.remove(l.name)
+			g.mu.Unlock()
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, site := range followed {
+		if l := g.links[site.Name]; l == nil {
+			g.links[site.Name] = startLink(g.life, g.cfg, site)
+			delete(g.removed, site.Name)
+		} else if !reflect.DeepEqual(l.settings(), site) {
+			l.configure(site)
+		}
+	}
+}
+
+func (g *Gateway) running() (links []*link) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.links {
+		links = append(links, l)
+	}
+	return links
+}
+
+// Stop ends all links, and reports that. Call it while the agent can still send entries.
+func (g *Gateway) Stop(context.Context) error {
+	for _, l := range g.running() {
+		l.stop()
+		l.resign()
+	}
+	return nil
+}
+
+// apply passes the writes of other agents to the links, and removes what is left of former ones.
+func (g *Gateway) apply(changes []*kv.Entry, all bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.links {
+		if all {
+			l.overwritten("")
+		}
+	}
+	for _, e := range changes {
+		k, ok := record.ParseKey(e.Key)
+		switch l := g.links[k.Site]; {
+		case !ok:
+		case l == nil && k.Gateway != "" && (g.removed[k.Site] || k.Gateway == g.cfg.Self && !e.Deleted):
+			g.remove(k.Site)
+		case l != nil && !all && k.Node != "":
+			l.overwritten(k.Node)
+		}
+	}
+}
+
+// remove deletes the link of this agent. The last gateway also deletes the copy. The caller holds mu.
+func (g *Gateway) remove(site string) {
+	g.removed[site] = true
+	err := g.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(site, g.cfg.Self), Delete: true})
+	if err == nil && len(record.Live(g.cfg.Store, record.LinksPrefix(site))) == 0 {
+		delete(g.removed, site)
+		err = g.deleteAll(site)
+	}
+	if err != nil {
+		g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'", "site", site, "err", err)
+	}
+}
+
+func (g *Gateway) deleteAll(site string) error {
+	var writes []kv.Write
+	for _, e := range record.Live(g.cfg.Store, record.SitePrefix(site)) { // the links come first
+		writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+	}
+	return g.cfg.Store.WriteReserved(writes...)
+}
+
+// Forget deletes a site whose gateways are gone.
+func (g *Gateway) Forget(name string) error {
+	defer g.cfg.Directory.CatchUp()
+	state := g.cfg.Directory.Load()
+	switch site := state.Site(name); {
+	case state.Local.Confidence.Distrust() != "":
+		return fmt.Errorf("a gateway may still follow the site: %s", state.Local.Confidence.Distrust())
+	case site == nil:
+		return fmt.Errorf("there is no site %q", name)
+	case site.Followed:
+		return fmt.Errorf("a gateway still follows the site %s; remove its block from the configuration, and reload", name)
+	}
+	return g.deleteAll(name)
+}

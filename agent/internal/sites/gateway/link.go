@@ -1,0 +1,301 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+const (
+	// lostTime is the age of the copy at which the link counts as lost. It outlasts three lost packets in
+	// a row, or a new connection.
+	lostTime = 3 * time.Second
+	// lateTime is the age at which another source is preferred.
+	lateTime = lostTime / 2
+	// behindTime is how long a change may wait for max_rate before the copy counts as stale.
+	behindTime = 10 * time.Second
+
+	// Pauses between two steps.
+	idlePause    = 250 * time.Millisecond
+	writePause   = 10 * time.Millisecond
+	limitedPause = 200 * time.Millisecond // fewer and fuller packets
+)
+
+// link follows one site.
+type link struct {
+	cfg  Config
+	name string
+	life *life.Group
+	wake chan struct{} // capacity 1
+
+	touching sync.Mutex // never held with mu, because the store calls overwritten while mu is
+	touched  []string
+
+	mu      sync.Mutex
+	site    config.Site
+	sources []*source
+	current *source // nil if none is usable
+	writer  writer
+	report  report
+
+	confirmed time.Time // of the copy in the current source
+	writing   bool
+	notBefore time.Time // writes need a source that was confirmed after this
+	// The catch-up has begun at this time, and with this version in the store.
+	begun        time.Time
+	begunVersion kv.Version
+	behind       bool
+	failure      error // of the last write
+}
+
+func startLink(parent context.Context, cfg Config, site config.Site) *link {
+	l := &link{
+		cfg: cfg, name: site.Name, life: life.New(parent), wake: make(chan struct{}, 1),
+		writer: writer{site: site.Name, store: cfg.Store, queued: map[string]bool{}},
+	}
+	l.report.restore(cfg.Store.Get(record.LinkKey(site.Name, cfg.Self)))
+	l.configure(site)
+	l.life.Go(l.run)
+	return l
+}
+
+func (l *link) stop() { _ = l.life.Stop(context.Background()) } // nothing can fail
+
+func (l *link) settings() config.Site {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.site
+}
+
+// configure applies settings. It keeps the sources that they do not concern.
+func (l *link) configure(site config.Site) {
+	l.update(func() {
+		old := l.site
+		same := old.CAFile == site.CAFile && old.TokenFile == site.TokenFile && old.MaxSize == site.MaxSize &&
+			old.ClientCertFile == site.ClientCertFile && old.ClientKeyFile == site.ClientKeyFile
+		l.site = site
+		l.writer.setLimits(site.MaxSize<<20, site.MaxRate)
+		l.sources = slices.DeleteFunc(l.sources, func(s *source) bool {
+			obsolete := !same || !slices.Contains(site.Addresses, s.addr)
+			if obsolete {
+				s.end()
+			}
+			return obsolete
+		})
+		for _, addr := range site.Addresses {
+			if !slices.ContainsFunc(l.sources, func(s *source) bool { return s.addr == addr }) {
+				ctx, end := context.WithCancel(l.life)
+				s := &source{addr: addr, end: end}
+				l.sources = append(l.sources, s)
+				l.life.Go(func() { l.follow(ctx, s, site) })
+			}
+		}
+	})
+}
+
+// update changes the link, and causes a step.
+func (l *link) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+	l.signal()
+}
+
+func (l *link) signal() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// overwritten notes that the entries of a node have changed in the store; with "", those of any node.
+func (l *link) overwritten(node string) {
+	l.touching.Lock()
+	defer l.touching.Unlock()
+	if len(l.touched) == 0 || l.touched[len(l.touched)-1] != node {
+		l.touched = append(l.touched, node)
+	}
+	l.signal()
+}
+
+func (l *link) takeTouched() (nodes []string) {
+	l.touching.Lock()
+	defer l.touching.Unlock()
+	nodes, l.touched = l.touched, nil
+	return nodes
+}
+
+func (l *link) run() {
+	idle := time.NewTicker(idlePause)
+	defer idle.Stop()
+	for {
+		if pause := l.step(); pause > 0 {
+			select {
+			case <-time.After(pause):
+				continue
+			case <-l.life.Done():
+				return
+			}
+		}
+		select {
+		case <-l.wake:
+		case <-idle.C:
+		case <-l.life.Done():
+			return
+		}
+	}
+}
+
+// step chooses a source, writes a batch if it is this gateway's turn, and reports the result. After
+// writes, it returns the pause before the next step.
+func (l *link) step() (pause time.Duration) {
+	state := l.cfg.Directory.Load()
+	site := state.Site(l.name)
+	if site == nil {
+		site = &sites.Site{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now, link := time.Now(), &l.report.next
+	l.choose(now, site.Sample)
+	connected := state.Local.Confidence.Synced && l.writer.fits(now) && now.Sub(l.confirmed) < lostTime
+	switch {
+	case !connected:
+		link.Since, link.Complete, link.CatchUp, l.behind = 0, false, record.Writes{}, false
+	case link.Since == 0:
+		link.Since = max(1, l.cfg.Now().UnixMilli())
+		defer l.signal() // the next step shows whether this gateway writes
+	}
+	writing, touched := connected && site.Writer == l.cfg.Self, l.takeTouched()
+	if writing && !l.writing {
+		l.resync(now)
+		l.beginCatchUp(now)
+	}
+	if l.writing = writing; writing {
+		if slices.Contains(touched, "") {
+			l.writer.changedAll()
+		}
+		l.writer.changed(slices.DeleteFunc(touched, func(node string) bool { return node == "" }), 0)
+		pause = l.write(now)
+		l.deleteLinks(site.Gone)
+	} else {
+		l.writer.clear()
+		link.Complete, l.behind = connected && site.State == api.SiteUp, false
+	}
+	l.publish(now, site)
+	return pause
+}
+
+// choose keeps the current source while it is not late, so that an older copy never replaces a newer one
+// without need. Sources of another cluster than that of the sample are not used.
+func (l *link) choose(now time.Time, sample []uint32) {
+	if l.report.sample != nil && l.writing { // newer than the sample in the store
+		sample = l.report.sample
+	}
+	var usable, fresh []*source
+	for _, s := range l.sources {
+		s.foreign = s.replica != nil && !record.SameSite(s.sample, sample) && (s != l.current || !l.writing)
+		if s.replica == nil || s.foreign || s.confidence.Distrust() != "" || now.Sub(s.confirmed) >= lostTime {
+			continue
+		}
+		if usable = append(usable, s); now.Sub(s.confirmed) < lateTime {
+			fresh = append(fresh, s)
+		}
+	}
+	switch c := l.current; {
+	case slices.Contains(fresh, c), len(fresh) == 0 && slices.Contains(usable, c):
+	case len(usable) > 0:
+		l.current = append(fresh, usable...)[0]
+	case c != nil && c.foreign:
+		l.current, l.confirmed, l.report.sample = nil, time.Time{}, nil
+	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
+	case c != nil && (c.replica == nil || !c.confidence.Synced || now.Sub(l.confirmed) >= lostTime || !slices.Contains(l.sources, c)):
+		l.current = nil
+	}
+	var replicas []*replica
+	if c := l.current; c != nil {
+		replicas = append(replicas, c.replica)
+		if slices.Contains(usable, c) {
+			l.confirmed, l.report.sample = c.confirmed, c.sample
+		}
+		for _, s := range fresh {
+			if s != c && record.SameSite(s.sample, c.sample) {
+				replicas = append(replicas, s.replica)
+			}
+		}
+	}
+	l.useReplicas(now, replicas)
+}
+
+func (l *link) useReplicas(now time.Time, replicas []*replica) {
+	w := &l.writer
+	if slices.Equal(replicas, w.sources) {
+		return
+	}
+	switched := len(replicas) > 0 && (len(w.sources) == 0 || replicas[0] != w.sources[0])
+	if w.sources = replicas; switched {
+		w.room, w.measured = -1, time.Time{}
+	}
+	if l.writing && switched {
+		l.resync(now)
+	} else if l.writing {
+		w.changedAll()
+	}
+}
+
+// resync compares the whole copy with a source that has not written it. If the copy is in use, that
+// source may be behind it, so writes wait for its next confirmation.
+func (l *link) resync(now time.Time) {
+	if l.writer.changedAll(); l.report.next.Complete {
+		l.notBefore = now
+	}
+}
+
+func (l *link) beginCatchUp(now time.Time) {
+	l.begun, l.begunVersion = now, l.cfg.Store.Stats().Newest
+}
+
+// write writes a batch, and decides whether the copy is complete.
+func (l *link) write(now time.Time) (pause time.Duration) {
+	w, link := &l.writer, &l.report.next
+	if l.current == nil || l.current.confirmed.Before(l.notBefore) {
+		return 0
+	}
+	written, limited, err := w.write(now)
+	if l.failure = err; err != nil {
+		w.changedAll()
+	}
+	switch oldest := w.oldest(now); {
+	case link.Complete && (err != nil || now.Sub(oldest) >= behindTime):
+		link.Complete, link.CatchUp, l.behind = false, record.Writes{}, err == nil
+		l.beginCatchUp(now)
+	case !link.Complete && err == nil && (len(w.queue) == 0 || oldest.After(l.begun.Add(writePause)) && now.Sub(oldest) < behindTime/2):
+		link.Complete, link.CatchUp, l.behind = true, record.CountWrites(l.cfg.Store, l.name, l.begunVersion), false
+	case !link.Complete:
+		l.behind = l.behind || now.Sub(oldest) >= behindTime
+	}
+	switch {
+	case limited || err != nil:
+		return limitedPause
+	case written > 0:
+		return writePause
+	}
+	return 0
+}
+
+// deleteLinks deletes the links of gateways that are gone. One that returns writes its link again.
+func (l *link) deleteLinks(gateways []string) {
+	for _, name := range gateways {
+		if err := l.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(l.name, name), Delete: true}); err != nil {
+			l.failure = err
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package gateway
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+)
+
+const (
+	// detailPause is the minimum time between two entries that differ only in details.
+	detailPause = 2 * time.Second
+	maxProblem  = 300 // bytes
+)
+
+// report is the entry of a link.
+type report struct {
+	next    record.Link
+	sample  []uint32
+	sent    record.Link
+	value   []byte // of sent
+	sentAt  time.Time
+	renewed time.Time
+}
+
+// restore keeps what the last run knew about the site. e may be nil.
+func (r *report) restore(e *kv.Entry) {
+	if e == nil || e.Deleted {
+		return
+	}
+	if old, err := record.ParseLink(e.Value); err == nil {
+		r.next, r.sample = record.Link{Confirmed: old.Confirmed, RoundTrip: old.RoundTrip}, old.Sample
+	}
+}
+
+// publish writes the entry if it has changed, was replaced, or needs a renewal.
+func (l *link) publish(now time.Time, site *sites.Site) {
+	r, key := &l.report, record.LinkKey(l.name, l.cfg.Self)
+	next := &r.next
+	next.Source, next.Sample, next.StaleLimit, next.Problems = "", r.sample, l.site.StaleLimit, l.problems(now)
+	if next.Since != 0 && l.current != nil {
+		next.Source = l.current.addr
+	}
+	renew := next.Since != 0 && next.RoundTrip == 0 || now.Sub(r.renewed) >= record.Renewal
+	if renew {
+		r.renewed, next.CatchUp = now, record.Writes{}
+		l.measure()
+	}
+	stored := l.cfg.Store.Get(key)
+	urgent := renew || next.Since != r.sent.Since || next.Complete != r.sent.Complete
+	if !urgent && (now.Sub(r.sentAt) < detailPause || reflect.DeepEqual(*next, r.sent) && stored != nil && bytes.Equal(stored.Value, r.value)) {
+		return
+	}
+	if next.Complete || r.sent.Complete && site.State == api.SiteUp {
+		next.Confirmed = l.cfg.Now().UnixMilli()
+	}
+	r.sent, r.value, r.sentAt = *next, record.Encode(*next), now
+	if err := l.cfg.Store.WriteReserved(kv.Write{Key: key, Value: r.value}); err != nil {
+		l.cfg.Log.Error("cannot report the state of a site", "site", l.name, "err", err)
+	}
+	l.cfg.Directory.CatchUp()
+}
+
+// measure updates the round trip. It ignores small changes, which would reorder equally near sites.
+func (l *link) measure() {
+	if l.current == nil || l.current.roundTrip == 0 {
+		return
+	}
+	known, measured := &l.report.next.RoundTrip, l.current.roundTrip
+	if *known == 0 || (measured-*known).Abs() > max(*known/5, 5*time.Millisecond) {
+		*known = measured
+	}
+	for _, s := range l.sources {
+		s.roundTrip = 0
+	}
+}
+
+// resign reports that the gateway has stopped. Otherwise its link would count again if the member
+// returned with a release that knows no sites.
+func (l *link) resign() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := l.report.next
+	if next.Complete {
+		next.Confirmed = l.cfg.Now().UnixMilli()
+	}
+	next.Since, next.Complete, next.CatchUp, next.Problems = 0, false, record.Writes{}, []string{"it has stopped"}
+	_ = l.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(l.name, l.cfg.Self), Value: record.Encode(next)}) // the lease ends, too
+}
+
+// problems returns those of the whole link first, and then those of its addresses.
+func (l *link) problems(now time.Time) (problems []string) {
+	add := func(format string, args ...any) {
+		text := fmt.Sprintf(format, args...)
+		problems = append(problems, text[:min(len(text), maxProblem)])
+	}
+	switch {
+	case l.writer.full:
+		add("%v; deleted instances count for kv_tombstone_ttl", tooLarge(l.writer.limit))
+	case l.failure != nil && l.writing:
+		add("cannot write the copy: %v", l.failure)
+	case l.behind:
+		add("the copy is behind, because the site has more changes than max_rate allows (%d a second)", l.site.MaxRate)
+	}
+	for _, s := range l.sources {
+		switch {
+		case s.replica == nil && s.problem == "": // the first attempt
+		case s.replica == nil:
+			add("%s: %s", s.addr, s.problem)
+		case s.foreign:
+			add("%s: two sites have the name %s: this agent has no member in common with the one that the copy is from; "+
+				"correct the address, or rename one site", s.addr, l.name)
+		case !s.confidence.Synced:
+			add("%s: the agent has not joined its cluster yet", s.addr)
+		case s.confidence.Isolated:
+			add("%s: the agent appears isolated in its site", s.addr)
+		case now.Sub(s.confirmed) >= lostTime:
+			add("%s: %v", s.addr, errSilent)
+		case s == l.current && s.replica.problem() != "":
+			add("%s: %s", s.addr, s.replica.problem())
+		}
+	}
+	return problems
+}

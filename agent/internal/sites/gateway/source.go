@@ -1,0 +1,220 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+const (
+	// pingInterval is the time between two requests on a connection. Their answers queue behind the
+	// records of the watch, so they also show that the copy is not late.
+	pingInterval = 500 * time.Millisecond
+	// deadTime is the silence after which a connection is replaced. TCP would retry ever more slowly.
+	deadTime = 5 * time.Second
+	// connectTime includes one repeated SYN. Short attempts find a link within a second of its return.
+	connectTime = 1500 * time.Millisecond
+	// greetingTime is for resolving the name, connecting, TLS and the token.
+	greetingTime = 15 * time.Second
+
+	// Pauses before the next attempt.
+	retryPause   = 200 * time.Millisecond
+	refusalPause = 2 * time.Second
+	sizePause    = 30 * time.Second // each attempt transfers max_size
+)
+
+var errSilent = errors.New("no answer")
+
+// source is one agent of the other site. link.mu guards all fields but addr and end.
+type source struct {
+	addr string
+	end  context.CancelFunc
+
+	replica    *replica // nil without a connection
+	confidence api.Confidence
+	foreign    bool // it belongs to another cluster than the copy
+	sample     []uint32
+	confirmed  time.Time     // the replica has all changes of that agent before this time
+	roundTrip  time.Duration // the shortest since the last renewal
+	problem    string        // why there is no connection
+}
+
+// follow keeps a source connected until ctx ends.
+func (l *link) follow(ctx context.Context, s *source, site config.Site) {
+	for {
+		err := l.connect(ctx, s, site)
+		if ctx.Err() != nil {
+			return
+		}
+		problem, pause := explain(err)
+		l.update(func() {
+			if problem != s.problem {
+				l.cfg.Log.Warn("no connection to a site", "site", l.name, "addr", s.addr, "err", err)
+			}
+			s.replica, s.problem = nil, problem
+		})
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// connect follows a source until its connection fails.
+func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
+	c, err := l.dial(ctx, s.addr, site)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	watchdog := time.AfterFunc(deadTime, func() { fail(errSilent) })
+	defer watchdog.Stop()
+
+	err = l.ping(ctx, c, s)
+	if err == nil {
+		r := newReplica(site.Name, site.MaxSize<<20)
+		err = c.WatchExports(ctx, func(rec api.WatchRecord, err error) {
+			if watchdog.Reset(deadTime); err == nil && ctx.Err() == nil {
+				err = l.receive(s, r, rec)
+			}
+			if err != nil {
+				fail(err)
+			}
+		})
+	}
+	pings := time.NewTicker(pingInterval)
+	defer pings.Stop()
+	for err == nil {
+		watchdog.Reset(deadTime)
+		select {
+		case <-pings.C:
+		case <-ctx.Done():
+		}
+		err = l.ping(ctx, c, s)
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// dial reads the files for each connection, so that they can be renewed.
+func (l *link) dial(ctx context.Context, addr string, site config.Site) (*client.Client, error) {
+	cfg := client.Config{
+		Addr: addr, TLS: client.TLSFiles{CA: site.CAFile, Cert: site.ClientCertFile, Key: site.ClientKeyFile}, Dialer: l.dialHost,
+		Timeout: time.Hour, // a ping can wait for the first copy; the watchdog ends silent connections
+	}
+	if site.TokenFile != "" {
+		token, err := textfile.ReadFile(site.TokenFile)
+		if cfg.AuthKey = strings.TrimSpace(string(token)); cfg.AuthKey == "" {
+			return nil, fmt.Errorf("cannot read token_file: %w", cmp.Or(err, fmt.Errorf("%s is empty", site.TokenFile)))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, greetingTime)
+	defer cancel()
+	return client.Dial(ctx, cfg)
+}
+
+// dialHost tries each address of a host for connectTime. A slow resolver does not count in that time.
+func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	host, port, _ := net.SplitHostPort(addr) // the settings are valid
+	ips, err := net.DefaultResolver.LookupHost(ctx, host)
+	dial := l.cfg.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	for i := 0; i < len(ips) && conn == nil; i++ {
+		attempt, cancel := context.WithTimeout(ctx, connectTime)
+		conn, err = dial(attempt, network, net.JoinHostPort(ips[i], port))
+		cancel()
+	}
+	return conn, err
+}
+
+func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
+	sent := time.Now()
+	identity, err := c.SiteIdentity(ctx)
+	if err != nil {
+		return err
+	}
+	if identity.Datacenter != l.name {
+		return fmt.Errorf("the agent has the datacenter %.64q, not %q; correct the address, or the name of one of the sites", identity.Datacenter, l.name)
+	}
+	took := max(time.Since(sent), time.Microsecond)
+	l.update(func() {
+		s.confirmed, s.roundTrip = sent, min(took, cmp.Or(s.roundTrip, took))
+		s.sample = identity.Sample[:min(len(identity.Sample), record.SampleSize)]
+	})
+	return nil
+}
+
+// receive applies a record of the watch, once its revision is complete.
+func (l *link) receive(s *source, r *replica, rec api.WatchRecord) error {
+	if err := r.stage(rec); err != nil || rec.More {
+		return err
+	}
+	var err error
+	l.update(func() {
+		var changed []string
+		var growth int
+		changed, growth, err = r.commit()
+		if err != nil {
+			s.replica = nil
+			return
+		}
+		if s.replica == nil {
+			l.cfg.Log.Info("connected to a site", "site", l.name, "addr", s.addr, "nodes", len(r.nodes))
+		}
+		s.replica, s.confidence, s.problem = r, *cmp.Or(rec.Confidence, &api.Confidence{}), ""
+		l.writer.changed(changed, growth)
+	})
+	return err
+}
+
+// explain returns the cause of an error with its remedy, and the pause before the next attempt. The
+// text has no ports or times that change, because each new one is sent to all members.
+func explain(err error) (problem string, pause time.Duration) {
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
+	rejected, _ := errors.AsType[*tls.CertificateVerificationError](err)
+	op, _ := errors.AsType[*net.OpError](err)
+	lookup, _ := errors.AsType[*net.DNSError](err)
+	switch {
+	case errors.Is(err, errTooLarge):
+		return err.Error(), sizePause
+	case errors.Is(err, client.ErrAuth):
+		return "the token is missing or was refused; check token_file, and tokens_file in that site", refusalPause
+	case errors.Is(err, client.ErrUnsupported):
+		return "the agent cannot export services; upgrade it", refusalPause
+	case invalid.Reason == x509.Expired && invalid.Cert != nil:
+		return fmt.Sprintf("its certificate has expired, or a clock is wrong: it is valid from %s to %s",
+			invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339)), refusalPause
+	case rejected != nil:
+		return "its certificate is not accepted; check ca_file and the address: " + rejected.Err.Error(), refusalPause
+	case op != nil && op.Op == "remote error":
+		return "it has refused the client certificate: " + op.Err.Error(), refusalPause
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return "it does not answer with TLS; use its rpc_tls_addr", refusalPause
+	case lookup != nil:
+		return "cannot resolve the host name " + lookup.Name, refusalPause
+	case errors.Is(err, errno.ConnRefused):
+		return "connection refused", retryPause
+	case errors.Is(err, errSilent), errors.Is(err, context.DeadlineExceeded), op != nil && op.Op == "dial":
+		return errSilent.Error(), retryPause
+	case errors.Is(err, client.ErrClosed), op != nil:
+		return "the connection was closed", retryPause
+	}
+	return err.Error(), refusalPause
+}

@@ -1,0 +1,161 @@
+package gateway
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/rate"
+)
+
+const (
+	// burstTime is for how many seconds max_rate can be saved up.
+	burstTime = 10
+	// batchSize is what the store pushes to other members at once.
+	batchSize = 256
+	// sizeInterval is the time between two measurements of a copy that is too large.
+	sizeInterval = 5 * time.Second
+)
+
+// writer makes the store equal to the sources, within the limits of the site.
+type writer struct {
+	site  string
+	store Store
+	// sources has the chosen source first, and then the others that are current.
+	sources []*replica
+
+	queue  []queued // nodes that may differ, oldest first
+	queued map[string]bool
+	rate   rate.Bucket
+
+	limit    int
+	room     int // at least this much of limit is left after all changes; negative if that is unknown
+	full     bool
+	measured time.Time
+}
+
+type queued struct {
+	node  string
+	since time.Time
+}
+
+func (w *writer) setLimits(size, perSecond int) {
+	w.limit, w.room, w.measured = size, -1, time.Time{}
+	w.rate.PerSecond, w.rate.Burst = float64(perSecond), float64(burstTime*perSecond)
+}
+
+// changed queues nodes. A gateway that does not write clears the queue.
+func (w *writer) changed(nodes []string, growth int) {
+	w.room = max(-1, w.room-growth)
+	now := time.Now()
+	for _, name := range nodes {
+		if !w.queued[name] {
+			w.queued[name], w.queue = true, append(w.queue, queued{name, now})
+		}
+	}
+}
+
+// changedAll queues the nodes of the source and of the store.
+func (w *writer) changedAll() {
+	var nodes []string
+	if len(w.sources) > 0 {
+		nodes = slices.Sorted(maps.Keys(w.sources[0].nodes))
+	}
+	for _, e := range record.Live(w.store, record.CopyPrefix(w.site)) {
+		if k, ok := record.ParseKey(e.Key); ok {
+			nodes = append(nodes, k.Node)
+		}
+	}
+	w.changed(nodes, 0)
+}
+
+func (w *writer) clear() {
+	w.queue = nil
+	clear(w.queued)
+}
+
+// wanted returns the values that the store should have for a node. A source that is separated from a
+// part of its site marks healthy members as failed. So a node fails only if no source reaches it.
+func (w *writer) wanted(name string) map[string][]byte {
+	n := w.sources[0].nodes[name]
+	for _, other := range w.sources[1:] {
+		if alive := other.nodes[name]; n != nil && n.failed && alive != nil && !alive.failed {
+			n = alive
+		}
+	}
+	if n == nil || n.values[""] == nil {
+		return nil
+	}
+	return n.values
+}
+
+// difference returns the writes for a node. The entry of the node makes its instances visible, so it
+// is deleted first and written last.
+func (w *writer) difference(name string) (writes []kv.Write) {
+	prefix, wanted := record.NodeKey(w.site, name), w.wanted(name)
+	equal := map[string]bool{}
+	for _, e := range record.Live(w.store, prefix) {
+		id := e.Key[len(prefix):]
+		if equal[id] = bytes.Equal(e.Value, wanted[id]); wanted[id] == nil {
+			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+		}
+	}
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
+		if !equal[id] && wanted[id] != nil {
+			writes = append(writes, kv.Write{Key: prefix + id, Value: wanted[id]})
+		}
+	}
+	return writes
+}
+
+// write writes one batch of the queue. It reports how many entries, and whether the rate has stopped it.
+func (w *writer) write(now time.Time) (written int, limited bool, err error) {
+	var batch []kv.Write
+	for len(w.queue) > 0 && len(batch) < batchSize {
+		name := w.queue[0].node
+		writes := w.difference(name)
+		taken := 0
+		for taken < len(writes) && len(batch)+taken < batchSize && w.rate.Take(now, 1) {
+			taken++
+		}
+		if batch = append(batch, writes[:taken]...); taken < len(writes) {
+			limited = len(batch) < batchSize
+			break
+		}
+		w.queue = w.queue[1:]
+		delete(w.queued, name)
+	}
+	if len(batch) > 0 {
+		err = w.store.WriteReserved(batch...)
+	}
+	return len(batch), limited, err
+}
+
+// oldest returns since when the next node waits, or now.
+func (w *writer) oldest(now time.Time) time.Time {
+	if len(w.queue) == 0 {
+		return now
+	}
+	return w.queue[0].since
+}
+
+// fits reports whether the chosen source fits into the limit. Deleted entries count while the store
+// remembers them, so that a site cannot fill the memory with ever new IDs.
+func (w *writer) fits(now time.Time) bool {
+	if len(w.sources) == 0 || w.room >= 0 || w.full && now.Sub(w.measured) < sizeInterval {
+		return !w.full
+	}
+	size := w.sources[0].size
+	w.store.Each(record.CopyPrefix(w.site), "", func(e *kv.Entry) bool {
+		k, _ := record.ParseKey(e.Key)
+		if n := w.sources[0].nodes[k.Node]; n == nil || n.values[k.ID] == nil {
+			size += kv.Size(e.Key, nil)
+		}
+		return true
+	})
+	w.room, w.full, w.measured = w.limit-size, size > w.limit, now
+	return !w.full
+}

@@ -1,0 +1,182 @@
+package sites
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/sites/failover"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// What a Merged view adds to the priorities of backups.
+const (
+	localBackup  = 1 << 14
+	remoteBackup = 2 << 14
+)
+
+// leftTime is how long a node of another site is listed as left after its last instance. Load balancers
+// remove it for that reason; they hold a node that just vanishes.
+const leftTime = time.Hour
+
+// Merged is the view of one client that follows failover rules; see api.WatchRequest.Failover. It has no
+// goroutine, and is not safe for concurrent use.
+type Merged struct {
+	// View has the result of the last Refresh.
+	View *view.Store
+
+	directory  *Directory
+	services   []string // in lower case
+	state      *State
+	assessment view.Assessment
+	plan       plan
+	derived    map[*view.Member]*view.Member // from the nodes of the state; nil leaves one out
+	remote     map[string]remoteNode         // by the name in View
+}
+
+// plan has what is added to the priorities of a service in a site, where "" is this one. Other instances
+// of this site stay as they are, and those of other sites are left out.
+type plan map[string]map[string]uint16
+
+type remoteNode struct {
+	member *view.Member
+	left   time.Time // zero while it has instances
+}
+
+// Merge returns a view for some services. Call Refresh before the first use.
+func (d *Directory) Merge(services []string) *Merged {
+	m := &Merged{View: view.NewStore(d.cfg.View.Load().Local), directory: d, remote: map[string]remoteNode{}}
+	for _, name := range services {
+		m.services = append(m.services, strings.ToLower(name))
+	}
+	m.View.SetAssessor(m)
+	return m
+}
+
+// Assess implements view.Assessor.
+func (m *Merged) Assess([]*view.Member) view.Assessment { return m.assessment }
+
+// Refresh publishes the newest State in View.
+func (m *Merged) Refresh() Changes {
+	state, changes := m.directory.Watch()
+	if state == m.state {
+		return changes
+	}
+	known, next := m.derived, state.plan(m.services)
+	if !maps.EqualFunc(next, m.plan, maps.Equal) {
+		known = nil
+	}
+	m.state, m.plan, m.derived = state, next, make(map[*view.Member]*view.Member, len(known))
+	derive := func(site string, node *view.Member) *view.Member {
+		out, ok := known[node]
+		if !ok {
+			out = m.plan.apply(site, node)
+		}
+		m.derived[node] = out
+		return out
+	}
+	nodes := slices.Clone(state.Local.Nodes())
+	for i := 0; len(m.plan[""]) > 0 && i < len(nodes); i++ {
+		nodes[i] = derive("", nodes[i])
+	}
+	marks := m.updateRemote(derive)
+	for name, r := range m.remote {
+		if _, hidden := state.Local.Node(name); hidden {
+			delete(marks, name)
+		} else {
+			nodes = append(nodes, r.member)
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *view.Member) int { return strings.Compare(a.Name, b.Name) })
+	m.assessment = view.Assessment{Confidence: state.Local.Confidence, Marks: state.Local.Marks.With(marks)}
+	m.View.PublishNodes(nodes)
+	return changes
+}
+
+// updateRemote updates the nodes of other sites, and returns their marks.
+func (m *Merged) updateRemote(derive func(site string, node *view.Member) *view.Member) map[string]view.Mark {
+	marks, present := map[string]view.Mark{}, map[string]bool{}
+	for _, site := range m.state.Sites {
+		if len(m.plan[site.Name]) == 0 {
+			continue
+		}
+		for _, node := range site.Snapshot.Nodes() {
+			if out := derive(site.Name, node); out != nil {
+				m.remote[out.Name], present[out.Name] = remoteNode{member: out}, true
+				marks[out.Name] = site.Snapshot.Marks.Of(node.Name)
+			}
+		}
+	}
+	now := time.Now()
+	for name, r := range m.remote {
+		switch {
+		case present[name]:
+		case r.left.IsZero():
+			left := view.Deregistered(name)
+			left.Site = r.member.Site
+			m.remote[name] = remoteNode{left, now}
+		case now.Sub(r.left) > leftTime:
+			delete(m.remote, name)
+		}
+	}
+	return marks
+}
+
+func (s *State) plan(services []string) plan {
+	p := plan{}
+	add := func(site, name string, offset uint16) {
+		if p[site] == nil {
+			p[site] = map[string]uint16{}
+		}
+		p[site][name] = offset
+	}
+	for _, name := range services {
+		rule, ruled := s.Rules.For(name)
+		if !ruled {
+			continue
+		}
+		chosen := s.Routes[name].Site
+		if chosen != "" {
+			add(chosen, name, 0)
+			add("", name, localBackup)
+		}
+		if backup := failover.Backup(rule, s.candidates(name), chosen); backup != "" {
+			add(backup, name, remoteBackup)
+		}
+	}
+	return p
+}
+
+// apply returns a node with the priorities of the plan. Services of tags become registered ones, which win.
+func (p plan) apply(site string, node *view.Member) *view.Member {
+	offsets := p[site]
+	planned := func(name string) bool {
+		_, ok := offsets[strings.ToLower(name)]
+		return ok
+	}
+	instances, _ := node.Instances() // the DNS server logs tags that cannot be read
+	instances = slices.DeleteFunc(instances, func(i service.Instance) bool { return !planned(i.Name) })
+	if len(instances) == 0 && site == "" {
+		return node
+	} else if len(instances) == 0 {
+		return nil
+	}
+	out := *node
+	if site == "" {
+		out.Registered = slices.DeleteFunc(slices.Clone(node.Registered), func(i service.Instance) bool { return planned(i.Name) })
+	} else {
+		out.Name, out.Site, out.External = node.Name+"@"+site, site, &view.External{}
+		out.Tags, out.Registered = view.OnlyTags(node.Tags, planned), nil
+	}
+	for _, i := range instances {
+		i.Priority = min(i.Priority, localBackup-1) + offsets[strings.ToLower(i.Name)]
+		for slices.ContainsFunc(out.Registered, func(other service.Instance) bool { return other.ID == i.ID }) {
+			i.ID = service.TagPrefix + i.ID
+		}
+		out.Registered = append(out.Registered, i)
+	}
+	slices.SortFunc(out.Registered, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
+	return &out
+}

@@ -1,0 +1,31 @@
+package record
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// SampleSize is the maximum length of api.SiteIdentity.Sample.
+const SampleSize = 16
+
+// Sample returns the smallest hashes of the names and addresses of members. So agents that know almost
+// the same members choose the same ones, in a cluster of any size.
+func Sample(members []*view.Member) []uint32 {
+	var hashes []uint32
+	for _, m := range members {
+		if m.Status != view.StatusLeft {
+			sum := sha256.Sum256([]byte(m.AddrPort().String() + " " + m.Name))
+			hashes = append(hashes, binary.BigEndian.Uint32(sum[:]))
+		}
+	}
+	slices.Sort(hashes)
+	return slices.Clone(hashes[:min(len(hashes), SampleSize)])
+}
+
+// SameSite reports whether two samples may be of one cluster. An empty one matches all.
+func SameSite(a, b []uint32) bool {
+	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(hash uint32) bool { return slices.Contains(b, hash) })
+}

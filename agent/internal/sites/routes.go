@@ -1,0 +1,167 @@
+package sites
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// tally counts the usable instances of each service, by its name in lower case.
+type tally map[string]int
+
+// update applies the changes between two snapshots. It returns the earlier counts of the services
+// whose count has changed.
+func (t tally) update(old, next *view.Snapshot) (before tally) {
+	delta := tally{}
+	for was, is := range view.NodeChanges(old, next) {
+		delta.add(was, old, -1)
+		delta.add(is, next, 1)
+	}
+	before = tally{}
+	for name, n := range delta {
+		if n == 0 {
+			continue
+		}
+		before[name] = t[name]
+		if t[name] += n; t[name] == 0 {
+			delete(t, name)
+		}
+	}
+	return before
+}
+
+// add counts the instances of a node n times. m may be nil.
+func (t tally) add(m *view.Member, snap *view.Snapshot, n int) {
+	if m == nil {
+		return
+	}
+	node := m.Node(snap.Marks.Of(m.Name))
+	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
+	for _, i := range instances {
+		if state, _ := service.Classify(node, i); state.Usable() {
+			t[strings.ToLower(i.Name)] += n
+		}
+	}
+}
+
+// router applies the failover rules.
+type router struct {
+	log      hclog.Logger
+	rules    failover.Rules // immutable
+	counted  *view.Snapshot
+	local    tally
+	trackers map[string]failover.Tracker // without zero values
+}
+
+func newRouter(log hclog.Logger) router {
+	return router{log: log, counted: &view.Snapshot{}, local: tally{}, trackers: map[string]failover.Tracker{}}
+}
+
+// update sets the routes of next. It reports whether they differ from those of last, and when they expire.
+func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (changed bool, due time.Time) {
+	if len(r.rules) == 0 || len(next.Sites) == 0 || !next.Local.Confidence.Synced {
+		if r.counted.Rev > 0 {
+			r.counted, r.local = &view.Snapshot{}, tally{}
+			clear(r.trackers)
+		}
+		return len(last.Routes) > 0, due
+	}
+	all := rulesChanged || r.counted.Rev == 0 || !slices.EqualFunc(next.Sites, last.Sites, sameRank)
+	before := r.local.update(r.counted, next.Local)
+	r.counted = next.Local
+	for name := range r.affected(now, next, last, before, all) {
+		changed = r.track(now, next, name, before[name] > 0) || changed
+	}
+	if next.Routes = last.Routes; changed {
+		next.Routes = make(map[string]failover.Route, len(r.trackers))
+	}
+	for name, t := range r.trackers {
+		if due = earliest(due, t.Return); changed {
+			next.Routes[name] = t.Route
+		}
+	}
+	return changed, due
+}
+
+// sameRank reports whether two sites differ at most in their instances.
+func sameRank(a, b *Site) bool {
+	return a.Name == b.Name && a.State == b.State && a.RoundTrip == b.RoundTrip
+}
+
+// affected returns the services whose route may change. Unless all is set, only counts have changed.
+func (r *router) affected(now time.Time, next, last *State, local tally, all bool) map[string]bool {
+	names := map[string]bool{}
+	addChanged := func(counts, other tally) {
+		for name, n := range counts {
+			if other[name] != n {
+				names[name] = true
+			}
+		}
+	}
+	for name := range local {
+		names[name] = true
+	}
+	for name, t := range r.trackers {
+		if all || !t.Return.IsZero() && !now.Before(t.Return) {
+			names[name] = true
+		}
+	}
+	for i, site := range next.Sites {
+		if all {
+			addChanged(site.healthy, nil)
+		} else if was := last.Sites[i]; was != site {
+			addChanged(site.healthy, was.healthy)
+			addChanged(was.healthy, site.healthy)
+		}
+	}
+	return names
+}
+
+// track updates the route of a service, and reports whether it has changed.
+func (r *router) track(now time.Time, state *State, name string, hadLocal bool) bool {
+	was, next := r.trackers[name], failover.Tracker{}
+	rule, ruled := r.rules.For(name)
+	if ruled {
+		next = was.Next(now, rule, state.candidates(name), r.local[name])
+	}
+	if r.trackers[name] = next; next == (failover.Tracker{}) {
+		delete(r.trackers, name)
+	}
+	// The rule for all services also applies to those that only other sites run.
+	if next.Route.Site != was.Route.Site && (rule.Service == name || hadLocal || r.local[name] > 0) {
+		r.log.Info("failover", "service", name, "site", cmp.Or(next.Route.Site, "(local)"), "local_healthy", r.local[name])
+	}
+	return next.Route != was.Route
+}
+
+// candidates returns the other sites for a service in lower case.
+func (s *State) candidates(name string) []failover.Site {
+	list := make([]failover.Site, len(s.Sites))
+	for i, site := range s.Sites {
+		list[i] = failover.Site{Name: site.Name, Reachable: site.State == api.SiteUp, RoundTrip: site.RoundTrip, Healthy: site.healthy[name]}
+	}
+	return list
+}
+
+// Failovers returns the services that are in another site, sorted.
+func (s *State) Failovers() []api.Failover {
+	list, local := []api.Failover{}, tally{}
+	if len(s.Routes) > 0 {
+		local.update(&view.Snapshot{}, s.Local)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Routes)) {
+		if site := s.Site(s.Routes[name].Site); site != nil {
+			list = append(list, api.Failover{Service: name, Site: site.Name, Healthy: site.healthy[name], LocalHealthy: local[name]})
+		}
+	}
+	return list
+}

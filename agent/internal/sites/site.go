@@ -1,0 +1,190 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/sites/record"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Site is another site at one revision. It is immutable.
+type Site struct {
+	Status
+	// Snapshot has its nodes. Unless the site is up, the confidence has the reason.
+	Snapshot *view.Snapshot
+	// View has Snapshot, and all later ones.
+	View *view.Store
+
+	healthy tally
+}
+
+// Healthy returns the number of usable instances of a service in lower case.
+func (s *Site) Healthy(service string) int { return s.healthy[service] }
+
+// Status is what the links say about a site.
+type Status struct {
+	Name    string
+	State   api.SiteState
+	Problem string
+	// Confirmed is when the copy was last current. It is zero while the site is up, and without a copy.
+	Confirmed time.Time
+	// RoundTrip is the shortest of all gateways, so that the order of sites stays if one fails.
+	RoundTrip time.Duration
+	Gateways  []api.SiteGateway
+	Writer    string // the gateway that writes the copy, or ""
+	// Sample identifies the cluster that the copy is from. It is nil if any cluster may replace it.
+	Sample []uint32
+	// Followed means that a gateway is alive, with or without a connection.
+	Followed bool
+	// Gone are the gateways that are no longer members.
+	Gone []string
+}
+
+// tracked is a site over time.
+type tracked struct {
+	name    string
+	log     hclog.Logger
+	view    *view.Store
+	content *content
+
+	published  *content
+	assessment view.Assessment
+	last       *Site
+	lost       time.Time // when the site was last up
+}
+
+func newTracked(name string, log hclog.Logger) *tracked {
+	t := &tracked{name: name, log: log, view: view.NewStore(""), published: &content{}}
+	t.last = &Site{Snapshot: t.view.Load()}
+	t.view.SetAssessor(t)
+	return t
+}
+
+// Assess implements view.Assessor.
+func (t *tracked) Assess([]*view.Member) view.Assessment { return t.assessment }
+
+// refresh returns the site, or nil if no gateway has a link to it, and when that expires.
+func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due time.Time) {
+	status, due := t.judge(now, local)
+	confidence := view.Confidence{Confidence: api.Confidence{
+		Site: t.name, Synced: status.State != api.SiteDown, Isolated: status.State == api.SiteStale, Evidence: status.Problem, VisibleShare: 1,
+	}}
+	c, next := t.content, *t.last
+	sameNodes := len(c.nodes) == len(t.published.nodes) && (len(c.nodes) == 0 || &c.nodes[0] == &t.published.nodes[0])
+	if !sameNodes || confidence != t.assessment.Confidence || !c.marks.Equal(t.assessment.Marks) {
+		t.published, t.assessment = c, view.Assessment{Confidence: confidence, Marks: c.marks}
+		next.Snapshot, next.healthy = t.view.PublishNodes(c.nodes), tally{}
+		maps.Copy(next.healthy, t.last.healthy)
+		next.healthy.update(t.last.Snapshot, next.Snapshot)
+	}
+	if next.Snapshot != t.last.Snapshot || !reflect.DeepEqual(status, t.last.Status) {
+		t.report(status)
+		next.Status, next.View = status, t.view
+		t.last = &next
+	}
+	if len(c.links) == 0 {
+		return nil, time.Time{}
+	}
+	return t.last, due
+}
+
+func (t *tracked) report(next Status) {
+	switch was := t.last.State; {
+	case was == next.State, len(t.content.links) == 0:
+	case next.State == api.SiteUp:
+		t.log.Info("site is up", "site", t.name)
+	case was != "":
+		t.log.Warn("site is "+string(next.State), "site", t.name, "reason", next.Problem)
+	}
+}
+
+// judge derives the status from the links. All agents that see the same members choose the same writer.
+func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time.Time) {
+	s = Status{Name: t.name, State: api.SiteDown}
+	var writer, latest link
+	for _, l := range t.content.links {
+		g := api.SiteGateway{Node: l.gateway, Source: l.Source, Problems: l.Problems}
+		if why := absence(now, local, l); why != "" {
+			g.Source, g.Problems = "", []string{why}
+		} else {
+			s.Followed, g.Connected, due = true, l.Since != 0, earliest(due, l.seen.Add(record.Lease))
+		}
+		if _, listed := local.Member(l.gateway); !listed && now.Sub(l.seen) >= record.Lease {
+			s.Gone = append(s.Gone, l.gateway)
+		}
+		if g.Connected && (writer.Since == 0 || l.Since < writer.Since) {
+			writer = l
+		}
+		if len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
+			latest = l
+		}
+		if l.RoundTrip > 0 {
+			s.RoundTrip = min(l.RoundTrip, cmp.Or(s.RoundTrip, l.RoundTrip))
+		}
+		s.Gateways = append(s.Gateways, g)
+	}
+	for i := range s.Gateways {
+		s.Gateways[i].Writing = s.Gateways[i].Node == writer.gateway
+	}
+	s.Writer, s.Sample = writer.gateway, writer.Sample
+	wasUp := t.last.State == api.SiteUp
+	if local.Confidence.Synced && writer.Complete && (writer.arrived || wasUp) {
+		s.State = api.SiteUp
+		return s, due
+	}
+	if wasUp {
+		t.lost = now
+	}
+	if len(t.content.links) == 0 {
+		t.lost = time.Time{}
+	}
+	s.Confirmed, s.Problem = cmp.Or(t.lost, latest.confirmed), cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
+	if end := s.Confirmed.Add(cmp.Or(latest.StaleLimit, writer.StaleLimit)); local.Confidence.Synced && now.Before(end) {
+		if s.State, due = api.SiteStale, earliest(due, end); s.Sample == nil {
+			s.Sample = latest.Sample
+		}
+	}
+	return s, due
+}
+
+// absence returns why a link does not count, or "".
+func absence(now time.Time, local *view.Snapshot, l link) string {
+	switch m, listed := local.Member(l.gateway); {
+	case !listed:
+		return "it is not a member"
+	case m.Status != view.StatusAlive:
+		return "its status is " + m.Status.String()
+	case !m.RunsGossip() || now.Sub(l.seen) >= record.Lease:
+		return "it no longer reports on the site; it may run another version"
+	}
+	return ""
+}
+
+// problem explains why a site is not up, by the first problem of each gateway.
+func problem(gateways []api.SiteGateway) string {
+	var causes []string
+	for _, g := range gateways {
+		cause := "it is connecting"
+		if len(g.Problems) > 0 {
+			cause = g.Problems[0]
+		} else if g.Connected {
+			cause = "it is copying the site"
+		}
+		if g.Writing {
+			return fmt.Sprintf("gateway %s: %s", g.Node, cause)
+		}
+		if !slices.ContainsFunc(causes, func(known string) bool { return strings.HasSuffix(known, ": "+cause) }) {
+			causes = append(causes, fmt.Sprintf("gateway %s: %s", g.Node, cause))
+		}
+	}
+	return cmp.Or(strings.Join(causes, "; "), "no gateway follows it")
+}

@@ -1,0 +1,194 @@
+// Package sites has what an agent knows of other sites: their copies from the store, how current these
+// are, and where the failover rules send each service. Package gateway writes the copies.
+//
+// Each site has a view of its own. So a reader of this cluster's view never gets a remote instance.
+package sites
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/catalog"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Store has the entries; see package entries.
+type Store interface {
+	kv.Reader
+	Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func())
+}
+
+// Config sets up a Directory.
+type Config struct {
+	Store Store
+	View  *view.Store
+	Zones []string         // of DNS, with the last dot
+	Now   func() time.Time // wall clock
+	Log   hclog.Logger
+}
+
+// Directory follows the store. Without sites it has no timer. Safe for concurrent use.
+type Directory struct {
+	cfg  Config
+	life *life.Group
+	// CatchUp returns when Load has the present entries.
+	CatchUp func()
+
+	// Only load uses these, without mu, so that a large copy does not delay readers.
+	parser catalog.Parser
+	loaded map[string]*content
+
+	mu      sync.Mutex
+	sites   map[string]*tracked // never removed, so that the revisions of their views keep growing
+	routes  router
+	state   *State
+	changed chan struct{} // closed when state has other sites or routes
+	due     time.Time     // when state expires; zero if it does not
+	running bool
+}
+
+// State is immutable. Its routes were chosen for its snapshots.
+type State struct {
+	Local *view.Snapshot
+	Sites []*Site // sorted by name
+	Rules failover.Rules
+	// Routes are by service in lower case. Other services are in this site.
+	Routes map[string]failover.Route
+	// Rev grows with each change apart from Local.
+	Rev uint64
+}
+
+// Site returns a site, or nil.
+func (s *State) Site(name string) *Site {
+	if i := slices.IndexFunc(s.Sites, func(site *Site) bool { return site.Name == name }); i >= 0 {
+		return s.Sites[i]
+	}
+	return nil
+}
+
+// Changes has the channels that are closed when there is a newer State.
+type Changes struct{ Local, Sites <-chan struct{} }
+
+// Follow returns a Directory that runs until the group ends.
+func Follow(group *life.Group, cfg Config) *Directory {
+	d := &Directory{
+		cfg: cfg, life: group, loaded: map[string]*content{}, sites: map[string]*tracked{},
+		routes: newRouter(cfg.Log), state: &State{}, changed: make(chan struct{}),
+	}
+	copies, rules := cfg.Store.Follow(kv.SitePrefix, d.load), cfg.Store.Follow(kv.FailoverPrefix, d.loadRules)
+	d.CatchUp = func() {
+		copies()
+		rules()
+	}
+	return d
+}
+
+// Load returns the newest State.
+func (d *Directory) Load() *State {
+	state, _ := d.Watch()
+	return state
+}
+
+// Watch returns the newest State, and how to wait for the next.
+func (d *Directory) Watch() (*State, Changes) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	local, newer := d.cfg.View.Watch()
+	if local != d.state.Local || !d.due.IsZero() && !time.Now().Before(d.due) {
+		d.refresh(local, false)
+	}
+	return d.state, Changes{newer, d.changed}
+}
+
+// refresh replaces the State. The caller holds mu.
+func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
+	now, last := time.Now(), d.state
+	next := &State{Local: local, Rules: d.routes.rules, Rev: last.Rev}
+	d.due = time.Time{}
+	for _, name := range slices.Sorted(maps.Keys(d.sites)) {
+		site, due := d.sites[name].refresh(now, local)
+		if d.due = earliest(d.due, due); site != nil {
+			next.Sites = append(next.Sites, site)
+		}
+	}
+	rerouted, due := d.routes.update(now, next, last, rulesChanged)
+	d.state, d.due = next, earliest(d.due, due)
+	if rulesChanged || rerouted || !slices.Equal(next.Sites, last.Sites) {
+		next.Rev++
+		close(d.changed)
+		d.changed = make(chan struct{})
+	}
+	if len(next.Sites) > 0 && !d.running {
+		d.running = d.life.Go(d.run)
+	}
+}
+
+// earliest ignores zero times.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// rest limits the work for an agent without readers while many checks change.
+const rest = 50 * time.Millisecond
+
+// run keeps the State current while there are sites: their views have readers of their own, and the
+// return of traffic depends on failures that no client has asked about.
+func (d *Directory) run() {
+	for {
+		_, members := d.cfg.View.WatchRoster()
+		state, changes := d.Watch()
+		if len(state.Rules) > 0 {
+			members = changes.Local
+		}
+		d.mu.Lock()
+		due, running := d.due, len(d.state.Sites) > 0
+		d.running = running
+		d.mu.Unlock()
+		if !running {
+			return
+		}
+		select {
+		case <-members:
+		case <-changes.Sites:
+		case <-time.After(time.Until(cmp.Or(due, time.Now().Add(time.Hour)))):
+		case <-d.life.Done():
+			return
+		}
+		select {
+		case <-time.After(rest):
+		case <-d.life.Done():
+			return
+		}
+	}
+}
+
+// loadRules reads all rules after a change of one.
+func (d *Directory) loadRules([]*kv.Entry, bool) {
+	rules := failover.Rules{}
+	d.cfg.Store.Each(kv.FailoverPrefix, "", func(e *kv.Entry) bool {
+		if e.Deleted {
+			return true
+		}
+		if rule, err := failover.Parse(e.Key, e.Value); err == nil {
+			rules[rule.Service] = rule
+		} else {
+			d.cfg.Log.Warn("ignoring a failover rule", "key", e.Key, "err", err)
+		}
+		return true
+	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.routes.rules = rules
+	d.refresh(d.cfg.View.Load(), true)
+}

@@ -1,0 +1,17 @@
+package agent
+
+import (
+	"github.com/gossip/gossip/agent/internal/sites"
+	"github.com/gossip/gossip/agent/internal/sites/gateway"
+)
+
+// openSites follows the copies of other sites in the store. The gateway starts when the agent can send entries.
+func (a *Agent) openSites() {
+	log := a.logs.Logger("sites")
+	a.sites = sites.Follow(a.life, sites.Config{
+		Store: a.kv, View: a.View(), Zones: append([]string{a.cfg.DNSZone}, a.cfg.DNS.AltZones...), Now: a.host.Now, Log: log,
+	})
+	a.gateway = gateway.New(a.life, gateway.Config{
+		Self: a.cfg.NodeName, Store: a.kv, Directory: a.sites, Dial: a.host.Dial, Now: a.host.Now, Log: log,
+	})
+}

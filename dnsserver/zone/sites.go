@@ -1,0 +1,134 @@
+package zone
+
+import (
+	"bytes"
+	"slices"
+)
+
+// With WithSites, a zone also has these names. They are computed for each query, and not transferred.
+//
+//	NAME.SITE              any name below service, node, addr, tag or query, in another site or in Config.Datacenter
+//	SERVICE.query          SERVICE.service, in the site that its Route names
+//	_SERVICE._tcp.query    the same in the form of RFC 2782; _udp likewise
+
+const queryLabel = "query"
+
+// Sites has the other sites of a zone. It must not be modified after WithSites.
+type Sites struct {
+	// Zones are by the name of the site. They come from NewSite. The answers of one that is Doubtful are
+	// marked as stale.
+	Zones map[string]*Zone
+	// Routes are by the Label of a service. A service without one is in this site.
+	Routes map[string]Route
+}
+
+// Route is where the name SERVICE.query leads.
+type Route struct {
+	Site string // "" is this site
+	// Unsure means that an unreachable site may have instances, so that a negative answer may be wrong.
+	Unsure bool
+}
+
+// NewSite returns an empty zone for the members of another site, below the zone of cfg.
+func NewSite(cfg Config, name string) (*Zone, error) {
+	cfg.Origin, cfg.Datacenter, cfg.Self, cfg.Reverse, cfg.Alt = name+"."+cfg.Origin, name, "", nil, nil
+	z, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	policies := []*policy{&z.cfg.defaultPolicy}
+	for _, p := range z.cfg.services {
+		policies = append(policies, p)
+	}
+	for _, p := range policies {
+		if p.order == OrderNearest { // distances are known only for the members of this site
+			p.order = OrderRandom
+		}
+	}
+	return z, nil
+}
+
+// WithSites returns the same generation with other sites. Update keeps them.
+func (z *Zone) WithSites(sites Sites) *Zone {
+	next := *z
+	next.sites = &sites
+	return &next
+}
+
+// cutLabel splits a key into its first label, which is the last one of the name, and the rest.
+func cutLabel(key []byte) (label, rest []byte) {
+	label, rest, _ = bytes.Cut(key, []byte{0})
+	return label, rest
+}
+
+// site returns the zone of the site that a key begins with, and the rest of the key.
+func (z *Zone) site(rel []byte) (site *Zone, rest []byte, found bool) {
+	label, rest := cutLabel(rel)
+	if string(label) == z.cfg.datacenter {
+		return z, rest, true
+	}
+	if z.sites != nil {
+		if site := z.sites.Zones[string(label)]; site != nil {
+			return site, rest, true
+		}
+	}
+	return z, rel, false
+}
+
+// query translates a key below query to one below service, and returns the zone that has it. Other
+// keys stay as they are. site is z, or one of its sites.
+func (z *Zone) query(site *Zone, rel []byte) (*Zone, []byte) {
+	label, name := cutLabel(rel)
+	if z.sites == nil || string(label) != queryLabel {
+		return site, rel
+	}
+	service, rest := cutLabel(name)
+	if protocol := string(service); protocol == tcpLabel || protocol == udpLabel {
+		service, rest = cutLabel(rest)
+		service = bytes.TrimPrefix(service, []byte("_"))
+	}
+	if len(rest) > 0 { // a route is for all instances, not for those with a tag
+		return site, rel
+	}
+	if route := z.sites.Routes[string(service)]; site == z && route.Unsure {
+		site = z.WithTrust(Doubtful)
+	} else if other := z.sites.Zones[route.Site]; site == z && other != nil {
+		site = other
+	}
+	return site, slices.Concat(serviceKey, name)
+}
+
+// lookupSite looks up a key of the main zone. It reports false if that is not about a site or a query.
+func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
+	site, rel, named := z.site(rel)
+	if label, _ := cutLabel(rel); !named && string(label) != queryLabel {
+		return Result{}, false
+	}
+	site, rel = z.query(site, rel)
+	var r Result
+	switch label, _ := cutLabel(rel); {
+	case len(rel) == 0:
+		r.Outcome = NoData
+	case site.trust == NotReady:
+		r.Outcome = Unsure
+	case string(label) == serviceLabel, string(label) == nodeLabel, string(label) == addrLabel, string(label) == tagLabel:
+		r = site.lookupStored(site, rel, t)
+		r.Answer = z.fromSite(site, r.Answer)
+	default:
+		r.Outcome = NXDomain
+	}
+	r.Zone = z
+	return r, true
+}
+
+// fromSite marks the records of another site as stale if it is Doubtful. set may be nil. Marking each
+// member would take as long as building the zone.
+func (z *Zone) fromSite(site *Zone, set *RRset) *RRset {
+	if set == nil || site.origin == z.origin || site.trust != Doubtful {
+		return set
+	}
+	return &RRset{
+		Type: set.Type, TTL: min(set.TTL, MaxStaleTTL), Stale: true, Order: set.Order, Answers: set.Answers,
+		Addrs: set.Addrs, SRV: set.SRV, TXT: set.TXT, Names: set.Names, Weights: set.Weights,
+	}
+}
