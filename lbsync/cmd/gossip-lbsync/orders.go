@@ -111,8 +111,13 @@ func statusText(s reconcile.Status, running bool, now time.Time) string {
 		if svc.Waiting != "" {
 			fmt.Fprintf(&b, "  waiting: %s\n", svc.Waiting)
 		}
+		b.WriteString(failoverLines(svc.Failover))
 		for _, i := range svc.Servers {
-			fmt.Fprintf(&b, "  %-20s %-10s %-8s %s w=%d\n", i.Name, i.State, ago(now, i.Since), i.Address, i.Weight)
+			fmt.Fprintf(&b, "  %-20s %-10s %-8s %s w=%d", i.Name, i.State, ago(now, i.Since), i.Address, i.Weight)
+			if i.Backup {
+				b.WriteString(" backup")
+			}
+			b.WriteByte('\n')
 		}
 		for _, h := range svc.Held {
 			fmt.Fprintf(&b, "  ! %-18s held: %s\n", h.Member, h.Reason)

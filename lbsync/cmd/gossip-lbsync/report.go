@@ -80,6 +80,7 @@ func service(b *strings.Builder, st decide.Status) {
 		}
 		b.WriteByte('\n')
 	}
+	b.WriteString(failoverLines(st.Failover))
 	line := func(sign, name, what string) { fmt.Fprintf(b, "  %s %-20s %s\n", sign, name, what) }
 	for _, name := range st.Added {
 		srv, _ := st.Service.Server(name)
@@ -101,6 +102,20 @@ func service(b *strings.Builder, st decide.Status) {
 	}
 }
 
+// failoverLines returns the lines about the failover of a service, if there is something to report.
+func failoverLines(f *decide.Failover) string {
+	switch {
+	case f == nil:
+		return ""
+	case f.Warning != "":
+		return "  warning: failover: " + f.Warning + "\n"
+	case f.Site != "":
+		return "  failover: site " + f.Site + " has the traffic\n"
+	default:
+		return ""
+	}
+}
+
 func describe(s pool.Server) string {
 	out := fmt.Sprintf("%s w=%d id=%d", s.HostPort(), s.Weight, s.ID)
 	if s.Backup {
@@ -116,14 +131,15 @@ type (
 		Targets  []jsonTarget  `json:"targets"`
 	}
 	jsonService struct {
-		Name    string           `json:"name"`
-		Waiting string           `json:"waiting,omitempty"`
-		Servers []pool.Server    `json:"servers"`
-		Added   []string         `json:"added"`
-		Updated []string         `json:"updated"`
-		Removed []desired.Reason `json:"removed"`
-		Held    []desired.Reason `json:"held"`
-		Refused []desired.Reason `json:"refused"`
+		Name     string           `json:"name"`
+		Waiting  string           `json:"waiting,omitempty"`
+		Servers  []pool.Server    `json:"servers"`
+		Added    []string         `json:"added"`
+		Updated  []string         `json:"updated"`
+		Removed  []desired.Reason `json:"removed"`
+		Held     []desired.Reason `json:"held"`
+		Refused  []desired.Reason `json:"refused"`
+		Failover *decide.Failover `json:"failover,omitempty"`
 	}
 	jsonTarget struct {
 		Target   string   `json:"target"`
@@ -141,7 +157,7 @@ func asJSON(r reconcile.Report) jsonReport {
 	out := jsonReport{Services: []jsonService{}, Targets: []jsonTarget{}}
 	for _, st := range r.Services {
 		s := jsonService{Name: st.Service.Name, Waiting: st.Waiting, Servers: list(st.Service.Servers), Added: list(st.Added),
-			Updated: list(st.Updated), Removed: list(st.Removed), Held: []desired.Reason{}, Refused: list(st.Refused)}
+			Updated: list(st.Updated), Removed: list(st.Removed), Held: []desired.Reason{}, Refused: list(st.Refused), Failover: st.Failover}
 		for _, x := range st.Held {
 			s.Held = append(s.Held, desired.Reason{Member: x.Name, Reason: x.Reason})
 		}

@@ -193,7 +193,23 @@ func (d *decoder) config(body hcl.Body, path string) *Config {
 	}
 	d.overwrites(cfg, b.blocks["target"])
 	cfg.setGraces()
+	d.failovers(cfg, b.blocks["target"])
 	return cfg
+}
+
+// failovers reports targets that cannot follow the failover of a service.
+func (d *decoder) failovers(cfg *Config, blocks hcl.Blocks) {
+	for i, t := range cfg.Targets {
+		for _, s := range cfg.Services {
+			switch r := t.Reload; {
+			case !s.Spec.Failover || !slices.Contains(t.Services, s.Name):
+			case t.Twemproxy != nil:
+				d.fault(blocks[i].DefRange, "service %q has failover, but twemproxy has no backups: other sites would always get keys", s.Name)
+			case t.HAProxy != nil && t.HAProxy.Runtime.Socket != "" && r.Master == "" && len(r.Command) == 0 && r.PIDFile == "":
+				d.fault(blocks[i].DefRange, "service %q has failover, and HAProxy changes backups only by a reload; add a reload block", s.Name)
+			}
+		}
+	}
 }
 
 // overwrites reports targets that write a file twice, or a file that a target reads.

@@ -55,9 +55,15 @@ func (d *decoder) service(blk *hcl.Block) Service {
 		},
 		Drain: Drain{Timeout: unset},
 	}
-	b := d.read(blk.Body, blk.DefRange, []string{"select", "endpoint", "wait", "guard", "drain"}, &s.Spec.Filter)
+	var own struct {
+		Failover bool `hcl:"failover"`
+	}
+	b := d.read(blk.Body, blk.DefRange, []string{"select", "endpoint", "wait", "guard", "drain"}, &s.Spec.Filter, &own)
 	if sel, ok := b.single("select"); ok {
 		d.selection(sel, &s.Spec)
+	}
+	if s.Spec.Failover = own.Failover; own.Failover && s.Spec.Published == "" {
+		b.fault("failover", "failover requires the name of a service, because sites share only services; set service in the select block")
 	}
 	b.nested("endpoint", &s.Spec)
 	if g, ok := b.single("guard"); ok {

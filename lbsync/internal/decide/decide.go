@@ -20,6 +20,7 @@ type View struct {
 	Members  []api.Member
 	Distrust string    // why failed members must not be removed, as a clause; "" means that they may be
 	Until    time.Time // when Distrust ends; zero if unknown
+	NoSites  bool      // the agent cannot follow failover rules
 	// By service; a service may be missing.
 	Facts     map[string]Facts
 	Overrides map[string]Overrides
@@ -94,6 +95,7 @@ type Status struct {
 	Pending       bool             // changes wait for Due
 	Due           time.Time        // when pending changes are applied
 	Refused       []desired.Reason
+	Failover      *Failover // nil for a service without failover
 	DrainTimeouts int       // drains that this step ended although the server had sessions
 	Caused        time.Time // when the oldest change of this step was seen
 }

@@ -69,13 +69,14 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		view.Distrust = cmp.Or(s.forgotten(want), s.unmatched(want))
 	}
 	over, facts := view.Overrides[s.cfg.Name], view.Facts[s.cfg.Name]
-	st := Status{Service: s.set, Gen: s.gen, Before: s.set, Known: s.known, Refused: want.Rejected}
+	st := Status{Service: s.set, Gen: s.gen, Before: s.set, Known: s.known, Refused: want.Rejected, Failover: s.failover(view, want)}
 	if !s.known && len(want.Servers) == 0 && view.Distrust == "" && s.unsure != "" {
 		st.Waiting = "no member offers it, and " + s.unsure
 		return st, time.Time{}
 	}
 	s.updateAsks(at, want, view.Distrust == "")
-	decision := s.applyGuard(at, view, over, facts)
+	route := routeOf(want)
+	decision := s.applyGuard(at, view, route, over, facts)
 	if decision.Wait {
 		st.Waiting = decision.Reason
 		return st, view.Until
@@ -88,13 +89,13 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		st.HeldSet = SetHash(st.Held)
 	}
 
-	next := s.plan(at, decision, want, facts)
+	next := s.plan(at, decision, want, route, facts)
 	st.report(next)
 	due, gathers := s.changes.due(at, shorten(s.cfg.Wait, view.Urgent[s.cfg.Name]), next.kinds())
 	if !gathers {
 		s.changes.reset()
 	}
-	if gathers && s.known && !now && at.Before(due) {
+	if gathers && s.known && !now && at.Before(due) && !s.switchesSite(route) {
 		next.setPending(at)
 		next = next.internal() // changes without effect on load balancers
 		st.Added, st.Updated, st.Removed = nil, nil, nil
@@ -117,7 +118,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 func (s *service) forgotten(want desired.Result) string {
 	alive, lost, all := want.Alive, 0, 0
 	for _, i := range s.instances {
-		if !i.Traffic() {
+		if !i.Traffic() || i.Server.Site != "" { // a new connection lists only the sites in use
 			continue
 		}
 		all++
@@ -173,8 +174,9 @@ func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 // decision is the result of package guard.
 type decision struct {
 	guard.Decision
-	size  int // servers before the decision
-	acked bool
+	size    int // servers before the decision
+	acked   bool
+	standby []string // stay or are added, besides Apply
 }
 
 // releasable reports whether an ack can allow removals. It cannot end a hold of an operator, or
@@ -185,11 +187,23 @@ func (v decision) releasable() bool {
 }
 
 // applyGuard asks package guard which servers may have traffic.
-func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Facts) decision {
+func (s *service) applyGuard(at time.Time, view View, route route, over Overrides, facts Facts) decision {
 	r := guard.Request{Known: s.known, Distrust: view.Distrust, Left: map[string]bool{},
 		Policy: guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty}}
-	var unguarded []string
+	var unguarded, standby []string
+	size := 0
 	for name, i := range s.instances {
+		if route.standby(i.Server) {
+			if i.Wanted(at, s.rules) || i.Traffic() && !i.Ask.Announced() && view.Distrust != "" {
+				standby = append(standby, name)
+			} else if i.Traffic() {
+				unguarded = append(unguarded, name)
+			}
+			continue
+		}
+		if i.Traffic() {
+			size++
+		}
 		if i.Traffic() && s.ignoresMinimum(i) {
 			unguarded = append(unguarded, name)
 		} else if i.Traffic() {
@@ -198,7 +212,9 @@ func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Fact
 		if i.Wanted(at, s.rules) {
 			r.Wanted = append(r.Wanted, name)
 		}
-		if i.Ask.Announced() {
+		if s.lastResort(route, i) {
+			r.Distrust = cmp.Or(r.Distrust, "no site has another server, and perhaps only the link to the other site has failed")
+		} else if i.Ask.Announced() {
 			r.Left[name] = true
 		}
 	}
@@ -208,7 +224,7 @@ func (s *service) applyGuard(at time.Time, view View, over Overrides, facts Fact
 		slices.Sort(d.Removed)
 		return s.holdUntilServing(at, d, facts, released)
 	}
-	v := decision{size: len(r.Current) + len(unguarded)}
+	v := decision{size: size, standby: standby}
 	r.Budget = s.window.Budget(at, v.size)
 	v.Decision = decide(nil)
 	if over.Hold != "" {
@@ -299,9 +315,9 @@ type move struct {
 type moves []move
 
 // plan returns the changes of all instances.
-func (s *service) plan(at time.Time, v decision, want desired.Result, facts Facts) moves {
+func (s *service) plan(at time.Time, v decision, want desired.Result, route route, facts Facts) moves {
 	keep := make(map[string]bool, len(v.Apply))
-	for _, name := range v.Apply {
+	for _, name := range slices.Concat(v.Apply, v.standby) {
 		keep[name] = true
 	}
 	var out moves
@@ -313,6 +329,8 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, facts Fact
 			if m.server = srv.Server; keepWeights && i.State.In() {
 				m.server.Weight = i.Server.Weight
 			}
+		} else if keep[name] {
+			m.server = route.demote(m.server)
 		}
 		m.server.Critical = m.to == pool.Draining && (i.Ask == instance.Critical || i.Server.Critical)
 		traffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect

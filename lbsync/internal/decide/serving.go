@@ -72,7 +72,7 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 		if serves {
 			up++
 		}
-		if !i.Ask.Announced() {
+		if !i.Ask.Announced() && d.Failed > 0 { // servers of standby sites were not counted
 			d.Failed--
 		}
 		d.Removed = slices.DeleteFunc(d.Removed, func(n string) bool { return n == name })

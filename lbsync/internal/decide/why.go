@@ -51,7 +51,9 @@ func (s *service) observed(w Why, facts Facts) Why {
 	case srv.Backup && s.cfg.Spec.Ring:
 		w.Rule += ", but twemproxy has no backups"
 	case slices.ContainsFunc(s.set.Ready(), better):
-		w.In = false
+		if w.In = false; s.status.Failover != nil && s.status.Failover.Site != srv.Site {
+			w.Rule += "; " + siteName(s.status.Failover.Site) + " has the traffic"
+		}
 	case srv.Backup:
 		w.Rule = "it is a backup, and no better server is up in the load balancer"
 	case fact.Down:
@@ -124,9 +126,10 @@ func (s *service) serversOf(name string, view View) []string {
 // rule returns why an instance is in its state, and until when.
 func (s *service) rule(i *tracked, view View) (string, time.Time) {
 	cause := "the member " + string(i.Ask)
-	switch i.Ask {
-	case instance.Left, instance.Failed, instance.Vanished:
-	default:
+	switch dropped := i.Ask == instance.Left || i.Ask == instance.Vanished; {
+	case dropped && i.Server.Site != "":
+		cause = desired.Dropped
+	case !dropped && i.Ask != instance.Failed:
 		cause = desired.Explain(s.cfg.Spec, view.Members, i.Server.Name)
 		if s.cfg.Spec.Drains(i.Server) {
 			cause = "an operator drains it"

@@ -44,6 +44,8 @@ type Spec struct {
 	Tags []Match
 	// Filter selects the instances of the member.
 	Filter Filter `hcl:"-"`
+	// Failover also selects the nodes of other sites that the agent lists.
+	Failover bool
 
 	// AddressTag is a tag with the address. Without it, the address of the member is used.
 	AddressTag string `hcl:"address_tag"`
@@ -169,7 +171,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 				res.Rejected = append(res.Rejected, Reason{name, err.Error()})
 				continue
 			}
-			if s.Addr == address(m) {
+			if s.Addr == address(m) && m.Site == "" {
 				s.DNSLabel, _ = zone.NodeLabel(m.Name, rivals[strings.ToLower(m.Name)])
 			}
 			names[name] = true
@@ -236,7 +238,7 @@ func Node(members []api.Member, name string) pool.Node {
 // offers returns the instances of the service on a member. The error means that the member offers it
 // with invalid tags.
 func offers(spec Spec, m api.Member) ([]service.Instance, error) {
-	if differing(spec.Tags, m.Tags) != "" {
+	if m.Site != "" && !spec.Failover || differing(spec.Tags, m.Tags) != "" {
 		return nil, nil
 	}
 	instances, err := published(spec, m)
@@ -282,22 +284,26 @@ func differing(required []Match, tags map[string]string) string {
 // serverName returns the name of an instance in load balancers. Characters of the ID that names must
 // not have become "_". Then, or if it is too long, the name ends with its hash.
 func serverName(m api.Member, i service.Instance) string {
-	if i.ID == i.Name {
+	if i.ID == i.Name && m.Site == "" {
 		return m.Name
 	}
-	name := m.Name + "-" + i.ID
-	safe := m.Name + "-" + strings.Map(func(r rune) rune {
+	id := ""
+	if i.ID != i.Name {
+		id = "-" + i.ID
+	}
+	name, site := nodeName(m)+id, siteSuffix(m)
+	safe := nodeName(m) + strings.Map(func(r rune) rune {
 		if r < utf8.RuneSelf && nameByte(byte(r)) { //nolint:gosec // ASCII
 			return r
 		}
 		return '_'
-	}, i.ID)
-	if len(name) <= maxNameLen && safe == name {
-		return name
+	}, id)
+	if len(name)+len(site) <= maxNameLen && safe == name {
+		return name + site
 	}
 	sum := sha256.Sum256([]byte(name))
-	end := "-" + hex.EncodeToString(sum[:6])
-	return safe[:min(len(safe), maxNameLen-len(end))] + end
+	end := "-" + hex.EncodeToString(sum[:6]) + site
+	return safe[:min(len(safe), max(maxNameLen-len(end), 0))] + end
 }
 
 // address returns the address of a member; invalid if it has none.

@@ -15,8 +15,8 @@ import (
 // endpoint returns the server of an instance. It applies the endpoint block and the drains of
 // operators to the instance, so that they count in the decision about traffic.
 func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error) {
-	s.Server = pool.Server{Name: serverName(m, i), Member: m.Name, Port: i.Port}
-	if err := cmp.Or(checkName(s.Name), checkName(m.Name)); err != nil {
+	s.Server = pool.Server{Name: serverName(m, i), Member: m.Name, Site: m.Site, Port: i.Port}
+	if err := cmp.Or(checkName(s.Name), checkMember(m)); err != nil {
 		return s, err
 	}
 	if s.Addr, err = serverAddress(spec, m, i); err != nil {

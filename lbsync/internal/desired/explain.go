@@ -12,6 +12,12 @@ import (
 // Explain returns why a member or server gets requests or not, as a clause.
 func Explain(spec Spec, members []api.Member, name string) string {
 	res := Evaluate(spec, members)
+	i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == name })
+	if i < 0 {
+		i = slices.IndexFunc(members, func(m api.Member) bool { return nodeName(m)+siteSuffix(m) == name })
+	} else {
+		name = nodeName(members[i]) + siteSuffix(members[i])
+	}
 	for _, r := range res.Rejected {
 		if r.Member == name {
 			return "its data is invalid: " + r.Reason
@@ -20,12 +26,16 @@ func Explain(spec Spec, members []api.Member, name string) string {
 	if s, ok := res.Server(name); ok {
 		return s.explain()
 	}
-	i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == name })
 	if i < 0 {
 		return "the agent knows no member of this name"
 	}
 	m := members[i]
-	if m.Status != api.StatusAlive {
+	switch {
+	case m.Site != "" && !spec.Failover:
+		return "it is in another site, and the service block does not set failover"
+	case m.Site != "" && m.Status == api.StatusLeft:
+		return Dropped
+	case m.Status != api.StatusAlive:
 		return "the member is " + m.Status
 	}
 	if why := differing(spec.Tags, m.Tags); why != "" {

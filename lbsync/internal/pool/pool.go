@@ -43,10 +43,11 @@ const MaxID = 1<<31 - 1
 // them can end a word, a line, a quotation or a command in any file or socket.
 type Server struct {
 	// Name is that of the member, or MEMBER-ID for an instance whose ID is not the name of its service:
-	// [A-Za-z0-9][A-Za-z0-9_.:-]*
+	// [A-Za-z0-9][A-Za-z0-9_.:-]*. In another site, it ends with .SITE.
 	Name   string     `json:"name"`
-	Member string     `json:"member"`
-	ID     uint32     `json:"id"` // 1 to MaxID, computed from the names, so that all load balancers have the same
+	Member string     `json:"member"`         // NODE@SITE in another site
+	Site   string     `json:"site,omitempty"` // empty in this site
+	ID     uint32     `json:"id"`             // 1 to MaxID, computed from the names, so that all load balancers have the same
 	Slot   int        `json:"slot,omitempty"`
 	Addr   netip.Addr `json:"addr"` // never an IPv4 address in its IPv6 form
 	Port   uint16     `json:"port"`
@@ -92,7 +93,7 @@ func (s Server) Draining() bool { return s.State == Draining }
 func (s Server) Equal(o Server) bool {
 	return s.Name == o.Name && s.Member == o.Member && s.ID == o.ID && s.Slot == o.Slot && s.Addr == o.Addr && s.Port == o.Port &&
 		s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level && s.State == o.State && s.DNSLabel == o.DNSLabel &&
-		s.Critical == o.Critical && maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
+		s.Site == o.Site && s.Critical == o.Critical && maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
 }
 
 // Node is the member on the host of gossip-lbsync. The zero value means unknown. Its name and

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,6 +29,16 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 		t.log(st.Service.Name+" waiting", st.Waiting, func() { log.Info("waiting before the first update", "reason", st.Waiting) })
 	} else {
 		t.log(st.Service.Name+" waiting", "", nil)
+	}
+	if f := st.Failover; f != nil {
+		t.log(st.Service.Name+" site", f.Site, func() { log.Warn("the traffic moves to another site", "site", cmp.Or(f.Site, "(local)")) })
+		t.log(st.Service.Name+" failover", f.Warning, func() {
+			if f.Warning != "" {
+				log.Warn("failover is not possible", "reason", f.Warning)
+			} else {
+				log.Info("failover is possible")
+			}
+		})
 	}
 	var held []string
 	for _, h := range st.Held {

@@ -19,6 +19,7 @@ type Metrics struct {
 
 	sourceUp, members, servers, desired, held, refused *prometheus.GaugeVec
 	serving, inSync, lastSuccess, oldWorkers           *prometheus.GaugeVec
+	failover, remote                                   *prometheus.GaugeVec
 	passes, commands, reloads                          *prometheus.CounterVec
 	applied                                            *prometheus.HistogramVec
 	deprecated                                         deprecatedMetrics
@@ -33,6 +34,8 @@ func NewMetrics() *Metrics {
 	m.desired = m.gauge("lbsync_desired_servers", "Servers that should get traffic.", "service")
 	m.held = m.gauge("lbsync_held_removals", "Held removals by reason: view, max_removal, min_servers, not_up or operator.", "service", "reason")
 	m.refused = m.gauge("lbsync_members_refused", "Selected members that are ignored because their data is invalid.", "service")
+	m.failover = m.gauge("lbsync_failover_active", "1 while another site has the traffic of a service with failover.", "service")
+	m.remote = m.gauge("lbsync_remote_servers", "Servers in other sites of a service with failover, including backups.", "service")
 	m.serving = m.gauge("lbsync_up_servers", "Servers that get traffic according to the load balancer.", "target", "service")
 	m.inSync = m.gauge("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", "target")
 	m.lastSuccess = m.gauge("lbsync_last_success_timestamp_seconds", "Unix time of the last successful pass.", "target")
@@ -102,6 +105,13 @@ func (m *Metrics) service(st decide.Status) {
 	}
 	replace(m.held, of, "reason", held)
 	m.refused.WithLabelValues(name).Set(float64(len(st.Refused)))
+	if f := st.Failover; f != nil {
+		m.failover.With(of).Set(truth(f.Site != ""))
+		m.remote.With(of).Set(float64(f.Remote))
+	} else {
+		m.failover.Delete(of)
+		m.remote.Delete(of)
+	}
 	if !st.Known {
 		return
 	}

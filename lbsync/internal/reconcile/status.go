@@ -36,13 +36,14 @@ type AgentStatus struct {
 
 // ServiceStatus is the status of a service.
 type ServiceStatus struct {
-	Name    string           `json:"name"`
-	Waiting string           `json:"waiting,omitempty"` // why there are no servers yet
-	Servers []InstanceStatus `json:"servers"`
-	Held    []desired.Reason `json:"held"`
-	HeldSet string           `json:"held_set,omitempty"`
-	Due     time.Time        `json:"due,omitzero"` // when pending changes are applied
-	Refused []desired.Reason `json:"refused"`
+	Name     string           `json:"name"`
+	Waiting  string           `json:"waiting,omitempty"` // why there are no servers yet
+	Servers  []InstanceStatus `json:"servers"`
+	Held     []desired.Reason `json:"held"`
+	HeldSet  string           `json:"held_set,omitempty"`
+	Due      time.Time        `json:"due,omitzero"` // when pending changes are applied
+	Refused  []desired.Reason `json:"refused"`
+	Failover *decide.Failover `json:"failover,omitempty"`
 }
 
 // InstanceStatus is the status of a server.
@@ -53,6 +54,7 @@ type InstanceStatus struct {
 	Address string     `json:"address"`
 	Weight  uint16     `json:"weight"`
 	Backup  bool       `json:"backup,omitempty"`
+	Site    string     `json:"site,omitempty"`
 }
 
 // TargetStatus is the status of a target.
@@ -158,11 +160,11 @@ func (l *Loop) serviceStatus(name string) ServiceStatus {
 	out := ServiceStatus{Name: name, Servers: []InstanceStatus{}, Held: []desired.Reason{}, Refused: []desired.Reason{}}
 	for _, i := range l.decider.Kept(name).Instances {
 		if i.State != instance.Out {
-			out.Servers = append(out.Servers, InstanceStatus{i.Server.Name, i.State, i.Since, i.Server.HostPort(), i.Server.Weight, i.Server.Backup})
+			out.Servers = append(out.Servers, InstanceStatus{i.Server.Name, i.State, i.Since, i.Server.HostPort(), i.Server.Weight, i.Server.Backup, i.Server.Site})
 		}
 	}
 	st := l.decider.Status(name)
-	out.Waiting, out.HeldSet, out.Due = st.Waiting, st.HeldSet, st.Due
+	out.Waiting, out.HeldSet, out.Due, out.Failover = st.Waiting, st.HeldSet, st.Due, st.Failover
 	for _, h := range st.Held {
 		out.Held = append(out.Held, desired.Reason{Member: h.Name, Reason: h.Reason})
 	}

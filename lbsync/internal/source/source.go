@@ -47,6 +47,9 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	return "", time.Time{}
 }
 
+// NoSites reports whether the view is from an agent that does not know sites.
+func NoSites(view client.View) bool { return view.Node != "" && view.Datacenter == "" }
+
 // Burst is the time within which failures count as simultaneous.
 const Burst = time.Minute
 
@@ -71,7 +74,7 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 	}
 	next := Failures{}
 	for _, m := range view.Members {
-		if m.Status != "failed" {
+		if m.Status != "failed" || m.Site != "" {
 			continue
 		}
 		failure, known := f[m.Name]
@@ -104,7 +107,7 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 // the agent do not report their holds.
 func (f Failures) holdEnded(view client.View) (ended bool) {
 	for _, m := range view.Members {
-		if m.Held {
+		if m.Held && m.Site == "" {
 			return false
 		}
 		ended = ended || f[m.Name].Held

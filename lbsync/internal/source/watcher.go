@@ -20,9 +20,20 @@ func Published(s config.Service) string { return cmp.Or(s.Spec.Published, s.Name
 // Services returns the published names of the configured services, sorted. Targets and templates can
 // use no others.
 func Services(cfg *config.Config) []string {
+	return published(cfg, func(config.Service) bool { return true })
+}
+
+// Failovers returns those of Services whose failover rules apply.
+func Failovers(cfg *config.Config) []string {
+	return published(cfg, func(s config.Service) bool { return s.Spec.Failover })
+}
+
+func published(cfg *config.Config, use func(config.Service) bool) []string {
 	names := []string{}
 	for _, s := range cfg.Services {
-		names = append(names, Published(s))
+		if use(s) {
+			names = append(names, Published(s))
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -41,6 +52,7 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 		Client:   clientConfig(cfg.Source),
 		Services: Services(cfg),
 		External: true,
+		Failover: Failovers(cfg),
 		Resync:   cfg.Source.Resync,
 		Rest:     rest,
 		Logger:   log,

@@ -1,0 +1,33 @@
+package config_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+)
+
+func TestFailover(t *testing.T) {
+	t.Parallel()
+	const haproxy = "config = \"main\"\nruntime { socket = \"s\" }\nbackend \"b\" { service = \"web\" }\n"
+	for _, tt := range []struct{ service, kind, target, fault string }{
+		{"", "haproxy", haproxy + `reload { master = "m" }`, ""},
+		{"", "haproxy", haproxy, "add a reload block"},
+		{"", "nginx", `upstream "u" { service = "web" }`, ""},
+		{`select { tags = { a = "b" } }`, "nginx", `upstream "u" { service = "web" }`, "failover requires the name of a service"},
+		{"", "twemproxy", "restart { command = [\"true\"] }\npool \"p\" {\nservice = \"web\"\nlisten = \"127.0.0.1:1\"\n}", "twemproxy has no backups"},
+	} {
+		path := filepath.Join(t.TempDir(), "lbsync.hcl")
+		text := "source \"gossip\" {}\nservice \"web\" {\nfailover = true\n" + tt.service + "\n}\n" +
+			"target \"" + tt.kind + "\" \"t\" {\nfile { dest = \"out\" }\n" + tt.target + "\n}\n"
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg, err := config.Load(path)
+		if (err == nil) != (tt.fault == "") || err == nil && !cfg.Services[0].Spec.Failover || err != nil && !strings.Contains(err.Error(), tt.fault) {
+			t.Errorf("%s\ngot %v, want %q", text, err, tt.fault)
+		}
+	}
+}
