@@ -100,16 +100,21 @@ func TestMeetIsConsistent(t *testing.T) {
 func TestStoreThatWasNeverShared(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		company, loading, shared bool
-		want                     Verdict
+		company, loading, shared, familiar, left bool
+		want                                     Verdict
 	}{
 		"this agent is alone, too": {want: Yield},
+		"alone after a leave":      {left: true, want: Yield},
 		"others may be related":    {loading: true, want: Later},
 		"others are related":       {company: true, want: Home},
 		"it was shared":            {company: true, shared: true, want: Yield},
+		"same seeds and members":   {familiar: true, want: Home},
+		"familiar after a leave":   {familiar: true, left: true, want: Yield},
+		"familiar, but loading":    {familiar: true, loading: true, want: Later},
+		"familiar, but shared":     {familiar: true, shared: true, want: Yield},
 	} {
-		g := Start(Record{Shared: true}, Record{}, false)
-		mine := Claim{IDs: []string{"1"}, Doubt: Restarted, Shared: true, Loading: tt.loading}
+		g := Start(Record{Shared: true}, Record{}, !tt.left)
+		mine := Claim{IDs: []string{"1"}, Doubt: Restarted, Shared: true, Loading: tt.loading, Familiar: tt.familiar}
 		if tt.company {
 			g.Meet(time.Now(), "old", mine, mine, true, true)
 		}
