@@ -150,10 +150,11 @@ func (m *model) moved(h *member, cluster int) {
 }
 
 // contest applies a start in a cluster. A host that has moved there must wait if all others have just started.
+// Hosts that have restarted can be ready before their probation ends.
 func (m *model) contest(cluster int) {
 	hosts := m.runningIn(cluster)
 	if slices.ContainsFunc(hosts, func(h *member) bool { return h.wasReady && passed(h.changed.Add(contestBound)) }) ||
-		!slices.ContainsFunc(hosts, func(h *member) bool { return !h.moving && !h.wasReady }) {
+		!slices.ContainsFunc(hosts, func(h *member) bool { return !h.moving && (!h.wasReady || h.starts > 1) }) {
 		return
 	}
 	for _, h := range hosts {
