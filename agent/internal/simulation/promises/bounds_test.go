@@ -62,11 +62,12 @@ type model struct {
 	abandoned [2]int          // by cluster: members that moved away without a leave
 	writeLog
 	rolloutLog
+	siteLog
 	events []*event
 }
 
 func newModel() *model {
-	m := new(model)
+	m := &model{siteLog: siteLog{exported: map[port]*history{}}}
 	for h := range m.members {
 		m.members[h] = &member{index: h, facts: map[port]*facts{}}
 		for other := range maxHosts {
@@ -95,6 +96,9 @@ func (m *model) advance() {
 				l.horizon = latest(l.horizon, after(-m.spread(o, h)))
 			}
 		}
+	}
+	if m.sites {
+		m.advanceSites()
 	}
 }
 
@@ -162,6 +166,7 @@ func (m *model) started(h *member, wiped, moved bool) {
 		m.firstJoin(h)
 	}
 	h.starts++
+	h.copy = copyModel{flips: map[port]int{}}
 	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
 	m.contest(h.cluster)
 	if !m.connected() || !passed(m.calm) { // its first peer may have a wrong view
@@ -191,6 +196,7 @@ func (m *model) stopped(h *member) {
 // suspend promises nothing about h for d, and until it has rejoined.
 func (m *model) suspend(h *member, d time.Duration) {
 	h.returns++
+	m.troubled = true
 	h.unsure = latest(h.unsure, after(d+rejoinBound))
 	m.calm = latest(m.calm, h.unsure)
 	m.hold.most = time.Time{}
@@ -203,7 +209,7 @@ func (m *model) disturbed(fault step) {
 		m.calm = latest(m.calm, after(rejoinBound))
 	}
 	before := m.fault
-	m.fault, m.hold = fault, span[time.Time]{}
+	m.fault, m.hold, m.troubled = fault, span[time.Time]{}, m.troubled || len(fault.hosts) > 0
 	m.passOn(before)
 	m.relink()
 	majority := 0

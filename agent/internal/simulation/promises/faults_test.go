@@ -43,7 +43,7 @@ func (w *world) create(s step) {
 	cfg.TombstoneTimeout, w.model.retention = cfg.ReconnectTimeout, cfg.ReconnectTimeout
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
 	cfg.EnableCompression = false // it would take a large part of the time
-	cfg.EventHandlers = handlers(s)
+	cfg.EventHandlers, w.model.sites = handlers(s), s.has("sites")
 	if w.model.unavailable = s.number("unavailable"); w.model.unavailable > 0 {
 		cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+releaseKey+"=install")
 	}
@@ -89,7 +89,11 @@ func (w *world) start(m *machine, s step) {
 	m.limit, w.model.skewed = m.settings.KVLimit, w.model.skewed || m.clock != 0
 	w.model.started(m.member, s.has("wiped"), m.addr != before)
 	w.wire()
+	if w.model.sites {
+		w.configureSite(m)
+	}
 	m.process = w.launch(&m.settings, m.clock, &m.site)
+	w.wireSites()
 }
 
 func (w *world) inUse(addr netip.AddrPort) bool {
@@ -209,6 +213,7 @@ func (w *world) disturb(s step) {
 
 // wire applies the present faults to the network.
 func (w *world) wire() {
+	w.wireSites()
 	fault := w.model.fault.verb
 	affected, silent := map[netip.AddrPort]bool{}, map[netip.AddrPort]bool{}
 	for _, m := range w.machines {

@@ -11,6 +11,7 @@ import (
 type generator struct {
 	*rand.Rand
 	text       strings.Builder
+	hosts      []string // in a scenario about sites; otherwise they are numbered up to size
 	size       int
 	maxSize    int
 	second     bool     // there is a second cluster
@@ -83,9 +84,15 @@ var faults = []func(*generator) string{
 	func(g *generator) string { g.add("fill", g.victim(), g.pick("kb=100", "kb=1100")); return "" },
 }
 
-// generate returns a scenario about rollouts for each fifth seed. Otherwise it is about services for
-// an even seed, and about entries for an odd seed.
+// From firstSiteSeed on, each siteShare-th seed is about sites.
+const firstSiteSeed, siteShare = 301, 7
+
+// generate returns a scenario about sites, or about rollouts for each fifth seed. Otherwise it is about
+// services for an even seed, and about entries for an odd seed.
 func generate(seed uint64) scenario {
+	if *onlySites || seed >= firstSiteSeed && seed%siteShare == 0 && !*onlyRollouts {
+		return generateSites(seed)
+	}
 	if seed%5 == 4 || *onlyRollouts {
 		return generateRollouts(seed)
 	}
@@ -139,6 +146,9 @@ func (g *generator) pick(words ...string) string { return words[g.IntN(len(words
 func (g *generator) protocol() string            { return g.pick("", "http") }
 
 func (g *generator) host() string {
+	if g.hosts != nil {
+		return g.siteHost()
+	}
 	if g.pinned {
 		return hostName(g.focus)
 	}

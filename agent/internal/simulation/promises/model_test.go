@@ -164,6 +164,7 @@ type member struct {
 	store
 	deployment
 	switches
+	copy      copyModel
 	index     int
 	instances [len(slots)]instance
 	diskFull  bool

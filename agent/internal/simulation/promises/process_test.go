@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strconv"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ type process struct {
 
 	revised chan<- struct{}
 	deployer
+	siteReader
 
 	rpc       *client.Client
 	reader    *client.Client // it never waits behind a request of a step
@@ -66,7 +68,7 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 	p.site = server
 	endpoint := must(w.net.Listen(netip.MustParseAddrPort(settings.Bind)))
 	w.ok(p.agent.Start(host.With(ctx, host.Host{
-		Transport: endpoint, Sockets: &p.sockets, Shell: p.shell,
+		Transport: endpoint, Sockets: &p.sockets, Shell: p.shell, Dial: w.wan.dialer(ctx, must(strconv.Atoi(settings.NodeName[1:]))),
 		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
 	})))
 
@@ -82,6 +84,9 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 	}
 	if w.model.unavailable > 0 {
 		p.serveSite(ctx, rpc)
+	}
+	if w.model.sites {
+		p.followSites(ctx, rpc)
 	}
 	return p
 }

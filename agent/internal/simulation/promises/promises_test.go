@@ -23,6 +23,7 @@ var (
 	showLogs  = flag.Bool("logs", false, "Print the steps and the logs of all agents")
 
 	onlyRollouts = flag.Bool("rollouts", false, "Generate a scenario about rollouts from each seed")
+	onlySites    = flag.Bool("sites", false, "Generate a scenario about sites from each seed")
 )
 
 func TestMain(m *testing.M) {
@@ -42,7 +43,13 @@ func fixedSeeds() uint64 {
 }
 
 func TestSeeds(t *testing.T) {
+	var seeds []uint64
 	for seed := range fixedSeeds() {
+		if seeds = append(seeds, seed); seed%10 == 0 {
+			seeds = append(seeds, firstSiteSeed+seed/10*siteShare)
+		}
+	}
+	for _, seed := range seeds {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { verify(t, generate(seed)) }) {
 			return // shrinking takes long
 		}

@@ -40,6 +40,7 @@ type answer struct {
 	reader, service string
 	failed          bool // the agent reported an error
 	kept            bool // no instance passes, so keep_critical applies
+	stale           bool // by DNS: it is marked as the last known one
 	ports           []port
 	addrs           []string
 }
@@ -71,8 +72,8 @@ func (p *process) read(services []string, warnings bool) reading {
 	r := reading{answers: readView(view, services)}
 	r.ready, r.trusted = p.readiness()
 	for _, name := range services {
-		passing := p.readHTTP(name, warnings)
-		srv, a := p.readDNS(readerSRV, name, dnsmessage.TypeSRV), p.readDNS(readerA, name, dnsmessage.TypeA)
+		passing := p.readHealth(name, "", warnings)
+		srv, a := p.askDNS(readerSRV, name, ".service", dnsmessage.TypeSRV), p.askDNS(readerA, name, ".service", dnsmessage.TypeA)
 		srv.kept, a.kept = len(passing.ports) == 0, len(passing.ports) == 0
 		r.answers = append(r.answers, passing, srv, a)
 	}
@@ -123,15 +124,15 @@ func readView(view client.View, services []string) (answers []answer) {
 	return answers
 }
 
-// readHTTP asks for passing instances. As in Consul, that leaves out those with a warning. So if there
+// readHealth asks for passing instances. As in Consul, that leaves out those with a warning. So if there
 // are any, it takes all instances without a critical check.
-func (p *process) readHTTP(service string, warnings bool) answer {
+func (p *process) readHealth(service, parameters string, warnings bool) answer {
 	has := func(status string) func(healthEntry) bool {
 		return func(e healthEntry) bool { return slices.Contains(e.Checks, healthCheck{status}) }
 	}
-	entries, failed := p.health(service + "?passing")
+	entries, failed := p.health(service + "?" + parameters + "passing")
 	if warnings {
-		if all, _ := p.health(service); slices.ContainsFunc(all, has("warning")) {
+		if all, _ := p.health(service + "?" + parameters); slices.ContainsFunc(all, has("warning")) {
 			entries = slices.DeleteFunc(slices.Clone(all), has("critical"))
 		}
 	}
@@ -163,10 +164,10 @@ func (p *process) health(query string) (entries []healthEntry, failed bool) {
 	return entries, false
 }
 
-func (p *process) readDNS(reader, service string, kind dnsmessage.Type) answer {
+func (p *process) askDNS(reader, service, below string, kind dnsmessage.Type) answer {
 	var edns dnsmessage.ResourceHeader
 	must(0, edns.SetEDNS0(len(p.packet), dnsmessage.RCodeSuccess, false))
-	name := dnsmessage.MustNewName(service + ".service.gossip.")
+	name := dnsmessage.MustNewName(service + below + ".gossip.")
 	msg := dnsmessage.Message{
 		Questions:   []dnsmessage.Question{{Name: name, Type: kind, Class: dnsmessage.ClassINET}},
 		Additionals: []dnsmessage.Resource{{Header: edns, Body: new(dnsmessage.OPTResource)}},
@@ -188,6 +189,13 @@ func (p *process) readDNS(reader, service string, kind dnsmessage.Type) answer {
 			if r.Priority == best {
 				a.ports = append(a.ports, port(r.Port))
 			}
+		}
+	}
+	must(0, parser.SkipAllAuthorities())
+	for _, record := range must(parser.AllAdditionals()) {
+		const extendedError = 15
+		if opt, ok := record.Body.(*dnsmessage.OPTResource); ok && !a.failed {
+			a.stale = slices.ContainsFunc(opt.Options, func(o dnsmessage.Option) bool { return o.Code == extendedError })
 		}
 	}
 	return a.sorted()

@@ -34,7 +34,7 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N]
+	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N] [sites]
 	"wait":     func(w *world, s step) { w.wait(s.duration("for")) },
 	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
@@ -62,6 +62,12 @@ var actions = map[string]func(*world, step){
 	"rollout": (*world).rollOut,              // HOSTS good|check|late|handler [waves=W] [only=N] [failure=pause] [nodrain]
 	"control": eachHost((*world).control),    // HOST pause|resume|abort
 	"release": eachHost((*world).putRelease), // HOST
+
+	// These need a cluster with sites. The last three replace each other.
+	"failover": eachHost((*world).setRule), // HOST [min=N] [after=D] [all]
+	"unlink":   (*world).unlink,            // HOSTS drop all packets from and to the other site
+	"lag":      (*world).unlink,            // HOSTS get them late
+	"relink":   (*world).unlink,
 
 	// Each of these replaces the previous one.
 	"cut":    (*world).disturb, // HOSTS are partitioned from the others

@@ -30,6 +30,7 @@ type world struct {
 	began    time.Time
 	reached  *atomic.Int64 // the virtual time of the last observation
 	net      *simnet.Network
+	wan      wan
 	machines [maxHosts]*machine
 	model    *model
 	services []string // that the scenario has used
@@ -99,6 +100,9 @@ func run(t *testing.T, sc scenario) (found []violation) {
 		}
 		if w.model.unavailable > 0 {
 			w.finishRollouts()
+		}
+		if w.model.sites {
+			w.finishSites()
 		}
 		found = w.found
 	})
@@ -216,6 +220,9 @@ func (w *world) observe() {
 			w.observeScripts(m, m.process)
 			revised[h] = w.observeServices(m)
 			w.observeEntries(m, revised[h])
+			if w.model.sites {
+				w.observeSites(m, revised[h])
+			}
 		}
 	}
 	if w.model.unavailable > 0 {
@@ -238,7 +245,7 @@ func (w *world) observeServices(m *machine) bool {
 	view, _ := p.watcher.Watch()
 	w.report(w.model.checkMembers(m.member, view)...)
 	p.last = p.read(w.services, w.warnings)
-	if p.last.trusted {
+	if m.copy.trusted = p.last.trusted; p.last.trusted {
 		m.wasReady, m.moving = true, false
 	}
 	if passed(p.reread) {
