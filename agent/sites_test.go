@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/certificate"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -332,4 +334,52 @@ func TestSitesAreReloaded(t *testing.T) {
 	agenttest.Stop(t, b)
 	awaitText(t, func() string { return fmt.Sprint(c.SiteForget(t.Context(), "us")) }, "<nil>")
 	awaitDNS(t, a, "web.service.us.gossip", "NXDOMAIN")
+}
+
+// TestSiteIsReplaced: a new cluster at the old address is that site, without a wait.
+func TestSiteIsReplaced(t *testing.T) {
+	t.Parallel()
+	addr := loopback.Addr(t)
+	at := func(cfg *agent.Config) { cfg.RPCAddr = addr }
+	old := startSite(t, "old", "us", at)
+	offer(t, old, `{"name": "web", "address": "10.1.0.1", "port": 80}`)
+	site := siteAt("us", old)
+	site.StaleLimit = time.Hour
+	eu := startSite(t, "eu-1", "eu", nil, site)
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1")
+	agenttest.Stop(t, old)
+	offer(t, startSite(t, "new", "us", at), `{"name": "web", "address": "10.1.0.2", "port": 80}`)
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.2")
+}
+
+// TestSiteAboveItsLimit: the last copy stays, the limit is reported, and a higher one applies at a reload.
+func TestSiteAboveItsLimit(t *testing.T) {
+	t.Parallel()
+	us := startSite(t, "us-1", "us", nil)
+	offer(t, us, `{"name": "web", "address": "10.1.0.1", "port": 80}`)
+	site := siteAt("us", us)
+	site.MaxSize = 1
+	eu := startSite(t, "eu-1", "eu", nil, site)
+	offer(t, eu, `{"name": "web", "address": "10.2.0.1", "port": 80}`)
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1")
+	c := agenttest.Dial(t, us)
+	for i := range 150 {
+		definition := fmt.Sprintf(`{"name": "large", "address": "10.1.1.1", "tags": [%s"t"]}`, strings.Repeat(`"`+strings.Repeat("t", 60)+`",`, 120))
+		if _, err := c.ExternalRegister(t.Context(), api.ExternalRegisterRequest{Node: fmt.Sprint("x", i), Definition: []byte(definition)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitSites(t, eu, "State:stale", "exceed max_size (1 MiB)")
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1 stale")
+	awaitDNS(t, eu, "web.service.gossip", "NOERROR 10.2.0.1")
+	if size, _ := strconv.Atoi(eu.Stats()["kv"]["sites_size"]); size == 0 || size > 1<<20+4096 {
+		t.Errorf("the store has %d bytes of sites", size)
+	}
+	cfg := agenttest.Config("eu-1")
+	site.MaxSize = 2
+	cfg.Datacenter, cfg.Sites = "eu", []agent.Site{site}
+	if _, err := eu.Reload(cfg); err != nil {
+		t.Fatal(err)
+	}
+	awaitSites(t, eu, "State:up", "Instances:151")
 }

@@ -70,9 +70,6 @@ func (q *query) markStale(a *answer) error {
 // datacenters lists this site first, and then the others by their round trip.
 func (s *Server) datacenters(q *query) (answer, error) {
 	resp, err := q.backend.Sites(q.Context(), api.SitesRequest{})
-	if len(resp.Sites) == 0 { // clients use this route to wait for the agent
-		err = nil
-	}
 	distance := func(site api.Site) api.Duration { return cmp.Or(site.RoundTrip, api.Duration(time.Hour)) }
 	slices.SortStableFunc(resp.Sites, func(a, b api.Site) int { return cmp.Compare(distance(a), distance(b)) })
 	names := []string{q.datacenter}

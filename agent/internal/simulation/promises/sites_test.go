@@ -108,7 +108,9 @@ func (w *world) observeSites(m *machine, revised bool) {
 		return p.askDNS(readerSRV, copiedService, ".service."+other, dnsmessage.TypeSRV), p.askDNS(readerSRV, copiedService, ".query", dnsmessage.TypeSRV)
 	}
 	remote, query := readDNS()
-	if last := p.sites; revised || len(last.remote) == 0 || !remote.equal(last.remote[0]) || !query.equal(last.queries[0]) || p.route.due() {
+	last := p.sites
+	expires := last.state == api.SiteStale && (m.copy.fresh.IsZero() || passed(m.copy.fresh.Add(staleLimit)))
+	if revised || expires || len(last.remote) == 0 || !remote.equal(last.remote[0]) || !query.equal(last.queries[0]) || p.route.due() {
 		r := siteReading{}
 		if resp, _ := p.reader.Sites(w.t.Context()); len(resp.Sites) > 0 { // an agent that is not ready also returns an error
 			r.state = resp.Sites[0].State

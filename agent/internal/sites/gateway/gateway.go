@@ -126,13 +126,37 @@ func (g *Gateway) apply(changes []*kv.Entry, all bool) {
 // remove deletes the link of this agent. The last gateway also deletes the copy. The caller holds mu.
 func (g *Gateway) remove(site string) {
 	g.removed[site] = true
-	err := g.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(site, g.cfg.Self), Delete: true})
-	if err == nil && len(record.Live(g.cfg.Store, record.LinksPrefix(site))) == 0 {
-		delete(g.removed, site)
-		err = g.deleteAll(site)
+	report := func(err error) {
+		if err != nil {
+			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'", "site", site, "err", err)
+		}
 	}
-	if err != nil {
-		g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'", "site", site, "err", err)
+	report(g.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(site, g.cfg.Self), Delete: true}))
+	g.life.Go(func() {
+		if !g.awaitCluster() {
+			return
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.removed[site] && len(record.Live(g.cfg.Store, record.LinksPrefix(site))) == 0 {
+			delete(g.removed, site)
+			report(g.deleteAll(site))
+		}
+	})
+}
+
+// awaitCluster waits until the store has the links of all other gateways. It reports false at the stop.
+func (g *Gateway) awaitCluster() bool {
+	for {
+		state, changes := g.cfg.Directory.Watch()
+		if state.Local.Confidence.Distrust() == "" {
+			return true
+		}
+		select {
+		case <-changes.Local:
+		case <-g.life.Done():
+			return false
+		}
 	}
 }
 

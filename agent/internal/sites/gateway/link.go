@@ -165,7 +165,7 @@ func (l *link) step() (pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, link := time.Now(), &l.report.next
-	l.choose(now, site.Sample)
+	l.choose(now, site)
 	connected := state.Local.Confidence.Synced && l.writer.fits(now) && now.Sub(l.confirmed) < lostTime
 	switch {
 	case !connected:
@@ -194,28 +194,38 @@ func (l *link) step() (pause time.Duration) {
 	return pause
 }
 
-// choose keeps the current source while it is not late, so that an older copy never replaces a newer one
-// without need. Sources of another cluster than that of the sample are not used.
-func (l *link) choose(now time.Time, sample []uint32) {
-	if l.report.sample != nil && l.writing { // newer than the sample in the store
+// usable returns the sources whose copy may be used, and those of them that are not late. A source of
+// another cluster than the copy is not. But if all members of a site are replaced, the addresses that
+// have led there still do.
+func (l *link) usable(now time.Time, site *sites.Site) (usable, fresh []*source) {
+	sample := site.Sample
+	if l.writing { // newer than the sample in the store
 		sample = l.report.sample
 	}
-	var usable, fresh []*source
 	for _, s := range l.sources {
-		s.foreign = s.replica != nil && !record.SameSite(s.sample, sample) && (s != l.current || !l.writing)
+		same := record.SameSite(s.sample, sample) || l.writing && s == l.current || site.Writer == "" && s.accepted
+		s.foreign = s.replica != nil && !same
 		if s.replica == nil || s.foreign || s.confidence.Distrust() != "" || now.Sub(s.confirmed) >= lostTime {
 			continue
 		}
+		s.accepted = s.accepted || len(sample) > 0
 		if usable = append(usable, s); now.Sub(s.confirmed) < lateTime {
 			fresh = append(fresh, s)
 		}
 	}
+	return usable, fresh
+}
+
+// choose keeps the current source while it is not late, so that an older copy never replaces a newer one
+// without need.
+func (l *link) choose(now time.Time, site *sites.Site) {
+	usable, fresh := l.usable(now, site)
 	switch c := l.current; {
 	case slices.Contains(fresh, c), len(fresh) == 0 && slices.Contains(usable, c):
 	case len(usable) > 0:
 		l.current = append(fresh, usable...)[0]
 	case c != nil && c.foreign:
-		l.current, l.confirmed, l.report.sample = nil, time.Time{}, nil
+		l.current, l.confirmed, l.report.sample, c.accepted = nil, time.Time{}, nil, false
 	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
 	case c != nil && (c.replica == nil || !c.confidence.Synced || now.Sub(l.confirmed) >= lostTime || !slices.Contains(l.sources, c)):
 		l.current = nil

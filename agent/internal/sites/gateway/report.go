@@ -46,10 +46,9 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 	if next.Since != 0 && l.current != nil {
 		next.Source = l.current.addr
 	}
-	renew := next.Since != 0 && next.RoundTrip == 0 || now.Sub(r.renewed) >= record.Renewal
-	if renew {
+	renew := now.Sub(r.renewed) >= record.Renewal
+	if l.measure(renew); renew {
 		r.renewed, next.CatchUp = now, record.Writes{}
-		l.measure()
 	}
 	stored := l.cfg.Store.Get(key)
 	urgent := renew || next.Since != r.sent.Since || next.Complete != r.sent.Complete
@@ -66,17 +65,18 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 	l.cfg.Directory.CatchUp()
 }
 
-// measure updates the round trip. It ignores small changes, which would reorder equally near sites.
-func (l *link) measure() {
+// measure updates the round trip: a shorter one at once, and a longer one if it has lasted since the last
+// renewal. It ignores small changes, which would reorder equally near sites.
+func (l *link) measure(renew bool) {
 	if l.current == nil || l.current.roundTrip == 0 {
 		return
 	}
 	known, measured := &l.report.next.RoundTrip, l.current.roundTrip
-	if *known == 0 || (measured-*known).Abs() > max(*known/5, 5*time.Millisecond) {
+	if tolerance := max(*known/5, 5*time.Millisecond); *known == 0 || measured < *known-tolerance || renew && measured > *known+tolerance {
 		*known = measured
 	}
-	for _, s := range l.sources {
-		s.roundTrip = 0
+	for i := 0; renew && i < len(l.sources); i++ {
+		l.sources[i].roundTrip = 0
 	}
 }
 

@@ -47,6 +47,7 @@ type source struct {
 	confidence api.Confidence
 	foreign    bool // it belongs to another cluster than the copy
 	sample     []uint32
+	accepted   bool          // it has belonged to the same one
 	confirmed  time.Time     // the replica has all changes of that agent before this time
 	roundTrip  time.Duration // the shortest since the last renewal
 	problem    string        // why there is no connection
