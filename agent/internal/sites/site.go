@@ -107,11 +107,41 @@ func (t *tracked) report(next Status) {
 	}
 }
 
-// judge derives the status from the links. All agents that see the same members choose the same writer.
+// judge derives the status from the links, and returns when that expires.
 func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time.Time) {
-	s = Status{Name: t.name, State: api.SiteDown}
-	var writer, latest link
-	for _, l := range t.content.links {
+	links := t.content.links
+	s, writer, due := survey(now, local, links)
+	s.Name, s.State, s.Sample = t.name, api.SiteDown, writer.Sample
+	wasUp := t.last.State == api.SiteUp
+	if local.Confidence.Synced && writer.Complete && (writer.arrived || wasUp) {
+		s.State = api.SiteUp
+		return s, due
+	}
+	if len(links) == 0 {
+		t.lost = time.Time{}
+	} else if wasUp {
+		t.lost = now
+	}
+	var latest link
+	var limit time.Duration
+	for _, l := range links {
+		pending := l.Complete && writer.Complete && !writer.arrived // it reports a copy that this agent lacks
+		if limit = max(limit, l.StaleLimit); !pending && len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
+			latest = l
+		}
+	}
+	s.Confirmed, s.Problem = cmp.Or(t.lost, latest.confirmed), cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
+	if end := s.Confirmed.Add(limit); local.Confidence.Synced && now.Before(end) {
+		if s.State, due = api.SiteStale, earliest(due, end); s.Sample == nil {
+			s.Sample = latest.Sample
+		}
+	}
+	return s, due
+}
+
+// survey fills in the gateways of a status. All agents that see the same members choose the same writer.
+func survey(now time.Time, local *view.Snapshot, links []link) (s Status, writer link, due time.Time) {
+	for _, l := range links {
 		g := api.SiteGateway{Node: l.gateway, Source: l.Source, Problems: l.Problems}
 		if why := absence(now, local, l); why != "" {
 			g.Source, g.Problems = "", []string{why}
@@ -124,36 +154,16 @@ func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time
 		if g.Connected && (writer.Since == 0 || l.Since < writer.Since) {
 			writer = l
 		}
-		if len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
-			latest = l
-		}
 		if l.RoundTrip > 0 {
 			s.RoundTrip = min(l.RoundTrip, cmp.Or(s.RoundTrip, l.RoundTrip))
 		}
 		s.Gateways = append(s.Gateways, g)
 	}
+	s.Writer = writer.gateway
 	for i := range s.Gateways {
-		s.Gateways[i].Writing = s.Gateways[i].Node == writer.gateway
+		s.Gateways[i].Writing = s.Gateways[i].Node == s.Writer
 	}
-	s.Writer, s.Sample = writer.gateway, writer.Sample
-	wasUp := t.last.State == api.SiteUp
-	if local.Confidence.Synced && writer.Complete && (writer.arrived || wasUp) {
-		s.State = api.SiteUp
-		return s, due
-	}
-	if wasUp {
-		t.lost = now
-	}
-	if len(t.content.links) == 0 {
-		t.lost = time.Time{}
-	}
-	s.Confirmed, s.Problem = cmp.Or(t.lost, latest.confirmed), cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
-	if end := s.Confirmed.Add(cmp.Or(latest.StaleLimit, writer.StaleLimit)); local.Confidence.Synced && now.Before(end) {
-		if s.State, due = api.SiteStale, earliest(due, end); s.Sample == nil {
-			s.Sample = latest.Sample
-		}
-	}
-	return s, due
+	return s, writer, due
 }
 
 // absence returns why a link does not count, or "".

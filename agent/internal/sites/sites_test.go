@@ -95,7 +95,7 @@ func TestOldestLinkWrites(t *testing.T) {
 func TestUpOnlyWithTheWholeCopy(t *testing.T) {
 	t.Parallel()
 	withReader(t, func(r *reader) {
-		r.link("g1", record.Link{Since: 1, Complete: true, CatchUp: record.Writes{Count: 2}})
+		r.link("g1", record.Link{Since: 1, Complete: true, Confirmed: time.Now().UnixMilli(), CatchUp: record.Writes{Count: 2}})
 		node := record.Encode(record.Node{Addr: netip.MustParseAddr("10.0.0.1"), Status: "alive", Tags: map[string]string{"svc:web": "80"}})
 		r.put(record.NodeKey("us", "a"), node)
 		r.expect(api.SiteDown, "g1")
@@ -130,4 +130,14 @@ func TestHostNamesOfOtherSites(t *testing.T) {
 			t.Errorf("%q: %q, want %q", host, got, want)
 		}
 	}
+}
+
+// A gateway that has lost its data does not know that there was a copy.
+func TestLastCopyOutlastsItsGateway(t *testing.T) {
+	t.Parallel()
+	withReader(t, func(r *reader) {
+		r.link("g1", record.Link{Since: 1, Complete: true, Confirmed: 1})
+		r.link("g1", record.Link{})
+		r.expect(api.SiteStale, "")
+	})
 }

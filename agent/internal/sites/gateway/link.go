@@ -18,7 +18,7 @@ const (
 	// lostTime is the age of the copy at which the link counts as lost. It outlasts three lost packets in
 	// a row, or a new connection.
 	lostTime = 3 * time.Second
-	// lateTime is the age at which another source is preferred.
+	// lateTime is by how much a source must be behind another one to be replaced by it.
 	lateTime = lostTime / 2
 	// behindTime is how long a change may wait for max_rate before the copy counts as stale.
 	behindTime = 10 * time.Second
@@ -194,10 +194,11 @@ func (l *link) step() (pause time.Duration) {
 	return pause
 }
 
-// usable returns the sources whose copy may be used, and those of them that are not late. A source of
-// another cluster than the copy is not. But if all members of a site are replaced, the addresses that
+// usable returns the sources that are current, and not late compared with the others. A source of
+// another cluster than the copy is not usable. But if all members of a site are replaced, the addresses that
 // have led there still do.
-func (l *link) usable(now time.Time, site *sites.Site) (usable, fresh []*source) {
+func (l *link) usable(now time.Time, site *sites.Site) []*source {
+	var usable []*source
 	sample := site.Sample
 	if l.writing { // newer than the sample in the store
 		sample = l.report.sample
@@ -209,21 +210,21 @@ func (l *link) usable(now time.Time, site *sites.Site) (usable, fresh []*source)
 			continue
 		}
 		s.accepted = s.accepted || len(sample) > 0
-		if usable = append(usable, s); now.Sub(s.confirmed) < lateTime {
-			fresh = append(fresh, s)
-		}
+		usable = append(usable, s)
 	}
-	return usable, fresh
+	return slices.DeleteFunc(slices.Clone(usable), func(s *source) bool {
+		return slices.ContainsFunc(usable, func(other *source) bool { return other.confirmed.Sub(s.confirmed) > lateTime })
+	})
 }
 
 // choose keeps the current source while it is not late, so that an older copy never replaces a newer one
 // without need.
 func (l *link) choose(now time.Time, site *sites.Site) {
-	usable, fresh := l.usable(now, site)
+	usable := l.usable(now, site)
 	switch c := l.current; {
-	case slices.Contains(fresh, c), len(fresh) == 0 && slices.Contains(usable, c):
+	case slices.Contains(usable, c):
 	case len(usable) > 0:
-		l.current = append(fresh, usable...)[0]
+		l.current = usable[0]
 	case c != nil && c.foreign:
 		l.current, l.confirmed, l.report.sample, c.accepted = nil, time.Time{}, nil, false
 	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
@@ -236,7 +237,7 @@ func (l *link) choose(now time.Time, site *sites.Site) {
 		if slices.Contains(usable, c) {
 			l.confirmed, l.report.sample = c.confirmed, c.sample
 		}
-		for _, s := range fresh {
+		for _, s := range usable {
 			if s != c && record.SameSite(s.sample, c.sample) {
 				replicas = append(replicas, s.replica)
 			}
@@ -277,6 +278,7 @@ func (l *link) beginCatchUp(now time.Time) {
 func (l *link) write(now time.Time) (pause time.Duration) {
 	w, link := &l.writer, &l.report.next
 	if l.current == nil || l.current.confirmed.Before(l.notBefore) {
+		link.Complete = link.Complete && now.Sub(w.oldest(now)) < behindTime // if the sources keep changing
 		return 0
 	}
 	written, limited, err := w.write(now)
