@@ -39,6 +39,7 @@ func (s *Store) Reset(now time.Time, keep func(*Entry) bool) {
 		s.remove(e)
 	}
 	s.presence, s.witness, s.expired, s.old = Presence{Since: now}, witness{}, 0, superseded{}
+	s.arrivals = arrivals{}
 	s.unsaved.reset()
 	s.changes.skip()
 }

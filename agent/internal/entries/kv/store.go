@@ -39,6 +39,7 @@ type Store struct {
 	users, agents usage           // of ordinary and of reserved keys
 	copies        usage           // of SitePrefix
 	expired       Version         // the newest forgotten tombstone
+	arrivals      arrivals
 	presence      Presence
 	witness       witness   // the latest that had forgotten tombstones which this agent missed
 	metEarlier    time.Time // the last comparison with an earlier release
@@ -143,6 +144,7 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 	for _, e := range entries {
 		s.put(e)
 	}
+	s.noteArrivals(now)
 	return entries, err
 }
 
@@ -257,6 +259,7 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 		s.put(e)
 		m.New = append(m.New, e)
 	}
+	s.noteArrivals(now)
 	return m
 }
 

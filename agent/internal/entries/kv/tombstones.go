@@ -17,9 +17,52 @@ func (s *Store) oldest(now time.Time, tolerance time.Duration) Version {
 // forgotten reports whether an entry is a tombstone that need not be remembered any longer.
 func (s *Store) forgotten(now time.Time, e *Entry) bool {
 	if Reserved(e.Key) {
-		return e.Deleted && e.Version <= max(s.oldest(now, 0), min(s.expired, s.oldest(now, expiryTolerance)))
+		return e.Deleted && e.Version <= max(s.aged(now), min(s.expired, s.oldest(now, expiryTolerance)))
 	}
 	return e.Deleted && e.Version <= s.presence.Forgot
+}
+
+// arrivals measures how long the store has had its reserved tombstones. Their versions cannot show
+// that: if the clock of this agent is far ahead, even new ones look old. Without them, it would take
+// deleted instances back from members that were down, and let such members keep theirs.
+type arrivals struct {
+	young []arrival // in order
+	aged  Version   // up to which the store has had them for Config.TombstoneTTL
+}
+
+type arrival struct {
+	at   time.Time
+	upTo Version
+}
+
+// noteArrivals records new reserved tombstones, and which ones have been kept long enough.
+func (s *Store) noteArrivals(now time.Time) {
+	a := &s.arrivals
+	for len(a.young) > 0 && now.Sub(a.young[0].at) >= s.cfg.TombstoneTTL {
+		a.aged, a.young = a.young[0].upTo, a.young[1:]
+	}
+	var newest Version
+	for _, u := range []*usage{&s.agents, &s.copies} {
+		if e, ok := u.tombs.Max(); ok {
+			newest = max(newest, e.Version)
+		}
+	}
+	switch last := len(a.young) - 1; {
+	case newest <= a.aged:
+	case last >= 0 && (newest <= a.young[last].upTo || now.Sub(a.young[last].at) < expiryTolerance):
+		a.young[last].upTo = max(a.young[last].upTo, newest)
+	default:
+		a.young = append(a.young, arrival{now, newest})
+	}
+}
+
+// aged returns the version up to which this agent forgets reserved tombstones by itself. Arrivals
+// are not saved, so if all agents restart often, only the need for room ends the wait.
+func (s *Store) aged(now time.Time) Version {
+	if s.agents.tombsSize+s.copies.tombsSize > ReservedLimit/16 {
+		return s.oldest(now, 0)
+	}
+	return min(s.oldest(now, 0), s.arrivals.aged)
 }
 
 // Expire removes the tombstones that need not be remembered any longer, and returns their number.
@@ -30,6 +73,7 @@ func (s *Store) Expire(now time.Time) int {
 }
 
 func (s *Store) expire(now time.Time) (n int) {
+	s.noteArrivals(now)
 	for _, u := range []*usage{&s.users, &s.agents, &s.copies} {
 		for e, ok := u.tombs.Min(); ok && s.forgotten(now, e); e, ok = u.tombs.Min() {
 			s.remove(e)
