@@ -10,7 +10,7 @@ import (
 type Guard struct {
 	MinAlive       int64         // minimum number of alive members; 0 means no minimum
 	MaxAge         time.Duration // maximum time since the last contact with another member; 0 means no limit
-	RefuseIsolated bool          // reject the view of an isolated agent
+	RefuseIsolated bool          // reject the view of an isolated agent, and of an unreachable site
 }
 
 // GuardError reports why a view was rejected.
@@ -18,10 +18,18 @@ type GuardError struct{ Reason string }
 
 func (e *GuardError) Error() string { return "the member list was rejected by guard: " + e.Reason }
 
-// Check returns a [*GuardError] if the view must not be used.
+// SiteError reports that the instances of another site may be old or missing.
+type SiteError struct{ Reason string }
+
+func (e *SiteError) Error() string { return "the instances were rejected by guard: " + e.Reason }
+
+// Check returns a [*GuardError] or a [*SiteError] if the view must not be used.
 func (g Guard) Check(v View) error {
 	if reason := g.distrust(v); reason != "" {
 		return &GuardError{fmt.Sprintf("%s; it sees %s", reason, Summary(v.Members))}
+	}
+	if g.RefuseIsolated && v.SiteProblem != "" {
+		return &SiteError{v.SiteProblem}
 	}
 	return nil
 }

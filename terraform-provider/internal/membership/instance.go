@@ -75,13 +75,14 @@ type instanceMeaning struct {
 	Status      service.Status    `json:"status,omitempty"` // unless the instance may get new requests
 	ServiceTags []string          `json:"service_tags,omitempty"`
 	Meta        map[string]string `json:"meta,omitempty"`
+	Site        string            `json:"site,omitempty"`
 }
 
 func newInstanceMeaning(m Member) instanceMeaning {
 	i := m.Instance
 	meaning := instanceMeaning{
 		Node: m.Name, Endpoint: m.InstanceEndpoint(), Weight: i.Share(), Priority: i.Priority, Draining: i.Drain, Tags: m.Tags,
-		ServiceTags: i.Tags, Meta: i.Meta,
+		ServiceTags: i.Tags, Meta: i.Meta, Site: m.Site,
 	}
 	if i.ID != i.Name {
 		meaning.ID = i.ID

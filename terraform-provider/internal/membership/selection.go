@@ -48,6 +48,12 @@ func (f Filter) SelectIn(v View) []Member {
 	return f.Select(v.Members)
 }
 
+// Serves reports whether an instance that matches gets traffic. The filter must have an Instance.
+func (f Filter) Serves(v View) bool {
+	f.Instance = &InstanceFilter{Selector: f.Instance.Selector}
+	return len(f.SelectIn(v)) > 0
+}
+
 func (f Filter) passes(m Member) bool {
 	if len(f.Statuses) > 0 && !slices.Contains(f.Statuses, m.Status) {
 		return false

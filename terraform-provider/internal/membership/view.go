@@ -29,6 +29,7 @@ func Statuses() []string { return []string{Alive, Leaving, Left, Failed} }
 // Member is a member as seen by one agent.
 type Member struct {
 	Name     string
+	Site     string         // the other site that has the node; "" for the site of the agent
 	Endpoint netip.AddrPort // gossip address; IPv4 addresses are not mapped to IPv6
 	Status   string
 	Tags     map[string]string  // never nil; read-only
@@ -49,6 +50,12 @@ type View struct {
 	Distrust string
 	// SinceContact is the time since the agent heard from another member, or 0 if unknown.
 	SinceContact time.Duration
+	// Datacenter is the site of the agent. It is empty if the agent does not know sites.
+	Datacenter string
+	// SiteProblem is the reason why the instances of another site may be old or missing, or "".
+	SiteProblem string
+
+	nodes []Member // see WithNodes; nil without it
 }
 
 // NewView returns a view with sorted members.
@@ -66,7 +73,8 @@ func NewView(observer string, members []api.Member) View {
 			list = &v.External
 		}
 		*list = append(*list, Member{
-			Name:     m.Name,
+			Name:     strings.TrimSuffix(m.Name, siteSuffix(m.Site)),
+			Site:     m.Site,
 			Endpoint: netip.AddrPortFrom(addr.Unmap(), m.Port),
 			Status:   m.Status,
 			Tags:     tags,
@@ -80,10 +88,32 @@ func NewView(observer string, members []api.Member) View {
 	return v
 }
 
-func byName(a, b Member) int { return cmp.Compare(a.Name, b.Name) }
+// siteSuffix is what agents add to the name of a node in a list with several sites.
+func siteSuffix(site string) string {
+	if site == "" {
+		return ""
+	}
+	return "@" + site
+}
 
-// Nodes returns the members and the hosts of external services, sorted by name.
+func byName(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Site, b.Site)) }
+
+// WithNodes returns a view whose instances are those of other nodes: the copy of a site, or with ""
+// nodes that name their own site. Members stays, because a [Guard] judges the agent's own cluster.
+func (v View) WithNodes(site string, nodes []api.Member) View {
+	v.nodes = append([]Member{}, NewView(v.Observer, nodes).Nodes()...)
+	for i := range v.nodes {
+		v.nodes[i].Site = cmp.Or(site, v.nodes[i].Site)
+	}
+	return v
+}
+
+// Nodes returns the nodes that can have instances, sorted by name and site. By default, these are
+// the members and the hosts of external services.
 func (v View) Nodes() []Member {
+	if v.nodes != nil {
+		return v.nodes
+	}
 	nodes := slices.Concat(v.Members, v.External)
 	slices.SortFunc(nodes, byName)
 	return nodes
@@ -140,7 +170,7 @@ func Summary(members []Member) string {
 	shown := members[:min(len(members), summaryLimit)]
 	parts := make([]string, 0, len(shown)+1)
 	for _, m := range shown {
-		parts = append(parts, fmt.Sprintf("%s (%s)", m.Name, m.Status))
+		parts = append(parts, fmt.Sprintf("%s%s (%s)", m.Name, siteSuffix(m.Site), m.Status))
 	}
 	if more := len(members) - len(shown); more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))

@@ -16,22 +16,23 @@ type agentModel struct {
 	IncludeStats types.Bool `tfsdk:"include_stats"`
 	readModel
 
-	Name      types.String      `tfsdk:"name"`
-	Address   types.String      `tfsdk:"address"`
-	Port      types.Int64       `tfsdk:"port"`
-	Endpoint  types.String      `tfsdk:"endpoint"`
-	Status    types.String      `tfsdk:"status"`
-	Tags      map[string]string `tfsdk:"tags"`
-	Protocol  types.Int64       `tfsdk:"protocol"`
-	Services  []string          `tfsdk:"services"`
-	Encrypted types.Bool        `tfsdk:"encrypted"`
-	Isolated  types.Bool        `tfsdk:"isolated"`
-	Doubt     types.String      `tfsdk:"doubt"`
-	Version   types.String      `tfsdk:"version"`
-	Cluster   types.String      `tfsdk:"cluster"`
-	Features  []string          `tfsdk:"features"`
-	Counts    map[string]int64  `tfsdk:"counts"`
-	Stats     map[string]string `tfsdk:"stats"`
+	Name       types.String      `tfsdk:"name"`
+	Address    types.String      `tfsdk:"address"`
+	Port       types.Int64       `tfsdk:"port"`
+	Endpoint   types.String      `tfsdk:"endpoint"`
+	Status     types.String      `tfsdk:"status"`
+	Tags       map[string]string `tfsdk:"tags"`
+	Protocol   types.Int64       `tfsdk:"protocol"`
+	Services   []string          `tfsdk:"services"`
+	Encrypted  types.Bool        `tfsdk:"encrypted"`
+	Isolated   types.Bool        `tfsdk:"isolated"`
+	Doubt      types.String      `tfsdk:"doubt"`
+	Version    types.String      `tfsdk:"version"`
+	Cluster    types.String      `tfsdk:"cluster"`
+	Datacenter types.String      `tfsdk:"datacenter"`
+	Features   []string          `tfsdk:"features"`
+	Counts     map[string]int64  `tfsdk:"counts"`
+	Stats      map[string]string `tfsdk:"stats"`
 }
 
 func newAgentDataSource() datasource.DataSource {
@@ -48,12 +49,15 @@ func newAgentDataSource() datasource.DataSource {
 	attributes["version"] = computedString("Version of the gossip agent. Empty for Serf agents.")
 	attributes["cluster"] = computedString("Name of the cluster, as set by `cluster` of the agent. " +
 		"Empty without a name and for Serf agents.")
+	attributes["datacenter"] = computedString("Site of the agent, as set by its `datacenter`. Empty if the " +
+		"agent does not know sites.")
 	attributes["features"] = schema.SetAttribute{
 		ElementType: types.StringType,
 		Computed:    true,
 		MarkdownDescription: "Features that Serf agents do not have: `receipts` (for `wait` of " +
 			"`gossip_event`), `confidence` (for all checks of `guard`), `entries` (for `gossip_entry`), " +
-			"`rollouts` (for its `rollout`) and `primary_keys` (for `primary_id` of `gossip_keyring`). Empty for Serf agents.",
+			"`rollouts` (for its `rollout`), `sites` (for `datacenter` and `failover` of services) " +
+			"and `primary_keys` (for `primary_id` of `gossip_keyring`). Empty for Serf agents.",
 	}
 	attributes["counts"] = computedMap(types.Int64Type, "Number of members by status: `alive`, "+
 		"`leaving`, `left` and `failed`.")
@@ -110,6 +114,9 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	m.Features = []string{}
 	if _, isGossip := stats["gossip"]; isGossip { // all gossip agents have these
 		m.Features = []string{"confidence", "entries", "primary_keys", "receipts"}
+	}
+	if m.Datacenter = types.StringValue(view.Datacenter); view.Datacenter != "" {
+		m.Features = append(m.Features, "sites")
 	}
 	m.Counts = view.Counts()
 	m.Stats = map[string]string{}

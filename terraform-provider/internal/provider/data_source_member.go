@@ -52,7 +52,8 @@ func newMemberDataSource() datasource.DataSource {
 	attributes["endpoint"] = computedString("Gossip address as `host:port`, with IPv6 in brackets.")
 	return &dataSource[oneMemberModel]{
 		name: "member",
-		description: "Reads one member by name. Fails if the member does not exist or has another " +
+		description: "Reads one member of the agent's own site by name. " +
+			"Fails if the member does not exist or has another " +
 			"status. With `wait`, it fails only after the timeout.",
 		attributes: attributes,
 		fetch:      (*oneMemberModel).fetch,

@@ -36,7 +36,8 @@ type membersModel struct {
 func newMembersDataSource() datasource.DataSource {
 	return &dataSource[membersModel]{
 		name: "members",
-		description: "Lists members, by default the alive ones. If no member matches, the result is " +
+		description: "Lists the members of the agent's own site, by default the alive ones. " +
+			"If no member matches, the result is " +
 			"an empty list. If the agent cannot be reached or is isolated, the data source fails " +
 			"and never returns an empty list.",
 		attributes: map[string]schema.Attribute{

@@ -12,18 +12,20 @@ import (
 
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
 const descBackups = " Backups are listed only if no better priority serves."
 
 type serviceModel struct {
-	Name types.String `tfsdk:"name"`
-	Wait types.Object `tfsdk:"wait"`
+	Name     types.String `tfsdk:"name"`
+	Failover types.Bool   `tfsdk:"failover"`
+	Wait     types.Object `tfsdk:"wait"`
 	instanceArguments
 	readModel
 
 	Observer  types.String             `tfsdk:"observer"`
-	Instances []instanceModel          `tfsdk:"instances"`
+	Instances []siteInstanceModel      `tfsdk:"instances"`
 	Endpoints []string                 `tfsdk:"endpoints"`
 	Addresses []string                 `tfsdk:"addresses"`
 	ByNode    map[string]instanceModel `tfsdk:"by_node"`
@@ -38,16 +40,26 @@ func newServiceDataSource() datasource.DataSource {
 		MarkdownDescription: "Name of the service, such as `web`.",
 		Validators:          []validator.String{stringvalidator.LengthAtLeast(1)},
 	}
+	attributes["failover"] = schema.BoolAttribute{
+		Optional: true,
+		MarkdownDescription: "Whether to apply the failover rule of the service. The site that the rule " +
+			"selects gets the traffic. Local instances and those of the next site are then backups, with a " +
+			"higher `priority` value. Without a rule, the instances are the local ones. If no instance gets " +
+			"traffic and a site of the rule is not up, the data source fails. `true` conflicts with " +
+			"`datacenter`. Defaults to `false`.",
+		Validators: []validator.Bool{validate.TrueConflictsWith("datacenter")},
+	}
 	attributes["wait"] = waitAttribute("Waits until the result meets these conditions. By default, "+
 		"returns the first result.", "Minimum number of instances. Defaults to `0`.")
 
 	attributes["observer"] = computedString(descObserver)
-	attributes["instances"] = computedObjects("Instances, sorted by node name and ID.", instanceAttributes())
+	attributes["instances"] = computedObjects("Instances, sorted by node name and ID.", siteInstanceAttributes())
 	attributes["endpoints"] = computedStrings("`endpoint` of each instance that has a port, in the order of `instances`." + descBackups)
 	attributes["addresses"] = computedStrings("Addresses of the instances, in the order of `instances`." + descBackups)
 	attributes["by_node"] = computedMap(objectType(instanceAttributes()), "Instances by node name, for "+
-		"`for_each`. If a node has several, the first one that is available, as in DNS. The fields are "+
-		"those of `instances`.")
+		"`for_each`. If a node has several, the first one that is available, as in DNS. If two sites have "+
+		"a node of that name, the one with the lower `priority` value. The fields are those of `instances`, "+
+		"without `datacenter`.")
 	attributes["total"] = computedInt64("Number of instances.")
 	attributes["digest"] = computedString("SHA-256 of the instances, in hexadecimal. It changes only when " +
 		"an instance changes. Use it in `triggers`.")
@@ -67,19 +79,24 @@ func newServiceDataSource() datasource.DataSource {
 func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	filter.Instance.Name = m.Name.ValueString()
-	view, selected, err := selectMembers(ctx, sh.agent, waitCondition(m.Wait), m.Guard.rule(), filter)
+	read := m.reader(sh.agent)
+	if m.Failover.ValueBool() {
+		read = func(ctx context.Context) (membership.View, error) { return sh.agent.FailoverView(ctx, filter) }
+	}
+	view, selected, err := selectFrom(ctx, read, waitCondition(m.Wait), m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, "The service could not be read", err)
 		return
 	}
+	warnOfSite(diags, view)
 	m.Observer = types.StringValue(view.Observer)
-	m.Instances = make([]instanceModel, 0, len(selected))
+	m.Instances = make([]siteInstanceModel, 0, len(selected))
 	m.Endpoints = make([]string, 0, len(selected))
 	m.Addresses = make([]string, 0, len(selected))
 	m.ByNode = make(map[string]instanceModel, len(selected))
-	available := map[string]bool{}
+	first := map[string]membership.Member{}
 	for _, one := range selected {
-		shown := newInstanceModel(one)
+		shown := newSiteInstanceModel(view, one)
 		if one.Traffic != service.TrafficBackup {
 			if shown.Endpoint != "" {
 				m.Endpoints = append(m.Endpoints, shown.Endpoint)
@@ -87,11 +104,16 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 			m.Addresses = append(m.Addresses, shown.Address)
 		}
 		m.Instances = append(m.Instances, shown)
-		usable := one.Traffic != service.TrafficNone
-		if _, ok := m.ByNode[one.Name]; !ok || !available[one.Name] && usable {
-			m.ByNode[one.Name], available[one.Name] = shown, usable
+		if other, ok := first[one.Name]; !ok || replaces(one, other) {
+			m.ByNode[one.Name], first[one.Name] = shown.instanceModel, one
 		}
 	}
 	m.Total = types.Int64Value(int64(len(selected)))
 	m.Digest = types.StringValue(membership.Digest(selected))
+}
+
+// replaces reports whether by_node has an instance instead of an earlier one with the same node name.
+func replaces(one, earlier membership.Member) bool {
+	return one.Traffic != service.TrafficNone && (earlier.Traffic == service.TrafficNone ||
+		one.Site != earlier.Site && one.Instance.Priority < earlier.Instance.Priority)
 }

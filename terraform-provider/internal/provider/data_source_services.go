@@ -20,7 +20,7 @@ type servicesModel struct {
 	Observer  types.String        `tfsdk:"observer"`
 	Names     []string            `tfsdk:"names"`
 	Endpoints map[string][]string `tfsdk:"endpoints"`
-	Instances []instanceModel     `tfsdk:"instances"`
+	Instances []siteInstanceModel `tfsdk:"instances"`
 }
 
 func newServicesDataSource() datasource.DataSource {
@@ -30,7 +30,7 @@ func newServicesDataSource() datasource.DataSource {
 		"services without a selected instance.")
 	attributes["endpoints"] = computedMap(types.ListType{ElemType: types.StringType}, "`endpoint` of each "+
 		"selected instance that has a port, by name of the service. Has all `names`."+descBackups)
-	attributes["instances"] = computedObjects("Selected instances, sorted by node name, service and ID.", instanceAttributes())
+	attributes["instances"] = computedObjects("Selected instances, sorted by node name, service and ID.", siteInstanceAttributes())
 	return &dataSource[servicesModel]{
 		name: "services",
 		description: "Lists all services with their instances. It selects instances as " +
@@ -42,11 +42,12 @@ func newServicesDataSource() datasource.DataSource {
 
 func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
-	view, selected, err := selectMembers(ctx, sh.agent, nil, m.Guard.rule(), filter)
+	view, selected, err := selectFrom(ctx, m.reader(sh.agent), nil, m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, "The services could not be read", err)
 		return
 	}
+	warnOfSite(diags, view)
 	m.Observer = types.StringValue(view.Observer)
 	m.Endpoints = map[string][]string{}
 	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}).Select(view.Nodes()) {
@@ -54,9 +55,9 @@ func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagn
 			m.Endpoints[name] = []string{}
 		}
 	}
-	m.Instances = make([]instanceModel, 0, len(selected))
+	m.Instances = make([]siteInstanceModel, 0, len(selected))
 	for _, one := range selected {
-		shown := newInstanceModel(one)
+		shown := newSiteInstanceModel(view, one)
 		m.Instances = append(m.Instances, shown)
 		if shown.Endpoint != "" && one.Traffic != service.TrafficBackup {
 			m.Endpoints[shown.Service] = append(m.Endpoints[shown.Service], shown.Endpoint)

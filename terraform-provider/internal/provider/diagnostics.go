@@ -30,6 +30,7 @@ func explain(err error) string {
 		failure *session.Error
 		wait    *membership.WaitError
 		guard   *membership.GuardError
+		site    *membership.SiteError
 	)
 	if errors.As(err, &wait) && wait.LastError == nil && !errors.Is(wait.Cause, context.Canceled) {
 		text += "\n\nCheck the missing members, or increase the timeout."
@@ -42,6 +43,9 @@ func explain(err error) string {
 	case errors.As(err, &guard):
 		text += "\n\nCheck the agent and its network. If the member list is correct, relax " +
 			"`guard`."
+	case errors.As(err, &site):
+		text += "\n\nCheck the link with `gossip sites`. To accept a list that may be old or " +
+			"empty, set `guard = { refuse_isolated = false }`."
 	}
 	return text
 }

@@ -145,7 +145,7 @@ data "gossip_agent" "this" {}
 				resource.TestCheckResourceAttr("gossip_event.deploy", "approved.#", "2"),
 				resource.TestCheckResourceAttrSet("gossip_event.deploy", "lamport_time"),
 				resource.TestCheckResourceAttr("data.gossip_service.web", "instances.1.weight", "50"),
-				resource.TestCheckResourceAttr("data.gossip_agent.this", "features.#", "5"),
+				resource.TestCheckResourceAttr("data.gossip_agent.this", "features.#", "6"),
 				resource.TestCheckTypeSetElemAttr("data.gossip_agent.this", "features.*", "rollouts"),
 				notKept(firstKey, oldKey),
 			),

@@ -1,14 +1,20 @@
 package provider
 
 import (
+	"cmp"
+	"context"
+	"errors"
+
 	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 	"github.com/gossip/gossip/terraform-provider/internal/validate"
 )
 
@@ -16,15 +22,19 @@ import (
 
 // instanceArguments select instances of services.
 type instanceArguments struct {
-	Tags            types.Map   `tfsdk:"tags"`
-	ServiceTags     types.Set   `tfsdk:"service_tags"`
-	Status          types.Set   `tfsdk:"status"`
-	IncludeDraining types.Bool  `tfsdk:"include_draining"`
-	Guard           *guardModel `tfsdk:"guard"`
+	Datacenter      types.String `tfsdk:"datacenter"`
+	Tags            types.Map    `tfsdk:"tags"`
+	ServiceTags     types.Set    `tfsdk:"service_tags"`
+	Status          types.Set    `tfsdk:"status"`
+	IncludeDraining types.Bool   `tfsdk:"include_draining"`
+	Guard           *guardModel  `tfsdk:"guard"`
 }
 
 func instanceArgumentAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
+		"datacenter": optionalString("Site whose instances to list. Another site has only the services "+
+			"that it exports. If it is stale or down, the data source fails. Defaults to the site of the agent.",
+			stringvalidator.LengthAtLeast(1)),
 		"tags": optionalMap("Required tags of the member with their exact values."),
 		"service_tags": schema.SetAttribute{
 			ElementType:         types.StringType,
@@ -53,6 +63,23 @@ func (a *instanceArguments) filter() membership.Filter {
 	filter := membership.Filter{Instance: instance}
 	filter.Tags, _ = mapElements(a.Tags)
 	return filter
+}
+
+// reader returns how to read the datacenter.
+func (a *instanceArguments) reader(agent *session.Agent) viewReader {
+	if a.Datacenter.IsNull() {
+		return agent.View
+	}
+	return func(ctx context.Context) (membership.View, error) {
+		return agent.SiteView(ctx, a.Datacenter.ValueString())
+	}
+}
+
+// warnOfSite reports the problem of a site that guard has accepted.
+func warnOfSite(diags *diag.Diagnostics, view membership.View) {
+	if view.SiteProblem != "" {
+		diags.AddWarning("The instances may be old or missing", explain(errors.New(view.SiteProblem)))
+	}
 }
 
 // instanceModel is an instance of a service in results.
@@ -106,4 +133,21 @@ func newInstanceModel(m membership.Member) instanceModel {
 		shown.Endpoint = m.InstanceEndpoint()
 	}
 	return shown
+}
+
+// siteInstanceModel is an element of instances. by_node does not get the datacenter: tests of modules
+// mock it, and a mock must have every field.
+type siteInstanceModel struct {
+	instanceModel
+	Datacenter string `tfsdk:"datacenter"`
+}
+
+func siteInstanceAttributes() map[string]schema.Attribute {
+	attributes := instanceAttributes()
+	attributes["datacenter"] = computedString("Site of the instance. Empty if the agent does not know sites.")
+	return attributes
+}
+
+func newSiteInstanceModel(view membership.View, m membership.Member) siteInstanceModel {
+	return siteInstanceModel{newInstanceModel(m), cmp.Or(m.Site, view.Datacenter)}
 }

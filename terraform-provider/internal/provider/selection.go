@@ -126,16 +126,24 @@ func guardAttribute() schema.Attribute {
 			"to no limit.", time.Millisecond),
 		"refuse_isolated": optionalBool("Whether to reject the member list of an agent that is " +
 			"isolated or has not joined yet. An agent that sees all other members as failed " +
-			"counts as isolated. Defaults to `true`, also without `guard`."),
+			"counts as isolated. For services, this also rejects a site that is stale or down. Defaults to `true`, also without `guard`."),
 	})
 }
 
 // selectMembers returns the members that match the filter, if necessary after waiting.
 func selectMembers(ctx context.Context, agent *session.Agent, wait *membership.Wait, guard membership.Guard, filter membership.Filter) (membership.View, []membership.Member, error) {
+	return selectFrom(ctx, agent.View, wait, guard, filter)
+}
+
+// viewReader reads a view from the agent.
+type viewReader func(context.Context) (membership.View, error)
+
+// selectFrom is selectMembers for any view.
+func selectFrom(ctx context.Context, read viewReader, wait *membership.Wait, guard membership.Guard, filter membership.Filter) (membership.View, []membership.Member, error) {
 	if wait != nil {
-		return wait.Until(ctx, agent.View, guard, filter)
+		return wait.Until(ctx, read, guard, filter)
 	}
-	view, err := agent.View(ctx)
+	view, err := read(ctx)
 	if err != nil {
 		return view, nil, err
 	}

@@ -58,16 +58,29 @@ func TestSituations(t *testing.T) {
 // read returns the attributes of a data source. The arguments are the fields of a JSON object.
 func (s served) read(name, arguments string) map[string]tftypes.Value {
 	s.t.Helper()
+	attributes, complaint := s.tryRead(name, arguments)
+	if complaint != "" {
+		s.t.Fatalf("read %s: %s", name, complaint)
+	}
+	return attributes
+}
+
+// tryRead is read with the diagnostics. After an error, the attributes are nil.
+func (s served) tryRead(name, arguments string) (_ map[string]tftypes.Value, complaint string) {
+	s.t.Helper()
 	config := &tfprotov6.DynamicValue{JSON: []byte("{" + arguments + "}")}
 	resp, err := s.server.ReadDataSource(s.t.Context(), &tfprotov6.ReadDataSourceRequest{TypeName: name, Config: config})
-	if err != nil || len(resp.Diagnostics) > 0 {
-		s.t.Fatalf("read %s: %v, %s", name, err, said(resp.Diagnostics))
+	if err != nil {
+		s.t.Fatalf("read %s: %v", name, err)
+	}
+	if slices.ContainsFunc(resp.Diagnostics, func(d *tfprotov6.Diagnostic) bool { return d.Severity == tfprotov6.DiagnosticSeverityError }) {
+		return nil, said(resp.Diagnostics)
 	}
 	state, err := resp.State.Unmarshal(s.schemas.DataSourceSchemas[name].ValueType())
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return valueAs[map[string]tftypes.Value](s.t, state)
+	return valueAs[map[string]tftypes.Value](s.t, state), said(resp.Diagnostics)
 }
 
 func valueAs[T any](t *testing.T, v tftypes.Value) (out T) {

@@ -102,7 +102,7 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 		return nil, membership.View{}, err
 	}
 	view := membership.NewView(stats["agent"]["name"], members)
-	view.Distrust = confidence.Distrust()
+	view.Distrust, view.Datacenter = confidence.Distrust(), stats["gossip"][api.StatSites]
 	view.SinceContact, _ = time.ParseDuration(strings.TrimSuffix(stats["view"]["last_contact"], " ago")) // 0 if unknown
 	return stats, view, nil
 }

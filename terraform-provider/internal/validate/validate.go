@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/hashicorp/terraform-plugin-framework-validators/boolvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -237,4 +238,18 @@ func Key() validator.String {
 		_, err := keyid.Of(s)
 		return err
 	}}
+}
+
+// TrueConflictsWith rejects true if another top-level argument is set. Unlike ConflictsWith of the
+// framework it accepts false, so that a module can pass both of its variables.
+func TrueConflictsWith(name string) validator.Bool {
+	return trueConflicts{boolvalidator.ConflictsWith(path.MatchRoot(name))}
+}
+
+type trueConflicts struct{ validator.Bool }
+
+func (c trueConflicts) ValidateBool(ctx context.Context, req validator.BoolRequest, resp *validator.BoolResponse) {
+	if req.ConfigValue.ValueBool() {
+		c.Bool.ValidateBool(ctx, req, resp)
+	}
 }

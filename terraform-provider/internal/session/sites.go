@@ -1,0 +1,116 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
+)
+
+// SiteView is View with the instances of a datacenter, which may be that of the agent.
+func (a *Agent) SiteView(ctx context.Context, datacenter string) (membership.View, error) {
+	datacenter = strings.ToLower(datacenter)
+	var unknown error
+	view, err := a.readSites(ctx, "list the services of the site "+datacenter, func(ctx context.Context, c *client.Client, view *membership.View) error {
+		if datacenter == view.Datacenter {
+			return nil
+		}
+		nodes, confidence, err := c.SiteNodes(ctx, datacenter)
+		if declined(err) { // not an Error, so that a wait continues: the gateway may be starting
+			unknown = fmt.Errorf("the agent %s has no copy of the site %s: %w", view.Observer, datacenter, err)
+			return nil
+		}
+		*view = view.WithNodes(datacenter, nodes)
+		view.SiteProblem = confidence.Distrust()
+		return err
+	})
+	return view, cmp.Or(err, unknown)
+}
+
+// FailoverView is View with the failover rule applied to the service of a filter. The rule skips
+// sites that are not up. If then no instance serves, the view has a SiteProblem.
+func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (membership.View, error) {
+	name := filter.Instance.Name
+	return a.readSites(ctx, "apply the failover rule of "+name, func(ctx context.Context, c *client.Client, view *membership.View) error {
+		// A site can fail or return between two requests, so its state is read on both sides.
+		before, err := skippedSites(ctx, c, name)
+		if err != nil {
+			return err
+		}
+		nodes, confidence, err := c.FailoverNodes(ctx, name)
+		if err != nil {
+			return err
+		}
+		*view = view.WithNodes("", nodes)
+		if view.Distrust = cmp.Or(view.Distrust, confidence.Distrust()); filter.Serves(*view) {
+			return nil
+		}
+		after, err := skippedSites(ctx, c, name)
+		if skipped := cmp.Or(after, before); skipped != "" {
+			view.SiteProblem = "no instance of " + name + " gets traffic, and " + skipped
+		}
+		return err
+	})
+}
+
+// readSites reads the view, and lets change complete it if the agent knows sites.
+func (a *Agent) readSites(ctx context.Context, op string, change func(context.Context, *client.Client, *membership.View) error) (view membership.View, err error) {
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
+		if _, view, err = a.readView(ctx, c); err != nil {
+			return err
+		}
+		if view.Datacenter == "" {
+			return finalError{fmt.Errorf("%w: it runs Serf, or a version of gossip without sites", ErrUnsupported)}
+		}
+		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
+		defer cancel()
+		return change(ctx, c, &view)
+	})
+	return view, err
+}
+
+// skippedSites describes the sites that the rule of a service cannot use, or returns "".
+func skippedSites(ctx context.Context, c *client.Client, service string) (string, error) {
+	list, err := c.FailoverList(ctx)
+	var sites api.SitesResponse
+	if err == nil {
+		sites, err = c.Sites(ctx)
+	}
+	if declined(err) {
+		return "the failover rules are not known: " + err.Error(), nil
+	}
+	for _, name := range []string{strings.ToLower(service), api.AnyService} {
+		if i := slices.IndexFunc(list.Rules, func(r api.FailoverRule) bool { return r.Service == name }); i >= 0 {
+			return unreachable(list.Rules[i], sites), err
+		}
+	}
+	return "", err
+}
+
+// unreachable describes the sites of a rule that are not up.
+func unreachable(rule api.FailoverRule, known api.SitesResponse) string {
+	var problems []string
+	for _, site := range known.Sites {
+		if site.State != api.SiteUp && (len(rule.Sites) == 0 || slices.Contains(rule.Sites, site.Name)) {
+			problems = append(problems, fmt.Sprintf("the site %s is unreachable: %s", site.Name, site.Problem))
+		}
+	}
+	for _, name := range rule.Sites {
+		if name != known.Datacenter && !slices.ContainsFunc(known.Sites, func(s api.Site) bool { return s.Name == name }) {
+			problems = append(problems, "no gateway follows the site "+name)
+		}
+	}
+	return strings.Join(problems, "; ")
+}
+
+// declined reports whether the agent lacks a site, or the entries of its cluster. Both can change.
+func declined(err error) bool {
+	_, refused := errors.AsType[*client.RemoteError](err)
+	return refused && !errors.Is(err, client.ErrAuth)
+}
