@@ -176,7 +176,7 @@ func (l *link) step() (pause time.Duration) {
 	}
 	writing, touched := connected && site.Writer == l.cfg.Self, l.takeTouched()
 	if writing && !l.writing {
-		l.resync(now)
+		l.resync(now, site)
 		l.beginCatchUp(now)
 	}
 	if l.writing = writing; writing {
@@ -243,10 +243,10 @@ func (l *link) choose(now time.Time, site *sites.Site) {
 			}
 		}
 	}
-	l.useReplicas(now, replicas)
+	l.useReplicas(now, site, replicas)
 }
 
-func (l *link) useReplicas(now time.Time, replicas []*replica) {
+func (l *link) useReplicas(now time.Time, site *sites.Site, replicas []*replica) {
 	w := &l.writer
 	if slices.Equal(replicas, w.sources) {
 		return
@@ -256,17 +256,19 @@ func (l *link) useReplicas(now time.Time, replicas []*replica) {
 		w.room, w.measured = -1, time.Time{}
 	}
 	if l.writing && switched {
-		l.resync(now)
+		l.resync(now, site)
 	} else if l.writing {
 		w.changedAll()
 	}
 }
 
-// resync compares the whole copy with a source that has not written it. If the copy is in use, that
-// source may be behind it, so writes wait for its next confirmation.
-func (l *link) resync(now time.Time) {
-	if l.writer.changedAll(); l.report.next.Complete {
+// resync compares the whole copy with a source that has not written it. That source may be behind the
+// copy, so writes wait until it is confirmed for a time after the copy's last change.
+func (l *link) resync(now time.Time, site *sites.Site) {
+	if l.writer.changedAll(); site.State == api.SiteUp {
 		l.notBefore = now
+	} else {
+		l.notBefore = site.Confirmed
 	}
 }
 
