@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/sites/gateway"
 )
 
 // Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
@@ -23,6 +24,7 @@ func (a *Agent) Check(ctx context.Context) error {
 	a.addrs, err = a.cfg.Addresses(ctx)
 	add(err)
 	add(a.cluster.Check())
+	add(gateway.CheckFiles(a.cfg.Sites))
 	for _, file := range []struct{ setting, path string }{{"snapshot_path", a.cfg.SnapshotPath}, {"tags_file", a.cfg.TagsFile}} {
 		if file.path == "" {
 			continue

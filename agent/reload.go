@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/sites/gateway"
 )
 
 // Reloader is the program around an agent, which knows where the configuration comes from.
@@ -56,6 +57,9 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	}
 	reloadDNS, err := a.prepareDNS(next)
 	if err != nil {
+		return a.settings, err
+	}
+	if err := gateway.CheckFiles(next.Sites); err != nil {
 		return a.settings, err
 	}
 	if err := a.cluster.CheckTags(next.Tags); err != nil {

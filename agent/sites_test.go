@@ -254,10 +254,7 @@ func TestFailoverInAllReaders(t *testing.T) {
 // TestMistakesOfLinks: the list of sites and the doctor name each cause.
 func TestMistakesOfLinks(t *testing.T) {
 	t.Parallel()
-	us, good := exporting(t)
-	for i := range 4 {
-		offer(t, us, fmt.Sprintf(`{"name": "web", "id": "w%d", "port": 80}`, i))
-	}
+	_, good := exporting(t)
 	wrongToken := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(wrongToken, []byte("wrong"), 0o600); err != nil {
 		t.Fatal(err)
@@ -274,6 +271,11 @@ func TestMistakesOfLinks(t *testing.T) {
 		eu := startSite(t, "eu-1", "eu", nil, site)
 		awaitSites(t, eu, "State:down", want)
 		awaitDNS(t, eu, "web.service."+site.Name+".gossip", "SERVFAIL")
+		setRule(t, eu, api.FailoverRule{Service: "*"})
+		setRule(t, eu, api.FailoverRule{Service: "local", Sites: []string{"eu"}})
+		awaitDNS(t, eu, "web.query.gossip", "SERVFAIL")
+		awaitDNS(t, eu, "local.query.gossip", "NXDOMAIN")
+		awaitHTTP(t, eu, "query/web/execute", "500 only sites")
 		report, err := eu.Doctor(t.Context(), api.DoctorRequest{})
 		if text, _ := json.Marshal(report.Verdict); err != nil || report.Healthy || !strings.Contains(strings.Join(report.Verdict, "\n"), want) {
 			t.Errorf("doctor: %s, %v; want %s", text, err, want)
@@ -291,6 +293,10 @@ func TestTwoSitesWithOneName(t *testing.T) {
 	awaitDNS(t, a, "web.service.us.gossip", "NOERROR 10.1.0.1")
 	b := startSite(t, "eu-2", "eu", joining(a), siteAt("us", second))
 	awaitSites(t, a, "State:up", "two sites have the name us")
+	wrong := startSite(t, "eu-3", "dc1", joining(a))
+	if report, err := wrong.Doctor(t.Context(), api.DoctorRequest{Node: "eu-1"}); !strings.Contains(fmt.Sprint(report), `the datacenter "eu", and this agent "dc1"`) {
+		t.Errorf("a member with another datacenter: %+v, %v", report, err)
+	}
 	agenttest.Stop(t, first)
 	awaitDNS(t, b, "web.service.us.gossip", "NOERROR 10.1.0.1 stale")
 }
@@ -382,4 +388,43 @@ func TestSiteAboveItsLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitSites(t, eu, "State:up", "Instances:151")
+}
+
+// TestTokenOfASiteIsReplaced: a reload applies it, and gateways with different scopes are reported.
+func TestTokenOfASiteIsReplaced(t *testing.T) {
+	t.Parallel()
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	secrets := map[string]string{}
+	for _, name := range []string{"web", "db"} {
+		secret, err := access.AddToken(tokens, access.Token{Name: name, Level: access.Read, Scope: &access.Scope{Services: []string{name}}})
+		if secrets[name] = secret; err != nil {
+			t.Fatal(err)
+		}
+	}
+	us := startSite(t, "us-1", "us", func(cfg *agent.Config) { cfg.TokensFile = tokens })
+	offer(t, us, `{"name": "db", "address": "10.1.0.1"}`)
+	dir := t.TempDir()
+	withToken := func(file, token string) agent.Site {
+		site := siteAt("us", us)
+		site.TokenFile = filepath.Join(dir, file)
+		if err := os.WriteFile(site.TokenFile, []byte(token), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return site
+	}
+	a := startSite(t, "eu-1", "eu", nil, withToken("a", secrets["web"]))
+	awaitDNS(t, a, "db.service.us.gossip", "NXDOMAIN")
+	startSite(t, "eu-2", "eu", joining(a), withToken("b", secrets["db"]))
+	awaitSites(t, a, "State:up", "the token allows other services than that of gateway")
+	cfg := agenttest.Config("eu-1")
+	cfg.Datacenter, cfg.Sites = "eu", []agent.Site{withToken("a", "")}
+	if _, err := a.Reload(cfg); err == nil || !strings.Contains(err.Error(), "is empty") {
+		t.Errorf("reload with an empty token: %v", err)
+	}
+	withToken("a", secrets["db"])
+	if _, err := a.Reload(cfg); err != nil {
+		t.Fatal(err)
+	}
+	awaitDNS(t, a, "db.service.us.gossip", "NOERROR 10.1.0.1")
+	awaitSites(t, a, "Problems:[]} {Node:eu-2", "Problems:[]}]")
 }

@@ -213,7 +213,7 @@ func (r *responder) addResult(result zone.Result, rep *reply) {
 	case zone.Success:
 		if result.Answer.Stale {
 			rep.stale = true
-			rep.addEDE(dns.ExtendedErrorCodeStaleAnswer, staleText)
+			rep.addEDE(dns.ExtendedErrorCodeStaleAnswer, r.cause(staleText))
 		}
 		r.addAnswer(rep, result.Answer)
 		return
@@ -225,7 +225,7 @@ func (r *responder) addResult(result zone.Result, rep *reply) {
 		return
 	case zone.Unsure:
 		rep.authoritative = false
-		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, uncertainText)
+		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.cause(uncertainText))
 		return
 	case zone.Dynamic:
 		if t := rep.req.question.Qtype; r.settings.Status != nil && (t == dns.TypeTXT || t == dns.TypeANY) {
@@ -243,6 +243,14 @@ const staleText = "the cluster appears out of reach; last known data"
 // uncertainText explains SERVFAIL for names that are not found while the member list may be
 // incomplete.
 const uncertainText = "the cluster appears out of reach, and the name is not known"
+
+// cause returns one of these texts, unless the cluster is not the cause.
+func (r *responder) cause(text string) string {
+	if z := r.source(); z != nil && z.HasSites() && z.Trust() == zone.Trusted {
+		return "the copy of another site is not current"
+	}
+	return text
+}
 
 // addStatus adds the server's status: one TXT record per line, never cached.
 func (r *responder) addStatus(rep *reply) {

@@ -71,6 +71,8 @@ type SiteIdentity struct {
 	Datacenter string
 	// Sample has hashes of some members. The samples of two agents of one cluster overlap.
 	Sample []uint32
+	// Services are the names that the client may read, as in the scope of a token: "*" means all.
+	Services []string
 }
 
 // AnyService is the FailoverRule.Service of the rule for all services that have none of their own.

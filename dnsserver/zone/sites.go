@@ -18,8 +18,9 @@ type Sites struct {
 	// Zones are by the name of the site. They come from NewSite. The answers of one that is Doubtful are
 	// marked as stale.
 	Zones map[string]*Zone
-	// Routes are by the Label of a service. A service without one is in this site.
+	// Routes are by the Label of a service.
 	Routes map[string]Route
+	Others Route // of the services without one
 }
 
 // Route is where the name SERVICE.query leads.
@@ -54,6 +55,9 @@ func (z *Zone) WithSites(sites Sites) *Zone {
 	next.sites = &sites
 	return &next
 }
+
+// HasSites reports whether the zone has other sites.
+func (z *Zone) HasSites() bool { return z.sites != nil && len(z.sites.Zones) > 0 }
 
 // cutLabel splits a key into its first label, which is the last one of the name, and the rest.
 func cutLabel(key []byte) (label, rest []byte) {
@@ -90,7 +94,11 @@ func (z *Zone) query(site *Zone, rel []byte) (*Zone, []byte) {
 	if len(rest) > 0 { // a route is for all instances, not for those with a tag
 		return site, rel
 	}
-	if route := z.sites.Routes[string(service)]; site == z && route.Unsure {
+	route, routed := z.sites.Routes[string(service)]
+	if !routed {
+		route = z.sites.Others
+	}
+	if site == z && route.Unsure {
 		site = z.WithTrust(Doubtful)
 	} else if other := z.sites.Zones[route.Site]; site == z && other != nil {
 		site = other

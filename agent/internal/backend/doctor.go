@@ -30,7 +30,7 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 	status := b.cfg.Cluster.Status()
 	h := doctor.Health{
 		Now: time.Now().UnixNano(), Queues: queueDepths(status), Score: status.Score, Alive: snap.Count(view.StatusAlive),
-		Distrust: snap.Confidence.Distrust(), Waiting: b.cfg.Handlers.Stats().Waiting,
+		Distrust: snap.Confidence.Distrust(), Waiting: b.cfg.Handlers.Stats().Waiting, Datacenter: b.cfg.Datacenter,
 	}
 	b.cfg.Cluster.Tester().Describe(&h, from)
 	return json.Marshal(h)
@@ -53,7 +53,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
 		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
-		l.Sites = b.As(access.Caller{Level: access.Read}).describeSites()
+		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {
 			if node == "" && m.Status == view.StatusFailed {

@@ -63,7 +63,7 @@ func (s Session) Route(name string) (failover.Route, sites.Changes, error) {
 		return failover.Route{}, sites.Changes{}, err
 	}
 	state, changes := s.b.cfg.Sites.Watch()
-	return state.Routes[strings.ToLower(name)], changes, nil
+	return state.Route(strings.ToLower(name)), changes, nil
 }
 
 // Sites lists the other sites.
@@ -123,7 +123,11 @@ func (s Session) SiteIdentity(context.Context, api.SiteIdentityRequest) (api.Sit
 	if roster := s.b.cfg.View.Roster(); roster.Rev != cache.rev {
 		cache.rev, cache.hashes = roster.Rev, record.Sample(roster.Members)
 	}
-	return api.SiteIdentity{Datacenter: s.b.cfg.Datacenter, Sample: cache.hashes}, nil
+	identity := api.SiteIdentity{Datacenter: s.b.cfg.Datacenter, Sample: cache.hashes, Services: []string{access.All}}
+	if s.caller.Scope != nil {
+		identity.Services = s.caller.Scope.Services
+	}
+	return identity, nil
 }
 
 // FailoverList returns the rules that concern the services of the caller, and their effect.

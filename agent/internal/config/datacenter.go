@@ -24,6 +24,8 @@ func CheckDatacenter(name string) error {
 		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
 	case slices.Contains([]string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}, name), strings.HasPrefix(name, "ns-"):
 		return fmt.Errorf("%q has another meaning in DNS names", name)
+	case name == "nearest":
+		return errors.New(`"nearest" stands for all sites in a failover rule, and cannot be the name of one`)
 	}
 	return nil
 }

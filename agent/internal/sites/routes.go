@@ -115,6 +115,11 @@ func (r *router) affected(now time.Time, next, last *State, local tally, all boo
 			names[name] = true
 		}
 	}
+	for name := range r.rules { // with api.AnyService, which stands for the services that no site has
+		if all {
+			names[name] = true
+		}
+	}
 	for i, site := range next.Sites {
 		if all {
 			addChanged(site.healthy, nil)
@@ -143,11 +148,22 @@ func (r *router) track(now time.Time, state *State, name string, hadLocal bool) 
 	return next.Route != was.Route
 }
 
+// Route returns where the clients of a service in lower case go. Unsure applies only to an empty answer.
+func (s *State) Route(name string) failover.Route {
+	route, routed := s.Routes[name]
+	if _, ruled := s.Rules[name]; !routed && !ruled {
+		route.Unsure = s.Routes[api.AnyService].Unsure
+	}
+	return route
+}
+
 // candidates returns the other sites for a service in lower case.
 func (s *State) candidates(name string) []failover.Site {
 	list := make([]failover.Site, len(s.Sites))
 	for i, site := range s.Sites {
-		list[i] = failover.Site{Name: site.Name, Reachable: site.State == api.SiteUp, RoundTrip: site.RoundTrip, Healthy: site.healthy[name]}
+		list[i] = failover.Site{
+			Name: site.Name, Reachable: site.State == api.SiteUp, Unknown: site.State == api.SiteDown, RoundTrip: site.RoundTrip, Healthy: site.healthy[name],
+		}
 	}
 	return list
 }

@@ -43,6 +43,7 @@ type Status struct {
 	Writer    string // the gateway that writes the copy, or ""
 	// Sample identifies the cluster that the copy is from. It is nil if any cluster may replace it.
 	Sample []uint32
+	Scope  string // of the writer's token
 	// Followed means that a gateway is alive, with or without a connection.
 	Followed bool
 	// Gone are the gateways that are no longer members.
@@ -111,7 +112,7 @@ func (t *tracked) report(next Status) {
 func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time.Time) {
 	links := t.content.links
 	s, writer, due := survey(now, local, links)
-	s.Name, s.State, s.Sample = t.name, api.SiteDown, writer.Sample
+	s.Name, s.State, s.Sample, s.Scope = t.name, api.SiteDown, writer.Sample, writer.Scope
 	wasUp := t.last.State == api.SiteUp
 	if local.Confidence.Synced && writer.Complete && (writer.arrived || wasUp) {
 		s.State = api.SiteUp

@@ -42,15 +42,16 @@ const (
 
 // Health is how a gossip agent describes itself to another one. It travels as JSON.
 type Health struct {
-	Now       int64    `json:"t"`           // its clock, in Unix nanoseconds
-	Addr      string   `json:"a"`           // the asker's address as it knows it
-	Heard     *int64   `json:"u,omitempty"` // milliseconds since a UDP packet came from there; -1: never
-	Strangers []string `json:"s,omitempty"` // addresses that UDP packets came from lately and that belong to no member
-	Queues    [3]int   `json:"q"`           // intents, queries and events that wait to be gossiped
-	Score     int      `json:"h,omitempty"` // memberlist's health score, 0 is healthy
-	Alive     int      `json:"n"`           // live members in its view
-	Distrust  string   `json:"d,omitempty"` // why its view should not be believed
-	Waiting   int      `json:"w,omitempty"` // events that wait for handlers
+	Now        int64    `json:"t"`           // its clock, in Unix nanoseconds
+	Addr       string   `json:"a"`           // the asker's address as it knows it
+	Heard      *int64   `json:"u,omitempty"` // milliseconds since a UDP packet came from there; -1: never
+	Strangers  []string `json:"s,omitempty"` // addresses that UDP packets came from lately and that belong to no member
+	Queues     [3]int   `json:"q"`           // intents, queries and events that wait to be gossiped
+	Score      int      `json:"h,omitempty"` // memberlist's health score, 0 is healthy
+	Alive      int      `json:"n"`           // live members in its view
+	Distrust   string   `json:"d,omitempty"` // why its view should not be believed
+	Waiting    int      `json:"w,omitempty"` // events that wait for handlers
+	Datacenter string   `json:"c,omitempty"` // earlier releases have none
 }
 
 // Member is what was measured of one member.
@@ -150,6 +151,7 @@ type Local struct {
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Stores      Stores
+	Datacenter  string
 	Sites       []api.Site
 }
 
@@ -171,6 +173,7 @@ func (m *Member) Examine(self Local) []api.Finding {
 			address = conflict
 		}
 		found = append(found, m.clock(), address, load("load", m.Health.Queues, m.Health.Score, m.Health.Waiting), m.view(self))
+		found = append(found, m.datacenter(self)...)
 	} else if shared {
 		found = append(found, conflict)
 	}

@@ -32,3 +32,14 @@ func examineSite(site api.Site) (found []api.Finding) {
 	return []api.Finding{{Check: checkSites, Level: api.LevelOK, Text: fmt.Sprintf("%s is up: %d instances, round trip %v",
 		site.Name, site.Instances, time.Duration(site.RoundTrip).Round(100*time.Microsecond))}}
 }
+
+// datacenter reports a member that answers under another name of the site.
+func (m *Member) datacenter(self Local) []api.Finding {
+	if m.Health.Datacenter == "" || m.Health.Datacenter == self.Datacenter {
+		return nil
+	}
+	return []api.Finding{{
+		Check: checkSites, Level: api.LevelFault, Text: fmt.Sprintf("it has the datacenter %.64q, and this agent %q", m.Health.Datacenter, self.Datacenter),
+		Remedy: "set the same datacenter on all agents of the cluster, and restart those that differ",
+	}}
+}

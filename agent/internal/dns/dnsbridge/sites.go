@@ -1,6 +1,9 @@
 package dnsbridge
 
 import (
+	"iter"
+	"maps"
+
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
@@ -45,11 +48,14 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		}
 		out.Zones[site.Name] = z.zone
 	}
-	for name, route := range state.Routes {
-		if label, ok := zone.Label(name); ok {
-			out.Routes[label] = zone.Route{Site: route.Site, Unsure: route.Unsure}
+	for _, names := range []iter.Seq[string]{maps.Keys(state.Routes), maps.Keys(state.Rules)} {
+		for name := range names {
+			if label, ok := zone.Label(name); ok {
+				out.Routes[label] = zone.Route{Site: state.Routes[name].Site, Unsure: state.Routes[name].Unsure}
+			}
 		}
 	}
+	out.Others.Unsure = state.Routes[api.AnyService].Unsure
 	s.rev, s.zones = state.Rev, kept
 	return out
 }

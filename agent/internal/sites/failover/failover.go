@@ -83,6 +83,7 @@ type Site struct {
 	Reachable bool
 	RoundTrip time.Duration // 0 if unknown
 	Healthy   int           // if it is unreachable, in its last copy
+	Unknown   bool          // it has no copy, so it may have any service
 }
 
 // Route is where the clients of a service go.
@@ -124,7 +125,7 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	for i, s := range order(r, sites) {
 		switch {
 		case !s.Reachable:
-			best.Unsure = best.Unsure || most == 0 && local == 0 && s.Healthy > 0
+			best.Unsure = best.Unsure || most == 0 && local == 0 && (s.Healthy > 0 || s.Unknown)
 		case s.Healthy >= r.MinHealthy:
 			return Route{Site: s.Name, Attempts: i + 1}
 		case s.Healthy > most:

@@ -13,7 +13,7 @@ import (
 func TestChoose(t *testing.T) {
 	t.Parallel()
 	up := func(name string, healthy int, ms time.Duration) Site {
-		return Site{name, true, ms * time.Millisecond, healthy}
+		return Site{Name: name, Reachable: true, RoundTrip: ms * time.Millisecond, Healthy: healthy}
 	}
 	lost := func(name string, healthy int) Site { return Site{Name: name, Healthy: healthy} }
 	for name, c := range map[string]struct {
@@ -36,6 +36,7 @@ func TestChoose(t *testing.T) {
 		"equally few stay here":    {"us", 1, false, []Site{up("us", 1, 1)}, Route{}},
 		"nothing anywhere":         {"us", 0, false, []Site{lost("us", 0)}, Route{}},
 		"unreachable is not empty": {"us ap", 0, false, []Site{up("ap", 0, 1), lost("us", 1)}, Route{Unsure: true}},
+		"without a copy":           {"us", 0, false, []Site{{Name: "us", Unknown: true}}, Route{Unsure: true}},
 		"few are better than none": {"us ap", 0, false, []Site{up("ap", 1, 1), lost("us", 9)}, Route{Site: "ap", Attempts: 2}},
 		"away":                     {"us", 9, true, []Site{up("us", 2, 1)}, Route{Site: "us", Attempts: 1}},
 		"away, but too few there":  {"us", 2, true, []Site{up("us", 1, 1)}, Route{}},

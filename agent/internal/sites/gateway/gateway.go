@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -58,7 +57,8 @@ func New(group *life.Group, cfg Config) *Gateway {
 	return &Gateway{cfg: cfg, life: group, links: map[string]*link{}, removed: map[string]bool{}}
 }
 
-// Configure replaces the sites. A link that stays keeps its connections, unless their settings change.
+// Configure replaces the sites. A link that stays keeps its connections, unless their settings or
+// their token change.
 func (g *Gateway) Configure(followed []config.Site) {
 	g.configuring.Lock()
 	defer g.configuring.Unlock()
@@ -78,7 +78,7 @@ func (g *Gateway) Configure(followed []config.Site) {
 		if l := g.links[site.Name]; l == nil {
 			g.links[site.Name] = startLink(g.life, g.cfg, site)
 			delete(g.removed, site.Name)
-		} else if !reflect.DeepEqual(l.settings(), site) {
+		} else {
 			l.configure(site)
 		}
 	}

@@ -69,23 +69,19 @@ func startLink(parent context.Context, cfg Config, site config.Site) *link {
 
 func (l *link) stop() { _ = l.life.Stop(context.Background()) } // nothing can fail
 
-func (l *link) settings() config.Site {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.site
-}
-
-// configure applies settings. It keeps the sources that they do not concern.
+// configure applies settings. It keeps the connections that they do not concern, and tries the other
+// addresses again at once.
 func (l *link) configure(site config.Site) {
+	token, _ := readToken(site) // each attempt to connect reports the error
 	l.update(func() {
 		old := l.site
-		same := old.CAFile == site.CAFile && old.TokenFile == site.TokenFile && old.MaxSize == site.MaxSize &&
-			old.ClientCertFile == site.ClientCertFile && old.ClientKeyFile == site.ClientKeyFile
+		same := tlsFiles(old) == tlsFiles(site) && old.TokenFile == site.TokenFile && old.MaxSize == site.MaxSize
 		l.site = site
+		accepted := map[string]bool{}
 		l.writer.setLimits(site.MaxSize<<20, site.MaxRate)
 		l.sources = slices.DeleteFunc(l.sources, func(s *source) bool {
-			obsolete := !same || !slices.Contains(site.Addresses, s.addr)
-			if obsolete {
+			obsolete := !same || !slices.Contains(site.Addresses, s.addr) || s.replica == nil || s.token != token || s.rival
+			if accepted[s.addr] = s.accepted; obsolete {
 				s.end()
 			}
 			return obsolete
@@ -93,7 +89,7 @@ func (l *link) configure(site config.Site) {
 		for _, addr := range site.Addresses {
 			if !slices.ContainsFunc(l.sources, func(s *source) bool { return s.addr == addr }) {
 				ctx, end := context.WithCancel(l.life)
-				s := &source{addr: addr, end: end}
+				s := &source{addr: addr, end: end, kinship: kinship{accepted: accepted[addr]}}
 				l.sources = append(l.sources, s)
 				l.life.Go(func() { l.follow(ctx, s, site) })
 			}
@@ -192,74 +188,6 @@ func (l *link) step() (pause time.Duration) {
 	}
 	l.publish(now, site)
 	return pause
-}
-
-// usable returns the sources that are current, and not late compared with the others. A source of
-// another cluster than the copy is not usable. But if all members of a site are replaced, the addresses that
-// have led there still do.
-func (l *link) usable(now time.Time, site *sites.Site) []*source {
-	var usable []*source
-	sample := site.Sample
-	if l.writing { // newer than the sample in the store
-		sample = l.report.sample
-	}
-	for _, s := range l.sources {
-		same := record.SameSite(s.sample, sample) || l.writing && s == l.current || site.Writer == "" && s.accepted
-		s.foreign = s.replica != nil && !same
-		if s.replica == nil || s.foreign || s.confidence.Distrust() != "" || now.Sub(s.confirmed) >= lostTime {
-			continue
-		}
-		s.accepted = s.accepted || len(sample) > 0
-		usable = append(usable, s)
-	}
-	return slices.DeleteFunc(slices.Clone(usable), func(s *source) bool {
-		return slices.ContainsFunc(usable, func(other *source) bool { return other.confirmed.Sub(s.confirmed) > lateTime })
-	})
-}
-
-// choose keeps the current source while it is not late, so that an older copy never replaces a newer one
-// without need.
-func (l *link) choose(now time.Time, site *sites.Site) {
-	usable := l.usable(now, site)
-	switch c := l.current; {
-	case slices.Contains(usable, c):
-	case len(usable) > 0:
-		l.current = usable[0]
-	case c != nil && c.foreign:
-		l.current, l.confirmed, l.report.sample, c.accepted = nil, time.Time{}, nil, false
-	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
-	case c != nil && (c.replica == nil || !c.confidence.Synced || now.Sub(l.confirmed) >= lostTime || !slices.Contains(l.sources, c)):
-		l.current = nil
-	}
-	var replicas []*replica
-	if c := l.current; c != nil {
-		replicas = append(replicas, c.replica)
-		if slices.Contains(usable, c) {
-			l.confirmed, l.report.sample = c.confirmed, c.sample
-		}
-		for _, s := range usable {
-			if s != c && record.SameSite(s.sample, c.sample) {
-				replicas = append(replicas, s.replica)
-			}
-		}
-	}
-	l.useReplicas(now, site, replicas)
-}
-
-func (l *link) useReplicas(now time.Time, site *sites.Site, replicas []*replica) {
-	w := &l.writer
-	if slices.Equal(replicas, w.sources) {
-		return
-	}
-	switched := len(replicas) > 0 && (len(w.sources) == 0 || replicas[0] != w.sources[0])
-	if w.sources = replicas; switched {
-		w.room, w.measured = -1, time.Time{}
-	}
-	if l.writing && switched {
-		l.resync(now, site)
-	} else if l.writing {
-		w.changedAll()
-	}
 }
 
 // resync compares the whole copy with a source that has not written it. That source may be behind the

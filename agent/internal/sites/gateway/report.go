@@ -42,7 +42,7 @@ func (r *report) restore(e *kv.Entry) {
 func (l *link) publish(now time.Time, site *sites.Site) {
 	r, key := &l.report, record.LinkKey(l.name, l.cfg.Self)
 	next := &r.next
-	next.Source, next.Sample, next.StaleLimit, next.Problems = "", r.sample, l.site.StaleLimit, l.problems(now)
+	next.Source, next.Sample, next.StaleLimit, next.Problems = "", r.sample, l.site.StaleLimit, l.problems(now, site)
 	if next.Since != 0 && l.current != nil {
 		next.Source = l.current.addr
 	}
@@ -94,7 +94,7 @@ func (l *link) resign() {
 }
 
 // problems returns those of the whole link first, and then those of its addresses.
-func (l *link) problems(now time.Time) (problems []string) {
+func (l *link) problems(now time.Time, site *sites.Site) (problems []string) {
 	add := func(format string, args ...any) {
 		text := fmt.Sprintf(format, args...)
 		problems = append(problems, text[:min(len(text), maxProblem)])
@@ -112,15 +112,20 @@ func (l *link) problems(now time.Time) (problems []string) {
 		case s.replica == nil && s.problem == "": // the first attempt
 		case s.replica == nil:
 			add("%s: %s", s.addr, s.problem)
-		case s.foreign:
-			add("%s: two sites have the name %s: this agent has no member in common with the one that the copy is from; "+
-				"correct the address, or rename one site", s.addr, l.name)
+		case s.refusal == loneAgent:
+			add("%s: %s", s.addr, s.refusal)
+		case s.refusal != "":
+			add("%s: two sites have the name %s: %s", s.addr, l.name, s.refusal)
 		case !s.confidence.Synced:
 			add("%s: the agent has not joined its cluster yet", s.addr)
 		case s.confidence.Isolated:
 			add("%s: the agent appears isolated in its site", s.addr)
 		case now.Sub(s.confirmed) >= lostTime:
 			add("%s: %v", s.addr, errSilent)
+		case s.scope == record.Scope(nil):
+			add("%s: the token allows no service; create one with -service", s.addr)
+		case site.Scope != "" && s.scope != site.Scope && (s != l.current || !l.writing):
+			add("%s: the token allows other services than that of gateway %s, so answers change if it takes over", s.addr, site.Writer)
 		case s == l.current && s.replica.problem() != "":
 			add("%s: %s", s.addr, s.replica.problem())
 		}

@@ -7,8 +7,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -16,7 +16,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/system/errno"
-	"github.com/gossip/gossip/agent/textfile"
 )
 
 const (
@@ -43,11 +42,13 @@ type source struct {
 	addr string
 	end  context.CancelFunc
 
+	kinship
+
 	replica    *replica // nil without a connection
 	confidence api.Confidence
-	foreign    bool // it belongs to another cluster than the copy
 	sample     []uint32
-	accepted   bool          // it has belonged to the same one
+	scope      string        // see record.Scope
+	token      string        // of the connection
 	confirmed  time.Time     // the replica has all changes of that agent before this time
 	roundTrip  time.Duration // the shortest since the last renewal
 	problem    string        // why there is no connection
@@ -77,7 +78,7 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 
 // connect follows a source until its connection fails.
 func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
-	c, err := l.dial(ctx, s.addr, site)
+	c, err := l.dial(ctx, s, site)
 	if err != nil {
 		return err
 	}
@@ -113,20 +114,18 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 }
 
 // dial reads the files for each connection, so that they can be renewed.
-func (l *link) dial(ctx context.Context, addr string, site config.Site) (*client.Client, error) {
-	cfg := client.Config{
-		Addr: addr, TLS: client.TLSFiles{CA: site.CAFile, Cert: site.ClientCertFile, Key: site.ClientKeyFile}, Dialer: l.dialHost,
-		Timeout: time.Hour, // a ping can wait for the first copy; the watchdog ends silent connections
+func (l *link) dial(ctx context.Context, s *source, site config.Site) (*client.Client, error) {
+	token, err := readToken(site)
+	if err != nil {
+		return nil, err
 	}
-	if site.TokenFile != "" {
-		token, err := textfile.ReadFile(site.TokenFile)
-		if cfg.AuthKey = strings.TrimSpace(string(token)); cfg.AuthKey == "" {
-			return nil, fmt.Errorf("cannot read token_file: %w", cmp.Or(err, fmt.Errorf("%s is empty", site.TokenFile)))
-		}
-	}
+	l.update(func() { s.token = token })
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
-	return client.Dial(ctx, cfg)
+	return client.Dial(ctx, client.Config{
+		Addr: s.addr, AuthKey: token, TLS: tlsFiles(site), Dialer: l.dialHost,
+		Timeout: time.Hour, // a ping can wait for the first copy; the watchdog ends silent connections
+	})
 }
 
 // dialHost tries each address of a host for connectTime. A slow resolver does not count in that time.
@@ -157,7 +156,7 @@ func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
 	took := max(time.Since(sent), time.Microsecond)
 	l.update(func() {
 		s.confirmed, s.roundTrip = sent, min(took, cmp.Or(s.roundTrip, took))
-		s.sample = identity.Sample[:min(len(identity.Sample), record.SampleSize)]
+		s.sample, s.scope = identity.Sample[:min(len(identity.Sample), record.SampleSize)], record.Scope(identity.Services)
 	})
 	return nil
 }
@@ -206,7 +205,7 @@ func explain(err error) (problem string, pause time.Duration) {
 		return "its certificate is not accepted; check ca_file and the address: " + rejected.Err.Error(), refusalPause
 	case op != nil && op.Op == "remote error":
 		return "it has refused the client certificate: " + op.Err.Error(), refusalPause
-	case errors.As(err, new(tls.RecordHeaderError)):
+	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF) && !errors.Is(err, client.ErrClosed):
 		return "it does not answer with TLS; use its rpc_tls_addr", refusalPause
 	case lookup != nil:
 		return "cannot resolve the host name " + lookup.Name, refusalPause

@@ -116,6 +116,7 @@ type Link struct {
 
 	Source     string        `json:"source,omitempty"`
 	Sample     []uint32      `json:"sample,omitempty"` // see api.SiteIdentity
+	Scope      string        `json:"scope,omitempty"`  // see Scope
 	RoundTrip  time.Duration `json:"round_trip,omitzero"`
 	StaleLimit time.Duration `json:"stale_limit"`
 	Problems   []string      `json:"problems,omitempty"`

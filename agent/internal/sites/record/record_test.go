@@ -36,9 +36,9 @@ func TestFormat(t *testing.T) {
 	if got, err := ParseNode("n", []byte(nodeText)); err != nil || !reflect.DeepEqual(got, node) || string(Encode(node)) != nodeText {
 		t.Errorf("%+v, %v, %s", got, err, Encode(node))
 	}
-	const linkText = `{"since":1,"complete":true,"catch_up":{"after":2,"count":3},"confirmed":4,"source":"s","sample":[5],` +
+	const linkText = `{"since":1,"complete":true,"catch_up":{"after":2,"count":3},"confirmed":4,"source":"s","sample":[5],"scope":"x",` +
 		`"round_trip":6,"stale_limit":1000000000,"problems":["p"]}`
-	link := Link{1, true, Writes{2, 3}, 4, "s", []uint32{5}, 6, time.Second, []string{"p"}}
+	link := Link{1, true, Writes{2, 3}, 4, "s", []uint32{5}, "x", 6, time.Second, []string{"p"}}
 	if got, err := ParseLink([]byte(linkText)); err != nil || !reflect.DeepEqual(got, link) || string(Encode(link)) != linkText {
 		t.Errorf("%+v, %v, %s", got, err, Encode(link))
 	}

@@ -3,6 +3,7 @@ package record
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -28,4 +29,10 @@ func Sample(members []*view.Member) []uint32 {
 // SameSite reports whether two samples may be of one cluster. An empty one matches all.
 func SameSite(a, b []uint32) bool {
 	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(hash uint32) bool { return slices.Contains(b, hash) })
+}
+
+// Scope returns a short text that is equal for equal api.SiteIdentity.Services.
+func Scope(services []string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", slices.Compact(slices.Sorted(slices.Values(services)))))
+	return fmt.Sprintf("%x", sum[:4])
 }
