@@ -232,7 +232,7 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	}
 	words, err := flags.Parse(fs, protectPayload(fs, args))
 	if err != nil {
-		return c.exit(cmd, usagef("%s", flagFault(err.Error(), words)))
+		return c.exit(cmd, usagef("%s", flagFault(fs, err.Error(), words)))
 	}
 	if cmd.args == onlyOptions && !cmd.lenient && len(words) > 0 {
 		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmd.advice))
@@ -277,7 +277,7 @@ func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
 
 // flagFault rewrites an error of package flag so that it suggests a solution. words are the
 // arguments before the flag.
-func flagFault(text string, words []string) string {
+func flagFault(fs *flag.FlagSet, text string, words []string) string {
 	if strings.HasPrefix(text, "flag provided but not defined") && len(words) > 0 {
 		return text + `; write "--" before arguments that begin with "-"`
 	}
@@ -285,6 +285,15 @@ func flagFault(text string, words []string) string {
 		text = "invalid value " + strings.Replace(value, " for -", " for flag -", 1)
 		text = strings.Replace(text, ": parse error", ": want true or false", 1)
 	}
+	fs.VisitAll(func(f *flag.Flag) {
+		getter, ok := f.Value.(flag.Getter)
+		if before, found := strings.CutSuffix(text, " -"+f.Name+": parse error"); found && ok {
+			switch getter.Get().(type) {
+			case int, uint, uint64:
+				text = before + " -" + f.Name + ": want a whole number"
+			}
+		}
+	})
 	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1) // other flags have their own texts
 }
 

@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,21 +44,22 @@ the one with the most. Sites that are not up are skipped.
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			to := fs.String("to", "", "`SITE,...|nearest`: sites in their order, or all sites by their round trip")
-			minimum := fs.Int("min-healthy", 1, "`N`: healthy instances that a site needs")
-			after := fs.Duration("return-after", 30*time.Second, "`TIME`: how long this site must have enough before traffic returns")
+			minimum := fs.Int("min-healthy", 1, "`N`: healthy instances that a site needs (default 1)")
+			after := fs.Duration("return-after", 30*time.Second, "`TIME`: how long this site must have enough before traffic returns (default 30s)")
 			return func(ctx context.Context, args []string) error {
 				switch {
-				case len(args) != 1:
+				case len(args) != 1 || args[0] == "":
 					return usagef("name one service, or '*' in quotes")
 				case *to == "":
 					return usagef("name the sites with -to, such as -to us,ap or -to nearest")
 				case *minimum < 1:
 					return usagef("-min-healthy must be at least 1")
 				}
-				rule := api.FailoverRule{Service: args[0], MinHealthy: *minimum, ReturnAfter: api.Duration(*after)}
-				if *to != nearestSites {
-					rule.Sites = strings.Split(strings.ReplaceAll(*to, " ", ""), ",")
+				sites, err := parseSites(*to)
+				if err != nil {
+					return err
 				}
+				rule := api.FailoverRule{Service: args[0], Sites: sites, MinHealthy: *minimum, ReturnAfter: api.Duration(*after)}
 				return r.run(ctx, "Error setting the rule", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.FailoverSet(ctx, rule)
 					if err == nil && len(resp.Unknown) > 0 {
@@ -67,6 +70,21 @@ the one with the most. Sites that are not up are skipped.
 			}
 		},
 	}
+}
+
+// parseSites returns the sites of -to, or nil for the nearest.
+func parseSites(to string) ([]string, error) {
+	sites := strings.Split(strings.ToLower(to), ",")
+	for i := range sites {
+		sites[i] = strings.TrimSpace(sites[i])
+	}
+	switch {
+	case !slices.Contains(sites, nearestSites):
+		return sites, nil
+	case len(sites) > 1:
+		return nil, usagef("-to takes either sites or %s", nearestSites)
+	}
+	return nil, nil
 }
 
 func ruleSites(rule api.FailoverRule) string {
@@ -105,9 +123,29 @@ func (st style) failoverText(resp api.FailoverListResponse) string {
 		if i == 0 {
 			b.WriteString("\n")
 		}
-		fmt.Fprintf(&b, "%s is in %s: %d healthy there, %d here\n", clean(f.Service), clean(f.Site), f.Healthy, f.LocalHealthy)
+		fmt.Fprintf(&b, "%s is in %s: %s\n", clean(f.Service), clean(f.Site), healthyCounts(f))
 	}
 	return b.String()
+}
+
+func healthyCounts(f api.Failover) string {
+	return fmt.Sprintf("%d healthy there, %d here", f.Healthy, f.LocalHealthy)
+}
+
+// activeFailover returns nil unless the agent sends the clients of a service to another site.
+func activeFailover(ctx context.Context, cl *client.Client, name string) (*api.Failover, error) {
+	stats, err := cl.Stats(ctx)
+	if err != nil || stats["gossip"][api.StatSites] == "" { // Serf closes the connection on unknown commands
+		return nil, err
+	}
+	resp, err := cl.FailoverList(ctx)
+	if _, refused := errors.AsType[*client.RemoteError](err); refused {
+		return nil, nil // the agent has no rules before it has joined, and a token may see none
+	}
+	if i := slices.IndexFunc(resp.Active, func(f api.Failover) bool { return strings.EqualFold(f.Service, name) }); i >= 0 {
+		return &resp.Active[i], nil
+	}
+	return nil, err
 }
 
 func failoverDeleteCommand() *command {
@@ -119,7 +157,7 @@ func failoverDeleteCommand() *command {
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
-				if len(args) != 1 {
+				if len(args) != 1 || args[0] == "" {
 					return usagef("name one service, or '*' in quotes")
 				}
 				return r.run(ctx, "Error deleting the rule", func(cl *client.Client) (any, string, error) {

@@ -38,7 +38,8 @@ func TestMain(m *testing.M) {
 //	serve NAME [ARGS]     runs "gossip dns serve" likewise; then $NAME_dns tells where
 //	end NAME SIGNAL CODE  sends INT, TERM, HUP or KILL ("-" for none) and waits for the exit code
 //	log NAME REGEXP       waits until the agent has printed a line that matches
-//	poll REGEXP CMD ...   runs a command until its standard output matches
+//	poll REGEXP CMD ...   runs a command until its standard output matches; with "!", it must also fail
+//	expand FILE           replaces the variables in a file
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
@@ -51,11 +52,12 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"start": scriptStart,
-			"serve": scriptServe,
-			"end":   scriptEnd,
-			"log":   scriptLog,
-			"poll":  scriptPoll,
+			"start":  scriptStart,
+			"serve":  scriptServe,
+			"end":    scriptEnd,
+			"log":    scriptLog,
+			"poll":   scriptPoll,
+			"expand": scriptExpand,
 		},
 	})
 }
@@ -241,8 +243,8 @@ func scriptLog(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func scriptPoll(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: poll REGEXP CMD ...")
+	if len(args) < 2 {
+		ts.Fatalf("usage: [!] poll REGEXP CMD ...")
 	}
 	re, err := regexp.Compile("(?ms)" + args[0])
 	ts.Check(err)
@@ -252,9 +254,16 @@ func scriptPoll(ts *testscript.TestScript, neg bool, args []string) {
 		cmd.Dir = ts.Getenv("WORK")
 		text, err := cmd.Output()
 		out = string(text)
-		return err == nil && re.MatchString(out)
+		return (err != nil) == neg && re.MatchString(out)
 	})
 	if err != nil {
 		ts.Fatalf("%v; the last was:\n%s", err, out)
 	}
+}
+
+func scriptExpand(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: expand FILE")
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(os.Expand(ts.ReadFile(args[0]), ts.Getenv)), 0o600))
 }

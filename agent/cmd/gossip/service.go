@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -303,11 +304,21 @@ func serviceListCommand() *command {
 		help: `List the services of this agent with their state. With -all, list the services of all members,
 including external ones and those of tags. With a name, list only the instances of that service.
 
+With -datacenter, list the services of a site as with -all. Another site has only the services that it
+exports. If it is stale, there is a warning. If it is down, the command fails.
+
 -filter takes an expression as in Consul, such as 'v2 in Tags and Status != passing'. The selectors
 are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with -all also Node.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			all := fs.Bool("all", false, "list the services of all members")
+			var datacenter string
+			fs.Func("datacenter", "`NAME`: list the services of this site; implies -all", func(name string) error {
+				if datacenter = strings.ToLower(name); name == "" {
+					return errors.New("name a site")
+				}
+				return nil
+			})
 			expression := fs.String("filter", "", "`EXPRESSION`: list only the instances that match")
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
@@ -320,8 +331,8 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 				return r.run(ctx, "Error listing services", func(cl *client.Client) (any, string, error) {
 					var list []memberService
 					var err error
-					if *all {
-						list, err = c.allServices(ctx, cl)
+					if *all || datacenter != "" {
+						list, err = c.allServices(ctx, cl, datacenter)
 					} else {
 						list, err = ownServices(ctx, cl)
 					}

@@ -49,8 +49,9 @@ func decideServices(members []api.Member, name string) []memberService {
 	return list
 }
 
-func (c *cli) allServices(ctx context.Context, cl *client.Client) ([]memberService, error) {
-	members, confidence, err := cl.Nodes(ctx)
+// allServices returns the instances of a site; "" is that of the agent.
+func (c *cli) allServices(ctx context.Context, cl *client.Client, datacenter string) ([]memberService, error) {
+	members, confidence, err := siteNodes(ctx, cl, datacenter)
 	if reason := confidence.Distrust(); reason != "" {
 		fmt.Fprintf(c.stderr, "warning: this list may be wrong: %s\n", clean(reason))
 	}
@@ -158,14 +159,18 @@ func stillOutText(list []memberService, id, order string) string {
 type serviceReport struct {
 	Service   string          `json:"service"`
 	Distrust  string          `json:"distrust,omitempty"` // why the list may be wrong
+	Failover  *api.Failover   `json:"failover,omitempty"` // nil while the clients stay in this site
 	Instances []memberService `json:"instances"`
 }
 
-// explainService returns errSilent if no member offers the service.
+// explainService returns errSilent if no member offers the service, and no other site serves it.
 func explainService(ctx context.Context, cl *client.Client, name string) (serviceReport, error) {
 	members, confidence, err := cl.Nodes(ctx)
-	r := serviceReport{name, confidence.Distrust(), decideServices(members, name)}
-	if err == nil && len(r.Instances) == 0 {
+	r := serviceReport{Service: name, Distrust: confidence.Distrust(), Instances: decideServices(members, name)}
+	if err == nil {
+		r.Failover, err = activeFailover(ctx, cl, name)
+	}
+	if err == nil && len(r.Instances) == 0 && r.Failover == nil {
 		err = errSilent
 	}
 	return r, err
@@ -173,8 +178,11 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 
 func (r serviceReport) text(st style) string {
 	note := ""
+	if f := r.Failover; f != nil {
+		note = fmt.Sprintf("Failover sends its clients to the site %s: %s.\n", clean(f.Site), healthyCounts(*f))
+	}
 	if r.Distrust != "" {
-		note = "This may be wrong: " + clean(r.Distrust) + ".\n"
+		note += "This may be wrong: " + clean(r.Distrust) + ".\n"
 	}
 	if len(r.Instances) == 0 {
 		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s", clean(r.Service), note)

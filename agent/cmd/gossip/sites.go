@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -92,13 +93,29 @@ remove the block from the configuration of each gateway, and reload: the last on
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
-				if len(args) != 1 {
+				if len(args) != 1 || args[0] == "" {
 					return usagef("name one site")
 				}
+				name := strings.ToLower(args[0])
 				return r.run(ctx, "Error deleting the site", func(cl *client.Client) (any, string, error) {
-					return map[string]string{"site": args[0]}, "Deleted the site " + clean(args[0]) + "\n", cl.SiteForget(ctx, args[0])
+					return map[string]string{"site": name}, "Deleted the site " + clean(name) + "\n", cl.SiteForget(ctx, name)
 				})
 			}
 		},
 	}
+}
+
+// siteNodes returns the nodes of a site; "" is that of the agent. A site that is down is an error.
+func siteNodes(ctx context.Context, cl *client.Client, datacenter string) ([]api.Member, *api.Confidence, error) {
+	if datacenter == "" {
+		return cl.Nodes(ctx)
+	}
+	nodes, confidence, err := cl.SiteNodes(ctx, datacenter)
+	switch {
+	case errors.Is(err, client.ErrUnsupported):
+		return nil, nil, client.ErrUnsupported // request.run adds the explanation
+	case confidence != nil && confidence.Site != "" && !confidence.Synced:
+		return nil, nil, errors.New(confidence.Distrust())
+	}
+	return nodes, confidence, err
 }

@@ -22,7 +22,8 @@ func whyCommand() *command {
 name conflicts, and which member reported a failure. Also show the state of the member's services,
 with the output of failed health checks.
 
-With the name of a service, show for each instance whether it gets traffic, and why.
+With the name of a service, show for each instance whether it gets traffic, and why. If its failover
+rule sends the clients to another site, show that site.
 
 An agent keeps the last 64 entries for each member until it stops. If the name is unknown, the
 exit code is 1.`,
