@@ -34,6 +34,9 @@ type test struct {
 	run  func(*bench) error
 }
 
+// outageTest waits most of the time, so it runs beside the other tests of its section, and ends last.
+const outageTest = "outage"
+
 var sections = []section{
 	{"idle", []test{{"cost", (*bench).testIdle}}},
 	{"events", []test{
@@ -65,6 +68,16 @@ var sections = []section{
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
 	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
 	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}, {"watchers", (*bench).testWatchers}, {"rest", (*bench).testRest}}},
+	{"sites", []test{
+		{"question", (*bench).testRemoteQuestion},
+		{"change", (*bench).testRemoteChange},
+		{"failover", (*bench).testFailover},
+		{"gateway", (*bench).testGateways},
+		{"overload", (*bench).testOverload},
+		{"mistake", (*bench).testMistakes},
+		{"copy", (*bench).testCopyCosts},
+		{outageTest, (*bench).testOutage},
+	}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"dns", []test{
 		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},
@@ -86,7 +99,7 @@ type settings struct {
 	large, small             int
 	events, trials, repeated int
 	silences                 int
-	idle, timeout            time.Duration
+	idle, outage, timeout    time.Duration
 }
 
 // bench is the environment of a test.
@@ -95,6 +108,8 @@ type bench struct {
 	ctx context.Context
 	set settings
 	dir string // removed after the test
+	// alone is closed when no other test runs.
+	alone <-chan struct{}
 
 	// Agents have the addresses 127.subnet.cluster.agent.
 	subnet   int
@@ -117,22 +132,10 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	for _, s := range all {
 		whole := len(names) == 0 || slices.Contains(names, s.name)
 		results := &table{}
-		for _, t := range s.tests {
-			if !whole && !slices.Contains(names, t.name) {
-				continue
-			}
-			fmt.Fprintf(os.Stderr, "bench: %s %s: %s\n", time.Now().Format(time.TimeOnly), s.name, t.name)
-			err := t.measure(ctx, set, results)
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			if errors.Is(err, netns.ErrNotAllowed) {
-				results.note("**Not measured**: the test `%s` %v.", t.name, netns.ErrNotAllowed)
-			} else if err != nil {
-				results.note("**Failed**: the test `%s`. Its rows are missing or incomplete.", t.name)
-				fmt.Fprintf(os.Stderr, "bench: %s: %v\n", t.name, err)
-				failures = append(failures, fmt.Errorf("the test %s failed", t.name))
-			}
+		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool { return !whole && !slices.Contains(names, t.name) })
+		failures = append(failures, s.measure(ctx, set, results))
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
 		fmt.Fprint(out, results)
 		if whole && set.page != "" {
@@ -143,7 +146,40 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	return errors.Join(failures...)
 }
 
-func (t test) measure(ctx context.Context, set settings, results *table) error {
+// measure runs the tests of the section. It continues after a failed one.
+func (s section) measure(ctx context.Context, set settings, results *table) error {
+	failures, alone := make([]error, len(s.tests)), make(chan struct{})
+	run := func(i int, set settings) {
+		t := s.tests[i]
+		fmt.Fprintf(os.Stderr, "bench: %s %s: %s\n", time.Now().Format(time.TimeOnly), s.name, t.name)
+		switch err := t.measure(ctx, set, results, alone); {
+		case err == nil, ctx.Err() != nil:
+		case errors.Is(err, netns.ErrNotAllowed):
+			results.note("**Not measured**: the test `%s` %v.", t.name, netns.ErrNotAllowed)
+		default:
+			results.note("**Failed**: the test `%s`. Its rows are missing or incomplete.", t.name)
+			fmt.Fprintf(os.Stderr, "bench: %s: %v\n", t.name, err)
+			failures[i] = fmt.Errorf("the test %s failed", t.name)
+		}
+	}
+	var beside sync.WaitGroup
+	outage := slices.IndexFunc(s.tests, func(t test) bool { return t.name == outageTest })
+	if outage >= 0 {
+		patient := set
+		patient.timeout = set.outage + time.Duration(len(s.tests))*set.timeout
+		beside.Go(func() { run(outage, patient) })
+	}
+	for i := range s.tests {
+		if i != outage && ctx.Err() == nil {
+			run(i, set)
+		}
+	}
+	close(alone)
+	beside.Wait()
+	return errors.Join(failures...)
+}
+
+func (t test) measure(ctx context.Context, set settings, results *table, alone <-chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, set.timeout)
 	defer cancel()
 	// In memory if possible: all agents share this host's disk, which would be measured otherwise.
@@ -158,7 +194,7 @@ func (t test) measure(ctx context.Context, set settings, results *table) error {
 	for subnet := 100; subnet < 200; subnet++ {
 		var reserved net.Listener
 		if reserved, err = net.Listen("tcp", fmt.Sprintf("127.%d.0.1:%d", subnet, rpcPort+1)); err == nil {
-			err = t.run(&bench{table: results, ctx: ctx, set: set, dir: dir, subnet: subnet})
+			err = t.run(&bench{table: results, ctx: ctx, set: set, dir: dir, alone: alone, subnet: subnet})
 			return cmp.Or(err, ctx.Err(), reserved.Close())
 		}
 	}
@@ -177,6 +213,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.silences, "silences", 25, "number of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
 	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
+	f.DurationVar(&s.outage, "outage", 10*time.Minute, "minimum time without a link between two sites")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
 	var known []string
 	var list strings.Builder

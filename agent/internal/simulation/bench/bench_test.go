@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
@@ -85,7 +86,7 @@ func TestCrowd(t *testing.T) {
 		_, err := l.join()
 		return err
 	}}
-	if err := join.measure(t.Context(), settings{gossip: buildAgent(t), timeout: limit}, &table{}); errors.Is(err, os.ErrPermission) {
+	if err := join.measure(t.Context(), settings{gossip: buildAgent(t), timeout: limit}, &table{}, nil); errors.Is(err, os.ErrPermission) {
 		t.Skip(err) // before Linux 5.7, only root may bind a socket to an interface
 	} else if err != nil {
 		t.Error(err)
@@ -144,5 +145,51 @@ func TestGoResults(t *testing.T) {
 	r := goResults("BenchmarkA/b_c-2 \t1\t2.5 ms 7 failed\nBenchmarkA/b_c,_d-2 1 9 ms\nBenchmarkA/b_c 1 3 ms\n")
 	if got := r.values("A/b c", "ms"); !slices.Equal(got, []float64{2.5, 3}) {
 		t.Errorf("got %v", got)
+	}
+}
+
+// TestOutageRunsBeside: the outage begins before the other tests of its section end, and ends last.
+func TestOutageRunsBeside(t *testing.T) {
+	t.Parallel()
+	begun, results := make(chan struct{}), &table{}
+	s := section{"sites", []test{
+		{"first", func(b *bench) error {
+			select {
+			case <-begun:
+			case <-b.ctx.Done():
+			}
+			b.increase(gossip, "first", atMost(0), 1)
+			b.increase(gossip, "first", atMost(0), 0)
+			b.increase(gossip, "first", atMost(0), 0)
+			return nil
+		}},
+		{outageTest, func(b *bench) error {
+			close(begun)
+			<-b.alone
+			b.add("last", "", noTarget, 2)
+			return nil
+		}},
+	}}
+	err := s.measure(t.Context(), settings{timeout: limit}, results)
+	if want := "| first | 1 | 0: **missed** |\n| last | 2 |"; err != nil || !strings.Contains(results.String(), want) {
+		t.Errorf("%v:\n%s", err, results)
+	}
+}
+
+// TestProbeState: a change counts from the first answer of the slowest server, once no other one follows.
+func TestProbeState(t *testing.T) {
+	t.Parallel()
+	for servers, want := range map[string]int64{"oonnnnn onnnnnn": 2, "nononnnnn nnnnn": 4, "onnn.nn.": 1, "onnnn": -1, "nnnnn nnnnno": -1} {
+		p := &probe{}
+		for texts := range strings.FieldsSeq(servers) {
+			var answers []answer
+			for at, text := range strings.Split(texts, "") {
+				answers = append(answers, answer{received: time.Unix(int64(at), 0), text: strings.Trim(text, ".")})
+			}
+			p.answers = append(p.answers, answers)
+		}
+		if last, other := p.state("n"); (other != "") != (want < 0) || want >= 0 && last.received.Unix() != want {
+			t.Errorf("%s: got %d, %q", servers, last.received.Unix(), other)
+		}
 	}
 }

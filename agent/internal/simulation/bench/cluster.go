@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,7 +37,10 @@ type cluster struct {
 	kind   agentKind
 	agents []*agent
 	net    *netns.Net    // nil: all agents use the loopback interface
+	first  int           // the host of the first agent in net
 	cold   time.Duration // from the start of the second agent until all knew all
+
+	options func(i int) []string // further flags of an agent; optional
 
 	mu       sync.Mutex
 	hear     func(*agent, *api.UserEventRecord) // receives the events of streams
@@ -90,6 +94,11 @@ func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 			return nil, err
 		}
 	}
+	return c, c.populate(n)
+}
+
+// populate starts the n agents of an empty cluster.
+func (c *cluster) populate(n int) error {
 	var began time.Time
 	for i := range n {
 		a, err := c.grow()
@@ -98,20 +107,20 @@ func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 			began = time.Now()
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := each(c.agents[1:], c.connect); err != nil {
-		return nil, err
+		return err
 	}
 	for _, a := range c.agents {
 		// One after the other, because polling all of them would use more CPU time than the agents.
 		if err := c.complete(a, n); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	c.cold = time.Since(began)
-	return c, nil
+	return nil
 }
 
 // add adds values to the column of the cluster's program.
@@ -132,12 +141,12 @@ func (c *cluster) grow() (*agent, error) {
 func (c *cluster) port() uint16 { return uint16(10_000 + 100*c.subnet + c.id) } //nolint:gosec // few clusters
 
 func (c *cluster) spawn(i int, name string) (*agent, error) {
-	a := &agent{name: name, rpcAddr: netip.AddrPortFrom(c.addr(i), rpcPort)}
-	start := (*exec.Cmd).Start
+	if c.kind.label == consul {
+		return c.spawnConsul(i, name)
+	}
+	a := &agent{name: name, rpcAddr: c.clientAddr(i, rpcPort)}
 	if c.net != nil {
-		a.rpcAddr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), rpcPort)
-		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.net.Dial(ctx, i, a.rpcAddr) }
-		start = func(cmd *exec.Cmd) error { return c.net.Start(i, cmd) }
+		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.net.Dial(ctx, c.first+i, a.rpcAddr) }
 	}
 	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
 	args := append([]string{
@@ -151,24 +160,61 @@ func (c *cluster) spawn(i int, name string) (*agent, error) {
 	}
 	if c.kind.label == gossip {
 		option(c.kind.data, "-data-dir", filepath.Join(c.dir, fmt.Sprint(c.id, name)))
-		option(c.kind.dns, "-dns-addr", netip.AddrPortFrom(c.addr(i), dnsPort).String())
-		option(c.kind.http, "-http-addr", netip.AddrPortFrom(c.addr(i), httpPort).String())
+		option(c.kind.dns, "-dns-addr", c.clientAddr(i, dnsPort).String())
+		option(c.kind.http, "-http-addr", c.clientAddr(i, httpPort).String())
 	}
 	if i > 0 {
 		args = append(args, "-join="+bind(0))
 	}
-	a.cmd = exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the program that the user named
+	a.cmd = c.command(i, args)
 	a.cmd.Stderr = os.Stderr
-	if err := start(a.cmd); err != nil {
-		return nil, fmt.Errorf("start %s: %w", c.kind.path, err)
+	return a, c.startOn(i, a.cmd)
+}
+
+// command returns the command of an agent, with its options.
+func (c *cluster) command(i int, args []string) *exec.Cmd {
+	if c.options != nil {
+		args = append(args, c.options(i)...)
 	}
-	return a, nil
+	return exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the program that the user named
+}
+
+// startOn starts a program on the host of an agent.
+func (c *cluster) startOn(i int, cmd *exec.Cmd) (err error) {
+	if c.net != nil {
+		err = c.net.Start(c.first+i, cmd)
+	} else {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("start %s: %w", cmd.Path, err)
+	}
+	return nil
+}
+
+// output runs a program on the host of an agent, and returns all that it prints.
+func (c *cluster) output(i int, cmd *exec.Cmd) (string, error) {
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
+	err := c.startOn(i, cmd)
+	if err == nil {
+		err = cmd.Wait()
+	}
+	return out.String(), err
+}
+
+// clientAddr returns the address of a port for the clients on an agent's host.
+func (c *cluster) clientAddr(i int, port uint16) netip.AddrPort {
+	if c.net != nil {
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
+	}
+	return netip.AddrPortFrom(c.addr(i), port)
 }
 
 // addr returns an agent's gossip address.
 func (c *cluster) addr(i int) netip.Addr {
 	if c.net != nil {
-		return c.net.Addr(i)
+		return c.net.Addr(c.first + i)
 	}
 	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(c.id), byte(1 + i)}) //nolint:gosec // few agents
 }

@@ -46,7 +46,7 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 	if err != nil {
 		return costs, err
 	}
-	web := serveHTTP(process)
+	web := serveHTTP(process, "good")
 	defer func() { _ = web.Close() }()
 	var text strings.Builder
 	for i := range n {

@@ -59,7 +59,9 @@ func (c *cluster) restart(i int, after time.Duration) error {
 	if err != nil {
 		return err
 	}
-	c.agents[i] = a
+	if c.agents[i] = a; c.kind.label == consul {
+		return nil // it has no RPC
+	}
 	return c.connect(a)
 }
 

@@ -37,6 +37,17 @@ func (b *bench) both(k agentKind) []agentKind {
 	return append([]agentKind{b.gossip(k)}, b.serf(serf, k)...)
 }
 
+// withConsul returns k for gossip, and Consul if it is installed.
+func (b *bench) withConsul(k agentKind) []agentKind {
+	kinds := []agentKind{b.gossip(k)}
+	if b.set.peers {
+		if path := b.installed("consul", "version"); path != "" {
+			kinds = append(kinds, agentKind{label: consul, path: path})
+		}
+	}
+	return kinds
+}
+
 // serf completes k with a build of Serf, which it keeps in the user's cache directory. The result
 // is empty if Serf cannot be built.
 func (b *bench) serf(label string, k agentKind) []agentKind {

@@ -36,7 +36,7 @@ func (b *bench) testCrash() error {
 		return err
 	}
 	defer c.stop()
-	balancer, err := b.startBalancer(c)
+	balancer, err := c.startBalancer(0, crashes, "endpoint {\n    allow_loopback = true\n  }")
 	if err != nil {
 		return err
 	}
@@ -135,8 +135,10 @@ type balancer struct {
 	processes []*exec.Cmd
 }
 
-// startBalancer starts HAProxy with a backend for each service of testCrash. It returns nil without HAProxy.
-func (b *bench) startBalancer(c *cluster) (*balancer, error) {
+// startBalancer starts HAProxy on the host of an agent, with a backend for each of the services web0,
+// web1 and so on. settings are those of each service. It returns nil without HAProxy.
+func (c *cluster) startBalancer(host, services int, settings string) (*balancer, error) {
+	b := c.bench
 	haproxy, lbsync := b.installed("haproxy", "-v"), "bin/gossip-lbsync"
 	if haproxy == "" {
 		return nil, nil //nolint:nilnil // documented
@@ -146,11 +148,11 @@ func (b *bench) startBalancer(c *cluster) (*balancer, error) {
 		return nil, err
 	}
 	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", b.subnet)}
-	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n", c.agents[0].rpcAddr)
+	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n", c.agents[host].rpcAddr)
 	target := "target \"haproxy\" \"edge\" {\n  config = \"haproxy.cfg\"\n  file {\n    dest = \"backend.cfg\"\n  }\n" +
 		"  reload {\n    master = \"admin-master\"\n  }\n  runtime {\n    socket = \"admin\"\n  }\n"
-	for i := range crashes {
-		config += fmt.Sprintf("service \"web%d\" {\n  endpoint {\n    allow_loopback = true\n  }\n}\n", i)
+	for i := range services {
+		config += fmt.Sprintf("service \"web%d\" {\n  %s\n}\n", i, settings)
 		// HAProxy's own check lets a new server in, but is too slow to notice the end of the process.
 		target += fmt.Sprintf("  backend \"web%d\" {\n    service = \"web%d\"\n    options = \"check inter 1s fall 100\"\n  }\n", i, i)
 	}
@@ -172,13 +174,13 @@ func (b *bench) startBalancer(c *cluster) (*balancer, error) {
 	if lbsync, err = filepath.Abs(lbsync); err != nil {
 		return nil, err
 	}
-	if out, err := run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl").CombinedOutput(); err != nil {
+	if out, err := c.output(host, run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl")); err != nil {
 		return nil, fmt.Errorf("gossip-lbsync once: %w: %s", err, out)
 	}
 	for _, cmd := range []*exec.Cmd{
 		run(haproxy, "-W", "-S", l.socket+"-master", "-f", "haproxy.cfg", "-f", "backend.cfg"), run(lbsync, "run", "-config", "lbsync.hcl"),
 	} {
-		if err := cmd.Start(); err != nil {
+		if err := c.startOn(host, cmd); err != nil {
 			l.stop()
 			return nil, err
 		}
@@ -235,7 +237,7 @@ func (b *bench) testChecks() error {
 	if err != nil {
 		return err
 	}
-	web := serveHTTP(process)
+	web := serveHTTP(process, "good")
 	defer func() { _ = web.Close() }()
 	config, err := b.definitions(checks, fmt.Sprintf("http = \"http://%s/health\"\n    interval = \"10s\"", process.Addr()))
 	if err != nil {
@@ -271,10 +273,10 @@ func (b *bench) testChecks() error {
 	return nil
 }
 
-// serveHTTP starts a web server.
-func serveHTTP(l net.Listener) *http.Server {
+// serveHTTP starts a web server that answers with a text.
+func serveHTTP(l net.Listener, text string) *http.Server {
 	s := &http.Server{ReadHeaderTimeout: limit, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, "good")
+		_, _ = io.WriteString(w, text)
 	})}
 	go func() { _ = s.Serve(l) }() // until closed
 	return s

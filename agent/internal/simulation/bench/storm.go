@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -17,6 +16,9 @@ import (
 )
 
 const consul = "Consul"
+
+// consulServers is the number of servers, which are the first agents of a cluster.
+const consulServers = 3
 
 // In a storm, each check of each agent changes in each turn.
 const (
@@ -41,13 +43,7 @@ func testStorm(large bool) func(*bench) error {
 		if large {
 			n, share = b.set.large, 0.8
 		}
-		kinds := []agentKind{b.gossip(agentKind{data: true, dns: true, http: true, failures: true})}
-		if b.set.peers {
-			if path := b.installed("consul", "version"); path != "" {
-				kinds = append(kinds, agentKind{label: consul, path: path})
-			}
-		}
-		return inTurn(kinds, func(kind agentKind) error {
+		return inTurn(b.withConsul(agentKind{data: true, dns: true, http: true, failures: true}), func(kind agentKind) error {
 			c, err := b.startWeb(kind, n)
 			if err == nil {
 				defer c.stop()
@@ -79,26 +75,28 @@ func (b *bench) startWeb(kind agentKind, n int) (w *webCluster, err error) {
 // startConsul starts three servers, and clients. It does not wait for them.
 func (b *bench) startConsul(kind agentKind, n int) (*cluster, error) {
 	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
-	for i := range n {
-		a := &agent{name: fmt.Sprintf("n%03d", i)}
-		args := []string{
-			"agent", "-node=" + a.name, "-data-dir=" + filepath.Join(b.dir, fmt.Sprint(c.id, a.name)), "-log-level=err",
-			"-bind=" + c.addr(i).String(), "-client=" + c.addr(i).String(), "-retry-join=" + c.addr(0).String(), "-retry-interval=1s",
-			"-hcl=disable_update_check=true", "-hcl=performance{raft_multiplier=1}",
-		}
-		if i < 3 {
-			args = append(args, "-server", "-bootstrap-expect=3")
-		}
-		a.cmd = exec.CommandContext(b.ctx, kind.path, args...) //nolint:gosec // the program in PATH
-		a.cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1")
-		if err := a.cmd.Start(); err != nil {
+	for range n {
+		if _, err := c.grow(); err != nil {
 			c.stop()
 			return nil, err
 		}
-		c.agents = append(c.agents, a)
 		b.sleep(50 * time.Millisecond)
 	}
 	return c, nil
+}
+
+func (c *cluster) spawnConsul(i int, name string) (*agent, error) {
+	args := []string{
+		"agent", "-node=" + name, "-data-dir=" + filepath.Join(c.dir, fmt.Sprint(c.id, name)), "-log-level=err",
+		"-bind=" + c.addr(i).String(), "-client=" + c.clientAddr(i, httpPort).Addr().String(), "-retry-join=" + c.addr(0).String(), "-retry-interval=1s",
+		"-hcl=disable_update_check=true", "-hcl=performance{raft_multiplier=1}",
+	}
+	if i < consulServers {
+		args = append(args, "-server", fmt.Sprint("-bootstrap-expect=", consulServers))
+	}
+	a := &agent{name: name, cmd: c.command(i, args)}
+	a.cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1")
+	return a, c.startOn(i, a.cmd)
 }
 
 // call sends a request to an agent, and returns the body and the index of the answer.
@@ -149,6 +147,13 @@ func (c *webCluster) report(i int, name string, turn int) error {
 	return err
 }
 
+// offer registers a passing instance of a service.
+func (c *webCluster) offer(i int, name string) error {
+	_, _, err := c.call(i, http.MethodPut, "agent/service/register",
+		fmt.Sprintf(`{"Name": %q, "Port": 80, "Check": {"TTL": "1h", "Status": "passing"}}`, name))
+	return err
+}
+
 // fill registers the services, and waits until the cluster is at rest.
 func (c *webCluster) fill() error {
 	err := errors.Join(c.await("web", 0), inTurn(c.all, func(i int) error {
@@ -159,11 +164,7 @@ func (c *webCluster) fill() error {
 		if i >= len(c.all)-steady {
 			names = append(names, "web")
 		}
-		return inTurn(names, func(name string) error {
-			_, _, err := c.call(i, http.MethodPut, "agent/service/register",
-				fmt.Sprintf(`{"Name": %q, "Port": 80, "Check": {"TTL": "1h", "Status": "passing"}}`, name))
-			return err
-		})
+		return inTurn(names, func(name string) error { return c.offer(i, name) })
 	}), c.await("web", steady), c.await(fmt.Sprint("s", stormChecks-1), len(c.all)))
 	c.sleep(10 * time.Second)
 	return err

@@ -61,6 +61,16 @@ func (t *table) add(what, unit string, goal target, values ...float64) {
 	t.put(gossip, what, unit, goal, values...)
 }
 
+// increase adds n to a cell that has one value. A median would hide the trials that are not 0.
+func (t *table) increase(program, what string, goal target, n float64) {
+	t.put(program, what, "", goal, n)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if v := t.values[cell{what, program}]; len(v) > 1 {
+		t.values[cell{what, program}] = append([]float64{v[0] + v[1]}, v[2:]...)
+	}
+}
+
 // note adds a sentence below the table, once.
 func (t *table) note(format string, args ...any) {
 	t.mu.Lock()

@@ -1,6 +1,7 @@
 // Package netns is a network of test hosts on one machine, for tests and measurements with real
 // programs. Each host is a network namespace. A switch in this process connects them, and can drop
-// packets. The package needs Linux, root and /dev/net/tun. The network is not visible from outside.
+// or delay packets. The package needs Linux, root and /dev/net/tun. The network is not visible from
+// outside.
 package netns
 
 import (
@@ -39,6 +40,7 @@ type Net struct {
 	silent  atomic.Int64  // 1 + the host that has no connection
 	passed  atomic.Uint64
 	lost    atomic.Uint64
+	wan     atomic.Pointer[wan] // nil: all hosts are in one site
 	running sync.WaitGroup
 }
 
@@ -46,6 +48,8 @@ type Net struct {
 type host struct {
 	tun  *os.File
 	work chan func()
+
+	local, remote atomic.Uint64 // see Traffic
 }
 
 // New creates a network with the given number of hosts.
@@ -115,11 +119,20 @@ func (n *Net) Listen(i int) (conn *net.UDPConn, err error) {
 	return conn, err
 }
 
+// ListenTCP opens a TCP port on a host.
+func (n *Net) ListenTCP(i int, port uint16) (l net.Listener, err error) {
+	n.hosts[i].do(func() { l, err = net.Listen("tcp4", netip.AddrPortFrom(n.Addr(i), port).String()) })
+	return l, err
+}
+
 // Close ends the network. It must not be used afterwards.
 func (n *Net) Close() {
 	for _, h := range n.hosts {
 		_ = h.tun.Close() // this also ends the namespace
 		close(h.work)
+	}
+	if w := n.wan.Load(); w != nil {
+		close(w.closed)
 	}
 	n.running.Wait()
 }
@@ -144,11 +157,17 @@ func (n *Net) forward(from int, tun *os.File) {
 			n.lost.Add(1)
 		case int64(from) < n.split.Load() != (int64(to) < n.split.Load()), rand.Uint64()>>1 < n.loss.Load(): //nolint:gosec // chance, no secret
 			n.lost.Add(1)
+		case n.crossSites(from, to, packet):
 		default:
-			n.passed.Add(1)
-			_, _ = n.hosts[to].tun.Write(packet) // a full queue drops packets, as in a real network
+			n.hosts[from].local.Add(uint64(len(packet)))
+			n.deliver(to, packet)
 		}
 	}
+}
+
+func (n *Net) deliver(to int, packet []byte) {
+	n.passed.Add(1)
+	_, _ = n.hosts[to].tun.Write(packet) // a full queue drops packets, as in a real network
 }
 
 // do runs f in the namespace of the host.

@@ -1,0 +1,142 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// answerTime is how long a client waits for an answer.
+const answerTime = 2 * time.Second
+
+// noAnswer is the text of a question that got none in answerTime.
+const noAnswer = "no answer"
+
+// probe asks some servers at a fixed interval. It does not wait for earlier answers, so a server that
+// hangs gets as many questions as one that answers.
+type probe struct {
+	ctx  context.Context
+	name string
+	// stop waits for the open questions. It can be called again.
+	stop func()
+
+	mu      sync.Mutex
+	answers [][]answer // of each server, in the order of the questions
+}
+
+type answer struct {
+	sent, received time.Time
+	text           string // empty while the question is open
+}
+
+func startProbe(ctx context.Context, name string, interval time.Duration, servers ...func() string) *probe {
+	p := &probe{ctx: ctx, name: name, answers: make([][]answer, len(servers))}
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	p.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	running.Go(func() {
+		ticks := time.NewTicker(interval)
+		defer ticks.Stop()
+		for n := 0; ctx.Err() == nil; n++ {
+			p.mu.Lock()
+			for i, ask := range servers {
+				p.answers[i] = append(p.answers[i], answer{sent: time.Now()})
+				running.Go(func() {
+					text := ask()
+					p.mu.Lock()
+					defer p.mu.Unlock()
+					p.answers[i][n].text, p.answers[i][n].received = text, time.Now()
+				})
+			}
+			p.mu.Unlock()
+			<-ticks.C
+		}
+	})
+	return p
+}
+
+// stable is the number of equal answers in a row that count as the state of a server. A single one
+// could be the turn of one of several backends.
+const stable = 5
+
+// await waits until all servers keep giving an answer. It returns the first such answer of the last server.
+func (p *probe) await(want string) (answer, error) {
+	for began := time.Now(); ; time.Sleep(pollEvery) {
+		last, other := p.state(want)
+		if other == "" {
+			return last, nil
+		}
+		if time.Since(began) > limit || p.ctx.Err() != nil {
+			return last, fmt.Errorf("%s: %s, not %s, after %v", p.name, other, want, time.Since(began).Round(time.Second))
+		}
+	}
+}
+
+// state returns the result of await, or what a server answers instead.
+func (p *probe) state(want string) (last answer, other string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, answers := range p.answers {
+		var first answer
+		equal, before := 0, "too few answers"
+		for _, a := range slices.Backward(answers) {
+			if a.text == want {
+				first, equal = a, equal+1
+			} else if a.text != "" {
+				before = a.text
+				break
+			}
+		}
+		if equal < stable {
+			return last, fmt.Sprintf("server %d has %s", i, before)
+		}
+		if first.received.After(last.received) {
+			last = first
+		}
+	}
+	return last, ""
+}
+
+// count stops the probe. It returns the number of questions since a time, and of those whose answer
+// was not among the expected ones. It prints where the first series of these begin.
+func (p *probe) count(since time.Time, expected ...string) (asked, other float64) {
+	p.stop()
+	printed := 0
+	for i, answers := range p.answers {
+		before := ""
+		for _, a := range answers {
+			if a.sent.Before(since) {
+				continue
+			}
+			if asked++; !slices.Contains(expected, a.text) {
+				if other++; a.text != before && printed < 10 {
+					printed++
+					fmt.Fprintf(os.Stderr, "bench: %s, server %d: %s after %v\n", p.name, i, a.text, a.sent.Sub(since).Round(time.Millisecond))
+				}
+			}
+			before = a.text
+		}
+	}
+	return asked, other
+}
+
+// series stops the probe, and returns how often a server has changed to an answer.
+func (p *probe) series(text string) (n int) {
+	p.stop()
+	for _, answers := range p.answers {
+		for i := 1; i < len(answers); i++ {
+			if answers[i].text == text && answers[i-1].text != text {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+package bench
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// resolver is a DNS client with one socket. Package dnsclient cannot ask from a network namespace, and
+// it repeats lost questions. A socket for each question would delay the switch, which is in this process.
+type resolver struct {
+	conn    *net.UDPConn
+	server  netip.AddrPort
+	ids     atomic.Uint32
+	waiting sync.Map // chan []byte by ID
+}
+
+// read passes replies to their questions until the socket is closed.
+func (r *resolver) read() {
+	for reply := make([]byte, 512); ; {
+		n, err := r.conn.Read(reply)
+		if err != nil {
+			return
+		}
+		if waiting, ok := r.waiting.LoadAndDelete(binary.BigEndian.Uint16(reply)); ok {
+			waiting.(chan []byte) <- slices.Clone(reply[:n])
+		}
+	}
+}
+
+// ask sends a query once, and returns the answer as text.
+func (r *resolver) ask(query []byte) string {
+	id, replies := uint16(r.ids.Add(1)), make(chan []byte, 1) //nolint:gosec // it wraps around
+	r.waiting.Store(id, replies)
+	defer r.waiting.Delete(id)
+	if _, err := r.conn.WriteToUDPAddrPort(append(binary.BigEndian.AppendUint16(nil, id), query[2:]...), r.server); err != nil {
+		return err.Error()
+	}
+	select {
+	case reply := <-replies:
+		return dnsText(query, reply)
+	case <-time.After(answerTime):
+		return noAnswer
+	}
+}
+
+const dnsHeader, nxdomain = 12, "NXDOMAIN"
+
+// dnsQuestion returns a query for the A records of a name.
+func dnsQuestion(name string) []byte {
+	query := []byte{0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0}
+	for label := range strings.SplitSeq(name, ".") {
+		query = append(append(query, byte(len(label))), label...) //nolint:gosec // constants
+	}
+	return append(query, 0, 0, 1, 0, 1)
+}
+
+// dnsText returns the sorted addresses in the reply to a query, or why there are none.
+func dnsText(query, reply []byte) string {
+	if len(reply) < len(query) {
+		return noAnswer
+	}
+	if code := reply[3] & 15; code != 0 && code != 3 {
+		return fmt.Sprint("RCODE ", code)
+	}
+	var addrs []netip.Addr
+	rest := reply[len(query):]
+	for range binary.BigEndian.Uint16(reply[6:dnsHeader]) {
+		for len(rest) > 0 && rest[0] != 0 && rest[0] < 0xc0 { // the labels of the owner
+			rest = rest[min(len(rest), 1+int(rest[0])):]
+		}
+		size := 1 + 10 + 4 // the end of the owner, the fixed fields, the address
+		if len(rest) > 0 && rest[0] != 0 {
+			size++
+		}
+		if len(rest) < size {
+			return noAnswer
+		}
+		addrs, rest = append(addrs, netip.AddrFrom4([4]byte(rest[size-4:size]))), rest[size:]
+	}
+	return addrText(addrs)
+}
+
+func addrText(addrs []netip.Addr) string {
+	if len(addrs) == 0 {
+		return nxdomain
+	}
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	return fmt.Sprint(addrs)
+}

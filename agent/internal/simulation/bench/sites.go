@@ -1,0 +1,312 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+var threeSites = []string{"eu", "us", "ap"}
+
+// finely is the time between two questions where milliseconds count.
+const finely = 5 * time.Millisecond
+
+// testRemoteChange measures how long a failed check takes to reach DNS in another site.
+func (b *bench) testRemoteChange() error {
+	return b.federated(func(f *federation) error {
+		eu, us := f.sites[0], f.sites[1]
+		took, err := eu.changes("web0.service.us", us, "web0", 20)
+		if err != nil {
+			return err
+		}
+		goal := atMost(ms(roundTrip) + 50)
+		eu.add("a check fails in another site: in DNS of all five agents", "ms", goal, took...)
+		eu.add("the slowest of these 20", "ms", goal, slices.Max(took))
+		return nil
+	}, threeSites...)
+}
+
+// changes lets an instance of a service fail n times. It returns the milliseconds until all agents of s
+// answer without it.
+func (s *site) changes(name string, origin *site, service string, n int) (took []float64, err error) {
+	interval := finely
+	if s.kind.label == consul { // it forwards each question through three agents, which share the processors
+		interval = pollEvery
+	}
+	p := s.probe(name, interval, s.all...)
+	defer p.stop()
+	for range n {
+		if _, err := p.await(origin.addrs(offering...)); err != nil {
+			return nil, err
+		}
+		s.sleep(150*time.Millisecond + rand.N(100*time.Millisecond)) //nolint:gosec // any moment between two timers
+		began := time.Now()
+		if err := origin.report(offering[1], service, 0); err != nil {
+			return nil, err
+		}
+		last, err := p.await(origin.addrs(offering[0]))
+		if err = errors.Join(err, origin.report(offering[1], service, 1)); err != nil {
+			return nil, err
+		}
+		took = append(took, ms(last.received.Sub(began)))
+		s.sleep(150 * time.Millisecond)
+	}
+	return took, nil
+}
+
+// testFailover kills the agent of the last local instance, and then cuts the next site off.
+func (b *bench) testFailover() error {
+	return b.federated(func(f *federation) error {
+		eu := f.sites[0]
+		trials := min(5, b.set.trials)
+		var balanced *probe
+		if eu.kind.label == consul {
+			trials = 1 // it takes up to two minutes
+		} else {
+			var stop func()
+			var err error
+			if balanced, stop, err = f.balance(); err != nil {
+				return err
+			}
+			defer stop()
+		}
+		for trial := range trials {
+			if trial > 0 {
+				f.net.Cut(-1)
+				_, err := eu.awaitSite("us", sound)
+				if err = errors.Join(err, eu.restart(offering[1], 0), eu.offer(offering[1], "web0")); err != nil {
+					return err
+				}
+			}
+			if err := f.failOver(balanced); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, threeSites...)
+}
+
+// failOver is one trial. balanced is nil without HAProxy.
+func (f *federation) failOver(balanced *probe) error {
+	eu, us, ap := f.sites[0], f.sites[1], f.sites[2]
+	names := eu.probe("web0.query", pollEvery, eu.without(offering[1])...)
+	defer names.stop()
+	// moved returns when DNS and HAProxy have begun to use the instances on some agents.
+	moved := func(to *site, agents ...int) (resolved, sent time.Time, err error) {
+		var request answer
+		last, err := names.await(to.addrs(agents...))
+		if balanced != nil && err == nil {
+			request, err = balanced.await(to.name)
+		}
+		return last.received, request.sent, err
+	}
+	step := func(what string, goal target, fault func(), to *site) error {
+		f.sleep(2*time.Second + rand.N(time.Second)) //nolint:gosec // any moment between two probes
+		began := time.Now()
+		fault()
+		resolved, sent, err := moved(to, offering...)
+		if err != nil && to == ap && eu.kind.label == consul && f.ctx.Err() == nil {
+			f.note("After the second site dropped all packets, Consul's DNS did not have the third within %.0f s.", limit.Seconds())
+			return nil
+		} else if err != nil {
+			return err
+		}
+		eu.add(what+": DNS has the next site", "s", goal, resolved.Sub(began).Seconds())
+		if balanced != nil {
+			eu.add(what+": HAProxy sends requests there", "s", goal, sent.Sub(began).Seconds())
+		}
+		return nil
+	}
+	if _, _, err := moved(eu, offering[1]); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := step("the agent of the last local instance is killed", atMost(2), eu.agents[offering[1]].end, us); err != nil {
+		return err
+	}
+	if err := step("that site drops all packets", atMost(5), func() { f.net.Cut(1) }, ap); err != nil {
+		return err
+	}
+	asked, other := names.count(began, eu.addrs(offering[1]), us.addrs(offering...), ap.addrs(offering...))
+	eu.sum("questions during both failovers", noTarget, asked)
+	eu.sum("of these without an answer in 2 s, or without an instance", atMost(0), other)
+	return nil
+}
+
+// sum adds to a count in the column of the cluster's program.
+func (c *cluster) sum(what string, goal target, n float64) { c.increase(c.kind.label, what, goal, n) }
+
+// balance starts a web server for each instance of web0, which answers with the name of its site, and
+// HAProxy in the first site. The probe sends requests to HAProxy. It is nil if that is not installed.
+func (f *federation) balance() (p *probe, stop func(), err error) {
+	var stops []func()
+	stop = func() {
+		for _, f := range slices.Backward(stops) {
+			f()
+		}
+	}
+	for _, s := range f.sites {
+		for _, i := range offering {
+			l, err := f.net.ListenTCP(s.first+i, 80)
+			if err != nil {
+				stop()
+				return nil, nil, err
+			}
+			web := serveHTTP(l, s.name)
+			stops = append(stops, func() { _ = web.Close() })
+		}
+	}
+	eu, host := f.sites[0], offering[0]
+	l, err := eu.startBalancer(host, 1, "failover = true")
+	if err != nil {
+		stop()
+		return nil, nil, err
+	}
+	if l == nil {
+		return nil, stop, nil
+	}
+	client := &http.Client{Timeout: answerTime, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return f.net.Dial(ctx, eu.first+host, netip.MustParseAddrPort(addr))
+		},
+	}}
+	p = startProbe(f.ctx, "HAProxy", pollEvery, func() string {
+		resp, err := client.Get("http://" + l.addr) //nolint:noctx // the client has a timeout
+		if err != nil {
+			return noAnswer
+		}
+		defer func() { _ = resp.Body.Close() }()
+		if text, err := io.ReadAll(resp.Body); err == nil && resp.StatusCode == http.StatusOK {
+			return string(text)
+		}
+		return noAnswer
+	})
+	stops = append(stops, l.stop, p.stop)
+	return p, stop, nil
+}
+
+// testGateways ends a gateway on either side of a link, while a service has failed over across it.
+func (b *bench) testGateways() error {
+	return b.federated(func(f *federation) error {
+		eu, us := f.sites[0], f.sites[1]
+		if err := errors.Join(eu.report(offering[1], "web0", 0), eu.answers("web0.query", us.addrs(offering...))); err != nil {
+			return err
+		}
+		return inTurn([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM}, func(signal syscall.Signal) error {
+			return errors.Join(f.loseGateway(eu, signal), f.loseGateway(us, signal))
+		})
+	}, threeSites...)
+}
+
+// busyGateway returns the gateway of a site that the copy of us in eu passes through. For Consul, it
+// returns any server.
+func (f *federation) busyGateway(side *site) (int, error) {
+	eu := f.sites[0]
+	if eu.kind.label == consul {
+		return gateways[0], side.await("db", len(offering))
+	}
+	us, err := eu.awaitSite("us", sound)
+	for _, g := range us.Gateways {
+		for _, i := range gateways {
+			if g.Writing && (side == eu && g.Node == eu.agents[i].name || g.Source == side.tlsAddr(i)) {
+				return i, nil
+			}
+		}
+	}
+	return 0, errors.Join(err, fmt.Errorf("no gateway writes the copy: %+v", us))
+}
+
+// loseGateway ends a gateway and starts it again: after SIGTERM at once, as in an upgrade, and after
+// SIGKILL when its absence has been noticed.
+func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
+	eu, us := f.sites[0], f.sites[1]
+	victim, err := f.busyGateway(side)
+	if err != nil {
+		return err
+	}
+	what, absence, agents := "the remote gateway is", time.Duration(0), eu.all
+	if side == eu {
+		what, agents = "the local gateway is", eu.without(victim)
+	}
+	if signal == syscall.SIGKILL {
+		what, absence = what+" killed", 6*time.Second
+	} else {
+		what += " restarted"
+	}
+	probes := []*probe{eu.probe("web0.query", pollEvery, agents...), eu.probe("web0.service.us", pollEvery, agents...)}
+	changing := eu.probe("db.service.us", pollEvery, agents...)
+	for _, p := range append(probes, changing) {
+		defer p.stop()
+		if _, err := p.await(us.addrs(offering...)); err != nil {
+			return err
+		}
+	}
+	began, process := time.Now(), side.agents[victim].cmd
+	if err := process.Process.Signal(signal); err != nil {
+		return err
+	}
+	_ = process.Wait() // fails after a signal
+	ended := time.Now()
+	if err := errors.Join(us.report(offering[1], "db", 0), side.restart(victim, absence)); err != nil {
+		return err
+	}
+	last, err := changing.await(us.addrs(offering[0]))
+	f.sleep(4 * time.Second)
+	if err = errors.Join(err, us.report(offering[1], "db", 1)); err != nil {
+		return err
+	}
+	for _, p := range probes {
+		_, other := p.count(began, us.addrs(offering...))
+		eu.sum(what+": changed or missing answers", atMost(0), other)
+	}
+	eu.add(what+": a change of that moment arrives", "s", noTarget, last.received.Sub(ended).Seconds())
+	return nil
+}
+
+// testOutage cuts a link, changes the other site, and restores the link when no other test runs.
+func (b *bench) testOutage() error {
+	turn := make(chan struct{}, 1) // the programs wait together, but are measured one after the other
+	return each(b.withConsul(siteAgents), func(kind agentKind) error {
+		return b.federate(kind, func(f *federation) error {
+			eu, us := f.sites[0], f.sites[1]
+			f.net.Cut(1)
+			if err := us.report(offering[1], "web0", 0); err != nil {
+				return err
+			}
+			cut := time.Now()
+			b.sleep(b.set.outage)
+			<-b.alone
+			turn <- struct{}{}
+			defer func() { <-turn }()
+			if kind.label == gossip {
+				if _, err := eu.awaitSite("us", func(s api.Site) bool { return s.State != api.SiteUp }); err != nil {
+					return err
+				}
+			}
+			p := eu.probe("web0.service.us", pollEvery, eu.all...)
+			defer p.stop()
+			began := time.Now()
+			f.net.Cut(-1)
+			last, err := p.await(us.addrs(offering[0]))
+			if err != nil {
+				return err
+			}
+			eu.add("a link returns: DNS of all five agents is right", "s", atMost(3), last.received.Sub(began).Seconds())
+			eu.add("it was cut for", "min", noTarget, began.Sub(cut).Minutes())
+			return nil
+		}, "eu", "us")
+	})
+}
