@@ -42,7 +42,8 @@ type plan map[string]map[string]uint16
 
 type remoteNode struct {
 	member *view.Member
-	left   time.Time // zero while it has instances
+	left   time.Time    // zero while the plan needs it
+	source *view.Member // of member in its site, once it has left
 }
 
 // Merge returns a view for some services. Call Refresh before the first use.
@@ -113,15 +114,32 @@ func (m *Merged) updateRemote(derive func(site string, node *view.Member) *view.
 	for name, r := range m.remote {
 		switch {
 		case present[name]:
-		case r.left.IsZero():
-			left := view.Deregistered(name)
-			left.Site = r.member.Site
-			m.remote[name] = remoteNode{left, now}
-		case now.Sub(r.left) > leftTime:
+		case !r.left.IsZero() && now.Sub(r.left) > leftTime:
 			delete(m.remote, name)
+		default:
+			m.remote[name] = m.drop(r, now)
 		}
 	}
 	return marks
+}
+
+// drop returns a node as left, with its present instances. A site is also dropped when all its instances
+// are critical, and load balancers must not hold those.
+func (m *Merged) drop(r remoteNode, now time.Time) remoteNode {
+	var source *view.Member
+	if site := m.state.Site(r.member.Site); site != nil {
+		source, _ = site.Snapshot.Node(strings.TrimSuffix(r.member.Name, "@"+site.Name))
+	}
+	if r.left.IsZero() {
+		r.left = now
+	} else if source == r.source {
+		return r
+	}
+	left := view.Deregistered(r.member.Name)
+	if left.Site = r.member.Site; source != nil {
+		left.Registered = source.Only(func(name string) bool { return slices.Contains(m.services, strings.ToLower(name)) }).Registered
+	}
+	return remoteNode{member: left, left: r.left, source: source}
 }
 
 func (s *State) plan(services []string) plan {
