@@ -22,6 +22,7 @@ func merged(text string) []api.Member {
 		if m.Name = name; ok {
 			m.Tags["svc:web"] += ",p=" + priority
 		}
+		m.Registered, _ = m.Instances()
 		if node, site, ok := strings.Cut(name, "."); ok {
 			m.Name, m.Site, m.External = node+"@"+site, site, true
 		}
