@@ -51,10 +51,11 @@ func (r route) bypasses(srv pool.Server) bool { return r.known && srv.Site != r.
 // otherwise a large site would allow the removal of all local servers.
 func (r route) standby(srv pool.Server) bool { return srv.Site != "" && r.bypasses(srv) }
 
-// demote returns a server that only failed_grace or a guard keeps. It may still pass the checks of the
-// load balancer, and must not take traffic from the selected site.
-func (r route) demote(srv pool.Server) pool.Server {
-	if r.bypasses(srv) && !srv.Backup {
+// demote returns a server that is no longer selected. If failed_grace or a guard keeps it, it may still
+// pass the checks of the load balancer, and must not take traffic from the selected site. It also gives
+// up a third level, with which HAProxy would use only one backup until the server is gone.
+func (r route) demote(srv pool.Server, kept bool) pool.Server {
+	if r.bypasses(srv) && (kept || srv.Backup) {
 		srv.Backup, srv.Level = true, 1
 	}
 	return srv

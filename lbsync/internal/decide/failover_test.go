@@ -112,6 +112,16 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+func TestDroppedSiteLeavesNoLevel(t *testing.T) {
+	t.Parallel()
+	d := decide.New(withFailover(lax, true), nil)
+	d.Step(start, decide.View{Members: merged("a/5 u.us x.ap/9")}, true)
+	st, _ := d.Step(start, decide.View{Members: merged("a u.us/9 x.ap=left")}, true)
+	if got := st[0].Service; levels(got) != "a u.us/1 x.ap+drain" || got.Levels() != 2 {
+		t.Errorf("got %+v", got.Servers)
+	}
+}
+
 func TestFailoverStatus(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

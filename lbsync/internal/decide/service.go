@@ -329,8 +329,8 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, route rout
 			if m.server = srv.Server; keepWeights && i.State.In() {
 				m.server.Weight = i.Server.Weight
 			}
-		} else if keep[name] {
-			m.server = route.demote(m.server)
+		} else if i.Traffic() {
+			m.server = route.demote(m.server, keep[name])
 		}
 		m.server.Critical = m.to == pool.Draining && (i.Ask == instance.Critical || i.Server.Critical)
 		traffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect

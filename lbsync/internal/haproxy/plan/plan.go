@@ -172,11 +172,15 @@ func (m *maker) backend(b Backend, have map[string]Server) {
 		m.reload("%s", why)
 	}
 	m.reserve = reserveOf(b, have)
+	handover := promotes(b, have)
 	wanted := make(map[string]bool, len(b.Servers))
 	for _, want := range b.Servers {
 		wanted[want.Name] = true
 		ref := cli.Ref{Backend: b.Name, Server: want.Name}
 		got, ok := have[want.Name]
+		if handover && ok && b.yields(want) {
+			want.Weight = 0
+		}
 		switch {
 		case want.Opaque:
 			if !ok {
@@ -190,6 +194,9 @@ func (m *maker) backend(b Backend, have map[string]Server) {
 			m.reload("%s has id %d, not %d", ref, got.ID, want.ID)
 		case got.Backup != want.Backup:
 			m.reload("%s changes between server and backup", ref)
+			if b.yields(want) && got.Weight != want.Weight {
+				m.weigh(b, ref, want, got)
+			}
 		case got.Cookie != want.Cookie && !b.DynamicCookie && !want.Disabled:
 			m.reload("%s has cookie %q, not %q", ref, got.Cookie, want.Cookie)
 		case m.known.Added[ref] && stuck(want, got, have):

@@ -75,6 +75,8 @@ func TestMake(t *testing.T) {
 	dynamic := func(b Backend) Backend { b.DynamicCookie = true; return b }
 	ordered := func(b Backend) Backend { b.Ordered = true; return b }
 	const agentA = " server a 10.0.0.1:80 id 1 weight 100 check agent-check agent-port 81\n"
+	const backupA = " server a 10.0.0.1:80 id 1 weight 100 check backup\n"
+	const swapped = "reload: web/a changes between server and backup, web/b changes between server and backup"
 	refB := cli.Ref{Backend: "web", Server: "b"}
 	added := Known{Version: now26.Version, Added: map[cli.Ref]bool{refB: true}}
 	tests := []struct {
@@ -121,6 +123,12 @@ func TestMake(t *testing.T) {
 		{"no backend", want(lineA), Actual{}, now26, "reload: backend web is new"},
 		{"another id", want(lineA), have("a 10.0.0.1:80 5 100"), now26, "reload: web/a has id 5, not 1"},
 		{"a backup now", want(lineA), have(rowA + " backup"), now26, "reload: web/a changes between server and backup"},
+		{"backups take over before the reload", want(backupA + lineB), have(rowA, rowB+" backup"), now26, "set server web/a weight 0\n" + swapped},
+		{"backups have taken over", want(backupA + lineB), have("a 10.0.0.1:80 1 0", rowB+" backup"), now26, swapped},
+		{"backups on probation do not take over", want(backupA + lineB), have(rowA, rowB+" backup fresh"), now26, swapped},
+		{"backups fail before the reload", want(backupA + lineB), have("a 10.0.0.1:80 1 0", rowB+" backup down"), now26, "set server web/a weight 100\n" + swapped},
+		{"other backups give way, too", want(backupA + lineB + " server c 10.0.0.3:80 backup\n"), have(rowA, rowB+" backup", "c 10.0.0.3:80 3 1 backup"), now26,
+			"set server web/a weight 0\nset server web/c weight 0\n" + swapped},
 		{"a refused option", want(lineA), have(), Known{Version: now26.Version, Refused: map[string]bool{"check": true}}, `reload: web/a: option "check" is refused at run time`},
 		{"a static algorithm found out", want(lineA), have(), Known{Version: now26.Version, Closed: map[string]bool{"web": true}}, "reload: web/a: the balance algorithm takes no servers at run time"},
 		{"an option that cannot be said", want(" server a 10.0.0.1:80 sni 'str(a b)'\n"), have(), now26, `reload: web/a: option "str(a b)" cannot be sent to the Runtime API`},
