@@ -48,3 +48,23 @@ groups:
         expr: time() - max(gossip_rollout_rolled_back_timestamp_seconds > 0) < 3600
         annotations:
           summary: "A rollout was rolled back in the last hour: gossip rollout ls"
+
+      # The next two rules need all agents to agree, because an isolated agent also loses its gateways.
+      - alert: GossipSiteNotUp
+        expr: max by (site) (gossip_site_up) == 0
+        for: 1m
+        annotations:
+          summary: "The copy of the site {{ $labels.site }} is not current, so failover skips it: gossip sites"
+
+      - alert: GossipGatewayProblems
+        expr: min by (site, gateway) (gossip_site_gateway_problems) > 0
+        for: 10m
+        annotations:
+          summary: "The gateway {{ $labels.gateway }} has problems with the site {{ $labels.site }}: gossip sites"
+
+      # Without the label site, so that a move to a third site does not restart the wait.
+      - alert: GossipLongFailover
+        expr: max by (service) (gossip_failover_active)
+        for: 30m
+        annotations:
+          summary: "The clients of {{ $labels.service }} have used another site for 30 minutes: gossip failover list"

@@ -60,3 +60,39 @@ tests:
         exp_alerts:
           - exp_labels: {node: web-1}
             exp_annotations: {summary: "The key-value store is nearly full. Delete entries, or raise kv_limit on all agents"}
+
+  # The agent web-2 is isolated. It alone has lost the site ap and the gateway gw-2.
+  - interval: 1m
+    input_series:
+      - {series: 'gossip_site_up{site="us", node="web-1"}', values: "1 0 0 0 1"}
+      - {series: 'gossip_site_up{site="us", node="web-2"}', values: "0x4"}
+      - {series: 'gossip_site_up{site="ap", node="web-1"}', values: "1x4"}
+      - {series: 'gossip_site_up{site="ap", node="web-2"}', values: "0x4"}
+      - {series: 'gossip_site_gateway_problems{site="us", gateway="gw-1", node="web-1"}', values: "2x20"}
+      - {series: 'gossip_site_gateway_problems{site="us", gateway="gw-1", node="web-2"}', values: "1x20"}
+      - {series: 'gossip_site_gateway_problems{site="us", gateway="gw-2", node="web-1"}', values: "0x20"}
+      - {series: 'gossip_site_gateway_problems{site="us", gateway="gw-2", node="web-2"}', values: "1x20"}
+      - {series: 'gossip_failover_active{service="web", site="us", node="web-1"}', values: "1x14 stale"}
+      - {series: 'gossip_failover_active{service="web", site="ap", node="web-1"}', values: "_x15 1x20 stale"}
+      - {series: 'gossip_failover_active{service="db", site="us", node="web-1"}', values: "1x20 stale"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: GossipSiteNotUp, exp_alerts: []}
+      - eval_time: 3m
+        alertname: GossipSiteNotUp
+        exp_alerts:
+          - exp_labels: {site: us}
+            exp_annotations: {summary: "The copy of the site us is not current, so failover skips it: gossip sites"}
+      - {eval_time: 4m, alertname: GossipSiteNotUp, exp_alerts: []}
+      - {eval_time: 9m, alertname: GossipGatewayProblems, exp_alerts: []}
+      - eval_time: 11m
+        alertname: GossipGatewayProblems
+        exp_alerts:
+          - exp_labels: {site: us, gateway: gw-1}
+            exp_annotations: {summary: "The gateway gw-1 has problems with the site us: gossip sites"}
+      - {eval_time: 29m, alertname: GossipLongFailover, exp_alerts: []}
+      - eval_time: 31m
+        alertname: GossipLongFailover
+        exp_alerts:
+          - exp_labels: {service: web}
+            exp_annotations: {summary: "The clients of web have used another site for 30 minutes: gossip failover list"}
+      - {eval_time: 37m, alertname: GossipLongFailover, exp_alerts: []}
