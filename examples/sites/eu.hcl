@@ -1,0 +1,3 @@
+# All agents of eu.
+datacenter   = "eu"
+keyring_file = "eu.keyring"
