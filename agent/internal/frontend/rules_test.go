@@ -84,7 +84,7 @@ var httpRules = map[string]rule{
 	"PUT /v1/event/fire/": {access: named, request: "NAME", body: "secret", logs: "event"},
 
 	"GET /v1/gossip/view":          {access: listed},
-	"GET /v1/gossip/events":        {access: listed, request: "?rollouts"},
+	"GET /v1/gossip/events":        {access: listed, request: "?rollouts&sites"},
 	"GET /v1/gossip/info":          {access: listed},
 	"GET /v1/gossip/recent":        {access: open},
 	"GET /v1/gossip/why":           {access: listed, request: "/n1"},
@@ -98,6 +98,9 @@ var httpRules = map[string]rule{
 	"GET /v1/gossip/level/read":    {access: open},
 	"GET /v1/gossip/level/write":   {access: open},
 	"GET /v1/gossip/level/operate": {access: open},
+
+	"GET /v1/gossip/sites":    {access: open},
+	"GET /v1/gossip/failover": {access: open},
 
 	"POST /v1/gossip/entries/put":    {access: named, request: "?key=NAME/key", body: "secret", logs: "kv-put"},
 	"POST /v1/gossip/entries/delete": {access: named, request: "?key=NAME/key", logs: "kv-delete"},

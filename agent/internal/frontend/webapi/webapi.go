@@ -17,6 +17,7 @@ import (
 	ops "github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -40,6 +41,9 @@ type Backend interface {
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
 	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool) error
+	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
+	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
+	FailoverView(services []string) (*view.Store, func() sites.Changes, error)
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	SeeServices(names ...string) error
@@ -105,6 +109,9 @@ var endpoints = map[string]endpoint{
 	}},
 	"targets": {http.MethodGet, (*session).targets},
 	"event":   {http.MethodPost, (*session).sendEvent},
+
+	"sites":    {http.MethodGet, (*session).listSites},
+	"failover": {http.MethodGet, (*session).listFailover},
 
 	"entries/put":    {http.MethodPost, (*session).putEntry},
 	"entries/delete": {http.MethodPost, (*session).deleteEntry},
@@ -194,6 +201,9 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 		sources := []source{s.members, s.entries, s.events(r.URL.Query().Has("past"))}
 		if r.URL.Query().Has("rollouts") {
 			sources = append(sources, s.rollouts)
+		}
+		if r.URL.Query().Has("sites") {
+			sources = append(sources, s.sites)
 		}
 		if r.URL.Query().Has("versions") {
 			s.versions.changed = make(chan struct{}, 1)

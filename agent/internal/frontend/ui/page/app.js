@@ -6,16 +6,19 @@ import {follow, signedIn, signIn, state, subscribe} from './state.js';
 import {overview} from './overview.js';
 import {member, members} from './members.js';
 import {service, servicesView} from './services.js';
+import {sitesView} from './sites.js';
 import {map} from './map.js';
 import {events} from './events.js';
 import {entries, entry} from './entries.js';
 import {rollout, rollouts} from './rollouts.js';
 
-// Each view returns its title, its node, and a function that updates the node.
+// Each view returns its title, its node, and a function that updates the node. A view with
+// listed is in the navigation only while that returns true.
 const views = [
   {path: '', title: 'Overview', list: overview},
   {path: 'members', title: 'Members', list: members, item: member},
   {path: 'services', title: 'Services', list: servicesView, item: service},
+  {path: 'sites', title: 'Sites', list: sitesView, listed: () => state.links.sites.length > 0},
   {path: 'map', title: 'Map', list: map},
   {path: 'events', title: 'Events', list: events},
   {path: 'entries', title: 'Entries', list: entries, item: entry},
@@ -44,16 +47,21 @@ function navigate() {
   update();
 }
 
+const badges = {members: 'failed', services: 'without a healthy instance', sites: 'not up'};
+
 function update() {
   const members = [...state.members.values()];
   const failed = countBy(members, statusOf).failed ?? 0;
   const down = [...services(members).values()].filter(s => s.available === 0).length;
-  fill(part('nav'), {tab: current.tab.path, failed, down}, () => views.map(v => {
-    const faults = {members: failed, services: down}[v.path];
+  const lost = state.links.sites.filter(s => s.state !== 'up').length;
+  const tabs = views.filter(v => v === current.tab || (v.listed?.() ?? true));
+  fill(part('nav'), {tab: current.tab.path, tabs: tabs.length, failed, down, lost}, () => tabs.map(v => {
+    const faults = {members: failed, services: down, sites: lost}[v.path];
     return el('a', {href: link(v.path), 'aria-current': v === current.tab && 'page'}, v.title,
-      faults > 0 && el('span.badge', {title: v.path === 'members' ? 'failed' : 'without a healthy instance'}, faults));
+      faults > 0 && el('span.badge', {title: badges[v.path]}, faults));
   }));
-  const faults = [failed && `${failed} failed`, down && `${plural(down, 'service')} down`].filter(Boolean).join(', ');
+  const faults = [failed && `${failed} failed`, down && `${plural(down, 'service')} down`,
+    lost && `${plural(lost, 'site')} not up`].filter(Boolean).join(', ');
   const title = [state.link === 'live' && faults, current.title, state.node || 'gossip'].filter(Boolean).join(' · ');
   if (document.title !== title) document.title = title;
   document.body.dataset.link = state.link;

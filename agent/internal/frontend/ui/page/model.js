@@ -32,6 +32,7 @@ const tones = {
   join: 'ok', leave: 'off', update: 'off', reap: 'off',
   suspect: 'warn', 'probe-failed': 'warn', 'declared-failed': 'bad',
   paused: 'warn', 'rolling-back': 'warn', promoted: 'ok', 'rolled-back': 'bad',
+  up: 'ok', stale: 'warn', failover: 'warn',
 };
 export const tone = status => tones[status] ?? 'off';
 
@@ -107,6 +108,70 @@ export const storeProblems = ({differs, unsaved, problems = []}) => [
   ...problems,
 ];
 
+/**
+ * A member that follows another site.
+ * @typedef {object} Gateway
+ * @property {string} node
+ * @property {boolean} connected
+ * @property {boolean} writing the copy
+ * @property {string} [source] the address that it follows
+ * @property {string[]} [problems]
+ */
+
+/**
+ * Another site.
+ * @typedef {object} Site
+ * @property {string} name
+ * @property {'up' | 'stale' | 'down'} state
+ * @property {string} [problem] why it is not up
+ * @property {number} [age_seconds] of the copy, when the agent sent it
+ * @property {number} [confirmed] when the copy was last current, if the site is not up and has one
+ * @property {number} instances
+ * @property {number} round_trip_seconds 0 if unknown
+ * @property {Gateway[] | null} gateways
+ */
+
+/**
+ * @typedef {{service: string, sites?: string[], min_healthy: number, return_after_seconds: number}} FailoverRule
+ * @typedef {{service: string, site: string, healthy: number, local_healthy: number}} Failover
+ * @typedef {{datacenter: string, sites: Site[], rules: FailoverRule[], active: Failover[]}} Links
+ */
+
+/**
+ * @param {Gateway} gateway
+ * @returns {'ok' | 'warning' | 'down' | 'waiting'}
+ */
+export function gatewayStatus({connected, problems}) {
+  if (problems?.length) return connected ? 'warning' : 'down';
+  return connected ? 'ok' : 'waiting';
+}
+
+/**
+ * Returns the gateways with problems of the sites that are up. Other sites have their own problem.
+ * @param {Site[]} sites
+ * @returns {(Gateway & {site: string})[]}
+ */
+export const troubledGateways = sites => sites.filter(s => s.state === 'up')
+  .flatMap(s => (s.gateways ?? []).filter(g => g.problems?.length).map(g => ({...g, site: s.name})));
+
+/**
+ * Returns the parts of the overview's headline about sites: faults, and less important warnings.
+ * @param {Links} links
+ * @returns {{faults: string[], warnings: string[]}}
+ */
+export function siteVerdict({sites, active}) {
+  const inState = state => {
+    const names = sites.filter(s => s.state === state).map(s => s.name);
+    if (names.length < 2) return names.map(name => `site ${name} is ${state}`);
+    return [`${names.length > 3 ? names.length + ' sites' : `sites ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`} are ${state}`];
+  };
+  const warnings = inState('stale'), gateways = new Set(troubledGateways(sites).map(g => g.node)).size;
+  if (active.length === 1) warnings.push(`service ${active[0].service} has failed over to ${active[0].site}`);
+  if (active.length > 1) warnings.push(`${number(active.length)} services have failed over`);
+  if (gateways) warnings.push(plural(gateways, 'gateway has', 'gateways have') + ' problems');
+  return {faults: inState('down'), warnings};
+}
+
 const texts = new WeakMap();
 
 /** Reports whether all words occur in the name, address, status, version, tags or services of a member. */
@@ -141,6 +206,13 @@ export function milliseconds(ms) {
   if (ms === undefined) return '';
   return `${ms < 10 ? ms.toFixed(ms < 1 ? 2 : 1) : Math.round(ms)} ms`;
 }
+
+/**
+ * Writes a duration in minutes if it has whole ones, and otherwise in seconds.
+ * @param {number} s
+ * @returns {string}
+ */
+export const seconds = s => s % 60 ? `${s} s` : `${s / 60} min`;
 
 const together = 20_000; // milliseconds in which changes of the same kind are one event for the reader
 

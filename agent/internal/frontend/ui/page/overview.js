@@ -2,8 +2,8 @@
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
 import {
-  commonTag, compare, countBy, group, number, plural, services, states, statusOf, storeProblems, tone, unhealthyStates,
-  versionOf,
+  commonTag, compare, countBy, group, number, plural, services, siteVerdict, states, statusOf, storeProblems, tone,
+  troubledGateways, unhealthyStates, versionOf,
 } from './model.js';
 import {nodes, recentChanges, refreshStores, state} from './state.js';
 import {networkTest} from './networktest.js';
@@ -26,10 +26,11 @@ export function overview() {
     const stores = state.stores.filter(s => state.members.get(s.name)?.status === 'alive');
     const failing = stores.filter(s => s.failing).length, troubled = stores.filter(s => storeProblems(s).length).length;
     const paused = (state.rollouts?.rollouts ?? []).filter(r => r.state === 'paused' || r.state === 'rolling-back');
-    const list = attention(members, found, stores, paused);
+    const list = attention(members, found, stores, paused, state.links);
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
-    fill(head, {status, down, instances, common, failing, troubled, doubt: state.doubt, services: found.length}, headline);
+    const sites = siteVerdict(state.links);
+    fill(head, {status, down, instances, common, failing, troubled, sites, doubt: state.doubt, services: found.length}, headline);
     const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
       .sort(([a], [b]) => compare(b, a));
     fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt}, summary);
@@ -40,19 +41,21 @@ export function overview() {
   }};
 }
 
-function headline({status, down, instances, common, failing, troubled, doubt, services}) {
+function headline({status, down, instances, common, failing, troubled, sites, doubt, services}) {
   const {failed = 0, flapping = 0, alive = 0} = status;
   const parts = [];
-  if (down.length) parts.push(down.length === 1 ? `Service ${down[0]} is down` : `${down.length} services are down`);
+  if (down.length) parts.push(down.length === 1 ? `service ${down[0]} is down` : `${down.length} services are down`);
   if (failed) parts.push(plural(failed, 'member has', 'members have') + ' failed');
   if (failing) parts.push(plural(failing, 'member has', 'members have') + ' failing entry handlers');
+  parts.push(...sites.faults);
   const unhealthy = unhealthyStates.reduce((sum, name) => sum + (instances[name] ?? 0), 0);
-  const tone = parts.length ? 'bad' : unhealthy + flapping + troubled ? 'warn' : 'ok';
+  const tone = parts.length ? 'bad' : unhealthy + flapping + troubled + sites.warnings.length ? 'warn' : 'ok';
+  parts.push(...sites.warnings);
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
   if (troubled) parts.push(plural(troubled, 'member has', 'members have') + ' problems with entries');
   const fine = alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
-  const title = parts.join(', ') || fine + (services ? ', all services are healthy' : '');
+  const title = parts.join(', ').replace(/^./, first => first.toUpperCase()) || fine + (services ? ', all services are healthy' : '');
   return el('div.headline.' + (doubt ? 'warn' : tone), null,
     el('h1', null, doubt ? 'This list may be wrong' : title),
     doubt && el('p', null, `Reason: ${doubt}. Members that appear as failed may be alive. `,
@@ -91,7 +94,7 @@ function summary({status, instances, versions, services, node, doubt}) {
 }
 
 /** Returns what an engineer should look at, the most important first. */
-function attention(members, found, stores, rollouts) {
+function attention(members, found, stores, rollouts, links) {
   const list = [];
   const ranks = {failed: 1, critical: 2, flapping: 3, warning: 4, maintenance: 5};
   const add = (status, problem) => list.push({rank: ranks[status], status, ...problem});
@@ -123,6 +126,19 @@ function attention(members, found, stores, rollouts) {
   for (const r of rollouts) {
     const href = link('rollouts', r.id), all = link('rollouts');
     add(r.state, {rank: 2.7, key: 'r/' + r.id, name: `Rollout of ${r.key}`, href, all, text: r.reason});
+  }
+  const addLink = (status, problem) => add(status, {href: link('sites'), all: link('sites'), ...problem});
+  for (const s of links.sites.filter(s => s.state !== 'up')) {
+    const rank = s.state === 'down' ? 0.5 : 1.5;
+    addLink(s.state, {rank, key: 'd/' + s.name, name: `Site ${s.name}`, text: s.problem, since: s.confirmed});
+  }
+  for (const f of links.active) {
+    const text = `Its clients get the instances in ${f.site}`;
+    addLink('failover', {rank: 1.7, key: 'f/' + f.service, name: `Failover of ${f.service}`, text});
+  }
+  for (const g of troubledGateways(links.sites)) {
+    const name = `Gateway ${g.node} to ${g.site}`;
+    addLink('warning', {rank: 3.7, key: `g/${g.site}/${g.node}`, name, text: g.problems.join('. ')});
   }
   list.sort((a, b) => a.rank - b.rank || compare(a.name, b.name));
   return [...Map.groupBy(list, p => p.rank).values()].flatMap(shorten);

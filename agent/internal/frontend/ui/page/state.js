@@ -26,6 +26,8 @@ export const state = {
   stores: [],         // of the live members, once refreshStores was called
   /** @type {{rollouts: import('./rollouts.js').Rollout[], error?: string} | null} */
   rollouts: null,     // newest first, without their members
+  /** @type {import('./model.js').Links} */
+  links: {datacenter: '', sites: [], rules: [], active: []}, // to other sites
 };
 
 const listeners = [];
@@ -145,6 +147,11 @@ const receive = {
     }
   },
   rollouts(data) { state.rollouts = data; },
+  /** @param {import('./model.js').Links} data */
+  sites(data) {
+    const confirmed = s => s.state !== 'up' && s.age_seconds !== undefined ? now() - 1000 * s.age_seconds : undefined;
+    state.links = {...data, sites: data.sites.map(s => ({...s, confirmed: confirmed(s)})), active: data.active ?? []};
+  },
   past(data) { state.events = data.toReversed(); },
   event(data) { state.events = [data, ...state.events.slice(0, maxEvents - 1)]; },
   lost(data) { state.events = [{lost: data.events, time: new Date().toISOString()}, ...state.events]; },
@@ -187,7 +194,7 @@ async function connect() {
   };
   try {
     const [response, recent, info, level] = await Promise.all([
-      send('gossip/events?rollouts&versions&past', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
+      send('gossip/events?rollouts&sites&versions&past', {signal: abort.signal}), get('gossip/recent'), get('gossip/info'),
       findLevel()]);
     const ahead = Date.parse(response.headers.get('Date')) - Date.now();
     clock.skew = Math.abs(ahead) > 5000 ? ahead : 0; // the header has whole seconds

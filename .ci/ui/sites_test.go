@@ -1,0 +1,63 @@
+package ui
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// gateway starts an agent that joins a, and follows the site us at an agent.
+func (a agent) gateway(t *testing.T, name string, us agent) agent {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "agent.hcl")
+	if err := os.WriteFile(file, fmt.Appendf(nil, `site "us" { addresses = ["%s:7373"] }`, us.host), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return start(t, []string{name}, "-datacenter=eu", "-join="+a.host, "-config-file="+file)[0]
+}
+
+func TestSites(t *testing.T) {
+	const web = `{"Name": "web", "Port": 80, "Check": {"TTL": "1h", "Status": "passing"}}`
+	us, eu := start(t, []string{"us-1"}, "-datacenter=us")[0], start(t, []string{"eu-1"}, "-datacenter=eu")[0]
+	us.put(t, "agent/service/register", web)
+	eu.put(t, "agent/service/register", web)
+	p := open(t, eu.url())
+	p.sees("This agent is the only member, all services are healthy")
+	p.until(`!/site/i.test(document.body.innerText)`)
+
+	// The first site appears while the page is open.
+	eu.gateway(t, malicious, us)
+	p.click("Sites")
+	p.sees("This is the site eu", "us up", "Copy current", "Instances 1", malicious, "writes the copy", us.host+":7373", "There are no rules")
+	p.until(`/Round trip\s+[\d.]+ ms/.test(document.body.innerText)`)
+	run(t, "failover", "set", "-rpc-addr="+eu.host+":7373", "-to=us,ap", "-return-after=0s", "web")
+	run(t, "failover", "set", "-rpc-addr="+eu.host+":7373", "-to=nearest", "-min-healthy=2", "*")
+	p.sees("web to us, ap", "at least 1 healthy instance", "All other services to the nearest site", "returns after 30 s")
+
+	eu.put(t, "agent/check/fail/service:web", "")
+	p.sees("web is in us", "1 healthy there, 0 here")
+	p.shot("sites")
+	p.click("Overview")
+	p.sees("Service web is down, service web has failed over to us", "Failover of web")
+	eu.put(t, "agent/check/pass/service:web", "")
+	p.sees("All 2 members are alive, all services are healthy")
+
+	us.stop()
+	p.sees("Site us is stale", "gateway "+malicious)
+	p.shot("sites-overview")
+	p.click("Site us")
+	p.sees("us stale", "Copy from ", "Instances 1", us.host+":7373: ")
+	p.shot("sites-stale")
+	p.until(`document.title.startsWith('1 site not up') && document.querySelector('nav [aria-current] .badge').textContent === '1'`)
+	p.run(chromedp.EmulateViewport(360, 740, chromedp.EmulateMobile))
+	if width := eval[int](p, "document.documentElement.scrollWidth"); width > 360 {
+		t.Errorf("the view is %d pixels wide, want 360 at most", width)
+	}
+	p.shot("phone-sites")
+	if n := eval[int](p, `performance.getEntriesByType('resource').filter(r => /gossip\/(sites|failover)/.test(r.name)).length`); n != 0 {
+		t.Errorf("the page sent %d requests about sites, want only its stream", n)
+	}
+}

@@ -1,0 +1,82 @@
+package webapi
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+)
+
+func (s *session) listSites(r *http.Request) (any, error) {
+	return s.backend.Sites(r.Context(), api.SitesRequest{})
+}
+
+func (s *session) listFailover(r *http.Request) (any, error) {
+	return s.backend.FailoverList(r.Context(), api.FailoverListRequest{})
+}
+
+// sitesInterval is the least time between two lists, whose cost grows with the copies.
+const sitesInterval = 500 * time.Millisecond
+
+// siteList has the other sites and the failover rules.
+type siteList struct {
+	api.SitesResponse
+	api.FailoverListResponse
+}
+
+// ageless returns the list without the ages of the copies, which a client advances by itself.
+func (l siteList) ageless() siteList {
+	l.Sites = slices.Clone(l.Sites)
+	for i, site := range l.Sites {
+		if site.Age != nil {
+			l.Sites[i].Age = new(api.Duration)
+		}
+	}
+	return l
+}
+
+// sites sends "sites" at once, and after each change. Without sites, it has no timer.
+func (s *session) sites(ctx context.Context, send func(message) bool) {
+	_, watch, err := s.backend.FailoverView(nil) // only for its notifications
+	if err != nil {
+		return
+	}
+	var shown siteList
+	for seesRules := true; ; {
+		changes := watch()
+		// Before the agent has joined, the lists come with an error that is also the problem of each site.
+		next := siteList{FailoverListResponse: api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}}
+		if next.SitesResponse, err = s.backend.Sites(ctx, api.SitesRequest{}); access.Denied(err) {
+			return
+		}
+		if seesRules { // each refusal is logged
+			rules, err := s.backend.FailoverList(ctx, api.FailoverListRequest{})
+			if seesRules = !access.Denied(err); seesRules {
+				next.FailoverListResponse = rules
+			}
+		}
+		if ageless := next.ageless(); !reflect.DeepEqual(ageless, shown) {
+			if shown = ageless; !send(message{kind: "sites", data: next}) {
+				return
+			}
+		}
+		if len(next.Active) == 0 { // only these count local instances
+			changes.Local = nil
+		}
+		select {
+		case <-changes.Sites:
+		case <-changes.Local:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-time.After(sitesInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
