@@ -3,6 +3,8 @@ package rpc
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -59,21 +61,26 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req 
 	}
 }
 
-// selection has the names of the services of a watch; nil means all.
-type selection map[string]bool
+// selection has the services of a watch.
+type selection struct {
+	names    map[string]bool // nil means all
+	failover []string        // in any case, because the instance of a tag such as role=WEB has their priority
+}
 
 func newSelection(req api.WatchRequest) selection {
 	if req.AllServices {
-		return nil
+		return selection{}
 	}
-	s := selection{}
+	s := selection{names: map[string]bool{}, failover: req.Failover}
 	for _, name := range req.Services {
-		s[name] = true
+		s.names[name] = true
 	}
 	return s
 }
 
-func (s selection) has(i *service.Instance) bool { return s == nil || s[i.Name] }
+func (s selection) has(i *service.Instance) bool {
+	return s.names == nil || s.names[i.Name] || slices.ContainsFunc(s.failover, func(name string) bool { return strings.EqualFold(name, i.Name) })
+}
 
 // records yields the changes from one snapshot to another. If there are none, it yields a record
 // only with always.

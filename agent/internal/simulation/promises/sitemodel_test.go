@@ -39,6 +39,9 @@ type copyModel struct {
 // if none runs, and the copies stay as they are.
 func (m *model) exports(p port) (t truth, ok bool) {
 	h := m.members[p.host()]
+	if history := m.exported[p]; !h.running && history != nil && history.since(after(time.Second)) == yes {
+		return maybe, true // an agent that leaves still exports that
+	}
 	for _, index := range gateways[h.cluster] {
 		x := m.members[index]
 		if !x.running {
