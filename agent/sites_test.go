@@ -191,7 +191,7 @@ func TestSiteInAllReaders(t *testing.T) {
 func balanced(w *client.Watcher) string {
 	view, _ := w.Watch()
 	by := map[service.Traffic][]string{}
-	for _, d := range service.Select(api.Candidates(view.Members, service.Selector{Name: "web"})) {
+	for _, d := range service.Select(api.Candidates(view.Members, service.Selector{Name: "web", FoldCase: true})) {
 		by[d.Traffic] = append(by[d.Traffic], d.Node.Name)
 	}
 	return fmt.Sprint(by[service.TrafficActive], by[service.TrafficBackup])
@@ -427,4 +427,16 @@ func TestTokenOfASiteIsReplaced(t *testing.T) {
 	}
 	awaitDNS(t, a, "db.service.us.gossip", "NOERROR 10.1.0.1")
 	awaitSites(t, a, "Problems:[]} {Node:eu-2", "Problems:[]}]")
+}
+
+// TestFailoverOfRoles: a load balancer that asks for web also gets the priority of the tag role=WEB.
+func TestFailoverOfRoles(t *testing.T) {
+	t.Parallel()
+	role := func(cfg *agent.Config) { cfg.Tags = map[string]string{"role": "WEB", "port": "80"} }
+	eu := startSite(t, "a", "eu", role, siteAt("us", startSite(t, "a", "us", role)))
+	setRule(t, eu, api.FailoverRule{Service: "web"})
+	web := []string{"web"}
+	w := client.NewWatcher(client.WatcherConfig{Client: client.Config{Addr: eu.RPCAddr()}, External: true, Services: web, Failover: web})
+	go func() { _ = w.Run(t.Context()) }()
+	awaitText(t, func() string { return balanced(w) }, "[a] [a@us]")
 }

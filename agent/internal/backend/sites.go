@@ -66,6 +66,15 @@ func (s Session) Route(name string) (failover.Route, sites.Changes, error) {
 	return state.Route(strings.ToLower(name)), changes, nil
 }
 
+// SiteChanges returns how to wait for the next change of Sites or FailoverList.
+func (s Session) SiteChanges() (sites.Changes, error) {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return sites.Changes{}, err
+	}
+	_, changes := s.b.cfg.Sites.Watch()
+	return changes, nil
+}
+
 // Sites lists the other sites.
 func (s Session) Sites(context.Context, api.SitesRequest) (api.SitesResponse, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {

@@ -16,7 +16,7 @@ import (
 // operators to the instance, so that they count in the decision about traffic.
 func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error) {
 	s.Server = pool.Server{Name: serverName(m, i), Member: m.Name, Site: m.Site, Port: i.Port}
-	if err := cmp.Or(checkName(s.Name), checkMember(m, i)); err != nil {
+	if err := cmp.Or(checkName(s.Name), checkMember(m)); err != nil {
 		return s, err
 	}
 	if s.Addr, err = serverAddress(spec, m, i); err != nil {

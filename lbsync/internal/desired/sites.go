@@ -2,12 +2,10 @@ package desired
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/service"
 )
 
 // This file has what is special about the nodes of other sites. The agent adds them with the name
@@ -32,13 +30,9 @@ func siteSuffix(m api.Member) string {
 	return "." + m.Site
 }
 
-func checkMember(m api.Member, i service.Instance) error {
+func checkMember(m api.Member) error {
 	if m.Site == "" {
 		return checkName(m.Name)
-	}
-	// The watch has the priorities only for the exact name. Without one, a backup would get traffic.
-	if !slices.ContainsFunc(m.Registered, func(r service.Instance) bool { return r.Name == i.Name }) {
-		return fmt.Errorf("its tag role=%q differs from the service in upper and lower case, which failover does not support", i.Name)
 	}
 	return cmp.Or(checkName(nodeName(m)), checkName(m.Site))
 }

@@ -48,13 +48,3 @@ func TestServersOfOtherSites(t *testing.T) {
 		}
 	}
 }
-
-func TestRemoteInstanceWithoutPriority(t *testing.T) {
-	t.Parallel()
-	res := Evaluate(Spec{Name: "web", Published: "web", Failover: true}, []api.Member{{
-		Name: "a@us", Site: "us", External: true, Addr: []byte{10, 1, 0, 1}, Status: api.StatusAlive, Tags: map[string]string{"role": "WEB", "port": "80"},
-	}})
-	if len(res.Servers) > 0 || len(res.Rejected) != 1 {
-		t.Errorf("got %+v", res)
-	}
-}

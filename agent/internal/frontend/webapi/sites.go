@@ -41,13 +41,12 @@ func (l siteList) ageless() siteList {
 
 // sites sends "sites" at once, and after each change. Without sites, it has no timer.
 func (s *session) sites(ctx context.Context, send func(message) bool) {
-	_, watch, err := s.backend.FailoverView(nil) // only for its notifications
-	if err != nil {
-		return
-	}
 	var shown siteList
 	for seesRules := true; ; {
-		changes := watch()
+		changes, err := s.backend.SiteChanges()
+		if err != nil {
+			return
+		}
 		// Before the agent has joined, the lists come with an error that is also the problem of each site.
 		next := siteList{FailoverListResponse: api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}}
 		if next.SitesResponse, err = s.backend.Sites(ctx, api.SitesRequest{}); access.Denied(err) {

@@ -12,7 +12,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/sites"
-	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // linked is a backend with sites that counts the requests for them.
@@ -27,8 +26,8 @@ type linked struct {
 	lists, ruleLists int
 }
 
-func (b *linked) FailoverView([]string) (*view.Store, func() sites.Changes, error) {
-	return nil, func() sites.Changes { return sites.Changes{Local: b.local, Sites: b.changed} }, nil
+func (b *linked) SiteChanges() (sites.Changes, error) {
+	return sites.Changes{Local: b.local, Sites: b.changed}, nil
 }
 
 func (b *linked) Sites(context.Context, api.SitesRequest) (api.SitesResponse, error) {

@@ -43,7 +43,7 @@ type Backend interface {
 	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool) error
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
-	FailoverView(services []string) (*view.Store, func() sites.Changes, error)
+	SiteChanges() (sites.Changes, error)
 	Stats() (api.Stats, error)
 	View() (*view.Store, error)
 	SeeServices(names ...string) error

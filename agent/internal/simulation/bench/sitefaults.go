@@ -21,24 +21,34 @@ const sparsely = 50 * time.Millisecond
 
 func appName(k int) string { return fmt.Sprint("app-", k) }
 
-// offerApps registers the services with the numbers from first to end on all agents.
-func (s *site) offerApps(first, end int) error {
+// offerApps registers the services of the storm on all agents.
+func (s *site) offerApps() error {
 	return each(s.all, func(i int) (err error) {
-		for k := first; k < end && err == nil; k++ {
+		for k := 0; k < siteStorm && err == nil; k++ {
 			err = s.offer(i, appName(k))
 		}
 		return err
 	})
 }
 
+// grow adds external services of over 1 MiB together.
+func (s *site) grow() (err error) {
+	const instances = 1000
+	definition := fmt.Appendf(nil, `{"name": %q, "address": "10.9.0.1", "meta": {"a": "%0500d", "b": "%0500d"}}`, appName(siteStorm), 0, 0)
+	for i := 0; i < instances && err == nil; i++ {
+		_, err = s.agents[0].rpc.ExternalRegister(s.ctx, api.ExternalRegisterRequest{Node: fmt.Sprint("x", i), Definition: definition})
+	}
+	return err
+}
+
 // testOverload lets us change faster than max_rate of ap allows, and then grow beyond max_size of both
 // other sites.
 func (b *bench) testOverload() error {
-	const lowRate, apps = 50, 1000
+	const lowRate = 50
 	return b.federate(b.gossip(siteAgents), func(f *federation) error {
 		eu, us, ap := f.sites[0], f.sites[1], f.sites[2]
 		last := appName(siteStorm-1) + ".service.us"
-		if err := errors.Join(us.offerApps(0, siteStorm), eu.answers(last, us.addrs(us.all...)), ap.answers(last, us.addrs(us.all...))); err != nil {
+		if err := errors.Join(us.offerApps(), eu.answers(last, us.addrs(us.all...)), ap.answers(last, us.addrs(us.all...))); err != nil {
 			return err
 		}
 		took, err := eu.changes("db.service", eu, "db", 10)
@@ -61,7 +71,7 @@ func (b *bench) testOverload() error {
 
 		const large = "its catalog grows above `max_size`"
 		return f.unaffected(large, func() error {
-			return errors.Join(eu.relink(us.link("max_size = 1")), ap.relink(us.link("max_size = 1")), us.offerApps(siteStorm, apps))
+			return errors.Join(eu.relink(us.link("max_size = 1")), ap.relink(us.link("max_size = 1")), us.grow())
 		}, func() error { return eu.reports(large, "us", "max_size") })
 	}, threeSites...)
 }
