@@ -31,8 +31,8 @@ func (s *site) offerApps() error {
 	})
 }
 
-// grow adds external services of over 1 MiB together.
-func (s *site) grow() (err error) {
+// overflow adds external services of over 1 MiB together.
+func (s *site) overflow() (err error) {
 	const instances = 1000
 	definition := fmt.Appendf(nil, `{"name": %q, "address": "10.9.0.1", "meta": {"a": "%0500d", "b": "%0500d"}}`, appName(siteStorm), 0, 0)
 	for i := 0; i < instances && err == nil; i++ {
@@ -71,7 +71,7 @@ func (b *bench) testOverload() error {
 
 		const large = "its catalog grows above `max_size`"
 		return f.unaffected(large, func() error {
-			return errors.Join(eu.relink(us.link("max_size = 1")), ap.relink(us.link("max_size = 1")), us.grow())
+			return errors.Join(eu.relink(us.link("max_size = 1")), ap.relink(us.link("max_size = 1")), us.overflow())
 		}, func() error { return eu.reports(large, "us", "max_size") })
 	}, threeSites...)
 }

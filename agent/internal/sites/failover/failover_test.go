@@ -12,8 +12,8 @@ import (
 
 func TestChoose(t *testing.T) {
 	t.Parallel()
-	up := func(name string, healthy int, ms time.Duration) Site {
-		return Site{Name: name, Reachable: true, RoundTrip: ms * time.Millisecond, Healthy: healthy}
+	up := func(name string, healthy, ms int) Site {
+		return Site{Name: name, Reachable: true, RoundTrip: time.Duration(ms) * time.Millisecond, Healthy: healthy}
 	}
 	lost := func(name string, healthy int) Site { return Site{Name: name, Healthy: healthy} }
 	for name, c := range map[string]struct {
