@@ -170,7 +170,8 @@ func (l *link) step() (pause time.Duration) {
 		link.Since = max(1, l.cfg.Now().UnixMilli())
 		defer l.signal() // the next step shows whether this gateway writes
 	}
-	writing, touched := connected && site.Writer == l.cfg.Self, l.takeTouched()
+	// The link of an earlier run can name this gateway as the writer.
+	writing, touched := connected && site.Writer == l.cfg.Self && l.report.sent.Since == link.Since, l.takeTouched()
 	if writing && !l.writing {
 		l.resync(now, site)
 		l.beginCatchUp(now)

@@ -51,8 +51,11 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 		r.renewed, next.CatchUp = now, record.Writes{}
 	}
 	stored := l.cfg.Store.Get(key)
-	urgent := renew || next.Since != r.sent.Since || next.Complete != r.sent.Complete
-	if !urgent && (now.Sub(r.sentAt) < detailPause || reflect.DeepEqual(*next, r.sent) && stored != nil && bytes.Equal(stored.Value, r.value)) {
+	switch age := now.Sub(r.sentAt); {
+	case renew, next.Since != r.sent.Since, next.Complete != r.sent.Complete:
+	case age >= idlePause && (stored == nil || !bytes.Equal(stored.Value, r.value)): // the pause limits a fight with a clone
+	case age >= detailPause && !reflect.DeepEqual(*next, r.sent):
+	default:
 		return
 	}
 	if next.Complete || r.sent.Complete && site.State == api.SiteUp {
