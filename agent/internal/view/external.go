@@ -74,27 +74,34 @@ func sameExternal(a, b *Member) bool {
 	return a.Equal(b) && (a.Own == b.Own || a.Own != nil && b.Own != nil && a.Own.Equal(*b.Own))
 }
 
-// PublishNodes is Publish for the Nodes of another view.
+// PublishNodes is Publish for the Nodes of another view. The list must not be modified later.
 func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	members := make([]*Member, 0, len(nodes))
-	st.external = nil
-	for _, m := range nodes {
-		if m.External == nil {
-			members = append(members, m)
-		} else {
-			st.external = append(st.external, m)
-		}
-	}
-	members = st.catalog.join(members, st.Load().Members)
+	st.external = part(nodes, true)
+	members := st.catalog.join(part(nodes, false), st.Load().Members)
 	return st.publish(members, st.assess(members))
+}
+
+// part returns the external nodes, or the others. It copies the list only if that has both, because the
+// garbage is most of the cost of a change in a large site.
+func part(nodes []*Member, external bool) []*Member {
+	other := func(m *Member) bool { return (m.External != nil) != external }
+	switch {
+	case !slices.ContainsFunc(nodes, other):
+		return nodes
+	case !slices.ContainsFunc(nodes, func(m *Member) bool { return !other(m) }):
+		return []*Member{}
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), other)
 }
 
 // merge returns Snapshot.nodes.
 func merge(members, external []*Member) []*Member {
 	if len(external) == 0 {
 		return nil
+	} else if len(members) == 0 {
+		return external
 	}
 	nodes := make([]*Member, 0, len(members)+len(external))
 	for _, x := range external {

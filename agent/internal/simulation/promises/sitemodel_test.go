@@ -250,6 +250,9 @@ func (m *model) checkFailover(o *member, route *routeModel, own reading, r siteR
 		route.healthy, route.after = time.Now(), time.Duration(r.rule.ReturnAfter)
 	}
 	wasAway := route.away
+	if away && !wasAway && !route.healthy.IsZero() && m.justLost(o.cluster) {
+		route.healthy = time.Now() // one instance has replaced another within an instant, but not first
+	}
 	switch route.away = away; {
 	case len(query.ports) == 0 && len(local.ports)+len(remote.ports) > 0:
 		v.add("failover: no answer", "has %v, but %v, and there %v", query, local, remote)
@@ -265,4 +268,16 @@ func (m *model) checkFailover(o *member, route *routeModel, own reading, r siteR
 		route.minimum = r.rule.MinHealthy
 	}
 	return v.found
+}
+
+// justLost reports whether an instance of a cluster has stopped qualifying within the last second.
+func (m *model) justLost(cluster int) bool {
+	for _, h := range m.runningIn(cluster) {
+		for _, f := range h.facts {
+			if f.qualifies.since(after(-time.Second)) == maybe && f.qualifies.since(after(time.Second)) != yes {
+				return true
+			}
+		}
+	}
+	return false
 }
