@@ -216,10 +216,12 @@ func (h history) changes() (n int) {
 
 // routeModel is what one agent has shown of failover.
 type routeModel struct {
-	away    bool
-	healthy time.Time // since when enough local instances are listed
-	after   time.Duration
-	minimum int // of the last reading; above 1, damped instances count but are not listed
+	away      bool
+	healthy   time.Time // since when enough local instances are listed
+	notBefore time.Time // the earliest time at which the agent can have begun to wait
+	read      time.Time
+	after     time.Duration
+	minimum   int // of the last reading; above 1, damped instances count but are not listed
 }
 
 // due reports whether traffic must return without a change.
@@ -247,7 +249,11 @@ func (m *model) checkFailover(o *member, route *routeModel, own reading, r siteR
 	if r.rule == nil || len(local.ports) < r.rule.MinHealthy {
 		route.healthy = time.Time{}
 	} else if route.healthy.IsZero() || route.after != time.Duration(r.rule.ReturnAfter) {
-		route.healthy, route.after = time.Now(), time.Duration(r.rule.ReturnAfter)
+		route.healthy, route.notBefore = time.Now(), time.Now()
+		if route.after != time.Duration(r.rule.ReturnAfter) || route.minimum != r.rule.MinHealthy {
+			route.notBefore = route.read // the rule has changed at some time since
+		}
+		route.after = time.Duration(r.rule.ReturnAfter)
 	}
 	wasAway := route.away
 	if away && !wasAway && !route.healthy.IsZero() && m.justLost(o.cluster) {
@@ -260,11 +266,11 @@ func (m *model) checkFailover(o *member, route *routeModel, own reading, r siteR
 		v.add("failover: neither site", "has %v, but %v, and there %v", query, local, remote)
 	case route.due(), away && !wasAway && !route.healthy.IsZero() && passed(route.healthy.Add(time.Millisecond)):
 		v.add("failover: not local", "has %v, but %v", query, local)
-	case wasAway && !away && !route.healthy.IsZero() && !passed(route.healthy.Add(route.after)) && len(remote.ports) >= r.rule.MinHealthy &&
+	case wasAway && !away && !route.healthy.IsZero() && !passed(route.notBefore.Add(route.after)) && len(remote.ports) >= r.rule.MinHealthy &&
 		r.rule.MinHealthy == 1 && route.minimum == 1:
 		v.add("failover: early return", "has %v after %v", query, time.Since(route.healthy))
 	}
-	if route.minimum = 0; r.rule != nil {
+	if route.minimum, route.read = 0, time.Now(); r.rule != nil {
 		route.minimum = r.rule.MinHealthy
 	}
 	return v.found
