@@ -110,7 +110,8 @@ func (w *world) observeSites(m *machine, revised bool) {
 	remote, query := readDNS()
 	last := p.sites
 	expires := last.state == api.SiteStale && (m.copy.fresh.IsZero() || passed(m.copy.fresh.Add(staleLimit)))
-	if revised || expires || len(last.remote) == 0 || !remote.equal(last.remote[0]) || !query.equal(last.queries[0]) || p.route.due() {
+	hidden := last.state == api.SiteUp && remote.stale // the answer is already marked, so it would not change with the site
+	if revised || expires || hidden || len(last.remote) == 0 || !remote.equal(last.remote[0]) || !query.equal(last.queries[0]) || p.route.due() {
 		r := siteReading{}
 		if resp, _ := p.reader.Sites(w.t.Context()); len(resp.Sites) > 0 { // an agent that is not ready also returns an error
 			r.state = resp.Sites[0].State
