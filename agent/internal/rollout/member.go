@@ -96,9 +96,7 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 		w.report = decide.Report{ID: w.plan.ID, Phase: api.PhaseWaiting}
 		w.send()
 	default:
-		if !w.report.HasCandidate() {
-			w.report.Deadline = w.cfg.Now().Add(w.plan.Timeout()).UTC()
-		}
+		w.report = decide.Restored(w.report, w.plan, w.cfg.Now())
 		w.show(r)
 		w.startWork(true)
 	}

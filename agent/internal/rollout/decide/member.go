@@ -48,6 +48,25 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	return m.Report, m.wake
 }
 
+// Restored returns the report of a member whose agent has restarted. A return gets new time. Other
+// phases keep their deadline, but get no more than their whole time: the clock may have been set back.
+func Restored(old Report, plan *Plan, now time.Time) Report {
+	m, limit := &member{Report: old, plan: plan, host: Host{Now: now}}, plan.Timeout()
+	switch {
+	case !old.HasCandidate():
+	case old.Phase == api.PhaseDraining || old.Phase == api.PhaseReturnDraining:
+		limit = m.drainLimit()
+	case old.Phase == api.PhaseUndraining:
+		limit = plan.BalancerWait() + slack
+	case !old.Changing():
+		limit += plan.Watch()
+	}
+	if !old.HasCandidate() || old.Deadline.After(now.Add(limit)) {
+		m.enter(old.Phase, limit)
+	}
+	return m.Report
+}
+
 type member struct {
 	Report
 	rollout  Rollout
