@@ -138,10 +138,22 @@ func (p *tab) do(js string) {
 	eval[chromedp.Void](p, js)
 }
 
+// holds reports whether an expression is true. It is not while the browser replaces the page.
+func (p *tab) holds(js string) bool {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	defer cancel()
+	value, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("Boolean("+js+")"))
+	if err != nil && !strings.Contains(err.Error(), "target navigated") {
+		p.t.Fatalf("%s: %v", js, err)
+	}
+	return err == nil && value
+}
+
 // until waits for an expression to be true.
 func (p *tab) until(js string) {
 	p.t.Helper()
-	for end := time.Now().Add(patience); !eval[bool](p, "Boolean("+js+")"); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(patience); !p.holds(js); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			p.t.Fatalf("timeout: %s; the page shows:\n%s", js, eval[string](p, "document.body.innerText"))
 		}
