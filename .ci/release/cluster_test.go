@@ -171,6 +171,7 @@ func (c *cluster) monitoring() {
 	c.await(web1, "TOKEN=$(cat token)\n! "+c.script("SECURITY", "Bearer"), "error: 40")
 	c.run(web2, "sudo rm /etc/gossip/agent.d/{http,metrics}.hcl; sudo systemctl restart gossip")
 	c.healthy()
+	c.await(web1, "gossip sites", "No gateway follows")
 }
 
 func (c *cluster) backup() {
