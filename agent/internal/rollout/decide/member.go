@@ -51,18 +51,11 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 // Restored returns the report of a member whose agent has restarted. A return gets new time. Other
 // phases keep their deadline, but get no more than their whole time: the clock may have been set back.
 func Restored(old Report, plan *Plan, now time.Time) Report {
-	m, limit := &member{Report: old, plan: plan, host: Host{Now: now}}, plan.Timeout()
-	switch {
-	case !old.HasCandidate():
-	case old.Phase == api.PhaseDraining || old.Phase == api.PhaseReturnDraining:
-		limit = m.drainLimit()
-	case old.Phase == api.PhaseUndraining:
-		limit = plan.BalancerWait() + slack
-	case !old.Changing():
-		limit += plan.Watch()
-	}
-	if !old.HasCandidate() || old.Deadline.After(now.Add(limit)) {
-		m.enter(old.Phase, limit)
+	m := &member{Report: old, plan: plan, host: Host{Now: now}}
+	if !old.HasCandidate() {
+		m.enterFor(old.Phase, plan.Timeout())
+	} else if old.Deadline.After(now.Add(m.timeOf(old.Phase))) {
+		m.enter(old.Phase)
 	}
 	return m.Report
 }
@@ -86,7 +79,9 @@ func (m *member) admitted() bool {
 		(m.Phase == api.PhaseWaiting || m.Attempt < m.progress.Attempt)
 }
 
-func (m *member) enter(phase api.RolloutPhase, limit time.Duration) {
+func (m *member) enter(phase api.RolloutPhase) { m.enterFor(phase, m.timeOf(phase)) }
+
+func (m *member) enterFor(phase api.RolloutPhase, limit time.Duration) {
 	m.Phase, m.Deadline = phase, m.host.Now.Add(limit).UTC()
 }
 
@@ -95,8 +90,18 @@ func (m *member) rest(phase api.RolloutPhase) { m.Phase, m.Drain = phase, false 
 // slack lets a wait for load balancers end before its phase does, so that the error names them.
 const slack = 2 * time.Second
 
-func (m *member) drainLimit() time.Duration {
-	return duration(m.plan.Options.Drain) + m.plan.BalancerWait() + slack
+// timeOf returns the whole time of a phase.
+func (m *member) timeOf(phase api.RolloutPhase) time.Duration {
+	switch phase {
+	case api.PhaseDraining, api.PhaseReturnDraining:
+		return duration(m.plan.Options.Drain) + m.plan.BalancerWait() + slack
+	case api.PhaseUndraining:
+		return m.plan.BalancerWait() + slack
+	case api.PhaseUpdated, api.PhaseFailed:
+		return m.plan.Timeout() + m.plan.Watch()
+	default:
+		return m.plan.Timeout()
+	}
 }
 
 func (m *member) begin() {
@@ -108,7 +113,7 @@ func (m *member) begin() {
 		ID: m.ID, Attempt: m.progress.Attempt, Drain: !m.plan.Options.NoDrain, Touched: retry,
 		Critical: m.Critical, Warning: m.Warning,
 	}
-	m.enter(api.PhaseDraining, m.drainLimit())
+	m.enter(api.PhaseDraining)
 }
 
 func (m *member) stepForward() {
@@ -129,15 +134,15 @@ func (m *member) stepForward() {
 	case !h.Done:
 	case m.Phase == api.PhaseDraining:
 		m.Touched = true
-		m.enter(api.PhaseApplying, m.plan.Timeout())
+		m.enter(api.PhaseApplying)
 	case m.Phase == api.PhaseApplying:
 		if m.Phase = api.PhaseVerifying; m.Critical {
-			m.enter(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
+			m.enterFor(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
 		}
 	case m.Phase == api.PhaseVerifying:
-		m.enter(api.PhaseUndraining, m.plan.BalancerWait()+slack)
+		m.enter(api.PhaseUndraining)
 	default:
-		m.enter(api.PhaseUpdated, m.plan.Timeout()+m.plan.Watch())
+		m.enter(api.PhaseUpdated)
 		m.Drain = false
 	}
 }
@@ -148,7 +153,7 @@ func (m *member) giveUp() {
 	case !m.Touched:
 		m.rest(api.PhaseReturned)
 	case m.Phase == api.PhaseUndraining || m.Phase == api.PhaseDraining: // it may have traffic
-		m.enter(api.PhaseReturnDraining, m.drainLimit())
+		m.enter(api.PhaseReturnDraining)
 	default:
 		m.beginReturn()
 	}
@@ -160,7 +165,7 @@ func (m *member) beginReturn() {
 	if m.Phase == api.PhaseApplying && !m.host.Done {
 		rest = max(m.Deadline.Sub(m.host.Now), 0)
 	}
-	m.enter(api.PhaseReturning, rest+m.plan.Timeout())
+	m.enterFor(api.PhaseReturning, rest+m.plan.Timeout())
 }
 
 // hold is the step of a member that has the candidate and is not drained.
@@ -173,12 +178,12 @@ func (m *member) hold() {
 	switch {
 	case m.cutOff():
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
-		m.enter(api.PhaseReturning, m.plan.Timeout())
+		m.enter(api.PhaseReturning)
 	case m.undone() && m.turn():
 		m.Drain = !m.plan.Options.NoDrain
-		m.enter(api.PhaseReturnDraining, m.drainLimit())
+		m.enter(api.PhaseReturnDraining)
 	case broken:
-		m.enter(api.PhaseReturning, m.plan.Timeout())
+		m.enter(api.PhaseReturning)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
 		m.begin()
 	}
@@ -218,7 +223,7 @@ func (m *member) stepBack() {
 	switch {
 	case !m.host.Done:
 	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
-		m.enter(api.PhaseReturning, m.plan.Timeout())
+		m.enter(api.PhaseReturning)
 	case m.host.Error != "" && !m.Critical:
 		m.ReturnError = m.host.Error
 		m.rest(api.PhaseReturnFailed)
