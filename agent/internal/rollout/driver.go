@@ -139,7 +139,7 @@ func (d *driver) awaitAnswer(name string, q question) {
 		return
 	}
 	d.run.Go(func() {
-		for sleep(d.run, time.Second) == nil {
+		for life.Sleep(d.run, time.Second) == nil {
 			if a, _ := d.ask(d.run, name, q); a.Supported {
 				break
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
 )
 
@@ -55,7 +56,7 @@ func (w *member) awaitRecovery(phase context.Context, r decide.Report) error {
 	ctx, cancel := context.WithTimeout(phase, recoveryWait)
 	defer cancel()
 	for {
-		if err := sleep(ctx, recoveryPoll); err != nil {
+		if err := life.Sleep(ctx, recoveryPoll); err != nil {
 			return err
 		}
 		if w.cfg.Entries.Handled(w.plan.Key) && w.failure(w.names(), r) == nil && w.recovered(ctx, r) {

@@ -218,12 +218,3 @@ func after(now time.Time, times ...time.Time) <-chan time.Time {
 	}
 	return time.After(slices.MinFunc(times, time.Time.Compare).Sub(now))
 }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -163,7 +164,7 @@ func (m *Manager) survey(ctx context.Context, id string, q question) (map[string
 		if pending == nil {
 			return answers, nil
 		}
-		if time.Now().After(until) || sleep(ctx, claimPause) != nil {
+		if time.Now().After(until) || life.Sleep(ctx, claimPause) != nil {
 			return nil, pending
 		}
 	}

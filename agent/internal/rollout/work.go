@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
 )
 
@@ -158,7 +159,7 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 		case len(w.askAll(ctx, others, q, func(map[string]answer) bool { return true })) > 0:
 			return nil
 		}
-		if sleep(ctx, retryPause) != nil {
+		if life.Sleep(ctx, retryPause) != nil {
 			return errCutOff
 		}
 	}

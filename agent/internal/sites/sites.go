@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/sites/failover"
+	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -165,9 +166,7 @@ func (d *Directory) run() {
 		case <-d.life.Done():
 			return
 		}
-		select {
-		case <-time.After(rest):
-		case <-d.life.Done():
+		if life.Sleep(d.life, rest) != nil {
 			return
 		}
 	}
@@ -176,17 +175,13 @@ func (d *Directory) run() {
 // loadRules reads all rules after a change of one.
 func (d *Directory) loadRules([]*kv.Entry, bool) {
 	rules := failover.Rules{}
-	d.cfg.Store.Each(kv.FailoverPrefix, "", func(e *kv.Entry) bool {
-		if e.Deleted {
-			return true
-		}
+	for _, e := range record.Live(d.cfg.Store, kv.FailoverPrefix) {
 		if rule, err := failover.Parse(e.Key, e.Value); err == nil {
 			rules[rule.Service] = rule
 		} else {
 			d.cfg.Log.Warn("ignoring a failover rule", "key", e.Key, "err", err)
 		}
-		return true
-	})
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.routes.rules = rules

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
@@ -22,7 +23,7 @@ func (u *Update) drain(ctx context.Context) error {
 	if err := u.confirm(ctx, false); err != nil {
 		return err
 	}
-	return sleep(ctx, time.Until(until))
+	return life.Sleep(ctx, time.Until(until))
 }
 
 // confirm waits until the load balancers have stopped using the instances, or use those that serve.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -104,7 +105,7 @@ func (u *Update) awaitTurn(ctx context.Context, deadline time.Time) error {
 		if first {
 			u.report("waiting, because %v", err)
 		}
-		if sleep(ctx, min(max(pause(start), turnPause), time.Until(deadline))) != nil {
+		if life.Sleep(ctx, min(max(pause(start), turnPause), time.Until(deadline))) != nil {
 			return err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -160,7 +161,7 @@ func (u *Update) begin(ctx context.Context) error {
 func (u *Update) acquire(ctx context.Context, deadline time.Time) (err error) {
 	for start := time.Now(); ; {
 		u.lease, err = u.updater.cfg.Registry.Lease(u.ids)
-		if err == nil || !time.Now().Before(deadline) || sleep(ctx, min(pause(start), time.Until(deadline))) != nil {
+		if err == nil || !time.Now().Before(deadline) || life.Sleep(ctx, min(pause(start), time.Until(deadline))) != nil {
 			return err
 		}
 	}
@@ -281,13 +282,4 @@ func classify(s registry.Service) (service.State, string) {
 // by about 5 %.
 func pause(start time.Time) time.Duration {
 	return min(max(time.Since(start)/20, 10*time.Millisecond), time.Second)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -186,7 +187,7 @@ func (d *Detector) downUntil(ctx context.Context, m *view.Member, end time.Time)
 		if !time.Now().Before(end) {
 			return true
 		}
-		if d.connect(m) == accepted || !sleep(ctx, min(dialPause, time.Until(end))) {
+		if d.connect(m) == accepted || life.Sleep(ctx, min(dialPause, time.Until(end))) != nil {
 			return false
 		}
 	}
@@ -216,14 +217,4 @@ func (d *Detector) confirm(ctx context.Context, m *view.Member) (names []string,
 		}
 	}
 	return names, !answered && !slices.Contains(outcomes, accepted) && len(names) >= needed
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -32,7 +33,7 @@ func (d *Detector) watchNext(ctx context.Context) {
 		}
 		for next(snap) == addr && ctx.Err() == nil {
 			if addr.IsValid() { // the first member is watched at once
-				sleep(ctx, switchPause)
+				_ = life.Sleep(ctx, switchPause)
 			}
 			select {
 			case <-changed:
@@ -55,7 +56,7 @@ func (d *Detector) watch(ctx context.Context, addr netip.AddrPort) {
 		if time.Since(began) >= stableAfter {
 			pause = minPause
 		}
-		if !sleep(ctx, pause) {
+		if life.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 func (s *session) listSites(r *http.Request) (any, error) {
@@ -72,9 +73,7 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(sitesInterval):
-		case <-ctx.Done():
+		if life.Sleep(ctx, sitesInterval) != nil {
 			return
 		}
 	}

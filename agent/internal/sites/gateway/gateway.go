@@ -8,6 +8,7 @@ package gateway
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -84,13 +85,10 @@ func (g *Gateway) Configure(followed []config.Site) {
 	}
 }
 
-func (g *Gateway) running() (links []*link) {
+func (g *Gateway) running() []*link {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, l := range g.links {
-		links = append(links, l)
-	}
-	return links
+	return slices.Collect(maps.Values(g.links))
 }
 
 // Stop ends all links, and reports that. Call it while the agent can still send entries.

@@ -134,12 +134,10 @@ func (l *link) run() {
 	defer idle.Stop()
 	for {
 		if pause := l.step(); pause > 0 {
-			select {
-			case <-time.After(pause):
-				continue
-			case <-l.life.Done():
+			if life.Sleep(l.life, pause) != nil {
 				return
 			}
+			continue
 		}
 		select {
 		case <-l.wake:

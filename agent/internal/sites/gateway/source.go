@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/sites/record"
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 const (
@@ -68,9 +69,7 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 			}
 			s.replica, s.problem = nil, problem
 		})
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if life.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -83,3 +83,13 @@ func (g *Group) Stop(ctx context.Context) error {
 	g.running.Wait()
 	return errors.Join(errs...)
 }
+
+// Sleep waits for d. If ctx ends first, it returns the cause.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
