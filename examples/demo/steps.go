@@ -309,7 +309,7 @@ func (d *demo) crash(ctx context.Context) error {
 	if err := d.follow(ctx, "web-1"); err != nil {
 		return err
 	}
-	if _, err := d.show(ctx, "gossip", "why", "-rpc-addr="+d.Agents["web-1"].RPC, "web-2"); err != nil {
+	if err := d.why(ctx, "web-2"); err != nil {
 		return err
 	}
 	d.Say("\nThe web server runs again.")
@@ -317,6 +317,25 @@ func (d *demo) crash(ctx context.Context) error {
 		return err
 	}
 	return d.follow(ctx, "web-1", "web-2")
+}
+
+// why shows why a member without a web server gets no traffic. A check that ran during the kill has
+// another output, and only the member's own agent replaces that at once.
+func (d *demo) why(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	args := []string{"why", "-rpc-addr=" + d.Agents[name].RPC, name}
+	err := harness.Eventually(ctx, func() error {
+		r, err := d.Run(ctx, nil, "gossip", args...)
+		if err == nil && !strings.Contains(r.Stdout, "refused") {
+			err = fmt.Errorf("no check was refused: %s%s", r.Stdout, r.Stderr)
+		}
+		return err
+	})
+	if err == nil {
+		_, err = d.show(ctx, "gossip", args...)
+	}
+	return err
 }
 
 // follow shows how fast DNS and HAProxy use exactly these members.
