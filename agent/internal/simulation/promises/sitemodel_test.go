@@ -221,7 +221,8 @@ type routeModel struct {
 	notBefore time.Time // the earliest time at which the agent can have begun to wait
 	read      time.Time
 	after     time.Duration
-	minimum   int // of the last reading; above 1, damped instances count but are not listed
+	shown     time.Duration // the wait in the last reading, which may have applied until now
+	minimum   int           // of the last reading; above 1, damped instances count but are not listed
 }
 
 // due reports whether traffic must return without a change.
@@ -266,12 +267,12 @@ func (m *model) checkFailover(o *member, route *routeModel, own reading, r siteR
 		v.add("failover: neither site", "has %v, but %v, and there %v", query, local, remote)
 	case route.due(), away && !wasAway && !route.healthy.IsZero() && passed(route.healthy.Add(time.Millisecond)):
 		v.add("failover: not local", "has %v, but %v", query, local)
-	case wasAway && !away && !route.healthy.IsZero() && !passed(route.notBefore.Add(route.after)) && len(remote.ports) >= r.rule.MinHealthy &&
+	case wasAway && !away && !route.healthy.IsZero() && !passed(route.notBefore.Add(min(route.after, route.shown))) && len(remote.ports) >= r.rule.MinHealthy &&
 		r.rule.MinHealthy == 1 && route.minimum == 1:
 		v.add("failover: early return", "has %v after %v", query, time.Since(route.healthy))
 	}
 	if route.minimum, route.read = 0, time.Now(); r.rule != nil {
-		route.minimum = r.rule.MinHealthy
+		route.minimum, route.shown = r.rule.MinHealthy, time.Duration(r.rule.ReturnAfter)
 	}
 	return v.found
 }
