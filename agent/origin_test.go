@@ -103,6 +103,24 @@ func TestMovedHostChangesNothing(t *testing.T) {
 	}
 }
 
+// Hosts keep the seeds of their old cluster, and an operator joins them to the new one.
+func TestHostsMoveWithOldSeeds(t *testing.T) {
+	for range 8 { // the second host asks a random member first
+		withFleet(t, func(t *testing.T, f fleet) {
+			f.twoClusters("", "")
+			f.leave(1, 2, 3, 4, 5)
+			for _, join := range [][2]int{{4, 0}, {5, 4}} {
+				f.boot("", 3, join[0])
+				if _, err := f.nth(join[0]).Join(t.Context(), []string{nthAddr(join[1]).String()}, false); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(10 * time.Second)
+			}
+			f.want(production, 0, 4, 5)
+		})
+	}
+}
+
 // All hosts of both clusters are on probation. The larger group prevails.
 func TestMovedHostMeetsRestartedCluster(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {

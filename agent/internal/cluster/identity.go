@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
@@ -45,6 +46,41 @@ func (c *Cluster) Unmet(seeds []string, members []*view.Member) []string {
 		addr, literal := parsed.Literal()
 		return !literal || slices.ContainsFunc(members, func(m *view.Member) bool { return m.AddrPort() == addr })
 	})
+}
+
+// Follow returns the other live gossip agents at the addresses of some seeds. down means that nothing
+// runs at some of the addresses. unknown means that a seed may lead to others. It starts no command.
+func (c *Cluster) Follow(ctx context.Context, seeds []string) (names []string, down, unknown bool) {
+	ctx, cancel := context.WithTimeout(ctx, silentLookup)
+	defer cancel()
+	members := map[netip.AddrPort]*view.Member{}
+	for _, m := range c.view.Roster().Members {
+		if members[m.AddrPort()] == nil || m.Status == view.StatusAlive {
+			members[m.AddrPort()] = m
+		}
+	}
+	for _, seed := range seeds {
+		addrs, known, strange := c.peekSeed(ctx, seed), false, false
+		for _, addr := range addrs {
+			m := members[addr]
+			switch {
+			case c.isOwn(addr) || m != nil && m.Name == c.cfg.NodeName:
+				continue
+			case m == nil || m.Status != view.StatusAlive:
+				down = true
+			case m.RunsGossip():
+				names = append(names, m.Name)
+			}
+			known, strange = known || m != nil, strange || m == nil
+		}
+		// A list may be late, and an address that answers may forward to members.
+		unknown = unknown || !known && (len(addrs) == 0 || config.IsSeedList(seed) || strange && !c.seeds.isSilent(seed))
+	}
+	return names, down, unknown
+}
+
+func (c *Cluster) isOwn(addr netip.AddrPort) bool {
+	return addr == c.place.Addrs.Bind || addr == c.place.Addrs.Advertise
 }
 
 // Joined reports whether this agent has seeds, or was asked to join others.

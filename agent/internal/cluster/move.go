@@ -60,7 +60,7 @@ func (c *Cluster) mayHaveMoved() bool {
 		for _, addr := range addrs {
 			if slices.ContainsFunc(c.last, func(m savedMember) bool { return m.addr == addr }) {
 				familiar = true
-			} else if addr != c.place.Addrs.Bind && addr != c.place.Addrs.Advertise {
+			} else if !c.isOwn(addr) {
 				unfamiliar = true
 			}
 		}

@@ -47,6 +47,12 @@ func (s *seeds) reached(addr string) {
 	s.silent = slices.DeleteFunc(s.silent, func(text string) bool { return text == addr })
 }
 
+func (s *seeds) isSilent(text string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Contains(s.silent, text)
+}
+
 func (s *seeds) answered() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -140,3 +140,31 @@ func TestOnlyAddressesAreUnmet(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowSeeds(t *testing.T) {
+	for seed, want := range map[string]string{
+		"10.1.0.0":    "1 alive",
+		"host0.1.9":   "2 alive",
+		"host9":       "0 alive",
+		"10.1.0.50":   "0 alive, down",
+		"host0.50":    "1 alive, down",
+		"srv=0.9":     "1 alive",
+		"srv=9":       "0 alive, unknown",
+		"srv=50":      "0 alive, down, unknown",
+		"fail":        "0 alive, unknown",
+		"exec=nobody": "0 alive, unknown",
+	} {
+		t.Run(seed, func(t *testing.T) {
+			withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
+				b.silence()
+				m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.StartJoin = []string{"10.1.0.1", "10.1.0.50"} })
+				b.sees(3, everyone, time.Second)
+				names, down, unknown := m.Follow(t.Context(), []string{seed})
+				got := strconv.Itoa(len(names)) + " alive" + map[bool]string{true: ", down"}[down] + map[bool]string{true: ", unknown"}[unknown]
+				if got != want {
+					t.Errorf("got %s, want %s", got, want)
+				}
+			})
+		})
+	}
+}

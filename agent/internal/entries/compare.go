@@ -108,6 +108,7 @@ func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
 	}
 	if err == nil && s.completes(member, c) { // that member may have known no others when this agent met it
 		err = s.cfg.Network.FetchMembers(s.life, member)
+		s.life.Go(func() { _ = s.followSeeds(nil) })
 	}
 	if s.life.Err() == nil {
 		s.record(member, c, err)

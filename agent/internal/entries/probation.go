@@ -3,6 +3,7 @@ package entries
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type Identity interface {
 	Seeds() []string
 	// Unmet returns those of some seeds that are not the address of one of the members.
 	Unmet(seeds []string, members []*view.Member) []string
+	// Follow returns the fields of origin.Leads for some seeds. It may look up host names.
+	Follow(ctx context.Context, seeds []string) (members []string, down, unknown bool)
 	// Moved is called before the store is set aside, because the host is in another cluster.
 	Moved()
 }
@@ -123,31 +126,6 @@ func (s *Store) Company() (shared, contested bool) {
 	return s.probation.guard.Company()
 }
 
-// atHome reports whether the store is known to belong to this cluster.
-func (s *Store) atHome() bool {
-	p := &s.probation
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.guard.Doubt() != origin.None {
-		alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
-			return m.Status != view.StatusAlive || m.Name == s.cfg.Self
-		})
-		remembered, _ := s.cfg.Identity.Remembered(alive)
-		p.guard.Recognise(len(remembered), len(alive))
-		if awaited := p.guard.Awaited(s.cfg.Identity.Seeds()); len(awaited) > 0 {
-			slices.Sort(remembered)
-			others := slices.DeleteFunc(alive, func(m *view.Member) bool {
-				_, found := slices.BinarySearch(remembered, m.Name)
-				return found && p.guard.Shared() // otherwise it knew the member, but has not exchanged entries
-			})
-			if len(s.cfg.Identity.Unmet(awaited, others)) < len(awaited) {
-				p.guard.Arrive()
-			}
-		}
-	}
-	return p.guard.Doubt() == origin.None
-}
-
 // askEntries returns the connection for comparisons with a member. On probation, each question names
 // the cluster, because the member may set its store aside at any time.
 func (s *Store) askEntries(member string, noUDP *bool) kv.Ask {
@@ -195,6 +173,9 @@ func (s *Store) claim(loading bool) origin.Claim {
 	return origin.Claim{
 		IDs: s.kv.ClusterIDs(origin.MaxIDs), Doubt: p.guard.Doubt(), Shared: p.guard.Shared(), Loading: loading,
 		Newcomer:    p.guard.Newcomer(),
+		Former:      p.guard.Former(),
+		Rooted:      p.guard.Rooted(s.settings()),
+		Inherited:   p.guard.Inherited(),
 		Familiar:    p.guard.Doubt() != origin.None && s.familiar(),
 		Established: !p.firstPeer.IsZero() && time.Since(p.firstPeer) >= origin.EstablishedAfter,
 	}
@@ -217,13 +198,18 @@ func (s *Store) admit(member string) error {
 	p := &s.probation
 	p.mu.Lock()
 	mine := s.claim(false)
+	mine.Seeds = p.guard.Seek(s.settings(), s.cfg.Identity.Seeds())
 	p.mu.Unlock()
 	theirs, err := s.askClaim(member, mine)
 	if err != nil {
 		return err
 	}
-	if !theirs.Related && len(theirs.IDs) > 0 && s.findsHome(mine) {
-		return nil
+	if theirs.Foreign() {
+		if home, err := s.findsHome(member, mine, theirs); home {
+			return nil
+		} else if err != nil {
+			return errProbation
+		}
 	}
 	loading := s.awaitsOthers(member)
 	p.mu.Lock()
@@ -241,27 +227,10 @@ func (s *Store) admit(member string) error {
 	return nil
 }
 
-// findsHome asks some members of the last run before a stranger decides. If one of them is at home
-// with this store, the stranger is only a new host that was written to before it joined.
-func (s *Store) findsHome(mine origin.Claim) bool {
-	const asked = 3
-	alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
-		return m.Status != view.StatusAlive || !m.RunsGossip()
-	})
-	remembered, _ := s.cfg.Identity.Remembered(alive)
-	for _, name := range remembered[:min(len(remembered), asked)] {
-		if theirs, err := s.askClaim(name, mine); err == nil && theirs.Related && theirs.Doubt == origin.None {
-			s.probation.mu.Lock()
-			defer s.probation.mu.Unlock()
-			return s.meet(name, mine, theirs, true) == origin.Home
-		}
-	}
-	return false
-}
-
 // meet applies the claim of a member. The caller holds probation.mu.
 func (s *Store) meet(member string, mine, theirs origin.Claim, related bool) origin.Verdict {
 	g := &s.probation.guard
+	related = related || g.RenamedWith(theirs) && s.wasExpected(member)
 	verdict := g.Meet(time.Now(), member, mine, theirs, related, s.cfg.Identity.Joined())
 	if verdict != origin.Share || g.Doubt() == origin.None || len(theirs.IDs) == 0 || s.hasID(theirs.IDs[0]) {
 		return verdict
@@ -297,7 +266,7 @@ func (s *Store) askClaim(member string, mine origin.Claim) (theirs origin.Claim,
 // AnswerOrigin is the peer.Handler for claims.
 func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error) {
 	var theirs origin.Claim
-	if err := json.Unmarshal(question, &theirs); err != nil || len(theirs.IDs) > origin.MaxIDs {
+	if err := json.Unmarshal(question, &theirs); err != nil || max(len(theirs.IDs), len(theirs.Seeds)) > origin.MaxIDs {
 		return nil, kv.ErrDamaged
 	}
 	s.identify() // entries of an earlier release must not count as blank
@@ -314,7 +283,7 @@ func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error
 	if s.meet(from, mine, theirs, related) == origin.Yield {
 		s.Differs(from)
 	}
-	mine.Related = related
+	mine.Related, mine.Seeking = related, s.settings().Seeks(theirs)
 	return json.Marshal(mine)
 }
 
@@ -342,7 +311,7 @@ func (s *Store) yield(member string) error {
 	s.kv.Reset(s.cfg.Now(), keep)
 	s.save() // before the probation ends, so that a kill cannot leave the old entries without one
 	p.mu.Lock()
-	p.guard.End()
+	p.guard.Replaced()
 	p.mu.Unlock()
 	p.yields.Add(1)
 	s.log.Info("taking over the entries of this cluster", "member", member)
@@ -351,6 +320,7 @@ func (s *Store) yield(member string) error {
 
 // tickProbation ends a probation that has lasted long enough.
 func (s *Store) tickProbation(now time.Time) {
+	_ = s.followSeeds(nil) // it asks nobody
 	snap, p := s.cfg.View.Load(), &s.probation
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,6 +21,8 @@ type Record struct {
 	Keys []string `json:"keys,omitempty"` // fingerprints of the gossip keys
 	// Seeds is the fingerprint of the configured seeds.
 	Seeds string `json:"seeds,omitempty"`
+	// EachSeed has the fingerprint of each of them.
+	EachSeed []string `json:"each_seed,omitempty"`
 	// Unmet lists the seeds at which the agent has never seen a member.
 	Unmet []string `json:"unmet,omitempty"`
 	// Shared means that the agent had a peer.
@@ -47,7 +49,7 @@ func Settings(name string, keys [][]byte) Record {
 
 // WithSeeds returns the Record with the fingerprint of sorted seeds.
 func (r Record) WithSeeds(seeds []string) Record {
-	r.Seeds = fingerprint(strings.Join(seeds, "\n"))
+	r.Seeds, r.EachSeed = fingerprint(strings.Join(seeds, "\n")), fingerprints(seeds)
 	return r
 }
 
@@ -93,9 +95,22 @@ type Claim struct {
 	Newcomer bool `json:",omitzero"`
 	// Related, in an answer, means that the store has an ID of the question.
 	Related bool `json:",omitzero"`
+	// Inherited means that the agent is on the probation of another one.
+	Inherited bool `json:",omitzero"`
+	// Rooted means that the agent is on probation, but has kept its seeds.
+	Rooted bool `json:",omitzero"`
+	// Seeds, in a question, are the fingerprints of the first MaxIDs witnesses.
+	Seeds []string `json:",omitempty"`
+	// Seeking, in an answer, means that the agent has one of those seeds.
+	Seeking bool `json:",omitzero"`
+	// Former is the fingerprint of the name and keys of the last run, if they have changed.
+	Former string `json:",omitempty"`
 	// Familiar means that the agent has the seeds of its last run, and knows no other members than then.
 	Familiar bool `json:"-"`
 }
+
+// Foreign reports whether an answer is from an agent with another store.
+func (c Claim) Foreign() bool { return !c.Related && len(c.IDs) > 0 }
 
 const (
 	// MaxIDs limits the size of a Claim.
@@ -153,6 +168,7 @@ type Guard struct {
 	doubt    Doubt
 	record   Record // while there is a doubt, that of the last run
 	newcomer bool   // see Claim
+	former   string // see Claim; it outlasts the probation
 	// sharedWithSaved means that the saved members are those with which the store was shared.
 	sharedWithSaved bool
 	since           time.Time
@@ -163,6 +179,8 @@ type contact struct {
 	stranger bool
 	id       string // its first cluster ID
 	renamed  bool
+	own      bool // it has this store from its last run
+	rooted   bool // Claim.Rooted, with this store
 }
 
 // Start returns the Guard for a saved store with a cluster ID. hasMembers means that the agent knows
@@ -176,6 +194,9 @@ func Start(saved, settings Record, hasMembers bool) Guard {
 		g.doubt = Restarted
 	default:
 		return Guard{}
+	}
+	if g.doubt == Renamed && !saved.Renamed {
+		g.former = fingerprint(fmt.Sprintf("%q %q", saved.Name, saved.Keys))
 	}
 	g.sharedWithSaved = !saved.Probation && hasMembers
 	g.record.Probation = !g.sharedWithSaved || g.doubt == Renamed
@@ -215,7 +236,19 @@ func (g *Guard) Record(settings Record) Record {
 }
 
 // End ends the probation.
-func (g *Guard) End() { *g = Guard{record: Record{Shared: true}} }
+func (g *Guard) End() { *g = Guard{record: Record{Shared: true}, former: g.former} }
+
+// Replaced ends the probation of a store that was set aside.
+func (g *Guard) Replaced() { *g = Guard{record: Record{Shared: true}} }
+
+// Former is Claim.Former.
+func (g *Guard) Former() string { return g.former }
+
+// RenamedWith reports whether this agent is on probation, and another one has had the same change of
+// name or keys. If they were members or seeds of each other, only time has kept their stores apart.
+func (g *Guard) RenamedWith(theirs Claim) bool {
+	return g.doubt == Renamed && g.former != "" && g.former == theirs.Former
+}
 
 // Recognise ends the probation if most live members have the names and addresses of the last run. Then
 // the cluster is the same, even if they have all lost their stores.
@@ -232,6 +265,11 @@ func (g *Guard) Awaited(seeds []string) []string {
 	if g.doubt == None || g.newcomer || g.doubt == Renamed && g.record.Shared {
 		return nil
 	}
+	return g.Unmet(seeds)
+}
+
+// Unmet returns those of the seeds that the agent has never met before its probation.
+func (g *Guard) Unmet(seeds []string) []string {
 	return slices.DeleteFunc(slices.Clone(g.record.Unmet), func(seed string) bool { return !slices.Contains(seeds, seed) })
 }
 
@@ -259,7 +297,7 @@ func (g *Guard) Inherit(settings Record, mine, theirs Claim) {
 	}
 }
 
-// Meet records the claim of a member. After Yield, the caller replaces the store and calls End.
+// Meet records the claim of a member. After Yield, the caller replaces the store and calls Replaced.
 func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, joined bool) Verdict {
 	verdict := meet(mine, theirs, related, joined)
 	if verdict == Yield && len(theirs.IDs) > 0 && !theirs.Shared { // one new host does not replace a cluster
@@ -274,7 +312,8 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 	case verdict == Home:
 		g.End()
 	case verdict == Share:
-		g.met[member], g.since = contact{renamed: theirs.Doubt == Renamed}, cmp.Or(g.since, now)
+		own := related && !theirs.Inherited
+		g.met[member], g.since = contact{renamed: theirs.Doubt == Renamed, own: own, rooted: own && theirs.Rooted}, cmp.Or(g.since, now)
 	case verdict == Stranger:
 		g.met[member], g.since = contact{stranger: true, id: theirs.IDs[0], renamed: theirs.Doubt == Renamed}, cmp.Or(g.since, now)
 		g.record.Probation = true

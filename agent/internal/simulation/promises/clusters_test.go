@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -31,8 +32,8 @@ func (w *world) identify(s step) {
 		w.identities[cluster].key = config.Secret(base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%16d", w.renamed)))
 	}
 	for _, h := range w.model.members {
-		if h.cluster == cluster && h.left.IsZero() {
-			h.left = h.changed
+		if h.cluster == cluster {
+			h.left, h.reseeded = cmp.Or(h.left, h.changed), true
 		}
 	}
 }

@@ -6,7 +6,7 @@
 // what clients did, what the agents confirmed, and which faults occurred. It shares no code with the
 // agent. Each seventh seed above 300 is about two sites, and with -sites all are. Each fifth one is about
 // rollouts, and with -rollouts all are. Of the others, even seeds are mostly about services, odd seeds
-// about entries, events and two clusters.
+// about entries, events and two clusters. With -returns, whole clusters return beside other stores.
 //
 // A failure prints a shrunk scenario. Save it in testdata to make it a fixed test. A seed always
 // gives the same scenario, but agents choose peers at random, so a failure may need several runs:

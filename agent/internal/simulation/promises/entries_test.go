@@ -9,6 +9,7 @@ import (
 // The bounds of docs/guarantees.md for entries.
 const (
 	handlerBound = 10 * time.Second       // a handler has run, with the splay and the failures of this test
+	renameBound  = 10 * time.Minute       // hosts with new settings count as a cluster of their own
 	clockSlack   = 250 * time.Millisecond // writes that are closer together can win in any order
 )
 
@@ -52,6 +53,8 @@ type store struct {
 	limit       int       // kv_limit
 	born        time.Time // when the host began without the data of its cluster
 	left        time.Time // when it left, or its cluster got a name or key; zero once it is back
+	away        time.Time // left, as it was when the agent started
+	reseeded    bool      // it has lost a seed, or got a name or key
 	provisional bool      // it may still replace its entries by those of the cluster
 	shown       entries
 	shownSince  [len(keys)]time.Time
@@ -157,19 +160,28 @@ func (m *model) reopen(h *member, wiped bool) {
 	if wiped {
 		h.store = store{limit: h.limit, born: time.Now()}
 		m.release(h, func(*write) bool { return true })
-	} else if !h.left.IsZero() && m.replacedSince(h) {
-		m.setAside(h)
 	}
-	h.left, h.shown = time.Time{}, entries{}
+	h.left, h.away, h.shown = time.Time{}, h.left, entries{}
+	for _, o := range m.members {
+		back := o.changed.Add(spreadBound)
+		if o.reseeded {
+			back = back.Add(renameBound)
+		}
+		returning := o == h || wiped && h.starts > 0 && o.running && o.cluster == h.cluster && h.changed.Before(back)
+		if returning && !o.away.IsZero() && m.replacedSince(o, h) {
+			m.setAside(o)
+		}
+	}
 }
 
 // replacedSince reports whether h may return to hosts that have all lost their data since it left.
-func (m *model) replacedSince(h *member) bool {
+// New hosts count only if its settings suggest a move.
+func (m *model) replacedSince(h, starting *member) bool {
 	var fresh, old bool
 	for _, o := range m.members {
-		if o.running && o.cluster == h.cluster {
-			fresh = fresh || !o.born.Before(h.left)
-			old = old || o.born.Before(h.left)
+		if o != h && (o.running || o == starting) && o.cluster == h.cluster {
+			fresh = fresh || !o.born.Before(h.away) && (h.reseeded || o.starts > 1 || o == starting)
+			old = old || o.born.Before(h.away)
 		}
 	}
 	return fresh && (!old || !m.connected())

@@ -77,6 +77,7 @@ func (w *world) start(m *machine, s step) {
 	m.seed, m.silent, m.clock = !m.spare, false, cmp.Or(s.duration("clock"), m.clock)
 	m.settings.Cluster, m.settings.EncryptKey = w.identities[m.cluster].name, w.identities[m.cluster].key
 	m.settings.KVLimit = cmp.Or(s.number("kv_limit"), m.settings.KVLimit)
+	seeds := m.settings.RetryJoin
 	m.settings.Bind, m.settings.RetryJoin = m.addr.String(), nil
 	for _, other := range w.machines {
 		if other.addr == m.addr {
@@ -86,6 +87,7 @@ func (w *world) start(m *machine, s step) {
 			w.seeds[m.cluster] = append(w.seeds[m.cluster], other.addr)
 		}
 	}
+	m.reseeded = m.reseeded || slices.ContainsFunc(seeds, func(seed string) bool { return !slices.Contains(m.settings.RetryJoin, seed) })
 	m.limit, w.model.skewed = m.settings.KVLimit, w.model.skewed || m.clock != 0
 	w.model.started(m.member, s.has("wiped"), m.addr != before)
 	w.wire()

@@ -44,15 +44,8 @@ var faults = []func(*generator) string{
 	func(g *generator) string {
 		return g.down(g.victim()) + fmt.Sprint(" addr=", 1+g.IntN(2*g.size), g.pick("", " wiped"))
 	},
-	func(g *generator) string { return g.down(g.group(g.size)) + g.pick("", " wiped") },
-	func(g *generator) string {
-		for range 1 + g.IntN(3) { // new hosts, which may meet each other first
-			g.size = min(g.size+1, g.maxSize)
-			g.focus = g.size - 1
-			g.add("start", hostName(g.focus))
-		}
-		return ""
-	},
+	(*generator).restartSome,
+	(*generator).startNew,
 	func(g *generator) string { return g.disturb("cut", g.group(g.size/2)) },
 	func(g *generator) string { return g.disturb("reject", g.group(g.size/2)) },
 	func(g *generator) string { g.add(g.pick("oneway", "slow"), g.victim()); return "heal" },
@@ -73,15 +66,29 @@ var faults = []func(*generator) string{
 		g.add(g.pick("", "wait for=35s"))
 		return end
 	},
-	func(g *generator) string { // flapping
-		hosts := g.group(g.size - 1)
-		for range flapReturns {
-			end := g.down(hosts)
-			g.add("wait for=4s\n", end, "\nwait for=1s")
-		}
-		return ""
-	},
+	(*generator).flap,
 	func(g *generator) string { g.add("fill", g.victim(), g.pick("kb=100", "kb=1100")); return "" },
+}
+
+func (g *generator) restartSome() string { return g.down(g.group(g.size)) + g.pick("", " wiped") }
+
+// startNew adds hosts, which may meet each other first.
+func (g *generator) startNew() string {
+	for range 1 + g.IntN(3) {
+		g.size = min(g.size+1, g.maxSize)
+		g.focus = g.size - 1
+		g.add("start", hostName(g.focus))
+	}
+	return ""
+}
+
+func (g *generator) flap() string {
+	hosts := g.group(g.size - 1)
+	for range flapReturns {
+		end := g.down(hosts)
+		g.add("wait for=4s\n", end, "\nwait for=1s")
+	}
+	return ""
 }
 
 // From firstSiteSeed on, each siteShare-th seed is about sites.
@@ -90,6 +97,9 @@ const firstSiteSeed, siteShare = 301, 7
 // generate returns a scenario about sites, or about rollouts for each fifth seed. Otherwise it is about
 // services for an even seed, and about entries for an odd seed.
 func generate(seed uint64) scenario {
+	if *onlyReturns {
+		return generateReturns(seed)
+	}
 	if *onlySites || seed >= firstSiteSeed && seed%siteShare == 0 && !*onlyRollouts {
 		return generateSites(seed)
 	}

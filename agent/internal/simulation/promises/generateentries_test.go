@@ -37,30 +37,9 @@ var entryFaults = []func(*generator) string{
 		g.add("age for=300h")
 		return end
 	},
-	func(g *generator) string { // all hosts are, and return in any order
-		g.down(g.group(g.size - 1))
-		g.focus = g.IntN(g.size)
-		g.operate()
-		g.operate()
-		g.add("wait for=1s")
-		g.down(g.all())
-		g.add("age", g.pick("for=300h", "for=1000h"), "\nstart", g.group(g.size-1), "\nwait", g.pick("for=0s", "for=2s", "for=12s", "for=65s"))
-		return "start " + g.all()
-	},
-	func(g *generator) string {
-		g.down(g.all())
-		g.add(g.pick("", "identify name", "identify key"))
-		return "start " + g.all()
-	},
-	func(g *generator) string { // new hosts are written to before they meet the others
-		first := g.size
-		g.size = min(g.size+1+g.IntN(2), g.maxSize)
-		hosts := hostNames(min(first, g.size-1), g.size)
-		g.focus = g.size - 1
-		g.add("cut", hosts, "\nstart", hosts)
-		g.operateAtFault()
-		return "heal"
-	},
+	(*generator).shutDown,
+	(*generator).restartAll,
+	(*generator).startApart,
 	func(g *generator) string { // a new host restarts
 		g.add("wait for=4s")
 		g.size = min(g.size+1, g.maxSize)
@@ -80,12 +59,7 @@ var entryFaults = []func(*generator) string{
 
 // clusterFaults need a second cluster.
 var clusterFaults = []func(*generator) string{
-	func(g *generator) string {
-		g.add("move", g.victim(), g.pick("", "stop", "kill"), g.pick("", "", fmt.Sprint("paused=", g.IntN(g.size))))
-		g.operateAtFault()
-		g.add("wait for=2s")
-		return ""
-	},
+	(*generator).move,
 	func(g *generator) string { // an address is reused, and a member may have missed the leave
 		spare, end := hostName(spareHost), ""
 		g.add("start", spare, "spare\nwait for=11s")
@@ -98,8 +72,46 @@ var clusterFaults = []func(*generator) string{
 		g.add("start", hostName(heirHost), "cluster=1", fmt.Sprint("addr=", spareHost+1))
 		return end
 	},
-	func(g *generator) string { g.add("merge"); return "" },
+	(*generator).merge,
 }
+
+// shutDown stops all hosts for long. They return in any order.
+func (g *generator) shutDown() string {
+	g.down(g.group(g.size - 1))
+	g.focus = g.IntN(g.size)
+	g.operate()
+	g.operate()
+	g.add("wait for=1s")
+	g.down(g.all())
+	g.add("age", g.pick("for=300h", "for=1000h"), "\nstart", g.group(g.size-1), "\nwait", g.pick("for=0s", "for=2s", "for=12s", "for=65s"))
+	return "start " + g.all()
+}
+
+func (g *generator) restartAll() string {
+	g.down(g.all())
+	g.add(g.pick("", "identify name", "identify key"))
+	return "start " + g.all()
+}
+
+// startApart writes to new hosts before they meet the others.
+func (g *generator) startApart() string {
+	first := g.size
+	g.size = min(g.size+1+g.IntN(2), g.maxSize)
+	hosts := hostNames(min(first, g.size-1), g.size)
+	g.focus = g.size - 1
+	g.add("cut", hosts, "\nstart", hosts)
+	g.operateAtFault()
+	return "heal"
+}
+
+func (g *generator) move() string {
+	g.add("move", g.victim(), g.pick("", "stop", "kill"), g.pick("", "", fmt.Sprint("paused=", g.IntN(g.size))))
+	g.operateAtFault()
+	g.add("wait for=2s")
+	return ""
+}
+
+func (g *generator) merge() string { g.add("merge"); return "" }
 
 // generateEntries returns a scenario about entries, events and clusters, with few services.
 func generateEntries(seed uint64) scenario {
@@ -109,8 +121,7 @@ func generateEntries(seed uint64) scenario {
 		g.pick("", "splay", "flaky"))
 	kinds := []func(*generator) string{faults[g.IntN(len(faults))], entryFaults[g.IntN(len(entryFaults))]}
 	if g.second = g.IntN(3) == 0; g.second {
-		g.add(g.pick("", "", "identify cluster=1 name", "identify cluster=1 key"))
-		g.add("start", hostNames(secondHost, secondHost+1+g.IntN(2)), "cluster=1\nput", hostName(secondHost), g.key())
+		g.startSecond()
 		kinds[g.IntN(2)] = clusterFaults[g.IntN(5)/2]
 	}
 	g.operations = append(g.operations, (*generator).put, (*generator).delete)
@@ -127,6 +138,34 @@ func generateEntries(seed uint64) scenario {
 	g.operate()
 	g.operate()
 	return g.withFaults(func() func(*generator) string { return kinds[g.IntN(2)] })
+}
+
+// generateReturns returns a scenario in which a whole cluster returns beside new hosts or a second cluster.
+func generateReturns(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 9)), maxSize: spareHost}
+	g.size = 3 + g.IntN(5)/3
+	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("", "", "reconnect_timeout=20s"))
+	kinds := []func(*generator) string{
+		(*generator).startApart, (*generator).startApart, (*generator).startNew,
+		(*generator).restartSome, (*generator).flap, (*generator).shutDown,
+	}
+	kinds = append(kinds, func(g *generator) string {
+		kinds[len(kinds)-1] = (*generator).restartSome // after two renamings, groups that never met are two clusters
+		return g.restartAll()
+	})
+	if g.second = g.IntN(2) == 0; g.second {
+		g.startSecond()
+		kinds[0], kinds[1] = (*generator).move, (*generator).merge
+	}
+	g.operations = append(g.operations, (*generator).put, (*generator).delete)
+	g.add("put", g.host(), strings.Join(keys[:1+g.IntN(len(keys))], " "))
+	g.operate()
+	return g.withFaults(func() func(*generator) string { return kinds[g.IntN(len(kinds))] })
+}
+
+func (g *generator) startSecond() {
+	g.add(g.pick("", "", "identify cluster=1 name", "identify cluster=1 key"))
+	g.add("start", hostNames(secondHost, secondHost+1+g.IntN(2)), "cluster=1\nput", hostName(secondHost), g.key())
 }
 
 func (g *generator) put()        { g.add("put", g.writer(), g.key(), g.protocol()) }

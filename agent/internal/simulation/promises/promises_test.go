@@ -23,6 +23,7 @@ var (
 	showLogs  = flag.Bool("logs", false, "Print the steps and the logs of all agents")
 
 	onlyRollouts = flag.Bool("rollouts", false, "Generate a scenario about rollouts from each seed")
+	onlyReturns  = flag.Bool("returns", false, "Generate a scenario about a cluster that returns from each seed")
 	onlySites    = flag.Bool("sites", false, "Generate a scenario about sites from each seed")
 )
 
