@@ -83,14 +83,23 @@ func (s Session) Sites(context.Context, api.SitesRequest) (api.SitesResponse, er
 	return api.SitesResponse{Datacenter: s.b.cfg.Datacenter, Sites: s.describeSites()}, s.b.cfg.Entries.Ready()
 }
 
+// SiteAge returns how old the copy of a site is, or 0 without one.
+func (s Session) SiteAge(name string) (age time.Duration, _ error) {
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return 0, err
+	}
+	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
+		age, _ = site.Age(time.Now())
+	}
+	return age, s.b.cfg.Entries.Ready()
+}
+
 func (s Session) describeSites() []api.Site {
 	list := []api.Site{}
 	for _, site := range s.b.cfg.Sites.Load().Sites {
 		one := api.Site{Name: site.Name, State: site.State, Problem: site.Problem, RoundTrip: api.Duration(site.RoundTrip), Gateways: site.Gateways}
-		if site.State == api.SiteUp {
-			one.Age = new(api.Duration)
-		} else if !site.Confirmed.IsZero() {
-			one.Age = new(api.Duration(time.Since(site.Confirmed)))
+		if age, copied := site.Age(time.Now()); copied {
+			one.Age = new(api.Duration(age))
 		}
 		for _, m := range s.scoped(site.Name, site.View).Load().Nodes() {
 			fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read

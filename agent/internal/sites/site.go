@@ -50,6 +50,14 @@ type Status struct {
 	Gone []string
 }
 
+// Age returns the time since the copy was current, and whether there is one.
+func (s Status) Age(now time.Time) (age time.Duration, copied bool) {
+	if s.Confirmed.IsZero() {
+		return 0, s.State == api.SiteUp
+	}
+	return now.Sub(s.Confirmed), true
+}
+
 // tracked is a site over time.
 type tracked struct {
 	name    string

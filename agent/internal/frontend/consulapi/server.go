@@ -32,6 +32,7 @@ type Backend interface {
 	operations
 	View() (*view.Store, error)
 	SiteView(datacenter string) (*view.Store, error)
+	SiteAge(datacenter string) (time.Duration, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	Route(service string) (failover.Route, sites.Changes, error)
 	SeeServices(names ...string) error

@@ -57,13 +57,8 @@ func (q *query) markStale(a *answer) error {
 	if q.has("consistent") {
 		return &statusError{http.StatusInternalServerError, c.Distrust()}
 	}
-	a.stale = time.Millisecond
-	resp, err := q.backend.Sites(q.Context(), api.SitesRequest{})
-	for _, site := range resp.Sites {
-		if site.Name == q.site && site.Age != nil {
-			a.stale = max(a.stale, time.Duration(*site.Age))
-		}
-	}
+	age, err := q.backend.SiteAge(q.site)
+	a.stale = max(age, time.Millisecond)
 	return err
 }
 
