@@ -72,6 +72,9 @@ func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (stat
 	if _, err := list.Join([]string{addr.String()}); err != nil {
 		return state.Contact{}, g.joinError(err)
 	}
+	if len(r.state) == 0 { // a program with memberlist alone is recognised by its members
+		return state.Contact{Addr: addr, Nodes: r.nodes, State: &wire.PushPull{}}, nil
+	}
 	pp, err := wire.DecodePushPull(r.state)
 	if err != nil {
 		return state.Contact{}, fmt.Errorf("state of %s: %w", addr, err)

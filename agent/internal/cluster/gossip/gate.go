@@ -259,7 +259,8 @@ func (t *gate) receive(p *memberlist.Packet) bool {
 	return false
 }
 
-// checkSender verifies an unknown sender. If that is not possible, as behind NAT, its packets pass.
+// checkSender verifies an unknown sender. If that is not possible, as behind NAT, its later packets
+// pass. Those so far do not: they may be the last ones of an agent of another cluster.
 func (t *gate) checkSender(from netip.AddrPort) {
 	time.Sleep(introduceWait)
 	if t.isRecent(from) {
@@ -271,9 +272,7 @@ func (t *gate) checkSender(from netip.AddrPort) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.entry(from).rejected.IsZero() {
-		t.release(from)
-	}
+	t.entry(from)
 }
 
 // send reports whether a packet may be sent now. Otherwise it is held or dropped.
