@@ -287,6 +287,79 @@ func TestHostMovesWithoutLeave(t *testing.T) {
 	}
 }
 
+// The last host of staging sees its members answer from production, and they know each other.
+func TestHostsMoveTogetherWithoutLeave(t *testing.T) {
+	for range 5 {
+		withFleet(t, func(_ *testing.T, f fleet) {
+			f.twoClusters("", "")
+			f.stop(nthName(4))
+			f.stop(nthName(5))
+			f.restart("", 4, 0)
+			f.restart("", 5, 0)
+			time.Sleep(6 * time.Minute)
+			f.want(production, 0, 1, 2, 4, 5)
+			if got := f.entries(nthName(3)); strings.Contains(got, "production") {
+				t.Errorf("staging has %q", got)
+			}
+		})
+	}
+}
+
+// A whole cluster leaves, and returns with the seeds of production besides its own.
+func TestClusterMovesWithItsSeeds(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		f.twoClusters("", "")
+		for _, seeds := range [][]int{{3, 4, 5}, {0, 3, 4, 5}} {
+			f.leave(3, 4, 5)
+			for host := 3; host <= 5; host++ {
+				f.restart("", host, seeds...)
+			}
+			time.Sleep(2 * time.Minute)
+		}
+		f.want(production, 0, 1, 2, 3, 4, 5)
+	})
+}
+
+// New hosts are ready while the cluster is down. The seeds of all hosts lead to both groups.
+func TestClusterReturnsToNewHosts(t *testing.T) {
+	all := []string{nthAddr(0).String(), nthAddr(1).String(), nthAddr(2).String(), nthAddr(3).String()}
+	short := strings.Fields(strings.ReplaceAll(strings.Join(all, " "), ":7946", ""))
+	for name, c := range map[string]struct {
+		cluster       string
+		before, after []string
+		older         bool
+	}{
+		"new name":      {cluster: "x", before: all, after: all},
+		"and new seeds": {cluster: "x", before: all[:2], after: all},
+		"spelt anew":    {before: all, after: short},
+		"older cluster": {cluster: "x", before: all, after: all, older: true}, // only the name has kept them apart
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(_ *testing.T, f fleet) {
+				boot := func(cluster string, seeds []string, key string, hosts ...int) {
+					for _, i := range hosts {
+						f.start(nthName(i), nthAddr(i), func(cfg *Config) { cfg.Cluster, cfg.DataDir, cfg.RetryJoin = cluster, f.dir, seeds })
+					}
+					time.Sleep(40 * time.Second)
+					f.write(nthName(hosts[0]), key, "1")
+					time.Sleep(time.Second)
+				}
+				want := "after=1 new=1"
+				if c.older {
+					boot(c.cluster, c.after, "new", 2, 3)
+				}
+				boot("", c.before, "old", 0, 1)
+				if f.leave(0, 1); !c.older {
+					boot(c.cluster, c.after, "new", 2, 3)
+					want += " old=1"
+				}
+				boot(c.cluster, c.after, "after", 0, 1)
+				f.want(want, 0, 1, 2, 3)
+			})
+		})
+	}
+}
+
 func TestNewSeedsAreNoMove(t *testing.T) {
 	withFleet(t, func(t *testing.T, f fleet) {
 		f.boot("", 0, 0, 1, 2)

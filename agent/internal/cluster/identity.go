@@ -74,7 +74,7 @@ func (c *Cluster) Follow(ctx context.Context, seeds []string) (names []string, d
 			known, strange = known || m != nil, strange || m == nil
 		}
 		// A list may be late, and an address that answers may forward to members.
-		unknown = unknown || !known && (len(addrs) == 0 || config.IsSeedList(seed) || strange && !c.seeds.isSilent(seed))
+		unknown = unknown || !known && (len(addrs) == 0 || config.IsSeedList(seed) || strange && !c.isSilent(seed))
 	}
 	return names, down, unknown
 }

@@ -121,7 +121,7 @@ func (c *Cluster) Moved() {
 		}
 	}
 	c.log.Info("this host has moved to another cluster; forgetting the members of its last run", "members", len(names))
-	c.core.Post(state.Disown{Names: names})
+	c.core.Post(state.Disown{Names: names, Members: c.last.addrs()})
 	c.trustTracker.disown(names)
 	c.healer.with(func(p *heal.Planner) {
 		for _, name := range names {

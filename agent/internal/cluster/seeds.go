@@ -47,12 +47,6 @@ func (s *seeds) reached(addr string) {
 	s.silent = slices.DeleteFunc(s.silent, func(text string) bool { return text == addr })
 }
 
-func (s *seeds) isSilent(text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Contains(s.silent, text)
-}
-
 func (s *seeds) answered() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,8 +166,31 @@ func (c *Cluster) resolveForJoin(ctx context.Context, text string, join func(add
 	return err
 }
 
-// Seeds returns the configured seeds, sorted.
-func (c *Cluster) Seeds() []string { return slices.Clone(c.seeds.all) }
+// Seeds returns the configured seeds, sorted. Equal addresses are spelt alike.
+func (c *Cluster) Seeds() []string {
+	seeds := make([]string, len(c.seeds.all))
+	for i, text := range c.seeds.all {
+		seeds[i] = c.spell(text)
+	}
+	slices.Sort(seeds)
+	return slices.Compact(seeds)
+}
+
+// spell adds the port to a seed that is an IP address.
+func (c *Cluster) spell(text string) string {
+	s, _ := config.ParseSeed(text, c.place.Addrs.Bind.Port())
+	if addr, ok := s.Literal(); ok && addr.Port() != 0 {
+		return addr.String()
+	}
+	return text
+}
+
+// isSilent reports whether a seed has not answered since the start.
+func (c *Cluster) isSilent(seed string) bool {
+	c.seeds.mu.Lock()
+	defer c.seeds.mu.Unlock()
+	return slices.ContainsFunc(c.seeds.silent, func(text string) bool { return c.spell(text) == c.spell(seed) })
+}
 
 const (
 	// seedPatience is how long seeds may be silent without a warning. Hosts often start together.

@@ -125,7 +125,7 @@ func (c *Cluster) Listen(replica Replica) error {
 	})
 	withheld := c.mayHaveMoved()
 	if withheld {
-		c.core.Post(state.Withhold{})
+		c.core.Post(state.Withhold{Members: c.last.addrs()})
 		c.advance(savedWithheld)
 	} else {
 		c.recall()

@@ -22,7 +22,7 @@ var (
 )
 
 func (r asideReason) advice(path string) string {
-	return fmt.Sprintf("entries that %s were exported to %s; restore them with 'gossip kv import', or delete the file", r.text, path)
+	return fmt.Sprintf("entries that %s were exported to %s; delete the file, or 'gossip kv import' it to overwrite these keys in this cluster", r.text, path)
 }
 
 // setAside saves entries in the format of an export, before they are dropped.

@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/entries/origin"
@@ -47,6 +48,9 @@ func (s *Store) findsHome(member string, mine, stranger origin.Claim) (home bool
 			return false, err
 		}
 		stranger.Seeking = s.allSeek(mine)
+		s.probation.mu.Lock()
+		s.probation.guard.Reclaim(stranger)
+		s.probation.mu.Unlock()
 	}
 	err = s.followSeeds(&stranger)
 	return s.atHome(), err
@@ -89,13 +93,21 @@ func (s *Store) followSeeds(stranger *origin.Claim) (failed error) {
 	if s.atHome() {
 		return nil
 	}
+	s.probation.mu.Lock()
+	mine, sets := s.claim(false), s.probation.guard.Witnesses(s.settings(), s.cfg.Identity.Seeds())
+	s.probation.mu.Unlock()
+	for _, witnesses := range sets {
+		if !s.atHome() {
+			failed = cmp.Or(s.follow(witnesses, mine, stranger), failed)
+		}
+	}
+	return failed
+}
+
+func (s *Store) follow(witnesses origin.Witnesses, mine origin.Claim, stranger *origin.Claim) (failed error) {
 	p := &s.probation
-	p.mu.Lock()
-	mine := s.claim(false)
-	witnesses, known := p.guard.Witnesses(s.settings(), s.cfg.Identity.Seeds())
-	p.mu.Unlock()
 	var leads origin.Leads
-	leads.Members, leads.Down, leads.Unknown = s.cfg.Identity.Follow(s.life, witnesses)
+	leads.Members, leads.Down, leads.Unknown = s.cfg.Identity.Follow(s.life, witnesses.Seeds)
 	for i := 0; stranger != nil && i < len(leads.Members); i++ {
 		theirs, err := s.askClaim(leads.Members[i], mine)
 		if err != nil {
@@ -112,7 +124,7 @@ func (s *Store) followSeeds(stranger *origin.Claim) (failed error) {
 	if failed == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.guard.Follow(s.settings(), leads, known, stranger)
+		p.guard.Follow(s.settings(), witnesses, leads, stranger)
 	}
 	return failed
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ type Identity interface {
 	Remembered(members []*view.Member) (names []string, saved bool)
 	// Joined reports whether this agent has tried to join others.
 	Joined() bool
-	// Seeds returns the configured seeds, sorted.
+	// Seeds returns the configured seeds, sorted. Equal addresses are spelt alike.
 	Seeds() []string
 	// Unmet returns those of some seeds that are not the address of one of the members.
 	Unmet(seeds []string, members []*view.Member) []string
@@ -72,6 +71,7 @@ func (s *Store) startProbation(saved []byte) {
 	}
 	_, hasMembers := s.cfg.Identity.Remembered(nil)
 	s.probation.guard = origin.Start(record, s.settings(), hasMembers)
+	s.probation.guard.Away(slices.MaxFunc([]time.Time{s.kv.Presence().Synced, s.Stats().Newest.Time()}, time.Time.Compare))
 	s.probation.opened = kv.Version(s.probation.guard.Open(s.settings(), uint64(s.Stats().Newest)))
 }
 
@@ -93,10 +93,10 @@ func (s *Store) clusterID() string {
 	return ""
 }
 
-// identify gives a store with entries a cluster ID. IDs sort by age.
+// identify gives a store with entries a cluster ID.
 func (s *Store) identify() {
 	if stats := s.Stats(); stats.Entries+stats.Tombstones+stats.CopiesSize > 0 && s.clusterID() == "" {
-		id := fmt.Sprintf("%011x-%016x", max(0, s.cfg.Now().UnixMilli()), rand.Uint64())
+		id := origin.NewID(s.cfg.Now(), rand.Uint64())
 		if err := s.WriteReserved(kv.Write{Key: kv.ClusterKey(id)}); err != nil {
 			s.log.Warn("cannot give the store a cluster ID", "err", err)
 		}

@@ -49,6 +49,9 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	if !c.Writing() || len(m.Absent) > 0 {
 		msgpack.Field(c, "Absent", &m.Absent, texts)
 	}
+	if !c.Writing() || len(m.Disowned) > 0 {
+		msgpack.Field(c, "Disowned", &m.Disowned, texts)
+	}
 	if !c.Writing() || m.Joining {
 		msgpack.Field(c, "Joining", &m.Joining, msgpack.Flag)
 	}

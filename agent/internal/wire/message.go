@@ -84,8 +84,9 @@ type PushPull struct {
 	QueryLTime   lamport.Time // query clock of the sender
 
 	// Only gossip agents send these, and only if they are set.
-	Absent  []string // members that the sender remembers, but does not list
-	Joining bool     // the sender has left a cluster, and has not reached its seeds since
+	Absent   []string // members that the sender remembers, but does not list
+	Disowned []string // members of the cluster from which the sender has moved in this run
+	Joining  bool     // the sender has left a cluster, and has not reached its seeds since
 }
 
 // EventSlot has all user events with the same LTime.

@@ -132,11 +132,14 @@ type (
 	}
 	// Withhold hides the members of the previous run from peers and from Recognize, until Recall or
 	// Disown. The host may have moved to another cluster.
-	Withhold struct{}
+	Withhold struct{ Members map[string]netip.AddrPort }
 	// Recall ends Withhold: the host has not moved.
 	Recall struct{ Members map[string]netip.AddrPort }
 	// Disown forgets members of the previous run that were not seen in this one. It causes no event.
-	Disown struct{ Names []string }
+	Disown struct {
+		Names   []string
+		Members map[string]netip.AddrPort // all of that run
+	}
 	// Tick does the work that is due at this time.
 	Tick struct{}
 )

@@ -21,6 +21,7 @@ func (s *State) LocalState() *wire.PushPull {
 		Events:       s.events.List(s.clocks.event.Time()),
 		QueryLTime:   s.clocks.query.Time(),
 		Absent:       slices.Sorted(maps.Keys(s.absent)),
+		Disowned:     s.disowned(),
 		Joining:      s.withheld || s.cfg.HasSeeds && s.first.last.Left && len(s.absent) == 0,
 	}
 	for _, m := range s.members.sorted {

@@ -30,6 +30,7 @@ func (n Node) addrPort() netip.AddrPort { return netip.AddrPortFrom(n.Addr.Unmap
 func (s *State) Recognize(c Contact) bool {
 	var knowsPeer, moved bool
 	var others, common int
+	leftBehind := s.leftBehind(c)
 	for _, n := range c.Nodes {
 		addr, known := s.addrOf(n.Name)
 		switch {
@@ -37,7 +38,7 @@ func (s *State) Recognize(c Contact) bool {
 			moved = n.addrPort() != addr
 		case n.addrPort() == c.Addr:
 			knowsPeer = knowsPeer || known || n.Name == c.Expected
-		case known && addr == n.addrPort():
+		case known && addr == n.addrPort() && !(leftBehind && s.former[n.Name] == addr):
 			others++
 			common++
 		default:
@@ -51,11 +52,32 @@ func (s *State) Recognize(c Contact) bool {
 		return true
 	case listed && !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds:
 		return true // this agent has lost its memory in a restart
+	case common < others && slices.Contains(c.State.Disowned, s.name):
+		return false
 	case others > 0:
 		// A few common members may have moved from one cluster to the other.
 		return 2*common > others || c.Recent && knowsPeer && common > 0
 	}
 	return knowsPeer && !c.State.Joining && !s.remembersOnlyStrangers(c.State)
+}
+
+// leftBehind reports whether a peer was a member before this host moved, and is none now. Members
+// that have moved, too, then prove nothing.
+func (s *State) leftBehind(c Contact) bool {
+	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
+		_, known := s.addrOf(n.Name)
+		return !known && n.addrPort() == c.Addr && s.former[n.Name] == c.Addr
+	})
+}
+
+// disowned returns the members that have stayed in the cluster from which this host has moved.
+func (s *State) disowned() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.former)) {
+		if _, known := s.addrOf(name); !known && !s.withheld && len(names) < maxAbsent {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // HasMoved reports whether a peer is a former member that now runs in another cluster.
@@ -103,13 +125,15 @@ func (s *State) rememberAbsent(m *view.Member) {
 	}
 }
 
-func (s *State) withhold() {
-	s.withheld = true
+func (s *State) withhold(in Withhold) {
+	s.withheld, s.former = true, in.Members
 	clear(s.absent)
 }
 
 func (s *State) recall(in Recall) {
-	s.withheld = false
+	if s.withheld {
+		s.withheld, s.former = false, nil
+	}
 	for name, addr := range in.Members {
 		_, member := s.members.byName[name]
 		if _, left := s.tombstones[name]; !member && !left {
@@ -119,7 +143,7 @@ func (s *State) recall(in Recall) {
 }
 
 func (s *State) disown(in Disown) {
-	s.withheld = false
+	s.withheld, s.former = false, in.Members
 	for _, name := range in.Names {
 		delete(s.absent, name)
 		if m, ok := s.members.byName[name]; ok && m.pub.Restored() {

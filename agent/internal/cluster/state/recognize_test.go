@@ -21,8 +21,8 @@ func host(text string) state.Node {
 func TestRecognize(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		alive, failed, absent string
-		recent, joining, want bool
+		alive, failed, absent, disowned string
+		recent, joining, want           bool
 	}{
 		"both remember each other":            {alive: "p x y", failed: "me", want: true},
 		"the peer remembers a removed member": {alive: "p x y", absent: "me", want: true},
@@ -35,6 +35,8 @@ func TestRecognize(t *testing.T) {
 		"another cluster":                     {alive: "x y"},
 		"the member has moved":                {alive: "p x y", recent: true},
 		"two members have moved":              {alive: "p a x"},
+		"most have moved, and say so":         {alive: "p a b x", disowned: "me", recent: true},
+		"this host has followed them":         {alive: "p a b", disowned: "me", want: true},
 		"it has left, and looks for seeds":    {alive: "p", joining: true},
 		"its new cluster is down":             {alive: "p", absent: "x y"},
 		"another cluster with the same names": {alive: "p me@2 a@2 b@2"},
@@ -47,7 +49,7 @@ func TestRecognize(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			pp := &wire.PushPull{StatusLTimes: map[string]lamport.Time{}, Absent: strings.Fields(tt.absent), Joining: tt.joining}
+			pp := &wire.PushPull{StatusLTimes: map[string]lamport.Time{}, Absent: strings.Fields(tt.absent), Disowned: strings.Fields(tt.disowned), Joining: tt.joining}
 			if _, err := s.Step(time.Time{}, state.RemoteState{State: &wire.PushPull{}}); err != nil {
 				t.Fatal(err)
 			}

@@ -54,6 +54,7 @@ type State struct {
 	tombstones map[string]tombstone      // of members that left and are forgotten
 	probation  map[string]*probationer   // members that left and may be back
 	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
+	former     map[string]netip.AddrPort // the members of the last run, if that may have been in another cluster
 	withheld   bool                      // absent lacks the members of the last run
 	first      firstJoin
 	blankSince time.Time // see predates
@@ -173,7 +174,7 @@ func (s *State) step(in Input) error {
 	case RestoreFailed:
 		s.restoreFailed(in)
 	case Withhold:
-		s.withhold()
+		s.withhold(in)
 	case Recall:
 		s.recall(in)
 	case Disown:

@@ -11,9 +11,24 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
+
+// NewID returns a cluster ID. IDs sort by age.
+func NewID(now time.Time, random uint64) string {
+	return fmt.Sprintf("%011x-%016x", max(0, now.UnixMilli()), random)
+}
+
+// birth returns the time of a cluster ID in Unix milliseconds, or 0.
+func birth(id string) int64 {
+	digits, _, _ := strings.Cut(id, "-")
+	if millis, err := strconv.ParseInt(digits, 16, 64); err == nil {
+		return millis
+	}
+	return 0
+}
 
 // Record is what a store saves about its cluster.
 type Record struct {
@@ -33,6 +48,8 @@ type Record struct {
 	Probation bool `json:"probation,omitempty"`
 	// Target is the fingerprint of the other settings with which the agent has run since, on probation.
 	Target string `json:"target,omitempty"`
+	// Away is when the agent was last in its cluster, in Unix milliseconds, while it is on probation.
+	Away int64 `json:"away,omitempty"`
 	// Opened is the newest version from before Target.
 	Opened uint64 `json:"opened,omitempty"`
 }
@@ -99,7 +116,7 @@ type Claim struct {
 	Inherited bool `json:",omitzero"`
 	// Rooted means that the agent is on probation, but has kept its seeds.
 	Rooted bool `json:",omitzero"`
-	// Seeds, in a question, are the fingerprints of the first MaxIDs witnesses.
+	// Seeds, in a question, are the fingerprints of up to MaxIDs seeds that the agent has met and kept.
 	Seeds []string `json:",omitempty"`
 	// Seeking, in an answer, means that the agent has one of those seeds.
 	Seeking bool `json:",omitzero"`

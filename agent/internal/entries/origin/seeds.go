@@ -1,6 +1,9 @@
 package origin
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A host moves only if something leads it to another cluster. After a leave, or while most members are
 // down, the seeds of its last run are the only evidence that nothing has.
@@ -20,42 +23,58 @@ func fingerprints(seeds []string) []string {
 	return prints
 }
 
-// keptSeeds reports whether the seeds do not suggest a move. A moved host gets new seeds in place of old
-// ones, or with a new name or key. Seeds that are only added join two clusters, as in any restart.
-func (g *Guard) keptSeeds(settings Record) bool {
+// changes reports whether there are more seeds than in the last run, and whether some are gone.
+func (g *Guard) changes(settings Record) (added, dropped bool) {
 	lacks := func(a, b []string) bool {
 		return slices.ContainsFunc(b, func(seed string) bool { return !slices.Contains(a, seed) })
 	}
-	before, now := g.record.EachSeed, settings.EachSeed
-	return !lacks(before, now) || g.doubt == Restarted && len(before) > 0 && !lacks(now, before)
+	return lacks(g.record.EachSeed, settings.EachSeed), lacks(settings.EachSeed, g.record.EachSeed)
 }
 
 // Inherited is Claim.Inherited.
 func (g *Guard) Inherited() bool { return g.doubt != None && g.record.Seeds == "" }
 
-// Rooted is Claim.Rooted.
+// Rooted is Claim.Rooted. A moved host gets seeds in place of others, or its first ones.
 func (g *Guard) Rooted(settings Record) bool {
-	return g.doubt != None && !g.Inherited() && g.keptSeeds(settings)
+	added, dropped := g.changes(settings)
+	return g.doubt != None && !g.Inherited() && (!added || !dropped && len(g.record.EachSeed) > 0)
 }
 
-// Witnesses returns the seeds that can show that the host has not moved. known means that these are
-// only those which it has met in its last run. Otherwise they are all.
-func (g *Guard) Witnesses(settings Record, seeds []string) (witnesses []string, known bool) {
-	switch {
-	case g.doubt == None, g.Inherited():
-		return nil, false
-	case !g.keptSeeds(settings), g.doubt == Renamed && len(g.Unmet(seeds)) > 0: // only the old name may have kept it from them
-		return seeds, false
+// metSeeds returns those of the seeds that the agent has met before its probation, if it is rooted.
+func (g *Guard) metSeeds(settings Record, seeds []string) []string {
+	if !g.Rooted(settings) {
+		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool {
 		return !slices.Contains(g.record.EachSeed, fingerprint(seed)) || slices.Contains(g.record.Unmet, seed)
-	}), true
+	})
+}
+
+// Witnesses are seeds that can show that the host has not moved, if none has another store.
+type Witnesses struct {
+	Seeds []string
+	// Met means that the agent has met them all before. Then it does not matter if some are down.
+	Met bool
+}
+
+// Witnesses returns the sets of seeds to follow.
+func (g *Guard) Witnesses(settings Record, seeds []string) []Witnesses {
+	met := g.metSeeds(settings, seeds)
+	switch {
+	case len(met) == 0:
+		return nil
+	case len(met) == len(seeds):
+		return []Witnesses{{seeds, true}}
+	case g.doubt == Renamed: // only the old name may have kept the host from the others
+		return []Witnesses{{seeds, false}}
+	}
+	return []Witnesses{{met, true}, {seeds, false}}
 }
 
 // Seek returns Claim.Seeds.
 func (g *Guard) Seek(settings Record, seeds []string) []string {
-	witnesses, _ := g.Witnesses(settings, seeds)
-	return fingerprints(witnesses[:min(len(witnesses), MaxIDs)])
+	met := g.metSeeds(settings, seeds)
+	return fingerprints(met[:min(len(met), MaxIDs)])
 }
 
 // Seeks is Claim.Seeking for an agent with these settings.
@@ -69,27 +88,43 @@ func (g *Guard) Knows(member string) bool {
 	return met && !c.stranger
 }
 
-// Follow ends the probation if the witnesses lead to no other store, and show that the host has not
+// Away notes when the agent was last in its cluster, unless an earlier start on probation has.
+func (g *Guard) Away(since time.Time) {
+	if g.doubt != None && g.record.Away == 0 {
+		g.record.Away = since.UnixMilli()
+	}
+}
+
+// Reclaim ends the probation if strangers with this agent's seeds got their first entry while it was
+// away. They are its own cluster, which has formed again without it.
+func (g *Guard) Reclaim(stranger Claim) {
+	if stranger.Seeking && g.record.Away > 0 && birth(stranger.IDs[0]) > g.record.Away {
+		g.End()
+	}
+}
+
+// Follow ends the probation if witnesses lead to no other store, and show that the host has not
 // moved. stranger is the answer of a member with another store, or nil.
 //
-// After a new name or key, only a stranger with the same seeds proves that. Any other one may be of the
-// cluster whose name or key this is.
-func (g *Guard) Follow(settings Record, witnesses Leads, known bool, stranger *Claim) {
-	rooted, enclosed := false, len(witnesses.Members) > 0 && !witnesses.Down
-	for _, member := range witnesses.Members {
+// After a new name or key, only strangers with the same seeds prove that. Others may be the cluster
+// whose name or key this is. So may those at an added seed.
+func (g *Guard) Follow(settings Record, w Witnesses, leads Leads, stranger *Claim) {
+	rooted, enclosed := false, len(leads.Members) > 0 && !leads.Down
+	for _, member := range leads.Members {
 		if !g.Knows(member) {
 			return
 		}
 		rooted, enclosed = rooted || g.met[member].rooted, enclosed && g.met[member].own
 	}
+	added, _ := g.changes(settings)
 	switch {
-	case witnesses.Unknown:
-	case stranger != nil && stranger.Seeking && (known || enclosed):
+	case leads.Unknown, !w.Met && !enclosed:
+	case stranger != nil && stranger.Seeking:
 		g.End()
-	case g.doubt == Restarted && known && rooted && (stranger != nil || !witnesses.Down):
+	case g.doubt == Restarted && rooted && (!w.Met || !added && (stranger != nil || !leads.Down)):
 		g.End()
 	case g.doubt == Renamed && enclosed: // the next start is an ordinary one
+		settings.Shared, settings.Probation, settings.Away = true, true, g.record.Away
 		g.record = settings
-		g.record.Shared, g.record.Probation = true, true
 	}
 }

@@ -1,6 +1,7 @@
 package origin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,30 +14,32 @@ func TestFollow(t *testing.T) {
 	for name, tt := range map[string]struct {
 		seeds, unmet string // the last run had the seeds "a b"
 		renamed      bool
-		members      map[string]*Claim // at the witnesses; nil has another store
+		members      map[string]*Claim // by seed; nil has another store
 		leads        Leads
 		stranger     *Claim
 		home         bool
 	}{
-		"all seeds have the store":      {seeds: "a b", members: map[string]*Claim{"a": &rooted, "b": &unrooted}, home: true},
-		"they may have moved, too":      {seeds: "a b", members: map[string]*Claim{"a": &unrooted, "b": &unrooted}},
-		"one has another store":         {seeds: "a b", members: map[string]*Claim{"a": &rooted, "b": nil}, stranger: seeking},
-		"one may lead elsewhere":        {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Unknown: true}, stranger: seeking},
-		"one is down":                   {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}},
-		"one is down, a stranger waits": {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: stranger, home: true},
-		"all are down":                  {seeds: "a b", leads: Leads{Down: true}, stranger: stranger},
-		"the stranger has them, too":    {seeds: "a b", leads: Leads{Down: true}, stranger: seeking, home: true},
-		"one more seed":                 {seeds: "a b c", leads: Leads{Down: true}, stranger: seeking, home: true},
-		"one seed less":                 {seeds: "a", leads: Leads{Down: true}, stranger: seeking, home: true},
-		"a seed is replaced":            {seeds: "a c", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: seeking},
-		"new seeds have the store":      {seeds: "c", members: map[string]*Claim{"c": &rooted}, stranger: stranger},
-		"the stranger has the new ones": {seeds: "c", members: map[string]*Claim{"c": &unrooted}, stranger: seeking, home: true},
-		"one of them got it only now":   {seeds: "c d", members: map[string]*Claim{"c": &rooted, "d": {Inherited: true}}, stranger: seeking},
-		"renamed":                       {seeds: "a b", renamed: true, members: map[string]*Claim{"a": &rooted, "b": &rooted}, stranger: stranger},
-		"renamed, one is down":          {seeds: "a b", renamed: true, members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: stranger},
-		"renamed and sought":            {seeds: "a b", renamed: true, leads: Leads{Down: true}, stranger: seeking, home: true},
-		"renamed, one more seed":        {seeds: "a b c", renamed: true, leads: Leads{Down: true}, stranger: seeking},
-		"renamed, seeds of both":        {seeds: "a b", unmet: "b", renamed: true, leads: Leads{Down: true}, stranger: seeking},
+		"all seeds have the store":        {seeds: "a b", members: map[string]*Claim{"a": &rooted, "b": &unrooted}, home: true},
+		"they may have moved, too":        {seeds: "a b", members: map[string]*Claim{"a": &unrooted, "b": &unrooted}},
+		"one has another store":           {seeds: "a b", members: map[string]*Claim{"a": &rooted, "b": nil}, stranger: seeking},
+		"one may lead elsewhere":          {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Unknown: true}, stranger: seeking},
+		"one is down":                     {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}},
+		"one is down, a stranger waits":   {seeds: "a b", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: stranger, home: true},
+		"all are down":                    {seeds: "a b", leads: Leads{Down: true}, stranger: stranger},
+		"the stranger has them, too":      {seeds: "a b", leads: Leads{Down: true}, stranger: seeking, home: true},
+		"one more seed":                   {seeds: "a b c", leads: Leads{Down: true}, stranger: seeking, home: true},
+		"one seed less":                   {seeds: "a", leads: Leads{Down: true}, stranger: seeking, home: true},
+		"a seed is replaced":              {seeds: "a c", members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: seeking},
+		"new seeds have the store":        {seeds: "c", members: map[string]*Claim{"c": &rooted}, stranger: stranger},
+		"an added seed has another store": {seeds: "a b c", members: map[string]*Claim{"a": &rooted, "b": &rooted, "c": nil}, stranger: stranger},
+		"and has the old seeds":           {seeds: "a b c", members: map[string]*Claim{"a": &rooted, "b": &rooted, "c": nil}, stranger: seeking, home: true},
+		"an added seed has the store":     {seeds: "a b c", members: map[string]*Claim{"a": &rooted, "b": &rooted, "c": &unrooted}, home: true},
+		"it has got it only now":          {seeds: "a b c", members: map[string]*Claim{"a": &rooted, "b": &rooted, "c": {Inherited: true}}},
+		"renamed":                         {seeds: "a b", renamed: true, members: map[string]*Claim{"a": &rooted, "b": &rooted}, stranger: stranger},
+		"renamed, one is down":            {seeds: "a b", renamed: true, members: map[string]*Claim{"a": &rooted}, leads: Leads{Down: true}, stranger: stranger},
+		"renamed and sought":              {seeds: "a b", renamed: true, leads: Leads{Down: true}, stranger: seeking, home: true},
+		"renamed, one more seed":          {seeds: "a b c", renamed: true, leads: Leads{Down: true}, stranger: seeking},
+		"renamed, seeds of both":          {seeds: "a b", unmet: "b", renamed: true, leads: Leads{Down: true}, stranger: seeking},
 	} {
 		saved, seeds := Record{Shared: true}.WithSeeds([]string{"a", "b"}), strings.Fields(tt.seeds)
 		saved.Unmet = strings.Fields(tt.unmet)
@@ -54,8 +57,12 @@ func TestFollow(t *testing.T) {
 			g.Meet(time.Now(), member, mine, theirs, claim != nil, true)
 			tt.leads.Members = append(tt.leads.Members, member)
 		}
-		_, known := g.Witnesses(settings, seeds)
-		if g.Follow(settings, tt.leads, known, tt.stranger); (g.Doubt() == None) != tt.home {
+		for _, w := range g.Witnesses(settings, seeds) {
+			leads := tt.leads
+			leads.Members = slices.DeleteFunc(slices.Clone(leads.Members), func(member string) bool { return !slices.Contains(w.Seeds, member) })
+			g.Follow(settings, w, leads, tt.stranger)
+		}
+		if (g.Doubt() == None) != tt.home {
 			t.Errorf("%s: got the doubt %d", name, g.Doubt())
 		}
 	}
@@ -64,12 +71,12 @@ func TestFollow(t *testing.T) {
 // Once all seeds have had the store under the new name, the next start is no renaming.
 func TestRestartAfterRenaming(t *testing.T) {
 	t.Parallel()
-	settings := Record{Name: "x"}.WithSeeds([]string{"new"})
+	settings := Record{Name: "x"}.WithSeeds([]string{"new", "old"})
 	for down, want := range map[bool]Doubt{false: Restarted, true: Renamed} {
 		g := Start(Record{Shared: true}.WithSeeds([]string{"old"}), settings, true)
 		claim := Claim{IDs: []string{"1"}, Doubt: Renamed, Shared: true}
 		g.Meet(time.Now(), "m", claim, claim, true, true)
-		g.Follow(settings, Leads{Members: []string{"m"}, Down: down}, false, nil)
+		g.Follow(settings, Witnesses{}, Leads{Members: []string{"m"}, Down: down}, nil)
 		if next := Start(g.Record(settings), settings, true); g.Doubt() != Renamed || next.Doubt() != want {
 			t.Errorf("down %t: got the doubt %d, and then %d", down, g.Doubt(), next.Doubt())
 		}
@@ -105,5 +112,27 @@ func TestRenamedWith(t *testing.T) {
 	}
 	if other.Replaced(); start("a").RenamedWith(Claim{Former: other.Former()}) {
 		t.Error("a host that has moved still has the former name")
+	}
+}
+
+func TestReclaim(t *testing.T) {
+	t.Parallel()
+	stopped := time.Now()
+	for name, tt := range map[string]struct {
+		stranger Claim
+		home     bool
+	}{
+		"formed meanwhile":   {Claim{IDs: []string{NewID(stopped.Add(time.Second), 1)}, Seeking: true}, true},
+		"with other seeds":   {Claim{IDs: []string{NewID(stopped.Add(time.Second), 1)}}, false},
+		"older":              {Claim{IDs: []string{NewID(stopped.Add(-time.Second), 1)}, Seeking: true}, false},
+		"an earlier release": {Claim{IDs: []string{"unknown"}, Seeking: true}, false},
+	} {
+		g := Start(Record{Shared: true}, Record{}, false)
+		g.Away(stopped)
+		g = Start(g.Record(Record{}), Record{}, false)
+		g.Away(stopped.Add(time.Hour)) // a later start on probation
+		if g.Reclaim(tt.stranger); (g.Doubt() == None) != tt.home {
+			t.Errorf("%s: got the doubt %d", name, g.Doubt())
+		}
 	}
 }
