@@ -14,9 +14,7 @@ func (s *Store) atHome() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.guard.Doubt() != origin.None {
-		alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
-			return m.Status != view.StatusAlive || m.Name == s.cfg.Self
-		})
+		alive := s.livePeers()
 		remembered, _ := s.cfg.Identity.Remembered(alive)
 		p.guard.Recognise(len(remembered), len(alive))
 		if awaited := p.guard.Awaited(s.cfg.Identity.Seeds()); len(awaited) > 0 {
@@ -59,9 +57,7 @@ func (s *Store) findsHome(member string, mine, stranger origin.Claim) (home bool
 // relatives returns a few members of the last run, or else some with which the agent shares its store.
 func (s *Store) relatives() []string {
 	const asked = 3
-	alive := slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
-		return m.Status != view.StatusAlive || !m.RunsGossip()
-	})
+	alive := slices.DeleteFunc(s.livePeers(), func(m *view.Member) bool { return !m.RunsGossip() })
 	names, _ := s.cfg.Identity.Remembered(alive)
 	s.probation.mu.Lock()
 	defer s.probation.mu.Unlock()
@@ -94,7 +90,7 @@ func (s *Store) followSeeds(stranger *origin.Claim) (failed error) {
 		return nil
 	}
 	s.probation.mu.Lock()
-	mine, sets := s.claim(false), s.probation.guard.Witnesses(s.settings(), s.cfg.Identity.Seeds())
+	mine, sets := s.question(), s.probation.guard.Witnesses(s.settings(), s.cfg.Identity.Seeds())
 	s.probation.mu.Unlock()
 	for _, witnesses := range sets {
 		if !s.atHome() {
@@ -136,4 +132,10 @@ func (s *Store) wasExpected(member string) bool {
 	remembered, _ := s.cfg.Identity.Remembered(members)
 	unmet := s.probation.guard.Unmet(s.cfg.Identity.Seeds())
 	return slices.Contains(remembered, member) || len(s.cfg.Identity.Unmet(unmet, members)) < len(unmet)
+}
+
+func (s *Store) livePeers() []*view.Member {
+	return slices.DeleteFunc(slices.Clone(s.cfg.View.Load().Members), func(m *view.Member) bool {
+		return m.Status != view.StatusAlive || m.Name == s.cfg.Self
+	})
 }

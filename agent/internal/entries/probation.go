@@ -181,6 +181,13 @@ func (s *Store) claim(loading bool) origin.Claim {
 	}
 }
 
+// question is the claim with which this agent asks others. The caller holds probation.mu.
+func (s *Store) question() origin.Claim {
+	mine := s.claim(false)
+	mine.Seeds = s.probation.guard.Seek(s.settings(), s.cfg.Identity.Seeds())
+	return mine
+}
+
 // familiar is origin.Claim.Familiar. The caller holds probation.mu.
 func (s *Store) familiar() bool {
 	settings := s.settings()
@@ -197,8 +204,7 @@ func (s *Store) admit(member string) error {
 	}
 	p := &s.probation
 	p.mu.Lock()
-	mine := s.claim(false)
-	mine.Seeds = p.guard.Seek(s.settings(), s.cfg.Identity.Seeds())
+	mine := s.question()
 	p.mu.Unlock()
 	theirs, err := s.askClaim(member, mine)
 	if err != nil {
@@ -279,11 +285,12 @@ func (s *Store) AnswerOrigin(from string, question []byte, _ int) ([]byte, error
 	if partial && p.opened == 0 && mine.Doubt == origin.None { // new hosts that are still joining are no cluster yet
 		mine.Shared = false
 	}
+	mine.Seeking = s.settings().Seeks(theirs)
 	p.guard.Inherit(s.settings(), mine, theirs)
 	if s.meet(from, mine, theirs, related) == origin.Yield {
 		s.Differs(from)
 	}
-	mine.Related, mine.Seeking = related, s.settings().Seeks(theirs)
+	mine.Related = related
 	return json.Marshal(mine)
 }
 

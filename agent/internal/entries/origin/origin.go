@@ -166,6 +166,8 @@ func meet(mine, theirs Claim, related, joined bool) Verdict {
 		return Share
 	case blank && theirs.Loading:
 		return Later
+	case blank && (theirs.Seeking || mine.Inherited && mine.Established): // it waited for this cluster, or this agent did
+		return Share
 	case blank && theirs.Established && mine.Doubt == Renamed:
 		return Yield
 	case blank:
@@ -197,7 +199,7 @@ type contact struct {
 	id       string // its first cluster ID
 	renamed  bool
 	own      bool // it has this store from its last run
-	rooted   bool // Claim.Rooted, with this store
+	rooted   bool // Claim.Rooted; or it has no store of its own, but this agent's seeds
 }
 
 // Start returns the Guard for a saved store with a cluster ID. hasMembers means that the agent knows
@@ -330,7 +332,8 @@ func (g *Guard) Meet(now time.Time, member string, mine, theirs Claim, related, 
 		g.End()
 	case verdict == Share:
 		own := related && !theirs.Inherited
-		g.met[member], g.since = contact{renamed: theirs.Doubt == Renamed, own: own, rooted: own && theirs.Rooted}, cmp.Or(g.since, now)
+		rooted := own && theirs.Rooted || !own && (theirs.Seeking || g.met[member].rooted)
+		g.met[member], g.since = contact{renamed: theirs.Doubt == Renamed, own: own, rooted: rooted}, cmp.Or(g.since, now)
 	case verdict == Stranger:
 		g.met[member], g.since = contact{stranger: true, id: theirs.IDs[0], renamed: theirs.Doubt == Renamed}, cmp.Or(g.since, now)
 		g.record.Probation = true

@@ -97,6 +97,24 @@ func TestMeetIsConsistent(t *testing.T) {
 	}
 }
 
+func TestRenamedMeetsClusterWithoutEntries(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		mine, theirs Claim
+		want         Verdict
+	}{
+		"it has other seeds":        {want: Yield},
+		"it has this agent's seeds": {theirs: Claim{Seeking: true}, want: Share},
+		"this agent is new there":   {mine: Claim{Inherited: true}, want: Yield},
+		"this agent was part of it": {mine: Claim{Inherited: true, Established: true}, want: Share},
+	} {
+		tt.mine.IDs, tt.mine.Doubt, tt.theirs.Established = []string{"1"}, Renamed, true
+		if got := meet(tt.mine, tt.theirs, false, true); got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
+	}
+}
+
 func TestStoreThatWasNeverShared(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -23,12 +23,12 @@ func fingerprints(seeds []string) []string {
 	return prints
 }
 
-// changes reports whether there are more seeds than in the last run, and whether some are gone.
-func (g *Guard) changes(settings Record) (added, dropped bool) {
+// changes reports whether the settings have more seeds than a saved Record, and whether some are gone.
+func (r Record) changes(settings Record) (added, dropped bool) {
 	lacks := func(a, b []string) bool {
 		return slices.ContainsFunc(b, func(seed string) bool { return !slices.Contains(a, seed) })
 	}
-	return lacks(g.record.EachSeed, settings.EachSeed), lacks(settings.EachSeed, g.record.EachSeed)
+	return lacks(r.EachSeed, settings.EachSeed), lacks(settings.EachSeed, r.EachSeed)
 }
 
 // Inherited is Claim.Inherited.
@@ -36,7 +36,7 @@ func (g *Guard) Inherited() bool { return g.doubt != None && g.record.Seeds == "
 
 // Rooted is Claim.Rooted. A moved host gets seeds in place of others, or its first ones.
 func (g *Guard) Rooted(settings Record) bool {
-	added, dropped := g.changes(settings)
+	added, dropped := g.record.changes(settings)
 	return g.doubt != None && !g.Inherited() && (!added || !dropped && len(g.record.EachSeed) > 0)
 }
 
@@ -116,7 +116,7 @@ func (g *Guard) Follow(settings Record, w Witnesses, leads Leads, stranger *Clai
 		}
 		rooted, enclosed = rooted || g.met[member].rooted, enclosed && g.met[member].own
 	}
-	added, _ := g.changes(settings)
+	added, _ := g.record.changes(settings)
 	switch {
 	case leads.Unknown, !w.Met && !enclosed:
 	case stranger != nil && stranger.Seeking:

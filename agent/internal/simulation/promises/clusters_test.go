@@ -33,7 +33,7 @@ func (w *world) identify(s step) {
 	}
 	for _, h := range w.model.members {
 		if h.cluster == cluster {
-			h.left, h.reseeded = cmp.Or(h.left, h.changed), true
+			h.left = cmp.Or(h.left, h.changed)
 		}
 	}
 }
@@ -63,6 +63,9 @@ func (w *world) move(m *machine, s step) {
 	}
 	if end.verb != "leave" || s.option("paused") != "" && s.number("paused") == m.index { // no member hears that leave
 		w.model.abandoned[m.cluster]++
+		if !m.hasEntries() { // it cannot notice the move, and misses its old members
+			w.model.abandoned[target] += len(w.model.runningIn(m.cluster)) - 1
+		}
 	}
 	w.stop(m, end)
 	w.model.moved(m.member, target)

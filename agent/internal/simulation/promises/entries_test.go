@@ -54,7 +54,7 @@ type store struct {
 	born        time.Time // when the host began without the data of its cluster
 	left        time.Time // when it left, or its cluster got a name or key; zero once it is back
 	away        time.Time // left, as it was when the agent started
-	reseeded    bool      // it has lost a seed, or got a name or key
+	reseeded    bool      // it has lost a seed
 	provisional bool      // it may still replace its entries by those of the cluster
 	shown       entries
 	shownSince  [len(keys)]time.Time
@@ -163,24 +163,20 @@ func (m *model) reopen(h *member, wiped bool) {
 	}
 	h.left, h.away, h.shown = time.Time{}, h.left, entries{}
 	for _, o := range m.members {
-		back := o.changed.Add(spreadBound)
-		if o.reseeded {
-			back = back.Add(renameBound)
-		}
+		back := o.changed.Add(spreadBound + renameBound)
 		returning := o == h || wiped && h.starts > 0 && o.running && o.cluster == h.cluster && h.changed.Before(back)
-		if returning && !o.away.IsZero() && m.replacedSince(o, h) {
+		if returning && !o.away.IsZero() && (o.reseeded || m.skewed) && m.replacedSince(o, h) {
 			m.setAside(o)
 		}
 	}
 }
 
 // replacedSince reports whether h may return to hosts that have all lost their data since it left.
-// New hosts count only if its settings suggest a move.
 func (m *model) replacedSince(h, starting *member) bool {
 	var fresh, old bool
 	for _, o := range m.members {
 		if o != h && (o.running || o == starting) && o.cluster == h.cluster {
-			fresh = fresh || !o.born.Before(h.away) && (h.reseeded || o.starts > 1 || o == starting)
+			fresh = fresh || !o.born.Before(h.away)
 			old = old || o.born.Before(h.away)
 		}
 	}
