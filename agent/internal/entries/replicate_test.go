@@ -15,6 +15,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/origin"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -359,5 +360,23 @@ func TestTailWithoutStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.converge(t, 20*latency)
+	})
+}
+
+// A member of another cluster would merge a value, but cannot fetch one.
+func TestProbationOnlyAnnounces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		s := newCluster(ctx, 1, 0).agents[0].sync
+		for _, shared := range []bool{false, true} {
+			s.probation.mu.Lock()
+			s.probation.guard = origin.Start(origin.Record{Shared: shared}, origin.Record{}, false)
+			s.probation.mu.Unlock()
+			msg := s.message(&kv.Entry{Key: "db", Value: []byte("staging"), Version: 1, Writer: "other"})
+			if strings.Contains(string(msg), "staging") == shared {
+				t.Errorf("on probation %t: got %q", shared, msg)
+			}
+		}
 	})
 }
