@@ -206,6 +206,13 @@ func TestKVHostileMember(t *testing.T) {
 		}
 	}
 	evil := "evil\n2026/01/01 [INFO] forged \x1b]0;title\x07\x9b31m"
+	if err := within("the check of the sender", func() bool { // the agent drops its first packets
+		send("-rf", "evil")
+		text, _ := os.ReadFile(out)
+		return len(text) > 0
+	}); err != nil {
+		t.Fatal(err)
+	}
 	for _, rejected := range []string{"", "line\nfeed", "esc\x1b[31m", "nul\x00", "c1\u009b31m", "\xff", strings.Repeat("long", 129)} {
 		send(rejected, "evil")
 	}
