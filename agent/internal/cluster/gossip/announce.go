@@ -26,9 +26,13 @@ func (g *Gossip) announce() {
 	if err != nil {
 		g.cfg.Log.Debug("cannot announce the tags; gossip spreads them", "err", err)
 	}
-	if packet == nil {
-		return
+	if packet != nil {
+		g.sendToAll(packet)
 	}
+}
+
+func (g *Gossip) sendToAll(packet []byte) {
+	others, _ := g.peerList.size()
 	for _, to := range g.peerList.choose(others, rand.IntN) { //nolint:gosec // picks all peers
 		_, _ = g.filter.WriteTo(packet, to.addr) // gossip and comparisons repair a loss
 	}

@@ -57,14 +57,8 @@ func (g *Gossip) ReadState(addr netip.AddrPort) (state.Contact, error) {
 // readState sends an empty state to a peer, which answers with its own. Serf and all releases do
 // that. A second memberlist without members provides the framing and the encryption.
 func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {
-	r := &stateReader{dial: func(to string) (net.Conn, error) { return g.filter.DialTimeout(to, dialTimeout) }}
-	list, err := memberlist.Create(&memberlist.Config{
-		Name: g.cfg.Name, BindPort: g.ml.BindPort, Transport: r, Delegate: r, Merge: r, Alive: r,
-		Label: g.ml.Label, Keyring: g.ml.Keyring,
-		GossipVerifyIncoming: g.ml.GossipVerifyIncoming, GossipVerifyOutgoing: g.ml.GossipVerifyOutgoing,
-		ProtocolVersion: g.ml.ProtocolVersion, TCPTimeout: g.ml.TCPTimeout,
-		QueueCheckInterval: g.ml.QueueCheckInterval, Logger: log.New(io.Discard, "", 0),
-	})
+	r := &stateReader{}
+	list, err := g.newReader(r, g.cfg.Name, dialTimeout)
 	if err != nil {
 		return state.Contact{}, err
 	}
@@ -82,9 +76,21 @@ func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (stat
 	return state.Contact{Addr: addr, Nodes: r.nodes, State: pp}, nil
 }
 
+func (g *Gossip) newReader(r *stateReader, name string, dialTimeout time.Duration) (*memberlist.Memberlist, error) {
+	r.dial = func(to string) (net.Conn, error) { return g.filter.DialTimeout(to, dialTimeout) }
+	return memberlist.Create(&memberlist.Config{
+		Name: name, BindPort: g.ml.BindPort, Transport: r, Delegate: r, Merge: r, Alive: r,
+		Label: g.ml.Label, Keyring: g.ml.Keyring,
+		GossipVerifyIncoming: g.ml.GossipVerifyIncoming, GossipVerifyOutgoing: g.ml.GossipVerifyOutgoing,
+		ProtocolVersion: g.ml.ProtocolVersion, TCPTimeout: g.ml.TCPTimeout,
+		QueueCheckInterval: g.ml.QueueCheckInterval, Logger: log.New(io.Discard, "", 0),
+	})
+}
+
 // stateReader is the transport and the delegates of the memberlist in readState.
 type stateReader struct {
 	dial  func(addr string) (net.Conn, error)
+	keep  func(*memberlist.Node) bool // may be nil
 	nodes []state.Node
 	state []byte
 }
@@ -104,8 +110,13 @@ func (r *stateReader) NotifyMerge(nodes []*memberlist.Node) error {
 
 func (r *stateReader) MergeRemoteState(buf []byte, _ bool) { r.state = buf }
 
-// NotifyAlive keeps the list empty, even of this agent.
-func (*stateReader) NotifyAlive(*memberlist.Node) error { return errName }
+// NotifyAlive keeps the list empty, even of this agent, except for the nodes that keep selects.
+func (r *stateReader) NotifyAlive(n *memberlist.Node) error {
+	if r.keep != nil && r.keep(n) {
+		return nil
+	}
+	return errName
+}
 
 func (*stateReader) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.IPv4(127, 0, 0, 1), 0, nil

@@ -26,13 +26,7 @@ func (g *Gossip) MarkFailed(name string, incarnation uint32, reason string) {
 	if now, ok := g.Incarnation(name); !ok || now != incarnation {
 		return
 	}
-	c := msgpack.OldEncoder([]byte{deadMessage})
-	c.Object(func(c *msgpack.Codec) {
-		msgpack.Field(c, "Incarnation", &incarnation, msgpack.Number)
-		msgpack.Field(c, "Node", &name, msgpack.Text)
-		msgpack.Field(c, "From", &g.cfg.Name, msgpack.Text)
-	})
-	packet, err := g.encrypt(c.Bytes())
+	packet, err := g.deadPacket(name, incarnation)
 	if err != nil {
 		g.cfg.Log.Error("cannot mark a member as failed", "member", name, "err", err)
 		return
@@ -40,6 +34,25 @@ func (g *Gossip) MarkFailed(name string, incarnation uint32, reason string) {
 	g.cfg.Log.Info("marking a member as failed", "member", name, "reason", reason)
 	g.observe(Evidence{Member: name, Kind: history.DeclaredFailed, Text: reason})
 	metrics.IncrCounter([]string{"gossip", "member", "crashed"}, 1)
+	g.deliverOwn(packet)
+}
+
+// deadPacket reports a member as failed. If it is this agent, the packet means a leave.
+func (g *Gossip) deadPacket(name string, incarnation uint32) ([]byte, error) {
+	c := msgpack.OldEncoder([]byte{deadMessage})
+	c.Object(func(c *msgpack.Codec) {
+		msgpack.Field(c, "Incarnation", &incarnation, msgpack.Number)
+		msgpack.Field(c, "Node", &name, msgpack.Text)
+		msgpack.Field(c, "From", &g.cfg.Name, msgpack.Text)
+	})
+	if !g.ml.GossipVerifyOutgoing {
+		return c.Bytes(), nil
+	}
+	return g.encrypt(c.Bytes())
+}
+
+// deliverOwn passes a packet to this agent's memberlist.
+func (g *Gossip) deliverOwn(packet []byte) {
 	select {
 	case g.filter.packets <- &memberlist.Packet{Buf: packet, From: &net.UDPAddr{}, Timestamp: time.Now()}:
 	case <-g.stop:

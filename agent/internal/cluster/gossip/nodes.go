@@ -46,8 +46,10 @@ func (g *Gossip) Overloaded() {
 // withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.
 //
 // memberlist exports neither, so they are found by reflection. See checkPrivateFields.
-func (g *Gossip) withNodes(f func(nodes reflect.Value)) {
-	list := reflect.ValueOf(g.list).Elem()
+func (g *Gossip) withNodes(f func(nodes reflect.Value)) { withNodesOf(g.list, f) }
+
+func withNodesOf(m *memberlist.Memberlist, f func(nodes reflect.Value)) {
+	list := reflect.ValueOf(m).Elem()
 	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodes")
 	mu := (*sync.RWMutex)(lock.Addr().UnsafePointer())
 	mu.RLock()

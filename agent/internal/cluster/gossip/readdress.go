@@ -1,0 +1,75 @@
+package gossip
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+)
+
+// Members accept another address for a name only after the name has failed or left. If the old
+// address still leads to this agent, it answers their probes and never fails. So the agent sends
+// memberlist's leave for its earlier run, and refutes it from the new address.
+
+// readdressSample is the number of members that Readdress asks.
+const readdressSample = 3
+
+// IsSelf reports whether an address leads to this agent. Every agent lists itself with the address
+// that it announces, so another agent with this name lists another one.
+func (g *Gossip) IsSelf(addr netip.AddrPort) (bool, error) {
+	c, err := g.ReadState(addr)
+	return slices.ContainsFunc(c.Nodes, func(n state.Node) bool {
+		return n.Name == g.cfg.Name && nodeAddr(n) == g.Addr()
+	}), err
+}
+
+// Readdress makes the members replace an old address that leads to this agent. It does nothing if
+// a sample of them has the new one.
+func (g *Gossip) Readdress(old netip.AddrPort) {
+	for _, p := range g.peerList.choose(readdressSample, rand.IntN) { //nolint:gosec // spreads load
+		if incarnation, ok := g.incarnationAt(p.addr, old); ok {
+			g.replaceRun(incarnation)
+			return
+		}
+	}
+}
+
+// incarnationAt returns the incarnation with which a member lists this agent as alive at an address.
+func (g *Gossip) incarnationAt(member string, old netip.AddrPort) (incarnation uint32, ok bool) {
+	r := &stateReader{keep: func(n *memberlist.Node) bool { return n.Name == g.cfg.Name && nodeAddr(node(n)) == old }}
+	list, err := g.newReader(r, "", g.ml.TCPTimeout) // memberlist would refute a node with its own name
+	if err != nil {
+		return 0, false
+	}
+	defer func() { _ = list.Shutdown() }()
+	_, _ = list.Join([]string{member}) // after an error, the list is empty
+	withNodesOf(list, func(nodes reflect.Value) {
+		liveNodes(nodes, func(_ string, n reflect.Value) { incarnation, ok = uint32(n.Uint()), true }) //nolint:gosec // its type
+	})
+	return incarnation, ok
+}
+
+// replaceRun ends the earlier run on all members, and announces this one. Members that already have
+// the new address ignore the leave, because the refutation has a higher incarnation.
+func (g *Gossip) replaceRun(incarnation uint32) {
+	leave, err := g.deadPacket(g.cfg.Name, incarnation)
+	if err != nil {
+		g.cfg.Log.Error("cannot replace the old address of this agent", "err", err)
+		return
+	}
+	g.deliverOwn(leave)
+	if leave, err = memberlist.AddLabelHeaderToPacket(leave, g.ml.Label); err != nil {
+		return
+	}
+	g.sendToAll(leave)
+	if !sleep(g.ml.GossipInterval, g.stop) { // memberlist handles waiting alive messages before all others
+		return
+	}
+	if alive, _ := g.alivePacket(); alive != nil {
+		g.sendToAll(alive)
+	}
+}
