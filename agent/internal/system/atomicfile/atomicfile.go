@@ -44,6 +44,15 @@ func write(path string, data []byte, perm fs.FileMode, durable bool) (err error)
 	return err
 }
 
+// Rename replaces the file at path by a complete one in the same folder.
+func Rename(complete, path string) error {
+	err := os.Rename(complete, path)
+	if err == nil {
+		syncDir(path)
+	}
+	return err
+}
+
 // syncDir makes a rename or deletion of path survive a power failure, where the system supports that.
 func syncDir(path string) {
 	if dir, err := os.Open(filepath.Dir(path)); err == nil {

@@ -1,0 +1,113 @@
+package nodedir
+
+import (
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/filelock"
+)
+
+const (
+	storeFile  = "kv.db"
+	lockedFile = "snapshot" // its lock stands for the folder
+	lockFile   = lockedFile + ".lock"
+)
+
+// dataFiles exist once an agent has more to lose than its list of members.
+var dataFiles = []string{storeFile, "services.json", "tag-changes.json"}
+
+// folder is that of another node name.
+type folder struct {
+	path, node string
+	data       bool      // it has one of dataFiles
+	locked     time.Time // when an agent last wrote its name into the lock; zero if none has
+}
+
+// inspect reports false if a path is not the folder of an agent.
+func inspect(path string) (folder, bool) {
+	node, err := url.PathUnescape(filepath.Base(path))
+	f := folder{path: path, node: node}
+	if f.data = slices.ContainsFunc(dataFiles, f.has); err != nil || !f.data && !f.has(recordFile) {
+		return folder{}, false
+	}
+	if info, err := os.Stat(filepath.Join(path, lockFile)); err == nil && info.Size() > 0 {
+		f.locked = info.ModTime()
+	}
+	return f, true
+}
+
+func (f folder) has(file string) bool {
+	_, err := os.Stat(filepath.Join(f.path, file))
+	return err == nil
+}
+
+// otherFolders returns the folders of agents beside own.
+func otherFolders(own string) (list []folder) {
+	self, _ := os.Stat(own)
+	entries, _ := os.ReadDir(filepath.Dir(own)) // creating the agent's folder reports an unusable data_dir
+	for _, e := range entries {
+		path := filepath.Join(filepath.Dir(own), e.Name())
+		if info, err := os.Stat(path); err != nil || self != nil && os.SameFile(info, self) {
+			continue
+		}
+		if f, ok := inspect(path); ok {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// lock fails if an agent uses the folder. It creates no file, because the folder may belong to another
+// user. Agents of release 384c772 lock only the store.
+func (f folder) lock() (release func(), err error) {
+	var locks []*filelock.Lock
+	release = func() {
+		for _, l := range locks {
+			_ = l.Release()
+		}
+	}
+	for _, name := range []string{lockFile, storeFile} {
+		if !f.has(name) {
+			continue
+		}
+		l, err := filelock.Open(filepath.Join(f.path, name))
+		if err != nil {
+			release()
+			return nil, err
+		}
+		locks = append(locks, l)
+	}
+	return release, nil
+}
+
+// recordName gives a locked folder of an earlier release a record, so that its node name is still known
+// after a rename.
+func (f folder) recordName() error {
+	r, err := readRecord(f.path)
+	if err != nil || r.Node != "" {
+		return err
+	}
+	return record{Node: f.node}.write(f.path)
+}
+
+func isHeld(err error) bool {
+	_, held := errors.AsType[*filelock.HeldError](err)
+	return held || errors.Is(err, filelock.ErrHeld)
+}
+
+// Another starting agent holds a lock for a moment, to see whether the folder is in use.
+const lockTries, lockPause = 10, 50 * time.Millisecond
+
+// patiently repeats lock while another process has the lock.
+func patiently(lock func() error) error {
+	err := lock()
+	for try := 1; try < lockTries && isHeld(err); try++ {
+		time.Sleep(lockPause)
+		err = lock()
+	}
+	return err
+}

@@ -1,0 +1,49 @@
+package nodedir
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+)
+
+const recordFile, recordFormat = "node.json", 1
+
+// record describes the last agent that used a folder. Earlier releases write none.
+type record struct {
+	Format     int      `json:"format"`
+	Node       string   `json:"node"`
+	Configured bool     `json:"configured"` // node_name was set, so the folder is never taken over
+	Former     []string `json:"former,omitempty"`
+}
+
+// readRecord treats a damaged record as a missing one. It fails only for a newer format.
+func readRecord(dir string) (record, error) {
+	path := filepath.Join(dir, recordFile)
+	data, _ := os.ReadFile(path)
+	var r record
+	if json.Unmarshal(data, &r) != nil {
+		r = record{}
+	}
+	return r, format.CheckJSON(path, data, recordFormat)
+}
+
+func (r record) write(dir string) error {
+	r.Format = recordFormat
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(dir, recordFile), append(data, '\n'), 0o600)
+}
+
+// next returns the record after the start of an agent.
+func (r record) next(node string, configured bool) record {
+	former := slices.DeleteFunc(append(slices.Clone(r.Former), r.Node), func(name string) bool {
+		return name == "" || name == node
+	})
+	return record{Node: node, Configured: configured, Former: former}
+}
