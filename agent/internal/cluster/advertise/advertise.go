@@ -1,4 +1,5 @@
-// Package advertise chooses the address that an agent announces if it listens on all addresses.
+// Package advertise chooses the address that an agent announces if it listens on all addresses,
+// and notices when the host replaces an address.
 package advertise
 
 import (

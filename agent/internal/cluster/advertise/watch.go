@@ -1,0 +1,108 @@
+package advertise
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// Addresses maps the addresses of a host to the names of their interfaces.
+type Addresses map[netip.Addr]string
+
+// HostAddresses returns the addresses of this host. It returns last if they are the same, because
+// reading the interfaces takes a system call for each, and a host with containers has hundreds.
+func HostAddresses(last Addresses) (Addresses, error) {
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, err
+	}
+	now := Addresses{}
+	now.add("", all)
+	if len(now) == len(last) && !slices.ContainsFunc(all, func(a net.Addr) bool { return last[ipOf(a)] == "" }) {
+		return last, nil
+	}
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	for _, ifi := range interfaces {
+		addrs, _ := ifi.Addrs() // an interface may be gone by now
+		now.add(ifi.Name, addrs)
+	}
+	return now, nil
+}
+
+func (a Addresses) add(name string, addrs []net.Addr) {
+	for _, addr := range addrs {
+		a[ipOf(addr)] = name
+	}
+}
+
+func ipOf(addr net.Addr) netip.Addr {
+	prefix, _ := netip.ParsePrefix(addr.String())
+	return prefix.Addr().Unmap()
+}
+
+// confirmations is how many observations in a row must show the same replacement. A network manager
+// may remove and add the addresses of an interface one by one.
+const confirmations = 3
+
+// Watch follows one address of a host. It does no I/O.
+type Watch struct {
+	addr netip.Addr
+	had  Addresses // when the host last had addr; nil if it never had, as behind NAT
+	gone bool
+	next netip.Addr
+	seen int // observations of next in a row
+}
+
+// NewWatch returns a Watch for an address.
+func NewWatch(addr netip.Addr) *Watch { return &Watch{addr: addr.Unmap().WithZone("")} }
+
+// Addr returns the watched address.
+func (w *Watch) Addr() netip.Addr { return w.addr }
+
+// Gone reports whether the host had the address, and lacked it at the last observation.
+func (w *Watch) Gone() bool { return w.gone }
+
+// Observe returns the address that a restart would use, once the watched one has been replaced.
+// choose returns that address, or the zero value. It is called only if the host has a replacement.
+func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Addr, replaced bool) {
+	_, has := now[w.addr]
+	if has {
+		w.had = now
+	}
+	if w.gone = !has && w.had != nil; w.gone {
+		next = w.replacement(now, choose)
+	}
+	if next != w.next {
+		w.next, w.seen = next, 0
+	}
+	w.seen++
+	return next, next.IsValid() && w.seen >= confirmations
+}
+
+// replacement tells a change from an outage. In an outage, a restart would choose the address of
+// another network, which the host had before. After a change, the same interface has another address,
+// or the chosen address is new.
+func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr {
+	renumbered, fresh := false, Addresses{}
+	for addr, name := range now {
+		if !addr.IsGlobalUnicast() || addr.Is4() != w.addr.Is4() {
+			continue
+		}
+		renumbered = renumbered || name == w.had[w.addr]
+		if _, old := w.had[addr]; !old && !bridge.MatchString(name) {
+			fresh[addr] = name
+		}
+	}
+	if !renumbered && len(fresh) == 0 {
+		return netip.Addr{}
+	}
+	next := choose()
+	_, local := now[next]
+	if _, isNew := fresh[next]; isNew || renumbered && local && next.IsGlobalUnicast() {
+		return next
+	}
+	return netip.Addr{}
+}
