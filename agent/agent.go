@@ -24,6 +24,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/frontend"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/syslog"
+	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/sites"
@@ -95,8 +96,9 @@ type Agent struct {
 	dns       *dnsbridge.Bridge // nil if off
 	syslog    *syslog.Feed      // nil if off
 
-	dataDir string // this agent's directory; "" if off
-	joined  int    // members contacted by start_join
+	dataDir string       // this agent's directory; "" if off
+	folder  *nodedir.Dir // nil if off
+	joined  int          // members contacted by start_join
 
 	host host.Host
 

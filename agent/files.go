@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/nodedir"
 )
 
 // lockFiles makes sure that no other agent writes the files that this agent keeps up to date. The keyring file is not among
@@ -42,26 +43,40 @@ func (a *Agent) owner() string {
 	return fmt.Sprintf("agent %s (process %d)", a.cfg.NodeName, os.Getpid())
 }
 
-// openDataDir creates and locks this agent's directory in data_dir. It fails if another agent uses the
-// directory. After other errors, the agent runs without it.
+// openDataDir opens and locks this agent's directory in data_dir. If the directory is unusable, the
+// agent runs without it.
 func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
 		return nil
 	}
-	dir := a.cfg.NodeDir()
-	err := os.MkdirAll(dir, 0o700)
-	if err == nil {
-		var lock *filelock.Lock
-		if lock, err = filelock.Acquire(filepath.Join(dir, "snapshot"), a.owner()); err == nil {
-			a.life.OnStop("lock of data_dir", func(context.Context) error { return lock.Release() })
-			a.dataDir = dir
-			return nil
-		}
+	dir, err := nodedir.Open(nodedir.Config{
+		Path: a.cfg.NodeDir(), Node: a.cfg.NodeName, NamedAfterHost: config.NamedAfterHost(a.cfg), Owner: a.owner(), Log: a.log,
+	})
+	switch {
+	case errors.Is(err, nodedir.ErrUnusable):
+		a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
+			"data_dir", a.cfg.DataDir, "err", err)
+		return nil
+	case err != nil:
+		return fmt.Errorf("data_dir: %w", err)
 	}
-	if _, held := errors.AsType[*filelock.HeldError](err); held {
-		return fmt.Errorf("data_dir: %w; stop that agent, or set another node name or data_dir for this one", err)
-	}
-	a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
-		"data_dir", a.cfg.DataDir, "err", err)
+	a.life.OnStop("lock of data_dir", func(context.Context) error { return dir.Close() })
+	a.dataDir, a.folder = a.cfg.NodeDir(), dir
 	return nil
+}
+
+// formerNames returns the earlier node names of this agent that members may still list.
+func (a *Agent) formerNames() []string {
+	if a.folder == nil {
+		return nil
+	}
+	return a.folder.FormerNames()
+}
+
+// folders returns this agent's directory in data_dir, and those beside it that no agent uses.
+func (a *Agent) folders() (own string, unused []string) {
+	if a.folder == nil {
+		return "", nil
+	}
+	return a.dataDir, a.folder.Unused()
 }

@@ -115,6 +115,9 @@ func TestNameTaken(t *testing.T) {
 	twin := agenttest.Start(t, "v-3", func(cfg *agent.Config) { cfg.StartJoin = []string{agents[0].GossipAddr()} })
 	select {
 	case <-twin.Done():
+		if err := twin.Err(); err == nil || !strings.Contains(err.Error(), "set another node_name") {
+			t.Errorf("Err = %v, want the cause and the remedy", err)
+		}
 	case <-time.After(time.Minute):
 		t.Error("it stays")
 	}

@@ -165,9 +165,9 @@ func (a *Agent) inAudience(audience event.Audience) bool {
 func (a *Agent) openCluster() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	return a.cluster.Open(
-		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport},
+		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport, FormerNames: a.formerNames()},
 		cluster.Hooks{
-			Emit: a.emit, Quit: a.quit,
+			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
 			Forget:   func(member string) { a.catalog.Forget(member) },
 			Compared: func(member string, knowsDigests bool) { a.rollbacks.Compared(member, knowsDigests) },
 		},
@@ -180,7 +180,7 @@ func (a *Agent) openBackend() {
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
-		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway,
+		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,
 	})
 	a.backend.AnswerMembers()
 }

@@ -30,7 +30,7 @@ func (a *Agent) HandlersBusy() bool {
 }
 
 // Done is closed when the agent should be stopped: after a leave over RPC, a lost vote about its
-// name, failed joins, or a call of Stop. Err returns the reason.
+// name, a new address of the host, failed joins, or a call of Stop. Err returns the reason.
 func (a *Agent) Done() <-chan struct{} { return a.done }
 
 // Err returns nil while Done is open, or if it was closed without a fault.

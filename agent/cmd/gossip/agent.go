@@ -19,6 +19,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
@@ -342,7 +343,12 @@ func (p *process) wait(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-p.agent.Done():
-			if err := p.agent.Err(); err != nil {
+			switch err := p.agent.Err(); {
+			case errors.Is(err, cluster.ErrNameTaken):
+				// The exit code is 0, as in Serf. A service manager would otherwise restart the agent
+				// forever, and each run would disturb the owner of the name.
+				p.complain("Error: %w", err)
+			case err != nil:
 				return fatal("", err)
 			}
 			return nil

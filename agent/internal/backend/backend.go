@@ -38,6 +38,8 @@ type Config struct {
 	EnableScripts bool
 	// Reload reads and applies the configuration; nil if the program cannot do that.
 	Reload func(context.Context) (api.ReloadResponse, error)
+	// Folders returns the folder of this agent in data_dir, and the unused ones beside it. It may be nil.
+	Folders func() (own string, unused []string)
 
 	Cluster   *cluster.Cluster
 	View      *view.Store

@@ -106,6 +106,10 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, b.cfg.Self, status.Addr),
 		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.openToUsers,
 	}
+	l.Host.LostAddress = b.cfg.Cluster.LostAddress()
+	if b.cfg.Folders != nil {
+		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()
+	}
 	if dns == nil {
 		return l
 	}

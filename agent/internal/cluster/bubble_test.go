@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,8 @@ type member struct {
 	*Cluster
 	events *event.Log
 	all    *event.Cursor // subscribed before the start
+
+	renamed atomic.Bool
 }
 
 type noData struct{}
@@ -41,7 +44,7 @@ func (noData) Unproven() (unproven, reseeded bool)           { return false, fal
 func (noData) Company() (shared, contested bool)             { return false, false }
 func (noData) Review([]*view.Member, bool, *view.Confidence) {}
 
-func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg config.Config) *member {
+func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg config.Config, former ...string) *member {
 	tb.Helper()
 	must := func(_ any, err error) {
 		if err != nil {
@@ -57,10 +60,11 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	m.all = m.events.Subscribe()
 	hooks := Hooks{
 		Compared: func(string, bool) {},
+		Renamed:  func() { m.renamed.Store(true) },
 		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },
 	}
-	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint, DNS: zone}, hooks))
+	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint, DNS: zone, FormerNames: former}, hooks))
 	must(nil, c.Listen(noData{}))
 	must(c.JoinSeeds(tb.Context()))
 	return m

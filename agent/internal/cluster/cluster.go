@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,6 +40,9 @@ type Place struct {
 	Dir       string           // for the snapshot and the tags; "" saves nothing
 	Transport gossip.Transport // nil is the real network
 	DNS       seed.DNS         // for seeds; nil is the resolver of this host
+
+	// FormerNames are earlier node names of this agent; see Hooks.Renamed.
+	FormerNames []string
 }
 
 // Hooks connect a cluster to its owner. They must not block.
@@ -49,7 +53,9 @@ type Hooks struct {
 	Forget func(member string)
 	// Compared is called when a member has answered a comparison of digests.
 	Compared func(member string, knowsDigests bool)
-	// Quit is called when the membership cannot continue. The reason is nil if that is no fault.
+	// Renamed is called when the members need no further notice of Place.FormerNames. It may block.
+	Renamed func()
+	// Quit is called when the membership cannot continue.
 	Quit func(reason error)
 }
 
@@ -100,6 +106,9 @@ type Cluster struct {
 	eventRepair  *antientropy.Repairer[hint]
 	metricNames  metricNames
 	replacing    atomic.Bool // this agent announces its new address
+	lostAddress  atomic.Pointer[netip.Addr]
+	formerSelves savedMembers // this agent under its former names
+	departed     sync.Map     // names of saved members that have left meanwhile
 
 	mu      sync.Mutex
 	joining joinProgress

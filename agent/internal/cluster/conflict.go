@@ -1,12 +1,17 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
 	"net/netip"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
+
+// ErrNameTaken means that the agent lost the vote about its name.
+var ErrNameTaken = errors.New("another agent has this node name")
 
 // probeTries is the number of unanswered probes after which a node with this agent's name counts as
 // gone. replaceTries is how often this agent announces itself then.
@@ -15,30 +20,45 @@ const (
 	replaceTries = 6
 )
 
-// probe checks whether a node with this agent's name answers at an address. If not, it is this
-// agent at its previous address. The members accept the new address only after they have marked the
-// old one as failed, so the agent announces itself repeatedly.
+// probe checks whether another agent with this agent's name answers at an address. If not, it is the
+// previous address of this agent, and the members must replace it.
 func (c *Cluster) probe(addr netip.AddrPort) {
 	c.life.Go(func() {
-		alive := false
-		for range probeTries {
-			if alive = c.gossip.Ping(c.cfg.NodeName, addr); alive || c.life.Err() != nil {
-				break
-			}
-		}
-		c.core.Post(state.Probed{Addr: addr, Alive: alive})
-		if !alive && c.replacing.CompareAndSwap(false, true) {
-			c.present()
+		result := c.identify(addr)
+		c.core.Post(result)
+		if (result.Self || !result.Alive) && c.replacing.CompareAndSwap(false, true) {
+			c.present(result)
 			c.replacing.Store(false)
 		}
 	})
 }
 
-// present exchanges state with random members several times.
-func (c *Cluster) present() {
+// identify finds out which agent answers at an address.
+func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
+	result := state.Probed{Addr: addr}
+	for try := 0; try < probeTries && c.life.Err() == nil; try++ {
+		if result.Alive = result.Alive || c.gossip.Ping(c.cfg.NodeName, addr); !result.Alive {
+			continue
+		}
+		var err error
+		if result.Self, err = c.gossip.IsSelf(addr); err == nil {
+			break
+		}
+	}
+	return result
+}
+
+// present exchanges state with random members several times. They accept the new address only after
+// the old one has failed, or after Readdress.
+func (c *Cluster) present(old state.Probed) {
 	for range replaceTries {
+		wait := max(c.cfg.ReclaimTimeout, time.Second)
+		if old.Self {
+			c.gossip.Readdress(old.Addr)
+			wait = time.Second
+		}
 		select {
-		case <-time.After(max(c.cfg.ReclaimTimeout, time.Second)):
+		case <-time.After(wait):
 		case <-c.life.Done():
 			return
 		}
@@ -48,7 +68,14 @@ func (c *Cluster) present() {
 		}
 		m := members[0]
 		if err := c.gossip.Rejoin(c.life, m.Name, m.AddrPort().String()); err != nil {
-			c.log.Debug("cannot present ourselves", "member", m.Name, "err", err)
+			c.log.Debug("cannot announce the new address", "member", m.Name, "err", err)
 		}
 	}
+}
+
+// loseName stops the agent after it lost the vote about its name.
+func (c *Cluster) loseName(reason string) {
+	c.log.Warn("shutting down: " + reason)
+	c.hooks.Quit(fmt.Errorf("%w: %q; set another node_name or host name, and start the agent again",
+		ErrNameTaken, c.cfg.NodeName))
 }

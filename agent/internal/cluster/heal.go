@@ -65,6 +65,9 @@ func (h *healer) observe(e event.Event, reconnectTimeout time.Duration) {
 func (c *Cluster) remember() {
 	c.healer.with(func(p *heal.Planner) {
 		for _, m := range c.saved() {
+			if c.hasDeparted(m.name) {
+				continue
+			}
 			until := time.Time{}
 			if m.status == view.StatusLeft {
 				until = m.lost.Add(c.cfg.TombstoneTimeout)

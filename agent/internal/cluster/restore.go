@@ -162,6 +162,7 @@ func (c *Cluster) openSnapshot(path string) error {
 	})
 	now := time.Now()
 	c.last = newSavedMembers(last, c.cfg.NodeName, now)
+	c.splitFormer()
 	c.core.Post(state.Restore{
 		Member: last.Clock, Event: last.EventClock, Query: last.QueryClock, Members: c.last.addrs(),
 		Joined: last.Joined, Left: last.Left || last.IgnoredLeave, EventBeforeLeave: last.EventClockBeforeLeave,

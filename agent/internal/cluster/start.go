@@ -52,6 +52,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		Exchanged:     c.exchanged,
 		EventsSkipped: c.recordSkipped,
 		Reaped:        c.forget,
+		Departed:      c.depart,
 		Quit:          c.loseName,
 		Probe:         c.probe,
 		Metric:        c.recordMetric,
@@ -155,6 +156,8 @@ func (c *Cluster) Listen(replica Replica) error {
 	if err := c.core.Sync(c.life); err != nil {
 		return err
 	}
+	c.life.Go(c.removeFormerNames)
+	c.watchAddresses()
 	return c.startDiscovery()
 }
 
@@ -211,13 +214,8 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.Probation = probation
 	cfg.SkipOldEvents, cfg.StampEvents = true, true
 	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
+	cfg.FormerNames = c.place.FormerNames
 	return cfg, cfg.Validate()
-}
-
-// loseName stops the agent after it lost the vote about its name.
-func (c *Cluster) loseName(reason string) {
-	c.log.Warn("shutting down: " + reason)
-	c.hooks.Quit(nil)
 }
 
 // emit passes an event to the parts of the cluster, and then to its owner.

@@ -59,6 +59,7 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 		if c.NodeName, err = os.Hostname(); err != nil {
 			errs.add(fmt.Errorf("cannot read the host name (set a name with -node): %w", err))
 		}
+		c.hostName = c.NodeName
 	}
 	tags := maps.Clone(c.Tags)
 	if tags == nil {

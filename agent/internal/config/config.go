@@ -66,6 +66,7 @@ type Config struct {
 	Role     string            // Complete moves it into Tags
 	Tags     map[string]string // nil is allowed before Complete
 	TagsFile string
+	hostName string // that Complete has used as NodeName
 
 	Datacenter string            // Complete makes it lower case
 	NodeMeta   map[string]string // Complete moves it into Tags

@@ -45,6 +45,9 @@ func defaultDataDir(system string, root bool, getenv func(string) string) string
 // NodeName and DataDir must be set.
 func (c Config) NodeDir() string { return filepath.Join(c.DataDir, dirName(c.NodeName)) }
 
+// NamedAfterHost reports whether Complete has chosen the node name.
+func NamedAfterHost(c Config) bool { return c.hostName != "" && c.hostName == c.NodeName }
+
 // dirName converts a node name to a directory name that is valid on every platform. It replaces
 // bytes other than letters, digits, '-', '_' and inner dots by %XX.
 func dirName(node string) string {

@@ -15,7 +15,7 @@ import (
 // expandTemplate evaluates a go-sockaddr template such as "{{ GetPrivateIP }}:7946". The result
 // must be exactly one address. Text without a template is returned unchanged.
 func expandTemplate(text string) (string, error) {
-	if !strings.Contains(text, "{{") {
+	if !IsTemplate(text) {
 		return text, nil
 	}
 	out, err := evaluate(text)
@@ -191,3 +191,6 @@ func kindName(t reflect.Type) string {
 		return "an address"
 	}
 }
+
+// IsTemplate reports whether an address is a template.
+func IsTemplate(text string) bool { return strings.Contains(text, "{{") }

@@ -51,6 +51,8 @@ type Config struct {
 	EventsSkipped func(upTo lamport.Time)
 	// Reaped is called when a member is removed.
 	Reaped func(name string)
+	// Departed is called when a member has left that is not in the list. It may be nil.
+	Departed func(name string, addr netip.AddrPort)
 	// Quit is called when another agent has won the conflict about this agent's name. The agent
 	// must stop.
 	Quit func(reason string)

@@ -106,6 +106,10 @@ func (c *Core) apply(e state.Effect, r *reply, later []func()) []func() {
 		}
 	case state.Reaped:
 		c.cfg.Reaped(e.Name)
+	case state.Departed:
+		if c.cfg.Departed != nil {
+			c.cfg.Departed(e.Name, e.Addr)
+		}
 	case state.Quit:
 		c.cfg.Quit(e.Reason)
 	case state.Probe:

@@ -145,6 +145,8 @@ type Local struct {
 	DNSError string
 	Shared   []string // other live members that announce the same address
 
+	Host Host
+
 	OpenToUsers bool // every user of this host can send events or change entries
 
 	OtherFamily []string // alive or failed members that announce IPv6 if this agent announces IPv4, or the reverse
@@ -331,6 +333,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "check those hosts and the firewall, then run `gossip join`; remove hosts that no longer exist from -join and -retry-join",
 		})
 	}
+	if len(l.Host.UnusedFolders) > 0 {
+		found = append(found, l.Host.unusedFolders())
+	}
 	if len(l.OtherFamily) > 0 {
 		found = append(found, l.families())
 	}
@@ -383,6 +388,8 @@ func (l *Local) ownAddress(others []Member) api.Finding {
 	f := api.Finding{Check: "address", Level: api.LevelOK, Text: "announces " + l.Addr.String()}
 	remote := slices.ContainsFunc(others, func(m Member) bool { return !m.Addr.Addr().IsLoopback() })
 	switch ip := l.Addr.Addr(); {
+	case l.Host.LostAddress.IsValid():
+		return l.Host.lostAddress()
 	case ip.IsUnspecified():
 		f.Level, f.Remedy = api.LevelFault, "name the address that others can reach with -advertise"
 		f.Text += ", which is not an address of a host"

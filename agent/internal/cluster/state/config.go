@@ -72,6 +72,8 @@ type Config struct {
 	StampEvents bool
 	// HasSeeds means that the settings name the cluster to join.
 	HasSeeds bool
+	// FormerNames are earlier names of this agent, under which members may remember it.
+	FormerNames []string
 
 	// Rand chooses relays, query ids and members to reconnect to. Nil means a randomly seeded
 	// source.

@@ -43,6 +43,10 @@ func (s *State) probed(in Probed) {
 	if s.vote != nil || s.phase != PhaseAlive {
 		return
 	}
+	if in.Self {
+		s.logf(hclog.Info, "%s is an earlier address of this agent and still leads to it, so there is no vote", in.Addr)
+		return
+	}
 	if !in.Alive {
 		s.logf(hclog.Warn, "no agent with this name answers at %s, so there is no vote; the members accept this address once they have marked the old one as failed", in.Addr)
 		return

@@ -103,6 +103,11 @@ func TestNameConflictProbe(t *testing.T) {
 		r.want("log", logs(effects), "no agent with this name answers at 10.6.6.6:7946, so there is no vote; the members accept this address once they have marked the old one as failed")
 		r.want("next time", summary(r.step(state.NameConflict{Existing: node("self"), Other: theirs})), "probe 10.6.6.6:7946")
 	})
+	t.Run("this agent itself", func(t *testing.T) {
+		t.Parallel()
+		r := start(t)
+		r.want("effects", summary(r.step(state.Probed{Addr: addr, Alive: true, Self: true})), "")
+	})
 	t.Run("about to go", func(t *testing.T) {
 		t.Parallel()
 		r := start(t)

@@ -70,6 +70,11 @@ type (
 	// Reaped means that the member was forgotten. Delete everything about it, such as its
 	// coordinate.
 	Reaped struct{ Name string }
+	// Departed means that a member has left which this agent remembers, but does not list.
+	Departed struct {
+		Name string
+		Addr netip.AddrPort
+	}
 	// Quit means that the agent lost its name and must shut down.
 	Quit struct{ Reason string }
 	// Exchanged means that a push/pull with another member was merged.
@@ -143,6 +148,7 @@ func (Send) isEffect()          {}
 func (Reconnect) isEffect()     {}
 func (Emit) isEffect()          {}
 func (Reaped) isEffect()        {}
+func (Departed) isEffect()      {}
 func (Quit) isEffect()          {}
 func (Exchanged) isEffect()     {}
 func (EventsSkipped) isEffect() {}

@@ -37,6 +37,7 @@ type (
 	Probed struct {
 		Addr  netip.AddrPort
 		Alive bool
+		Self  bool // the agent that answers is this one
 	}
 
 	// Receive is a message from a peer: *wire.Leave, *wire.Join, *wire.UserEvent, *wire.Query,

@@ -95,7 +95,11 @@ func (s *State) leaveIntent(name string, t lamport.Time, prune bool) bool {
 	}
 	m, known := s.members.byName[name]
 	if !known {
-		return s.remember(name, true, t)
+		news := s.remember(name, true, t)
+		if news && prune {
+			s.depart(name)
+		}
+		return news
 	}
 	if name == s.name && s.phase == PhaseAlive && t >= m.statusTime && t > 0 {
 		// Serf does not refute a leave intent with the same time as this agent's join. Members that
@@ -125,6 +129,14 @@ func (s *State) leaveIntent(name string, t lamport.Time, prune bool) bool {
 		s.prune(m)
 	}
 	return true
+}
+
+// depart ends the search for a member that is not in the list, because it has left.
+func (s *State) depart(name string) {
+	if addr, absent := s.absent[name]; absent {
+		delete(s.absent, name)
+		s.emit(Departed{Name: name, Addr: addr})
+	}
 }
 
 // announce sends a join intent for this agent that is newer than all known ones.

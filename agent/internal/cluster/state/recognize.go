@@ -100,8 +100,11 @@ func (s *State) addrOf(name string) (netip.AddrPort, bool) {
 
 // listedIn reports whether the sender of a state remembers this agent, in any status.
 func (s *State) listedIn(pp *wire.PushPull) bool {
-	_, ok := pp.StatusLTimes[s.name]
-	return ok || slices.Contains(pp.Absent, s.name)
+	listed := func(name string) bool {
+		_, ok := pp.StatusLTimes[name]
+		return ok || slices.Contains(pp.Absent, name)
+	}
+	return listed(s.name) || slices.ContainsFunc(s.cfg.FormerNames, listed)
 }
 
 // remembersOnlyStrangers reports whether a peer without live members has lost members, and this

@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
+	"github.com/gossip/gossip/agent/internal/config"
+)
+
+// addressPoll is the time between two looks at the addresses of the host.
+const addressPoll = 2 * time.Second
+
+// addressWatch is an address in use, and the function that returns the one that a restart would use.
+type addressWatch struct {
+	*advertise.Watch
+	choose func() netip.Addr
+}
+
+// watchAddresses stops the agent if the host has replaced the bound or the announced address.
+// memberlist can change neither, and other listeners may have the old address, too.
+func (c *Cluster) watchAddresses() {
+	if c.place.Transport != nil {
+		return
+	}
+	var watches []addressWatch
+	add := func(addr netip.Addr, choose func() netip.Addr) {
+		if addr.IsGlobalUnicast() {
+			watches = append(watches, addressWatch{advertise.NewWatch(addr), choose})
+		}
+	}
+	add(c.place.Addrs.Bind.Addr(), c.nextBind)
+	add(c.place.Addrs.Advertise.Addr(), c.nextAdvertise)
+	if len(watches) == 0 {
+		return
+	}
+	var host advertise.Addresses
+	look := func(time.Time) {
+		now, err := advertise.HostAddresses(host)
+		if err != nil {
+			c.log.Debug("cannot read the addresses of this host", "err", err)
+			return
+		}
+		host = now
+		c.checkAddresses(watches, now)
+	}
+	look(time.Now())
+	c.life.Every(addressPoll, look)
+}
+
+func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses) {
+	var lost netip.Addr
+	for _, w := range watches {
+		if next, replaced := w.Observe(now, w.choose); replaced {
+			c.hooks.Quit(fmt.Errorf("the address of this host has changed from %s to %s; start the agent again to use it",
+				w.Addr(), next))
+		}
+		if w.Gone() {
+			lost = w.Addr()
+		}
+	}
+	if was := c.LostAddress(); lost.IsValid() && lost != was {
+		c.log.Warn("this host no longer has the address of this agent", "addr", lost)
+	}
+	c.lostAddress.Store(&lost)
+}
+
+// LostAddress returns the bound or announced address if the host had it, and no longer has it.
+// Otherwise it returns the zero value.
+func (c *Cluster) LostAddress() netip.Addr {
+	if addr := c.lostAddress.Load(); addr != nil {
+		return *addr
+	}
+	return netip.Addr{}
+}
+
+func (c *Cluster) nextBind() netip.Addr {
+	addrs, _ := c.cfg.Addresses(c.life) // a restart would fail, too
+	return addrs.Bind.Addr()
+}
+
+// nextAdvertise returns the zero value for an address or a host name that the operator has set.
+func (c *Cluster) nextAdvertise() netip.Addr {
+	switch {
+	case config.IsTemplate(c.cfg.Advertise):
+		addrs, _ := c.cfg.Addresses(c.life)
+		return addrs.Advertise.Addr()
+	case c.cfg.Advertise == "":
+		if choice, err := advertise.Choose(c.seedAddrs); err == nil && !choice.Local {
+			return choice.Addr
+		}
+	}
+	return netip.Addr{}
+}
