@@ -7,6 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/catalog"
 	"github.com/gossip/gossip/agent/internal/catalog/rollback"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/event/handler"
@@ -31,15 +32,17 @@ func (a *Agent) openKV() error {
 			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)
 		},
-		View: a.View(), Network: a.cluster, Identity: a.cluster, MemberPrefix: catalog.Prefix,
+		View: a.View(), Network: a.cluster, Cluster: a.cluster, Adopt: a.cfg.KVConflict == config.ConflictAdopt,
 		Now: a.host.Now, Log: a.logs.Logger("kv"),
 	})
 	if err != nil {
 		return err
 	}
 	a.life.OnStop("entries", a.kv.Stop)
-	a.cluster.Handle(peer.KindCompare, a.kv.Answer)
+	a.cluster.Handle(peer.KindCompare, a.kv.AnswerUnnamed)
 	a.cluster.Handle(peer.KindCompareIn, a.kv.AnswerIn)
+	a.cluster.Handle(peer.KindComparePublic, a.kv.AnswerPublic)
+	a.cluster.Handle(peer.KindClaim, a.kv.AnswerClaim)
 	a.cluster.Handle(peer.KindOrigin, a.kv.AnswerOrigin)
 	a.catalog = catalog.New(catalog.Config{
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),

@@ -20,7 +20,8 @@ func (a *Agent) session() backend.Session {
 // which are new. An empty list is no error. Join waits up to two seconds for the entries and
 // services of the cluster; Confidence reports whether they have arrived.
 func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	return a.session().Join(ctx, addrs, replay)
+	resp, err := a.session().Join(ctx, addrs, replay)
+	return int(resp.Num), err
 }
 
 // HasSnapshot reports whether the agent saves its peers, to find its cluster after a restart.
@@ -179,5 +180,5 @@ func (a *Agent) CheckUpdate(ctx context.Context, req api.CheckUpdateRequest) (ap
 // up to twice the broadcast timeout more if no member receives it. The agent runs until Stop.
 // Leaving twice is no error.
 func (a *Agent) Leave(ctx context.Context) error {
-	return a.session().Leave(ctx)
+	return a.session().LeaveToStop(ctx)
 }

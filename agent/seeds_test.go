@@ -17,13 +17,13 @@ func TestDoctorNamesSilentSeeds(t *testing.T) {
 			}
 			return strings.Join(resp.Verdict, "\n")
 		}
-		f.restart("", 1, 0, 1, 2)
-		f.restart("", 2, 0, 1, 2)
+		f.up(place{}.with(0, 1, 2), 1)
+		f.up(place{}.with(0, 1, 2), 2)
 		time.Sleep(30 * time.Second)
 		if got := verdict(); !strings.Contains(got, nthAddr(0).String()) || strings.Contains(got, nthAddr(2).String()) {
 			t.Errorf("want only seed 0 in %q", got)
 		}
-		f.restart("", 0, 2)
+		f.up(place{}.with(2), 0)
 		time.Sleep(30 * time.Second)
 		if got := verdict(); strings.Contains(got, "seed") {
 			t.Errorf("the seed is a member, but got %q", got)

@@ -85,7 +85,11 @@ type JoinRequest struct {
 }
 
 // JoinResponse has the number of addresses that were reached. It follows the header even on error.
-type JoinResponse struct{ Num int32 }
+type JoinResponse struct {
+	Num int32
+	// Entries reports that the join has merged or replaced a store of entries, or has left two.
+	Entries string `json:",omitempty"`
+}
 
 // MembersFilteredRequest selects members. Each text is a regular expression for the whole value;
 // an empty one selects all.

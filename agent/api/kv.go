@@ -169,12 +169,16 @@ type KVMember struct {
 	Digest   string      `json:"digest"`            // of its store; equal digests mean equal stores
 	Handlers []KVHandler `json:"handlers,omitempty"`
 
+	// OtherStore is set if the member differs because its store has another ID.
+	OtherStore *Store `json:"other_store,omitempty"`
+
 	// The other fields are set only if the whole store is compared. Texts may be shortened.
 
 	Failing    int      `json:"failing,omitempty"`     // entries whose handlers fail
 	FailingKey string   `json:"failing_key,omitempty"` // one of them
 	Unsaved    string   `json:"unsaved,omitempty"`     // why it cannot save entries
 	Problems   []string `json:"problems,omitempty"`    // entries that it has set aside or dropped, or that do not fit
+	Conflict   string   `json:"conflict,omitempty"`    // why it uses no entries: its seeds have another store
 }
 
 // KVHandler is the result of an entry handler.

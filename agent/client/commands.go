@@ -74,8 +74,13 @@ func checkFilters(req api.MembersFilteredRequest) error {
 // Join makes the agent join the cluster of the given gossip addresses and returns how many of them it reached; one is enough
 // for success. With replay, the agent delivers past user events.
 func (c *Client) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	resp, err := call[api.JoinResponse](ctx, c, api.CommandJoin, api.JoinRequest{Existing: addrs, Replay: replay})
+	resp, err := c.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: replay})
 	return int(resp.Num), err
+}
+
+// JoinWith is Join, and also reports what has happened to the entries.
+func (c *Client) JoinWith(ctx context.Context, req api.JoinRequest) (api.JoinResponse, error) {
+	return call[api.JoinResponse](ctx, c, api.CommandJoin, req)
 }
 
 // Leave makes the agent leave the cluster and exit. It returns after the leave, which takes a second or more. The agent closes

@@ -202,3 +202,13 @@ func merge(list, changes []api.Entry) []api.Entry {
 	}
 	return list
 }
+
+// ClusterAdopt makes the agent put its entries into a file, and take the other store of its cluster.
+func (c *Client) ClusterAdopt(ctx context.Context, req api.ClusterRequest) (api.ClusterAdoptResponse, error) {
+	return call[api.ClusterAdoptResponse](ctx, c, api.CommandClusterAdopt, req)
+}
+
+// ClusterMerge merges the store of the agent with the other store of its cluster.
+func (c *Client) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.ClusterMergeResponse, error) {
+	return call[api.ClusterMergeResponse](ctx, c, api.CommandClusterMerge, req)
+}

@@ -60,6 +60,7 @@ type action func(ctx context.Context, args []string) error
 func commands() []*command {
 	return []*command{
 		agentCommand(),
+		clusterCommand(),
 		completionCommand(),
 		dnsCommand(),
 		doctorCommand(),

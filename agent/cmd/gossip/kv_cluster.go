@@ -77,15 +77,18 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	same, other, failed, unfinished := 0, 0, 0, 0
 	for _, m := range resp.Members {
 		detail := kvStatusWords[m.Status]
-		switch m.Status {
-		case api.KVSame:
+		switch {
+		case m.Status == api.KVSame && m.Conflict == "":
 			same++
-		case api.KVUnknown:
+		case m.Status == api.KVUnknown:
 		default:
 			other++
 		}
 		if key == "" && m.Digest != "" {
 			detail = fmt.Sprintf("%s: %d entries, digest %s", detail, m.Entries, clean(m.Digest))
+		}
+		if m.OtherStore != nil || m.Conflict != "" {
+			detail += "; its store is in conflict with another one, see 'gossip doctor'"
 		}
 		for _, h := range m.Handlers {
 			switch h.State {

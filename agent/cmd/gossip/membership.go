@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
 
@@ -16,7 +17,8 @@ func joinCommand() *command {
 		synopsis: "Make the agent join a cluster",
 		help: `Make a running agent join the cluster of the given members. Each address is a gossip address,
 HOST[:PORT], or srv=NAME for the targets of SRV records. The default port is the agent's own gossip
-port. The join succeeds if at least one member is reached.`,
+port. The join succeeds if at least one member is reached. If both sides already run with peers, their
+entries merge, and the newer write of each key wins.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			replay := fs.Bool("replay", false, "deliver past user events")
@@ -25,8 +27,13 @@ port. The join succeeds if at least one member is reached.`,
 					return usagef("at least one address to join must be specified")
 				}
 				return r.run(ctx, "Error joining the cluster", func(cl *client.Client) (any, string, error) {
-					n, err := cl.Join(ctx, addrs, *replay)
-					return map[string]int{"joined": n}, fmt.Sprintf("Successfully joined cluster by contacting %d nodes.\n", n), err
+					resp, err := cl.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: *replay})
+					value := map[string]any{"joined": resp.Num}
+					text := fmt.Sprintf("Successfully joined cluster by contacting %d nodes.\n", resp.Num)
+					if resp.Entries != "" {
+						value["entries"], text = resp.Entries, text+clean(resp.Entries)+"\n"
+					}
+					return value, text, err
 				})
 			}
 		},

@@ -116,13 +116,6 @@ func (b *Backend) coordinate(node string) api.CoordinateResponse {
 	return api.CoordinateResponse{Coord: coord, Ok: ok}
 }
 
-func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	if len(addrs) == 0 {
-		return 0, nil
-	}
-	return b.cfg.Cluster.Join(ctx, addrs, replay)
-}
-
 func (b *Backend) leave(ctx context.Context) error {
 	b.cfg.Registry.Close()
 	return b.cfg.Cluster.Leave(ctx)

@@ -53,6 +53,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
 		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
+		l.Seeds = b.cfg.Cluster.ExamineSeeds(ctx)
 		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {
@@ -80,10 +81,10 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 	}
 	ctx, cancel := context.WithTimeout(ctx, doctorStores+streamWait)
 	defer cancel()
-	stores := doctor.Stores{Members: map[string]api.KVMember{}}
+	stores := doctor.Stores{Members: map[string]api.KVMember{}, Own: b.cfg.Entries.Own()}
 	var differing []string
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{}, names) {
-		if stores.Members[m.Name] = m; m.Status == api.KVOther {
+		if stores.Members[m.Name] = m; m.Status == api.KVOther && m.OtherStore == nil && m.Conflict == "" {
 			differing = append(differing, m.Name)
 			b.cfg.Entries.Differs(m.Name) // so that only a difference that lasts is reported
 		}

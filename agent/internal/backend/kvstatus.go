@@ -44,7 +44,7 @@ func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KV
 		failed := slices.ContainsFunc(m.Handlers, func(h api.KVHandler) bool {
 			return h.State == string(kvhandler.Failed) || req.Handled && h.State != string(kvhandler.Done)
 		})
-		resp.OK = resp.OK && !failed && (m.Status == api.KVSame || m.Status == api.KVUnknown)
+		resp.OK = resp.OK && !failed && m.Conflict == "" && (m.Status == api.KVSame || m.Status == api.KVUnknown)
 	}
 	return resp, nil
 }
@@ -84,6 +84,7 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 	for i, m := range replicas {
 		members[i] = m.KVMember
 	}
+	b.markOtherStores(members)
 	return members
 }
 
@@ -105,6 +106,7 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 	}
 	m.has = theirs.Holding(req.Key)
 	m.Failing, m.FailingKey, m.Unsaved, m.Problems = theirs.Failing, theirs.FailingKey, theirs.Unsaved, theirs.Problems
+	m.Conflict = theirs.Conflict
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
 	handled := true
 	for _, h := range theirs.Handlers {

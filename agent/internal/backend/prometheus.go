@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"runtime"
@@ -16,7 +17,7 @@ func (b *Backend) Ready() error {
 	if distrust := b.cfg.View.Load().Confidence.Distrust(); distrust != "" {
 		return errors.New(distrust)
 	}
-	return b.cfg.Entries.Space()
+	return cmp.Or(b.cfg.Entries.Conflict(), b.cfg.Entries.Space())
 }
 
 // collect adds the metrics that docs/monitoring.md lists.
@@ -52,6 +53,7 @@ func (s Session) collect(p *monitoring.Page) {
 	p.Gauge("gossip_entries_size_bytes", "Size of the key-value store.", monitoring.Value(entries.Size))
 	p.Gauge("gossip_entries_limit_bytes", "Maximum size of the key-value store.", monitoring.Value(entries.Limit))
 	p.Counter("gossip_entries_conflicts_total", "Entries that were overwritten by an agent that did not know them.", monitoring.Value(entries.Conflicts))
+	p.Gauge("gossip_entries_store_conflict", "1 if the seeds of the agent have another store.", monitoring.Bool(b.cfg.Entries.Conflict() != nil))
 	if synced := b.cfg.Entries.Presence().Synced; !synced.IsZero() {
 		p.Gauge("gossip_entries_synced_timestamp_seconds", "When the store last had all entries of another agent.", monitoring.Value(float64(synced.Unix())))
 	}

@@ -102,12 +102,12 @@ func (s Session) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorR
 }
 
 // Join contacts members, and returns how many were reached.
-func (s Session) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+func (s Session) Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
 	if err := s.allow(access.Change, access.Members, ""); err != nil {
-		return 0, err
+		return api.JoinResponse{}, err
 	}
-	n, err := s.b.join(ctx, addrs, replay)
-	return n, s.changed("join", err, addrs...)
+	resp, err := s.b.join(ctx, addrs, replay)
+	return resp, s.changed("join", err, addrs...)
 }
 
 // Leave withdraws the services of this agent and leaves the cluster.
@@ -115,6 +115,13 @@ func (s Session) Leave(ctx context.Context) error {
 	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
 		return err
 	}
+	s.b.cfg.Entries.Leaving()
+	return s.LeaveToStop(ctx)
+}
+
+// LeaveToStop is Leave for the program of the agent. That leaves at each stop, so it says nothing about
+// where the host goes next.
+func (s Session) LeaveToStop(ctx context.Context) error {
 	return s.changed("leave", s.b.leave(ctx))
 }
 

@@ -38,7 +38,7 @@ func (s Session) SiteView(name string) (*view.Store, error) {
 	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
 		return s.scoped(name, site.View), nil
 	}
-	if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the site
+	if unready := s.b.cfg.Entries.Synced(); unready != nil { // it may lack the site
 		return nil, unready
 	}
 	return nil, UnknownSiteError{name}
@@ -80,7 +80,7 @@ func (s Session) Sites(context.Context, api.SitesRequest) (api.SitesResponse, er
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.SitesResponse{}, err
 	}
-	return api.SitesResponse{Datacenter: s.b.cfg.Datacenter, Sites: s.describeSites()}, s.b.cfg.Entries.Ready()
+	return api.SitesResponse{Datacenter: s.b.cfg.Datacenter, Sites: s.describeSites()}, s.b.cfg.Entries.Synced()
 }
 
 // SiteAge returns how old the copy of a site is, or 0 without one.
@@ -91,7 +91,7 @@ func (s Session) SiteAge(name string) (age time.Duration, _ error) {
 	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
 		age, _ = site.Age(time.Now())
 	}
-	return age, s.b.cfg.Entries.Ready()
+	return age, s.b.cfg.Entries.Synced()
 }
 
 func (s Session) describeSites() []api.Site {

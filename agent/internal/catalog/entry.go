@@ -18,7 +18,7 @@ import (
 )
 
 // Prefix begins the keys of all instances.
-const Prefix = "_service/"
+const Prefix = kv.ServicePrefix
 
 // serviceKey returns the key of a service, or with an empty ID the prefix of all services of a member.
 func serviceKey(node, id string) string { return Prefix + url.PathEscape(node) + "/" + id }

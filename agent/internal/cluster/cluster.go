@@ -70,12 +70,13 @@ type Replica interface {
 	Wake()
 	// Review can lower the confidence in a list of members.
 	Review(members []*view.Member, joining bool, c *view.Confidence)
-	// Unproven reports whether the saved data may be of another cluster. reseeded means that the
-	// seeds have changed since the data was last in its cluster.
-	Unproven() (unproven, reseeded bool)
-	// Company reports whether unproven data was shared with a member, and whether a member has the
-	// data of another cluster.
-	Company() (shared, contested bool)
+	// Changed reports whether operators have written data, and whether it was saved with another name
+	// or key, and with other seeds.
+	Changed() (written, renamed, reseeded bool)
+	// Decided reports whether the data was compared with that of the seeds, and whether they conflict.
+	Decided() (decided, conflict bool)
+	// IDs identify the data of this agent's cluster. There are none if operators have written nothing.
+	IDs() []string
 }
 
 // Cluster is one membership. Safe for concurrent use.

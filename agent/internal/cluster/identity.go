@@ -1,89 +1,85 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Credentials returns the cluster name and the present gossip keys.
-func (c *Cluster) Credentials() (name string, keys [][]byte) {
+// Settings returns the cluster name, the present gossip keys, the sorted seeds, and the address of
+// this agent. Equal addresses are spelt alike.
+func (c *Cluster) Settings() (name string, keys [][]byte, seeds []string, self string) {
 	if c.keyring != nil {
 		keys = c.keyring.Keys()
 	}
-	return c.cfg.Cluster, keys
+	for _, text := range c.seeds.all {
+		s, _ := config.ParseSeed(text, c.place.Addrs.Bind.Port())
+		if addr, ok := s.Literal(); ok && addr.Port() != 0 {
+			text = addr.String()
+		}
+		seeds = append(seeds, text)
+	}
+	slices.Sort(seeds)
+	return c.cfg.Cluster, keys, slices.Compact(seeds), cmp.Or(c.place.Addrs.Advertise, c.place.Addrs.Bind).String()
 }
 
-// Remembered returns the members that had the same name and address in the last run. saved reports
-// whether that run has saved any members; it has not if it ended with a leave.
-func (c *Cluster) Remembered(members []*view.Member) (names []string, saved bool) {
-	last := make(map[string]netip.AddrPort, len(c.last))
-	for _, m := range c.last {
-		if m.status != view.StatusLeft {
-			last[m.name] = m.addr
+// seedWait is how long silent seeds count as pending, once their addresses are known.
+const seedWait = 2 * time.Second
+
+// SeedMembers returns the other live gossip agents that are seeds. If the only seeds that answer
+// forward to members, such as a virtual address, these are all members. pending means that the first
+// join may bring more. none means that this agent has no seed but itself.
+func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
+	addrs, unknown := map[netip.AddrPort]bool{}, false
+	for _, text := range c.seeds.all {
+		last := c.lastAddrs(text)
+		unknown = unknown || len(last) == 0
+		for _, addr := range last {
+			if !c.isOwn(addr) {
+				addrs[addr] = true
+			}
 		}
 	}
-	for _, m := range members {
-		if last[m.Name] == m.AddrPort() {
+	none = len(addrs) == 0 && !unknown
+	pending = !none && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < seedWait)
+	names = c.peersWhere(func(m *view.Member) bool { return addrs[m.AddrPort()] })
+	for _, m := range c.view.Roster().Members {
+		delete(addrs, m.AddrPort())
+	}
+	for addr := range addrs {
+		if len(names) == 0 && !pending && c.seeds.result(addr).answered {
+			names = c.peersWhere(func(*view.Member) bool { return true })
+		}
+	}
+	return names, pending, none
+}
+
+// MembersAt returns the other live gossip agents at the addresses of a join.
+func (c *Cluster) MembersAt(ctx context.Context, given []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, silentLookup)
+	defer cancel()
+	var addrs []netip.AddrPort
+	for _, text := range given {
+		addrs = append(addrs, c.peekSeed(ctx, text)...)
+	}
+	return c.peersWhere(func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) })
+}
+
+func (c *Cluster) peersWhere(accept func(*view.Member) bool) (names []string) {
+	for _, m := range c.view.Roster().Members {
+		if m.Name != c.cfg.NodeName && m.Status == view.StatusAlive && m.RunsGossip() && accept(m) {
 			names = append(names, m.Name)
 		}
 	}
-	return names, len(last) > 0
-}
-
-// Unmet returns those of some seeds that are not the address of one of the members. Host names,
-// srv= and exec= are never returned: they can lead to another cluster at any time.
-func (c *Cluster) Unmet(seeds []string, members []*view.Member) []string {
-	self, started := c.view.Load().Member(c.cfg.NodeName)
-	if !started {
-		return seeds
-	}
-	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool {
-		parsed, _ := config.ParseSeed(seed, self.Port)
-		addr, literal := parsed.Literal()
-		return !literal || slices.ContainsFunc(members, func(m *view.Member) bool { return m.AddrPort() == addr })
-	})
-}
-
-// Follow returns the other live gossip agents at the addresses of some seeds. down means that nothing
-// runs at some of the addresses. unknown means that a seed may lead to others. It starts no command.
-func (c *Cluster) Follow(ctx context.Context, seeds []string) (names []string, down, unknown bool) {
-	ctx, cancel := context.WithTimeout(ctx, silentLookup)
-	defer cancel()
-	members := map[netip.AddrPort]*view.Member{}
-	for _, m := range c.view.Roster().Members {
-		if members[m.AddrPort()] == nil || m.Status == view.StatusAlive {
-			members[m.AddrPort()] = m
-		}
-	}
-	for _, seed := range seeds {
-		addrs, known, strange := c.peekSeed(ctx, seed), false, false
-		for _, addr := range addrs {
-			m := members[addr]
-			switch {
-			case c.isOwn(addr) || m != nil && m.Name == c.cfg.NodeName:
-				continue
-			case m == nil || m.Status != view.StatusAlive:
-				down = true
-			case m.RunsGossip():
-				names = append(names, m.Name)
-			}
-			known, strange = known || m != nil, strange || m == nil
-		}
-		// A list may be late, and an address that answers may forward to members.
-		unknown = unknown || !known && (len(addrs) == 0 || config.IsSeedList(seed) || strange && !c.isSilent(seed))
-	}
-	return names, down, unknown
+	return names
 }
 
 func (c *Cluster) isOwn(addr netip.AddrPort) bool {
-	return addr == c.place.Addrs.Bind || addr == c.place.Addrs.Advertise
-}
-
-// Joined reports whether this agent has seeds, or was asked to join others.
-func (c *Cluster) Joined() bool {
-	return len(c.seeds.all) > 0 || !c.progress().joinedAt.IsZero()
+	own := c.place.Addrs
+	return addr == own.Bind || addr == own.Advertise || own.Bind.Addr().IsUnspecified() && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
@@ -68,7 +69,9 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	}
 	// After a restart, the first exchange decides which events are new. Seeds do not change that.
 	replay = replay || len(c.last) > 0 && (configured || !c.progress().met())
-	c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
+	if !configured || !c.seeds.tried.Load() {
+		c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
+	}
 	if err := c.checkAlive(); err != nil {
 		return 0, err
 	}
@@ -77,10 +80,13 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	if n > 0 && unlisted != nil && c.gossip.NumAlive() <= 1 {
 		n, err = 0, unlisted
 	}
+	if configured {
+		c.reviewRefusals() // a list may have lost the seed that refused
+	}
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
 		alone := c.gossip.NumAlive() <= 1
-		if alone {
+		if alone && c.refusal() == nil {
 			c.log.Warn("the join reached only this agent itself; give the address of another member, with its port if that differs from the port of this agent",
 				"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
 		}
@@ -94,7 +100,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 			c.advance(seedsTried)
 		}
 	}
-	if err != nil {
+	if err != nil && (!configured || !c.seeds.tried.Load()) { // retryJoin reports the later ones
 		c.log.Warn("error joining", "err", err)
 	}
 	return n, err
@@ -128,7 +134,7 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 				c.advance(seedsTried)
 			}
 		}
-		c.healer.addSeeds(c.cfg.StartJoin)
+		c.keepSeeds(c.cfg.StartJoin)
 	}
 	if len(retry) > 0 {
 		c.life.Go(func() { c.retryJoin(retry) })
@@ -167,26 +173,34 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 	}
 }
 
+// retryJoin repeats the join until a seed answers. Only one attempt in each retry_interval is logged,
+// and counts for retry_max_attempts.
 func (c *Cluster) retryJoin(seeds []string) {
-	for attempt := 1; ; attempt++ {
+	var counted time.Time
+	for tries, attempts := 0, 0; ; tries++ {
+		began := time.Now()
 		n, err := c.joinConfigured(c.life, seeds)
 		if err == nil {
 			c.log.Info("join completed", "initial_agents", n)
-			c.healer.addSeeds(seeds)
+			c.keepSeeds(seeds)
 			return
 		}
 		if c.life.Err() != nil {
 			return
 		}
-		if limit := c.cfg.RetryMaxAttempts; limit > 0 && attempt > limit {
-			c.log.Error(ErrRetryJoin.Error(), "attempts", attempt)
-			c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
-				ErrRetryJoin, attempt, strings.Join(seedLabels(seeds), ", "), err))
-			return
+		if began.Sub(counted) >= c.cfg.RetryInterval {
+			attempts, counted = attempts+1, time.Now()
+			if limit := c.cfg.RetryMaxAttempts; limit > 0 && attempts > limit {
+				c.log.Error(ErrRetryJoin.Error(), "attempts", attempts)
+				c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
+					ErrRetryJoin, attempts, strings.Join(seedLabels(seeds), ", "), err))
+				return
+			}
+			c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
 		}
-		c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
+		next := began.Add(heal.SeedPause(tries, c.cfg.RetryInterval, c.view.Roster().Confidence.Synced))
 		select {
-		case <-time.After(c.cfg.RetryInterval):
+		case <-time.After(min(time.Until(next), time.Until(counted.Add(c.cfg.RetryInterval)))):
 		case <-c.life.Done():
 			return
 		}

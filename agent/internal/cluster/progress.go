@@ -8,6 +8,7 @@ type joinProgress struct {
 	seeded    bool      // the joins of the configuration are done, even if they reached this agent only
 	contacted bool      // the members of the last run have been tried
 	withheld  bool      // they are not tried yet, because the host may have moved
+	refused   bool      // a seed has another name or key, so a cluster runs there
 	metAt     time.Time // when state was first exchanged with another member, whichever began
 	joinedAt  time.Time // when the latest join began
 	joins     int       // in progress
@@ -23,6 +24,8 @@ const (
 	savedTried
 	savedWithheld
 	savedReleased
+	seedRefuses
+	noSeedRefuses
 	memberMet
 	joinBegan
 	joinEnded
@@ -50,9 +53,12 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 	case savedWithheld:
 		p.withheld = true
 	case savedReleased:
-		if p.withheld = false; p.met() {
+		if p.withheld && p.met() {
 			p.metAt = now // the saved members get their rejoinGrace
 		}
+		p.withheld = false
+	case seedRefuses, noSeedRefuses:
+		p.refused = in == seedRefuses
 	case memberMet:
 		if !p.met() {
 			p.metAt = now
@@ -63,7 +69,7 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 		p.joins--
 	}
 	found := p.met() && !p.withheld && (p.contacted || now.Sub(p.metAt) >= rejoinGrace)
-	alone := p.contacted && p.seeded && !now.Before(p.waitUntil)
+	alone := p.contacted && p.seeded && !p.refused && !now.Before(p.waitUntil)
 	p.synced = p.synced || found || alone
 	return p
 }

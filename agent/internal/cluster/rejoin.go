@@ -84,7 +84,7 @@ func (c *Cluster) advance(in joinInput) {
 				"members", len(c.last))
 		}
 		c.view.Reassess()
-	case in == joinEnded: // the replica may have waited for it
+	case in == joinEnded, is.refused != was.refused: // the replica may have waited for it
 		c.view.Reassess()
 	case !is.synced && !is.metAt.Equal(was.metAt):
 		c.advanceAfter(rejoinGrace)

@@ -87,7 +87,7 @@ func TestAllRenamed(t *testing.T) {
 		for name, a := range b.agents {
 			a.healer.with(func(p *heal.Planner) {
 				for range 100 {
-					lost := func(t heal.Target) bool { return !t.Seed() }
+					lost := func(heal.Target) bool { return true }
 					if targets := p.Turn(time.Now(), 1, lost); len(targets) > 0 {
 						t.Fatalf("%s searches %v", name, targets)
 					}

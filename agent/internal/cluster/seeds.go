@@ -3,6 +3,8 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -17,20 +20,37 @@ import (
 
 // seeds are the addresses of start_join and retry_join. Safe for concurrent use.
 type seeds struct {
-	all   []string    // sorted
-	tried atomic.Bool // a join of them has ended
+	all     []string // sorted
+	started time.Time
+	tried   atomic.Bool // a join of them has ended
 
 	mu      sync.Mutex
 	silent  []string // have not answered since the start
 	answers int      // since the start
 	// unlisted has the lists (srv= and exec=) that no join has read yet, or not completely.
 	unlisted map[string]error
-	printed  map[string][]netip.AddrPort // by the last run of each command
+	addrs    map[string][]netip.AddrPort // of the last lookup of each seed
+	kept     []string                    // are contacted again when they are lost; only appended to
+	results  map[netip.AddrPort]seedResult
+	changed  chan struct{} // closed when the state of a seed may have changed; nil without a watcher
+
+	reviewing sync.Mutex // orders reviewRefusals; before mu
 }
+
+// seedResult is what an agent knows of one address of a seed.
+type seedResult struct {
+	answered bool  // since the start
+	alias    bool  // a member answers there, whose own address is another one
+	refusal  error // of the last contact
+}
+
+// maxResults limits the addresses that are remembered, because those of a list can change forever.
+const maxResults = 4096
 
 func newSeeds(cfg config.Config) *seeds {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.StartJoin, cfg.RetryJoin))))
-	s := &seeds{all: all, silent: slices.Clone(all), unlisted: map[string]error{}, printed: map[string][]netip.AddrPort{}}
+	s := &seeds{all: all, silent: slices.Clone(all), unlisted: map[string]error{}, addrs: map[string][]netip.AddrPort{}}
+	s.results, s.started = map[netip.AddrPort]seedResult{}, time.Now()
 	for _, text := range all {
 		if config.IsSeedList(text) {
 			s.unlisted[text] = nil
@@ -45,6 +65,57 @@ func (s *seeds) reached(addr string) {
 	defer s.mu.Unlock()
 	s.answers++
 	s.silent = slices.DeleteFunc(s.silent, func(text string) bool { return text == addr })
+}
+
+func (s *seeds) result(addr netip.AddrPort) seedResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.results[addr]
+}
+
+// note records a contact with an address, and returns the result until then.
+func (s *seeds) note(addr netip.AddrPort, err error, alias bool) (was seedResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was = s.results[addr]
+	if len(s.results) >= maxResults {
+		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return r.refusal == nil })
+	}
+	r := seedResult{answered: was.answered || err == nil, alias: alias}
+	if errors.Is(err, gossip.ErrRefused) {
+		r.refusal = err
+	}
+	s.results[addr] = r
+	return was
+}
+
+// watch returns the kept seeds, and a channel that notify closes.
+func (s *seeds) watch() (kept []string, changed <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	return s.kept, s.changed
+}
+
+func (s *seeds) notify() { s.membersChanged(false) }
+
+// membersChanged is notify after a member event. If members were lost, a second address may lead to them.
+func (s *seeds) membersChanged(lost bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for addr, r := range s.results {
+		if !lost {
+			break
+		}
+		r.alias = false
+		s.results[addr] = r
+	}
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 }
 
 func (s *seeds) answered() int {
@@ -86,17 +157,43 @@ func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPor
 
 // streamSeed is resolveSeed, and also passes the addresses to found as they arrive.
 func (c *Cluster) streamSeed(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
-	port := uint16(c.gossip.BindPort())
-	err = seed.Resolver{DNS: c.place.DNS, Port: port, Configured: c.seeds.all}.Each(ctx, text, func(more []netip.AddrPort) {
+	err = seed.Resolver{DNS: c.place.DNS, Port: c.seedPort(), Configured: c.seeds.all}.Each(ctx, text, func(more []netip.AddrPort) {
 		addrs = append(addrs, more...)
+		c.seeds.remember(text, more, false) // before the join, whose result is about them
 		found(more)
 	})
-	if len(addrs) > 0 && config.IsSeedCommand(text) {
-		c.seeds.mu.Lock()
-		c.seeds.printed[text] = slices.Clone(addrs)
-		c.seeds.mu.Unlock()
+	if len(addrs) > 0 {
+		c.seeds.remember(text, addrs, true)
 	}
 	return addrs, err
+}
+
+// remember adds addresses of a seed. With all, they replace the earlier ones.
+func (s *seeds) remember(text string, addrs []netip.AddrPort, all bool) {
+	if !slices.Contains(s.all, text) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if addrs = slices.Clone(addrs); !all {
+		addrs = append(addrs, s.addrs[text]...)
+	}
+	slices.SortFunc(addrs, netip.AddrPort.Compare)
+	s.addrs[text] = slices.Compact(addrs)
+}
+
+// seedPort is the port of seeds that name none.
+func (c *Cluster) seedPort() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
+
+// lastAddrs returns the addresses of a seed without a lookup. The list is read-only.
+func (c *Cluster) lastAddrs(text string) []netip.AddrPort {
+	s, _ := config.ParseSeed(text, c.seedPort())
+	if addr, ok := s.Literal(); ok {
+		return []netip.AddrPort{addr}
+	}
+	c.seeds.mu.Lock()
+	defer c.seeds.mu.Unlock()
+	return c.seeds.addrs[text]
 }
 
 // seedAddrs yields the addresses of all seeds before the agent listens. Those without a lookup are first.
@@ -134,9 +231,7 @@ func (c *Cluster) peekSeed(ctx context.Context, text string) []netip.AddrPort {
 		addrs, _ := c.resolveSeed(ctx, text)
 		return addrs
 	}
-	c.seeds.mu.Lock()
-	defer c.seeds.mu.Unlock()
-	return c.seeds.printed[text]
+	return c.lastAddrs(text)
 }
 
 // resolveForJoin is gossip.Config.Resolve.
@@ -164,32 +259,6 @@ func (c *Cluster) resolveForJoin(ctx context.Context, text string, join func(add
 		}
 	}
 	return err
-}
-
-// Seeds returns the configured seeds, sorted. Equal addresses are spelt alike.
-func (c *Cluster) Seeds() []string {
-	seeds := make([]string, len(c.seeds.all))
-	for i, text := range c.seeds.all {
-		seeds[i] = c.spell(text)
-	}
-	slices.Sort(seeds)
-	return slices.Compact(seeds)
-}
-
-// spell adds the port to a seed that is an IP address.
-func (c *Cluster) spell(text string) string {
-	s, _ := config.ParseSeed(text, c.place.Addrs.Bind.Port())
-	if addr, ok := s.Literal(); ok && addr.Port() != 0 {
-		return addr.String()
-	}
-	return text
-}
-
-// isSilent reports whether a seed has not answered since the start.
-func (c *Cluster) isSilent(seed string) bool {
-	c.seeds.mu.Lock()
-	defer c.seeds.mu.Unlock()
-	return slices.ContainsFunc(c.seeds.silent, func(text string) bool { return c.spell(text) == c.spell(seed) })
 }
 
 const (

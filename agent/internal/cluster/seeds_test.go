@@ -3,9 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -131,38 +131,21 @@ func TestJoinOfListsAndCommands(t *testing.T) {
 	})
 }
 
-func TestOnlyAddressesAreUnmet(t *testing.T) {
-	withCluster(t, 0, nil, func(t *testing.T, b *bubble) {
-		m := b.start("new", nthAddr(9), nil)
-		seeds := []string{"10.1.0.9", "10.1.0.50", "host50", "srv=50", "exec=echo 10.1.0.50", "exec=/10.1.0.50"}
-		if got := m.Unmet(seeds, m.view.Load().Members); !slices.Equal(got, []string{"10.1.0.50"}) {
-			t.Errorf("got %q", got)
-		}
-	})
-}
-
-func TestFollowSeeds(t *testing.T) {
-	for seed, want := range map[string]string{
-		"10.1.0.0":    "1 alive",
-		"host0.1.9":   "2 alive",
-		"host9":       "0 alive",
-		"10.1.0.50":   "0 alive, down",
-		"host0.50":    "1 alive, down",
-		"srv=0.9":     "1 alive",
-		"srv=9":       "0 alive, unknown",
-		"srv=50":      "0 alive, down, unknown",
-		"fail":        "0 alive, unknown",
-		"exec=nobody": "0 alive, unknown",
+func TestSeedMembers(t *testing.T) {
+	for seeds, want := range map[string]string{
+		"10.1.0.0":           "[n000] false",
+		"host0.1.9":          "[n000 n001] false",
+		"10.1.0.1 10.1.0.50": "[n001] false",
+		"srv=0.9":            "[n000] false",
+		"host9":              "[] true",
 	} {
-		t.Run(seed, func(t *testing.T) {
+		t.Run(seeds, func(t *testing.T) {
 			withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
 				b.silence()
-				m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.StartJoin = []string{"10.1.0.1", "10.1.0.50"} })
-				b.sees(3, everyone, time.Second)
-				names, down, unknown := m.Follow(t.Context(), []string{seed})
-				got := strconv.Itoa(len(names)) + " alive" + map[bool]string{true: ", down"}[down] + map[bool]string{true: ", unknown"}[unknown]
-				if got != want {
-					t.Errorf("got %s, want %s", got, want)
+				m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = strings.Fields(seeds) })
+				time.Sleep(5 * time.Second)
+				if names, pending, none := m.SeedMembers(); fmt.Sprint(names, none) != want || pending {
+					t.Errorf("got %v, pending %t, none %t; want %s", names, pending, none, want)
 				}
 			})
 		})

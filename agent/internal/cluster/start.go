@@ -53,6 +53,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		EventsSkipped: c.recordSkipped,
 		Reaped:        c.forget,
 		Departed:      c.depart,
+		Stores:        c.storeIDs,
 		Quit:          c.loseName,
 		Probe:         c.probe,
 		Metric:        c.recordMetric,
@@ -84,6 +85,10 @@ func (c *Cluster) newGossip() error {
 		c.trustTracker.dialed(to, err)
 		c.refusals.Dialed(to, err)
 	}
+	var recognize func(state.Contact) bool
+	if c.cfg.Cluster == "" { // every agent with the name and the key belongs to the cluster
+		recognize = c.recognize
+	}
 	c.gossip, err = gossip.New(gossip.Config{
 		Name:          c.cfg.NodeName,
 		BindAddr:      c.place.Addrs.Bind.Addr().String(),
@@ -103,8 +108,8 @@ func (c *Cluster) newGossip() error {
 		Dialed:        dialed,
 		PeerMessage:   c.peers.Receive,
 		Entry:         func(raw []byte) { c.replica.Receive(raw) },
-		Recognize:     c.recognize,
-		Reached:       c.seeds.reached,
+		Recognize:     recognize,
+		Tried:         c.joinTried,
 		Resolve:       c.resolveForJoin,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
@@ -123,8 +128,11 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.replica = replica
 	c.trustTracker.setReview(func(members []*view.Member, confidence *view.Confidence) {
 		replica.Review(members, c.progress().joins > 0, confidence)
+		if !confidence.Synced && c.progress().refused {
+			confidence.Evidence = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
+		}
 	})
-	withheld := c.mayHaveMoved()
+	withheld := c.hasNewSeeds()
 	if withheld {
 		c.core.Post(state.Withhold{Members: c.last.addrs()})
 		c.advance(savedWithheld)
@@ -143,11 +151,14 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.core.Start(c.gossip)
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.repairEvents)
-	c.life.Go(c.recordUnseen)
+	if c.cfg.HealInterval > 0 {
+		c.life.Go(c.reseed)
+	}
 	c.life.Go(func() {
 		if withheld {
-			c.awaitOrigin()
+			c.awaitSeeds()
 		}
+		c.life.Go(c.recordUnseen)
 		c.rejoin()
 		if c.cfg.HealInterval > 0 {
 			c.heal()
@@ -235,6 +246,7 @@ func (c *Cluster) emit(e event.Event) {
 			}
 			c.replica.Wake()
 		}
+		c.seeds.membersChanged(e.Kind == event.TypeMemberFailed || e.Kind == event.TypeMemberLeave)
 	}
 	c.hooks.Emit(e)
 }

@@ -116,6 +116,7 @@ type Config struct {
 	KVLimit        int // MiB
 	KVWriteRate    int
 	KVTombstoneTTL time.Duration
+	KVConflict     string // ConflictWait or ConflictAdopt
 
 	Discover string
 	MDNS     MDNS
@@ -194,3 +195,9 @@ type MDNS struct {
 	DisableIPv4 bool
 	DisableIPv6 bool
 }
+
+// The values of kv_conflict.
+const (
+	ConflictWait  = "wait"
+	ConflictAdopt = "adopt"
+)

@@ -29,6 +29,7 @@ var keyCases = map[string]keyCase{
 	"interface":     {`"eth0"`, `"eth0"`, []string{"-iface", "eth0"}, func(c *Config) { c.Interface = "eth0" }},
 	"advertise":     {`"10.0.0.1"`, `"10.0.0.1"`, []string{"-advertise", "10.0.0.1"}, func(c *Config) { c.Advertise = "10.0.0.1" }},
 	"encrypt_key":   {`"k"`, `"k"`, []string{"-encrypt", "k"}, func(c *Config) { c.EncryptKey = "k" }},
+	"kv_conflict":   {`"adopt"`, `"adopt"`, []string{"-kv-conflict", "adopt"}, func(c *Config) { c.KVConflict = "adopt" }},
 	"encrypt_mode":  {`"send"`, `"send"`, []string{"-encrypt-mode", "send"}, func(c *Config) { c.EncryptMode = "send" }},
 	"keyring_file":  {`"k"`, `"k"`, []string{"-keyring-file", "k"}, func(c *Config) { c.KeyringFile = "k" }},
 	"profile":       {`"wan"`, `"wan"`, []string{"-profile", "wan"}, func(c *Config) { c.Profile = "wan" }},

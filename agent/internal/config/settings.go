@@ -91,6 +91,9 @@ var settings = []setting{
 		help:  "maximum size of the store in MiB, 1 to 4096 (2047 on 32-bit systems); use the same value on all agents"},
 	{key: "kv_write_rate", flag: "kv-write-rate", arg: "N", initial: 200, min: 1, field: func(c *Config) any { return &c.KVWriteRate },
 		help: "maximum number of entries written per second through this agent; bursts can be five times as large"},
+	{key: "kv_conflict", flag: "kv-conflict", arg: "ACTION", initial: ConflictWait,
+		values: []string{ConflictWait, ConflictAdopt}, field: func(c *Config) any { return &c.KVConflict },
+		help: "if the seeds have another store at the start: wait for the operator, or adopt theirs and put this one into a file"},
 	{key: "kv_tombstone_ttl", initial: 240 * time.Hour, min: int64(time.Hour), field: func(c *Config) any { return &c.KVTombstoneTTL },
 		help: "minimum time for which deletions are remembered, at least 1h"},
 

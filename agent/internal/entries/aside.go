@@ -25,14 +25,15 @@ func (r asideReason) advice(path string) string {
 	return fmt.Sprintf("entries that %s were exported to %s; delete the file, or 'gossip kv import' it to overwrite these keys in this cluster", r.text, path)
 }
 
-// setAside saves entries in the format of an export, before they are dropped.
-func (s *Store) setAside(reason asideReason, entries []*kv.Entry) error {
+// setAside saves entries in the format of an export, before they are dropped. It returns the path, if
+// there is a file.
+func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error) {
 	if len(entries) == 0 {
-		return nil
+		return "", nil
 	}
 	if s.cfg.Dir == "" {
 		s.log.Warn("dropping entries that "+reason.text+"; set data_dir to keep a copy", "entries", len(entries))
-		return nil
+		return "", nil
 	}
 	var data bytes.Buffer
 	err := export.Write(&data, func(yield func(api.Entry) bool) {
@@ -47,10 +48,10 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) error {
 		err = atomicfile.Write(path, data.Bytes(), 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot save entries that %s: %w", reason.text, err)
+		return "", fmt.Errorf("cannot save entries that %s: %w", reason.text, err)
 	}
 	s.log.Warn(reason.advice(path), "entries", len(entries))
-	return nil
+	return path, nil
 }
 
 // Problems describes entries that were set aside, were damaged or do not fit.

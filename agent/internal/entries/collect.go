@@ -163,9 +163,7 @@ func (c *collector) isBusy() bool {
 
 // ofMember reports whether an entry describes its writer. Entries of users and copies of other sites
 // are never collected: their rate is limited where they are written. So they cause no rounds either.
-func (s *Store) ofMember(e *kv.Entry) bool {
-	return s.cfg.MemberPrefix != "" && strings.HasPrefix(e.Key, s.cfg.MemberPrefix)
-}
+func (s *Store) ofMember(e *kv.Entry) bool { return strings.HasPrefix(e.Key, kv.ServicePrefix) }
 
 // collect keeps new entries for the next round if the load is high. It returns those to send at once.
 func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {

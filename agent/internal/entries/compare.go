@@ -1,12 +1,14 @@
 package entries
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/origin"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -18,7 +20,10 @@ const (
 	// stormInterval applies while only collected entries change. Stores then always differ by those that
 	// are on their way, so more comparisons would only add to the load.
 	stormInterval = 4 * time.Second
-	firstDelay    = 20 * time.Millisecond // lets a member learn of this agent
+	// startingInterval applies while this agent, or a member that it needs, waits for its seeds.
+	startingInterval = 100 * time.Millisecond
+	conflictInterval = 2 * time.Second
+	firstDelay       = 20 * time.Millisecond // lets a member learn of this agent
 )
 
 // equalRounds is the number of consecutive comparisons of equal stores after which the store is idle
@@ -33,6 +38,7 @@ const (
 type comparisons struct {
 	store         *Store
 	equal, futile int
+	waiting       bool // the last round or repair ended with errStarting
 }
 
 func (c *comparisons) Pace(changed bool) time.Duration {
@@ -41,8 +47,12 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	}
 	_, untried, urgent := c.store.wanted()
 	switch {
-	case untried:
+	case untried && !c.waiting:
 		return firstDelay
+	case c.waiting:
+		return startingInterval
+	case c.store.phase() == origin.InConflict:
+		return conflictInterval
 	case !urgent && c.store.collector.onlyMembers():
 		return c.store.stretched(stormInterval)
 	case urgent || c.equal < equalRounds && c.futile < futileRounds:
@@ -51,7 +61,27 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	return idleInterval
 }
 
+// begin asks the seeds if that is due. It reports whether comparisons may follow. The caller holds
+// identity.changing.
+func (c *comparisons) begin() bool {
+	s := c.store
+	c.waiting = false
+	if s.phase() != origin.Settled {
+		if source := s.askSeeds(); source != "" {
+			c.compare(source)
+		}
+	}
+	starting := s.phase() == origin.Starting
+	c.waiting = c.waiting || starting && len(s.peers()) > 0
+	return !starting
+}
+
 func (c *comparisons) Round() {
+	c.store.identity.changing.Lock()
+	defer c.store.identity.changing.Unlock()
+	if !c.begin() {
+		return
+	}
 	member, _, _ := c.store.wanted()
 	if member == "" {
 		picked := c.store.pickPeer()
@@ -67,17 +97,23 @@ func (c *comparisons) Round() {
 }
 
 func (c *comparisons) Repair(member string) {
-	if s := c.store; !s.collector.isBusy() && !s.strained() || s.partial() || !s.atHome() {
+	s := c.store
+	s.identity.changing.Lock()
+	defer s.identity.changing.Unlock()
+	if c.begin() && (!s.collector.isBusy() && !s.strained() || s.partial()) {
 		c.compare(member)
 	}
 }
 
 func (c *comparisons) compare(member string) {
-	result, noUDP := c.store.compare(member)
+	id := c.store.id()
+	result, noUDP, err := c.store.compare(member)
 	switch {
+	case errors.Is(err, errStarting):
+		c.waiting = c.store.partial()
 	case result.Rejected > 0:
 		c.futile = futileRounds // there is no space for the difference
-	case result.Gained() || noUDP: // without UDP, only comparisons bring changes
+	case result.Gained() || noUDP || id != c.store.id(): // without UDP, only comparisons bring changes
 		c.equal, c.futile = 0, 0
 	case result.Equal:
 		c.equal++
@@ -89,37 +125,78 @@ func (c *comparisons) compare(member string) {
 // longComparison is the number of questions that only a large difference needs.
 const longComparison = 4
 
-// compare copies the entries of a member that are missing or older in this store.
-func (s *Store) compare(member string) (c kv.Compared, noUDP bool) {
-	err := s.admit(member)
-	if err == nil {
-		ask, questions := s.askEntries(member, &noUDP), 0
-		c, err = s.kv.Compare(s.cfg.Now(), func(question []byte) ([]byte, error) {
-			if questions++; questions == longComparison && s.Ready() != nil {
-				s.loading.Store(true)
-			}
-			return ask(question)
-		})
-		s.loading.Store(false)
+// compare copies the entries of a member that are missing or older in this store. If the member has
+// another store, these are only the public ones. The caller holds identity.changing.
+func (s *Store) compare(member string) (c kv.Compared, noUDP bool, err error) {
+	blank := s.kv.Blank()
+	if err = errOtherStore; s.phase() == origin.Settled {
+		c, err = s.compareAll(member, s.id().Name, &noUDP)
 	}
-	s.compared(s.merged(member, c.Merged))
-	if err == nil {
-		s.hasPeer()
+	if errors.Is(err, errOtherStore) {
+		s.merged(member, c.Merged)
+		c, err = s.compareOther(member, &noUDP)
+	}
+	gained := s.merged(member, c.Merged)
+	if s.compared(gained); blank && !s.kv.Blank() && s.Synced() == nil { // the first write of a cluster, whose push was not taken
+		s.spread(slices.DeleteFunc(gained, func(e *kv.Entry) bool { return kv.Public(e.Key) || kv.IsID(e.Key) })...)
 	}
 	if err == nil && s.completes(member, c) { // that member may have known no others when this agent met it
 		err = s.cfg.Network.FetchMembers(s.life, member)
-		s.life.Go(func() { _ = s.followSeeds(nil) })
 	}
 	if s.life.Err() == nil {
 		s.record(member, c, err)
 	}
-	return c, noUDP
+	return c, noUDP, err
 }
+
+// compareAll compares all entries under an ID of both stores.
+func (s *Store) compareAll(member, id string, noUDP *bool) (kv.Compared, error) {
+	ask := s.askIn(member, id, noUDP)
+	return s.compareScope(kv.AllEntries, func(question []byte) ([]byte, error) {
+		answer, err := ask(question)
+		if err == nil {
+			s.hasPeer()
+		}
+		return answer, err
+	})
+}
+
+// compareOther is compare for a member that lacks the first ID of this store, or in a conflict.
+func (s *Store) compareOther(member string, noUDP *bool) (kv.Compared, error) {
+	e, verdict, err := s.meet(member)
+	switch {
+	case err != nil:
+		return kv.Compared{}, err
+	case verdict == origin.Wait:
+		return kv.Compared{}, errStarting
+	case verdict <= origin.Merge && s.phase() == origin.Settled:
+		return s.compareAll(member, cmp.Or(origin.Common(s.claim(), e.theirs), s.id().Name), noUDP)
+	}
+	s.earlier.note(e, verdict == origin.Same || verdict == origin.Give && s.phase() == origin.Settled)
+	c, err := s.compareScope(kv.PublicEntries, s.askPublic(member, noUDP))
+	// The other store may be complete, and still lack the services of this one's members.
+	c.Partial = c.Partial || verdict != origin.Same && !(e.theirs.Blank && s.kv.Blank())
+	return c, err
+}
+
+func (s *Store) compareScope(scope kv.Scope, ask kv.Ask) (kv.Compared, error) {
+	defer s.loading.Store(false)
+	questions := 0
+	return s.kv.Compare(s.cfg.Now(), scope, func(question []byte) ([]byte, error) {
+		if questions++; questions == longComparison && s.Synced() != nil {
+			s.loading.Store(true)
+		}
+		return ask(question)
+	})
+}
+
+// askWait is the time for the first attempt of a question.
+const askWait = 100 * time.Millisecond
 
 // ask returns the connection to a member. It sets noUDP if the member answers by TCP only.
 func (s *Store) ask(member string, kind uint8, noUDP *bool) kv.Ask {
 	return func(question []byte) ([]byte, error) {
-		reply, err := s.cfg.Network.Call(s.life, member, kind, question, peer.Options{Wait: 100 * time.Millisecond})
+		reply, err := s.cfg.Network.Call(s.life, member, kind, question, peer.Options{Wait: askWait})
 		*noUDP = *noUDP || reply.NoUDP
 		return reply.Body, err
 	}
@@ -130,12 +207,7 @@ func (s *Store) record(member string, c kv.Compared, err error) {
 	if err != nil {
 		s.log.Debug("cannot compare entries with a member", "member", member, "err", err)
 	}
-	s.mu.Lock()
-	followers := s.followers
-	s.mu.Unlock()
-	for _, catchUp := range followers {
-		catchUp()
-	}
+	s.catchUp()
 	stats := s.Stats()
 	s.mu.Lock()
 	r := &s.readiness
@@ -157,10 +229,11 @@ func (s *Store) record(member string, c kv.Compared, err error) {
 // wanted returns a member whose entries the store waits for, or "". urgent means that the store
 // is incomplete or cannot be compared.
 func (s *Store) wanted() (member string, untried, urgent bool) {
+	refused := s.cfg.Cluster.Refused()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	member, untried = s.readiness.next(s.cfg.View.Roster())
-	return member, untried, member != "" || len(s.readiness.failed) > 0
+	return member, untried, member != "" || len(s.readiness.failed) > 0 || refused && !s.readiness.complete
 }
 
 // pickPeer returns at most one random gossip agent. It prefers those with which no comparison has
@@ -194,14 +267,6 @@ func (s *Store) completes(member string, c kv.Compared) bool {
 	return !complete && (!c.Partial || !s.awaitsOthers(member))
 }
 
-// restart makes the store incomplete, before its entries are replaced.
-func (s *Store) restart() {
-	s.mu.Lock()
-	s.readiness = newReadiness(s.cfg.Self)
-	s.mu.Unlock()
-	s.cfg.View.Reassess()
-}
-
 func (s *Store) partial() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,20 +276,27 @@ func (s *Store) partial() bool {
 // Review lowers the confidence in a list of members while the store is not ready, or cannot be
 // compared. joining means that a join by this agent is in progress.
 func (s *Store) Review(members []*view.Member, joining bool, c *view.Confidence) {
+	refused := s.cfg.Cluster.Refused()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.readiness.review(time.Now(), members, joining, c)
+	s.readiness.review(time.Now(), members, joining, refused, c)
+	s.mu.Unlock()
+	if c.Synced && s.phase() == origin.Starting { // there is no member to ask
+		s.settle()
+	}
 }
 
 // Ready returns an error until the store has the entries of its cluster.
-func (s *Store) Ready() error {
+func (s *Store) Ready() error { return cmp.Or(s.Conflict(), s.Synced()) }
+
+// Synced is Ready for the entries that agents write for themselves, which a conflict does not affect.
+func (s *Store) Synced() error {
 	if c := s.cfg.View.Load().Confidence; !c.Synced {
 		return errors.New(c.Distrust())
 	}
 	return nil
 }
 
-// reachable is Ready, and also returns an error while the agent is isolated.
+// reachable is Synced, and also returns an error while the agent is isolated.
 func (s *Store) reachable() error {
 	if why := s.cfg.View.Load().Confidence.Distrust(); why != "" {
 		return errors.New(why)

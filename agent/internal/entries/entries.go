@@ -63,13 +63,13 @@ type Config struct {
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
 	// View has the members. Its assessor must call Store.Review.
-	View     *view.Store
-	Network  Network
-	Identity Identity
-	// MemberPrefix begins the keys that describe their writer, and so are valid in any cluster.
-	MemberPrefix string
-	Now          func() time.Time // the wall clock
-	Log          hclog.Logger
+	View    *view.Store
+	Network Network
+	Cluster Cluster
+	// Adopt ends a conflict without the operator, by taking the store of the seeds.
+	Adopt bool
+	Now   func() time.Time // the wall clock
+	Log   hclog.Logger
 }
 
 // Store is the replicated store. Safe for concurrent use.
@@ -84,7 +84,9 @@ type Store struct {
 	repairer  *antientropy.Repairer[string]
 	keys      indexes
 	prefixes  indexes
-	probation probation
+	identity  identity
+	earlier   earlierPeers
+	kinships  kinships
 	collector collector
 	strain    strain
 	inbox     inbox
@@ -117,16 +119,22 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	s.kv = kv.New(kv.Config{
 		Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial,
-		Preserve: func(dropped []*kv.Entry) error { return s.setAside(longAbsence, dropped) },
+		Preserve: func(dropped []*kv.Entry) error {
+			_, err := s.setAside(longAbsence, dropped)
+			return err
+		},
 	})
 	s.Reader = s.kv.Local()
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
 	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Log: cfg.Log}
+	handlers.Paused = func() bool { return s.usable() != nil }
 	if cfg.Dir != "" {
 		if err := s.openFile(); err != nil {
 			return nil, errors.Join(err, s.Stop(ctx))
 		}
 		handlers.Marks = s.file
+	} else {
+		s.openIdentity(nil)
 	}
 	s.restoreCandidates()
 	s.handlers = kvhandler.Start(handlers, cfg.Handlers)
@@ -145,15 +153,13 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 }
 
 func (s *Store) openFile() (err error) {
-	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Origin: s.originRecord, Log: s.log})
+	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Origin: s.savedRecord, Log: s.log})
 	if err != nil {
 		return err
 	}
-	if s.cfg.MemberPrefix != "" {
-		s.kv.DiscardOutdated(s.cfg.Now(), s.cfg.MemberPrefix)
-	}
+	s.kv.DiscardOutdated(s.cfg.Now(), kv.ServicePrefix)
 	s.kv.DiscardOutdated(s.cfg.Now(), kv.SitePrefix)
-	s.startProbation(s.file.Origin())
+	s.openIdentity(s.file.Origin())
 	s.save()
 	saving := life.New(context.Background()) // outlives the handlers, which save their progress
 	saving.Go(func() { s.file.Run(saving) })
@@ -207,15 +213,22 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 	return catchUp
 }
 
+// catchUp returns when all followers have the present entries.
+func (s *Store) catchUp() {
+	s.mu.Lock()
+	followers := s.followers
+	s.mu.Unlock()
+	for _, catchUp := range followers {
+		catchUp()
+	}
+}
+
 // tickInterval is the time between two removals of old tombstones, and updates of metrics.
 const tickInterval = 10 * time.Second
 
-func (s *Store) tick(now time.Time) {
+func (s *Store) tick(time.Time) {
 	s.kv.Expire(s.cfg.Now())
-	s.tickProbation(now)
-	if s.Ready() == nil { // else it may still get the ID of its cluster
-		s.identify()
-	}
+	s.confirmHome()
 	s.save()
 	stats := s.Stats()
 	metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
@@ -230,10 +243,11 @@ func (s *Store) save() {
 
 // Info returns the section of `gossip info`.
 func (s *Store) Info() map[string]string {
-	store := s.Stats()
+	store, id, conflict := s.Stats(), s.id(), s.Conflict()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := map[string]string{
+		"store_id":        id.Name,
 		"entries":         strconv.Itoa(store.Entries),
 		"tombstones":      strconv.Itoa(store.Tombstones),
 		"size":            strconv.Itoa(store.Size),
@@ -245,6 +259,9 @@ func (s *Store) Info() map[string]string {
 		"writes_delayed":  strconv.FormatUint(s.delayed, 10),
 		"writes_rejected": strconv.FormatUint(s.rejected, 10),
 		"frozen":          strconv.FormatBool(s.kv.Frozen() != nil),
+	}
+	if conflict != nil {
+		stats["store_conflict"] = conflict.Error()
 	}
 	if s.file != nil {
 		stats["saved"] = "true"

@@ -60,8 +60,8 @@ func TestIndexRises(t *testing.T) {
 					{"write below the override", write, false},
 					{"newer override", override(-time.Minute), true},
 					{"end of the override", func() { s.kv.Override("app/0", nil) }, true},
-					{"reset that keeps all", func() { s.kv.Reset(time.Now(), func(*kv.Entry) bool { return true }) }, false},
-					{"reset", func() { s.kv.Reset(time.Now(), func(*kv.Entry) bool { return false }) }, true},
+					{"reset that keeps all", func() { s.kv.Replace(s.kv, kv.ID{}) }, false},
+					{"reset", func() { s.kv.Replace(kv.New(kv.Config{}), kv.ID{}) }, true},
 					{"create again", write, true},
 					{"delete", func() { _, _ = s.kv.Write(time.Now(), kv.Write{Key: "app/0", Delete: true}) }, true},
 				} {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
@@ -23,6 +24,9 @@ const (
 // Write changes entries and sends the changes to the other members. It waits until they are saved
 // on this host.
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
+	if err := s.awaitUsable(ctx); err != nil {
+		return resp, err
+	}
 	var writes []kv.Write
 	for _, w := range req.Writes {
 		if err := s.canDecide(w); err != nil {
@@ -46,7 +50,6 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err != nil {
 		return resp, err
 	}
-	s.identify()
 	s.spread(entries...)
 	resp.Entries = make([]api.Entry, len(entries))
 	for i, e := range entries {
@@ -90,6 +93,9 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 
 // Room checks writes without applying them.
 func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
+	if err := s.usable(); err != nil {
+		return resp, err
+	}
 	now := s.cfg.Now()
 	if s.kv.Frozen() != nil && !req.Force {
 		if _, err := s.kv.Write(now); err != nil { // has the reason
@@ -128,7 +134,7 @@ func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool)
 		write = s.kv.Repair
 	}
 	if err = s.awaitTurn(ctx, writes); err == nil {
-		entries, err = write(s.cfg.Now(), writes...)
+		entries, err = s.change(func() ([]*kv.Entry, error) { return write(s.cfg.Now(), writes...) })
 	}
 	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
 		s.mu.Lock()
@@ -197,8 +203,11 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 // List reads entries. Until the store is ready, it returns only single entries that exist. An
 // isolated agent also returns lists, unless they are empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
+	if err := s.readable(req.Key); err != nil {
+		return api.KVListResponse{}, err
+	}
 	req.Stable = req.Stable || req.Export
-	unready, outdated := s.Ready(), s.reachable() // before reading, because entries arrive in the meantime
+	unready, outdated := s.Synced(), s.reachable() // before reading, because entries arrive in the meantime
 	resp := s.list(req)
 	missing := len(resp.Entries) == 0
 	var err error
@@ -259,6 +268,9 @@ func (s *Store) listIndex(req api.KVListRequest) uint64 {
 
 // Await waits for changes.
 func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
+	if err := s.readable(req.Prefix); err != nil {
+		return api.KVWatchResponse{}, err
+	}
 	resp := api.KVWatchResponse{Agent: s.run, Position: s.kv.Changes()}
 	if req.Agent != s.run || req.Position > resp.Position {
 		resp.Resync = true
@@ -291,6 +303,9 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 // History returns the latest versions of an entry.
 func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
 	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
+	if err := s.readable(req.Key); err != nil {
+		return resp, err
+	}
 	if err := s.current(); err != nil && s.kv.Get(req.Key) == nil {
 		return resp, err
 	}
@@ -313,12 +328,12 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 	if err := s.Ready(); err != nil {
 		return resp, err
 	}
-	var entries []*kv.Entry
-	if req.Frozen {
-		entries, err = s.kv.Freeze(s.cfg.Now(), req.Reason)
-	} else {
-		entries, err = s.kv.Thaw(s.cfg.Now())
-	}
+	entries, err := s.change(func() ([]*kv.Entry, error) {
+		if req.Frozen {
+			return s.kv.Freeze(s.cfg.Now(), req.Reason)
+		}
+		return s.kv.Thaw(s.cfg.Now())
+	})
 	if err != nil {
 		return resp, err
 	}
@@ -330,8 +345,14 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 }
 
 // WriteReserved changes entries of the agent itself. Neither the write rate nor a freeze applies.
-func (s *Store) WriteReserved(writes ...kv.Write) error {
-	entries, err := s.kv.WriteReserved(s.cfg.Now(), writes...)
+func (s *Store) WriteReserved(writes ...kv.Write) (err error) {
+	write := func() ([]*kv.Entry, error) { return s.kv.WriteReserved(s.cfg.Now(), writes...) }
+	var entries []*kv.Entry
+	if slices.ContainsFunc(writes, func(w kv.Write) bool { return !kv.Public(w.Key) }) {
+		entries, err = s.change(write)
+	} else {
+		entries, err = write()
+	}
 	s.spread(entries...)
 	return err
 }

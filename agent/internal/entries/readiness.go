@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -60,13 +59,13 @@ func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true
 
 // compared records the result of a comparison. crowded means that the store is above its limit.
 func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
-	storeless := errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) || errors.Is(err, errStranger)
+	storeless := storeless(err)
 	if !r.complete {
 		r.fetched[member] = r.fetched[member] || err == nil || storeless
 		r.storeless[member] = storeless
 	}
 	switch {
-	case storeless:
+	case storeless, errors.Is(err, errStarting):
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
@@ -119,8 +118,8 @@ func (r *readiness) next(snap *view.Snapshot) (member string, untried bool) {
 	return "", false
 }
 
-// review is Store.Review.
-func (r *readiness) review(now time.Time, members []*view.Member, joining bool, c *view.Confidence) {
+// review is Store.Review. While refused, only a complete store makes this one complete.
+func (r *readiness) review(now time.Time, members []*view.Member, joining, refused bool, c *view.Confidence) {
 	r.stalled = r.manyFail(members) && r.stalled
 	if r.stalled && !c.Isolated {
 		c.Isolated, c.Evidence = true, stalledEvidence
@@ -134,6 +133,8 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining bool, 
 	}
 	switch {
 	case !c.Synced:
+	case refused && !r.founder && r.metStores(): // they may be new agents that are refused, too
+		c.Synced = false
 	case missing == 0 && peers == 0:
 		r.founder = true
 	case missing == 0 && (!joining || now.Sub(r.onlySeeds) >= seedWait):
@@ -141,6 +142,16 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining bool, 
 	case missing > 0 && joining || !r.founder:
 		r.founder, c.Synced, c.Evidence = false, false, cmp.Or(c.Evidence, loadingEvidence)
 	}
+}
+
+// metStores reports whether the agent has seen a member whose release may have entries.
+func (r *readiness) metStores() bool {
+	for name := range r.seen {
+		if !r.storeless[name] {
+			return true
+		}
+	}
+	return false
 }
 
 // count returns the number of live gossip agents, and of members whose entries are missing.

@@ -62,7 +62,7 @@ func TestReadiness(t *testing.T) {
 				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, err)
 			}
 			c = view.Confidence{Confidence: api.Confidence{Synced: true}}
-			r.review(now, slices.Collect(maps.Values(members)), strings.Contains(step, "join"), &c)
+			r.review(now, slices.Collect(maps.Values(members)), strings.Contains(step, "join"), false, &c)
 		}
 		if c.Synced == (want == "loading") || c.Isolated != (want == "stalled") {
 			t.Errorf("%s: got %+v, want %s", steps, c.Confidence, want)

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/origin"
 )
 
 // The goroutine that reads entries from the network also reads probes and their answers. It must not
@@ -19,7 +20,8 @@ type inbox struct {
 
 type received struct {
 	*kv.Entry
-	from string // the member that has the value; "" if the entry can be merged
+	from string // the member that has the value; "" for a public entry that is complete
+	tag  kv.Tag // of the store of an entry that is complete and not public
 }
 
 // put reports false if too many entries wait.
@@ -46,18 +48,47 @@ func (b *inbox) take() (waiting []received) {
 
 // Receive takes a message that another agent sent with spread. It neither blocks nor retains raw.
 func (s *Store) Receive(raw []byte) {
-	e, from, err := kv.DecodeMessage(raw)
-	if err == nil && e.Partial() && s.ofMember(e) {
-		from = "" // the store probably has the rest
-	}
+	r, err := s.decode(raw)
 	switch {
 	case err != nil:
 		count("damaged", 1)
-	case from == "" && s.ofMember(e) && s.collector.receive(e):
-	case !s.inbox.put(received{e, from}):
+	case r.from == "" && s.ofMember(r.Entry) && s.collector.receive(r.Entry):
+	case !s.inbox.put(r):
 		count("dropped", 1)
 		s.Wake()
 	}
+}
+
+func (s *Store) decode(raw []byte) (r received, err error) {
+	if r.Entry, r.from, err = kv.DecodeMessage(raw); err != nil {
+		return r, err
+	}
+	whole, tag, err := kv.Unbind(raw, r.Entry)
+	switch {
+	case whole != nil:
+		r.Entry, r.tag = whole, tag
+	case r.Partial() && s.ofMember(r.Entry):
+		r.from = "" // the store probably has the rest
+	case r.from == "" && !kv.Public(r.Key):
+		r.from = r.Writer // an earlier release names neither its store nor itself
+	}
+	return r, err
+}
+
+// mergeBound merges an entry of an operator if it is of this store.
+func (s *Store) mergeBound(r received) {
+	if !s.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, r.Entry) && s.kv.Blank() {
+		s.Differs(r.from)
+	}
+}
+
+// mergeUnder merges and forwards entries if the store has an ID that match accepts.
+func (s *Store) mergeUnder(match func(kv.ID) bool, from string, entries ...*kv.Entry) (matches bool) {
+	return s.under(match, func() {
+		if s.phase() != origin.InConflict {
+			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), entries...))...)
+		}
+	})
 }
 
 // mergeReceived merges and forwards received entries until the store stops.
@@ -70,9 +101,11 @@ func (s *Store) mergeReceived() {
 		}
 		for _, r := range s.inbox.take() {
 			switch e := r.Entry; {
+			case r.tag != 0:
+				s.mergeBound(r)
 			case r.from != "":
 				s.fetch(e, r.from)
-			case s.onProbation(e.Key): // the sender is unknown
+			case !kv.Public(e.Key): // an ID that an earlier release forwards
 				s.Wake()
 			case s.ofMember(e) && s.collector.receive(e): // rounds have begun since
 			default:

@@ -1,9 +1,10 @@
 package entries
 
 import (
+	"errors"
+
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
@@ -21,15 +22,15 @@ func (s *Store) spread(entries ...*kv.Entry) {
 	}
 }
 
-// message returns the message for an entry. On probation it only announces the entry, so that only
-// members of the same cluster can fetch it.
+// message returns the message for an entry.
 func (s *Store) message(e *kv.Entry) []byte {
+	const head = 96 // usually enough for the versions, the tag and the names
 	room := s.cfg.Network.EntryRoom()
-	if s.onProbation(e.Key) {
-		room = 0
+	b := make([]byte, 0, head+min(len(e.Key)+len(e.Value), room))
+	if kv.Public(e.Key) {
+		return e.AppendMessage(b, s.cfg.Self, room)
 	}
-	const head = 64 // usually enough for the versions and the writer
-	return e.AppendMessage(make([]byte, 0, head+min(len(e.Key)+len(e.Value), room)), s.cfg.Self, room)
+	return e.AppendBound(b, s.id(), s.cfg.Self, room)
 }
 
 // Wake shortens the time between comparisons. Call it when changes may be missing.
@@ -83,43 +84,32 @@ func (s *Store) fetch(e *kv.Entry, from string) {
 	}
 	s.fetching[e.Key] = e.Version
 	s.life.Go(func() {
-		yields := s.probation.yields.Load()
-		err := s.kv.Fetch([]*kv.Entry{e}, s.askEntries(from, new(bool)), func(full []*kv.Entry) bool {
-			s.probation.yielding.Lock()
-			defer s.probation.yielding.Unlock()
-			if s.probation.yields.Load() == yields {
-				s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
-			}
-			return true
-		})
+		err := s.fetchValue(e, from)
 		s.mu.Lock()
 		if s.fetching[e.Key] == e.Version {
 			delete(s.fetching, e.Key)
 		}
 		s.mu.Unlock()
-		if err != nil {
+		if errors.Is(err, errOtherStore) {
+			s.Differs(from)
+		} else if err != nil {
 			s.log.Debug("cannot fetch an entry", "key", e.Key, "from", from, "err", err)
 			s.Wake()
 		}
 	})
 }
 
-// Answer is the peer.Handler for comparisons.
-func (s *Store) Answer(from string, question []byte, room int) ([]byte, error) {
-	if !s.atHome() {
-		s.Differs(from)
-		return nil, errProbation
+func (s *Store) fetchValue(e *kv.Entry, from string) error {
+	if kv.Public(e.Key) {
+		return s.kv.Fetch([]*kv.Entry{e}, s.askPublic(from, new(bool)), func(full []*kv.Entry) bool {
+			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
+			return true
+		})
 	}
-	return s.answer(from, question, room)
-}
-
-func (s *Store) answer(from string, question []byte, room int) ([]byte, error) {
-	s.hasPeer()
-	answer, behind, err := s.kv.Answer(s.cfg.Now(), question, max(room, peer.MaxPacket)) // above that, the member asks again by TCP
-	if behind && from != s.cfg.Self {
-		s.Differs(from)
-	}
-	return answer, err
+	id := s.id().Name
+	return s.kv.Fetch([]*kv.Entry{e}, s.askIn(from, id, new(bool)), func(full []*kv.Entry) bool {
+		return s.mergeUnder(named(id), from, full...)
+	})
 }
 
 // Differs starts a comparison with a member that has other entries. It never blocks.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/entries/origin"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -47,6 +46,9 @@ func newCluster(ctx context.Context, size int, loss float64) *cluster {
 		c.add(ctx)
 	}
 	first := c.agents[0].sync
+	for _, a := range c.agents {
+		a.store.SetID(first.id())
+	}
 	first.record(first.cfg.Self, kv.Compared{}, nil) // no assessor finds it complete
 	return c
 }
@@ -56,12 +58,13 @@ func (c *cluster) add(ctx context.Context) *agent {
 	var err error
 	a.sync, err = Open(ctx, Config{
 		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: view.NewStore(a.name()), Network: a,
-		MemberPrefix: "_member/", Now: time.Now, Log: hclog.NewNullLogger(),
+		Cluster: a, Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		panic(err)
 	}
 	a.store = a.sync.kv
+	a.sync.settle()
 	c.mu.Lock()
 	c.agents = append(c.agents, a)
 	c.mu.Unlock()
@@ -95,6 +98,16 @@ func (a *agent) pick() *agent {
 
 func (a *agent) FetchMembers(context.Context, string) error { return nil }
 
+func (a *agent) Settings() (name string, keys [][]byte, seeds []string, self string) {
+	return "", nil, nil, a.name()
+}
+
+func (a *agent) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
+
+func (a *agent) Refused() bool { return false }
+
+func (a *agent) Moved() {}
+
 func (a *agent) EntryRoom() int { return 1300 }
 
 func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}, false) }
@@ -119,7 +132,7 @@ func (a *agent) PushEntries(msgs [][]byte, _ bool) {
 	}
 }
 
-func (a *agent) Call(_ context.Context, member string, _ uint8, question []byte, _ peer.Options) (peer.Reply, error) {
+func (a *agent) Call(_ context.Context, member string, kind uint8, question []byte, _ peer.Options) (peer.Reply, error) {
 	var to *agent
 	for _, other := range a.agents {
 		if other.name() == member {
@@ -129,7 +142,12 @@ func (a *agent) Call(_ context.Context, member string, _ uint8, question []byte,
 	for range 3 {
 		if a.arrives(to) && to.arrives(a) {
 			time.Sleep(2 * latency)
-			answer, err := to.sync.Answer(a.name(), question, kv.MaxAnswer)
+			answer, err := map[uint8]peer.Handler{
+				peer.KindCompareIn: to.sync.AnswerIn, peer.KindComparePublic: to.sync.AnswerPublic, peer.KindClaim: to.sync.AnswerClaim,
+			}[kind](a.name(), question, kv.MaxAnswer)
+			if err != nil {
+				err = &peer.RefusedError{Reason: err.Error()}
+			}
 			a.mu.Lock()
 			defer a.mu.Unlock()
 			a.asked++
@@ -269,7 +287,7 @@ func TestIdle(t *testing.T) {
 
 func (a *agent) report(t *testing.T, check, status int) {
 	t.Helper()
-	key := fmt.Sprintf("_member/%d/%d", a.index, check)
+	key := fmt.Sprintf("_service/%d/%d", a.index, check)
 	if err := a.sync.WriteReserved(kv.Write{Key: key, Value: fmt.Append(nil, status)}); err != nil {
 		t.Fatal(err)
 	}
@@ -350,7 +368,7 @@ func TestTailWithoutStart(t *testing.T) {
 	test(t, 2, 0, func(t *testing.T, c *cluster) {
 		definition := strings.Repeat("d", 100)
 		write := func(status string) kv.Write {
-			return kv.Write{Key: "_member/0/web", Value: []byte(definition + status), Stable: len(definition)}
+			return kv.Write{Key: "_service/0/web", Value: []byte(definition + status), Stable: len(definition)}
 		}
 		time.Sleep(30 * time.Second)
 		if _, err := c.agents[0].store.WriteReserved(time.Now().Add(-time.Minute), write("passing")); err != nil { // is not sent
@@ -363,19 +381,33 @@ func TestTailWithoutStart(t *testing.T) {
 	})
 }
 
-// A member of another cluster would merge a value, but cannot fetch one.
-func TestProbationOnlyAnnounces(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		s := newCluster(ctx, 1, 0).agents[0].sync
-		for _, shared := range []bool{false, true} {
-			s.probation.mu.Lock()
-			s.probation.guard = origin.Start(origin.Record{Shared: shared}, origin.Record{}, false)
-			s.probation.mu.Unlock()
-			msg := s.message(&kv.Entry{Key: "db", Value: []byte("staging"), Version: 1, Writer: "other"})
-			if strings.Contains(string(msg), "staging") == shared {
-				t.Errorf("on probation %t: got %q", shared, msg)
+// Members with two stores exchange their services, and nothing that operators wrote: neither by pushes
+// of small, large or earlier forms, nor by comparisons.
+func TestTwoStoresStayApart(t *testing.T) {
+	test(t, 4, 0, func(t *testing.T, c *cluster) {
+		time.Sleep(10 * time.Second)
+		for i, a := range c.agents {
+			a.store.ReplaceID(kv.ID{Name: fmt.Sprint("store", i/2)})
+		}
+		for _, a := range c.agents {
+			a.write(t, "small"+a.name(), "x")
+			a.write(t, "large"+a.name(), strings.Repeat("x", 2000))
+			a.report(t, 0, 1)
+			for _, to := range c.agents {
+				to.sync.Receive(a.store.Get("small"+a.name()).AppendMessage(nil, a.name(), 1300))
+			}
+		}
+		time.Sleep(10 * time.Minute)
+		for i, a := range c.agents {
+			for j, writer := range c.agents {
+				for _, key := range []string{"small", "large"} {
+					if has := a.store.Get(key+writer.name()) != nil; has != (i/2 == j/2) {
+						t.Errorf("agent %d has %s of agent %d: %t", i, key, j, has)
+					}
+				}
+				if a.store.Get("_service/"+writer.name()+"/0") == nil {
+					t.Errorf("agent %d lacks the service of agent %d", i, j)
+				}
 			}
 		}
 	})

@@ -26,6 +26,7 @@ type Status struct {
 	FailingKey string   `json:",omitempty"`
 	Unsaved    string   `json:",omitempty"`
 	Problems   []string `json:",omitempty"`
+	Conflict   string   `json:",omitempty"`
 }
 
 // HandlerStatus is the result of a handler for an entry.
@@ -49,6 +50,9 @@ func (s *Store) Status(key string) Status {
 	if key == "" {
 		status.Failing, status.FailingKey = s.handlers.Failing()
 		status.Problems = s.Problems()
+		if err := s.Conflict(); err != nil {
+			status.Conflict = err.Error()
+		}
 		if s.file != nil {
 			if err := s.file.Err(); err != nil {
 				status.Unsaved = shorten(err.Error(), maxHandlerOutput)
@@ -90,6 +94,9 @@ func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 		status.Handlers[i].Output = ""
 	}
 	status.FailingKey = shorten(status.FailingKey, maxHandlerCommand)
+	if status.Conflict != "" {
+		status.Conflict, status.Problems = shorten(status.Conflict, 2*maxHandlerOutput), nil
+	}
 	if len(status.Problems) > 0 {
 		status.Problems = []string{shorten(status.Problems[0], 2*maxHandlerOutput)}
 	}

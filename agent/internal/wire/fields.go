@@ -55,6 +55,9 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	if !c.Writing() || m.Joining {
 		msgpack.Field(c, "Joining", &m.Joining, msgpack.Flag)
 	}
+	if !c.Writing() || len(m.Stores) > 0 {
+		msgpack.Field(c, "Stores", &m.Stores, texts)
+	}
 }
 
 func (s *EventSlot) fields(c *msgpack.Codec) {

@@ -43,6 +43,8 @@ type Config struct {
 	// Reconnect tries to rejoin a failed member. It may block: attempts run one after the other in
 	// a goroutine of their own.
 	Reconnect func(name string, addr netip.AddrPort)
+	// Stores returns wire.PushPull.Stores. It may be nil.
+	Stores func() []string
 	// Intent receives the join and leave intents that this agent sends or passes on. It may be nil.
 	Intent func(wire.Message)
 	// Exchanged is called after state was exchanged with another member. It may be nil.
@@ -151,6 +153,9 @@ func (c *Core) LocalState() []byte {
 	var msg *wire.PushPull
 	if !c.Inspect(func(s *state.State) { msg = s.LocalState() }) {
 		return nil
+	}
+	if c.cfg.Stores != nil {
+		msg.Stores = c.cfg.Stores()
 	}
 	return wire.Encode(msg)
 }

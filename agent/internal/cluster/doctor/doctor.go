@@ -152,6 +152,7 @@ type Local struct {
 	OtherFamily []string // alive or failed members that announce IPv6 if this agent announces IPv4, or the reverse
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
+	Seeds       []Seed   // that answer, but are no members
 	Stores      Stores
 	Datacenter  string
 	Sites       []api.Site
@@ -325,7 +326,10 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
 	}
-	if len(l.SilentSeeds) > 0 {
+	for _, s := range l.Seeds {
+		found = append(found, s.finding())
+	}
+	if len(l.SilentSeeds) > 0 && len(l.Seeds) == 0 {
 		found = append(found, api.Finding{
 			Check: checkSeeds, Level: api.LevelWarn,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +

@@ -18,6 +18,7 @@ type Stores struct {
 	Members map[string]api.KVMember // by name, this agent included; those that were not compared are absent
 	Busy    bool                    // entries of this agent changed during the comparison
 	Frozen  bool
+	Own     api.Store
 }
 
 // examine returns the findings about the store of a member. The other checks explain a member that
@@ -30,6 +31,10 @@ func (s Stores) examine(name string) []api.Finding {
 	}
 	differs := fmt.Sprintf("its store (%d entries) differs from that of this agent", m.Entries)
 	switch {
+	case m.Conflict != "":
+		add(checkEntries, api.LevelFault, m.Conflict, "on that host, run `gossip cluster adopt` or `gossip cluster merge`; -check shows what each would do")
+	case m.OtherStore != nil:
+		add(checkEntries, api.LevelFault, fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries", m.OtherStore, s.Own), api.StoreRemedy)
 	case m.Status == api.KVOther && s.Busy:
 		add(checkEntries, api.LevelWarn, differs+", while entries are changing", "run `gossip kv verify -wait 1m`")
 	case m.Status == api.KVOther:

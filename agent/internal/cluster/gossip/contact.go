@@ -29,7 +29,7 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	if g.cfg.Recognize == nil {
 		return nil
 	}
-	c, err := g.readState(addr, dialTimeout)
+	c, err := g.ReadState(addr, dialTimeout)
 	if err != nil {
 		return err
 	}
@@ -49,14 +49,10 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	return ErrStranger
 }
 
-// ReadState returns the state of the agent at an address, which learns nothing of this cluster.
-func (g *Gossip) ReadState(addr netip.AddrPort) (state.Contact, error) {
-	return g.readState(addr, g.ml.TCPTimeout)
-}
-
-// readState sends an empty state to a peer, which answers with its own. Serf and all releases do
-// that. A second memberlist without members provides the framing and the encryption.
-func (g *Gossip) readState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {
+// ReadState sends an empty state to a peer, which answers with its own, and learns nothing of this
+// cluster. Serf and all releases do that. A second memberlist without members provides the framing
+// and the encryption.
+func (g *Gossip) ReadState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {
 	r := &stateReader{}
 	list, err := g.newReader(r, g.cfg.Name, dialTimeout)
 	if err != nil {
@@ -87,7 +83,7 @@ func (g *Gossip) newReader(r *stateReader, name string, dialTimeout time.Duratio
 	})
 }
 
-// stateReader is the transport and the delegates of the memberlist in readState.
+// stateReader is the transport and the delegates of the memberlist in ReadState.
 type stateReader struct {
 	dial  func(addr string) (net.Conn, error)
 	keep  func(*memberlist.Node) bool // may be nil

@@ -94,8 +94,8 @@ type Config struct {
 	Entry func(msg []byte)
 	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
 	Recognize func(state.Contact) bool
-	// Reached receives each address of a join that has answered, as it was given. It may be nil.
-	Reached func(addr string)
+	// Tried receives the result of each address of a join, with the address as it was given. It may be nil.
+	Tried func(given, addr string, err error)
 	// Resolve passes the addresses behind an address of a join to found as they arrive, and whether
 	// they are a list of members. It may find addresses and fail. If it is nil, memberlist resolves names.
 	Resolve func(ctx context.Context, addr string, found func(addrs []string, list bool)) error

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -142,8 +143,8 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 				if n > 0 && list {
 					members.Store(new(g.peerList.addrs()))
 				}
-				if n > 0 && g.cfg.Reached != nil {
-					g.cfg.Reached(given)
+				if g.cfg.Tried != nil {
+					g.cfg.Tried(given, addrs[i], g.joinError(err))
 				}
 				return n, err
 			})
@@ -226,7 +227,7 @@ func (g *Gossip) joinError(err error) error {
 	failures := []error{err}
 	var many *multierror.Error
 	if errors.As(err, &many) {
-		failures = many.Errors
+		failures = slices.Clone(many.Errors)
 	}
 	for i, f := range failures {
 		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Cluster)

@@ -21,7 +21,7 @@ const readdressSample = 3
 // IsSelf reports whether an address leads to this agent. Every agent lists itself with the address
 // that it announces, so another agent with this name lists another one.
 func (g *Gossip) IsSelf(addr netip.AddrPort) (bool, error) {
-	c, err := g.ReadState(addr)
+	c, err := g.ReadState(addr, g.ml.TCPTimeout)
 	return slices.ContainsFunc(c.Nodes, func(n state.Node) bool {
 		return n.Name == g.cfg.Name && nodeAddr(n) == g.Addr()
 	}), err

@@ -1,6 +1,6 @@
 // Package heal decides which missing peers an agent contacts, and when: configured addresses (seeds)
-// without a member, and lost members. Lost members were reaped during a long partition, or are in the
-// snapshot file.
+// without a member (seeds.go), and lost members. Lost members were reaped during a long partition, or
+// are in the snapshot file.
 //
 // It is pure: it reads no clock and does no I/O. The agent asks a Planner for peers to contact, and
 // reports the results. A Planner is not safe for concurrent use.
@@ -9,8 +9,8 @@
 //
 // Every member of a cluster misses the same peers, so each makes only its share of the attempts. A
 // peer with the interval g is contacted once every g on average. Each of n members does so once every
-// n*g. The interval of a seed is Config.Interval. The interval of a lost member is 1/64 of
-// the time since it was lost, at least ten seconds and at most six hours. Peers that rejected the
+// n*g. The interval of a lost member is 1/64 of
+// the time since it was lost, at least ten seconds and at most six hours. Members that rejected the
 // connection, because of another cluster name or key, are contacted at most hourly. No member makes
 // more than one attempt in ten seconds, or in Config.Interval if that is shorter.
 //
@@ -41,30 +41,23 @@ const (
 
 	// MaxAge is how long lost members are contacted.
 	MaxAge = 30 * 24 * time.Hour
-	// Limits of what is kept. If there are more lost members, the one lost first is dropped. If
-	// there are more seeds, the last ones are dropped, because the first come from the configuration.
-	maxLost  = 1024
-	maxSeeds = 256
+	// If there are more lost members than maxLost, the one lost first is dropped.
+	maxLost = 1024
 )
 
 // Config sets up a Planner.
 type Config struct {
-	// Interval is the time between attempts to contact a seed. It must be above zero.
+	// Interval shortens the turns, if it is below ten seconds. It must be above zero.
 	Interval time.Duration
 	// Rand spreads the attempts. nil means a random seed.
 	Rand *rand.Rand
 }
 
-// Target is a peer to contact.
+// Target is a lost member to contact.
 type Target struct {
-	// Name is the name of a lost member, or "" for a seed.
 	Name string
-	// Addr is ip:port for a lost member. For a seed, it is the configured address.
-	Addr string
+	Addr string // ip:port
 }
-
-// Seed reports whether the target is a seed.
-func (t Target) Seed() bool { return t.Name == "" }
 
 // Outcome is the result of contacting a target.
 type Outcome uint8
@@ -73,27 +66,24 @@ type Outcome uint8
 const (
 	Failed  Outcome = iota // no answer
 	Reached                // state was exchanged
-	Present                // all addresses of a seed are members already
 	Refused                // rejected: another cluster name or key
 )
 
 type peer struct {
 	Target
-	seen    time.Time // lost member: when it was last alive
-	until   time.Time // lost member: when to give up
+	seen    time.Time // when it was last alive
+	until   time.Time // when to give up
 	refused bool
 	tried   uint64 // turn of the last attempt, or 0
 }
 
 // Planner holds the peers to contact.
 type Planner struct {
-	interval time.Duration
-	turn     time.Duration
-	rand     *rand.Rand
-	seeds    []*peer // in the order of AddSeed
-	lost     map[string]*peer
-	turns    uint64
-	alone    int // consecutive turns without other live members
+	turn  time.Duration
+	rand  *rand.Rand
+	lost  map[string]*peer
+	turns uint64
+	alone int // consecutive turns without other live members
 }
 
 // New returns a Planner without peers.
@@ -101,22 +91,7 @@ func New(cfg Config) *Planner {
 	if cfg.Rand == nil {
 		cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // spreads load, protects nothing
 	}
-	return &Planner{interval: cfg.Interval, turn: min(maxTurn, cfg.Interval), rand: cfg.Rand, lost: make(map[string]*peer)}
-}
-
-// AddSeed adds a seed. It is never removed. Adding it again changes nothing.
-func (p *Planner) AddSeed(addr string) {
-	if len(p.seeds) < maxSeeds && p.seed(addr) == nil {
-		p.seeds = append(p.seeds, &peer{Target: Target{Addr: addr}})
-	}
-}
-
-func (p *Planner) seed(addr string) *peer {
-	i := slices.IndexFunc(p.seeds, func(s *peer) bool { return s.Addr == addr })
-	if i < 0 {
-		return nil
-	}
-	return p.seeds[i]
+	return &Planner{turn: min(maxTurn, cfg.Interval), rand: cfg.Rand, lost: make(map[string]*peer)}
 }
 
 // AddLost adds a member that was reaped although it never left. seen is when it was last alive. It
@@ -153,8 +128,7 @@ func (p *Planner) Wait(alive int) time.Duration {
 
 // Turn returns the peers to contact now. If other members are alive, that is usually none. alive is
 // the number of live members, this agent included. missing reports whether to contact a target. That
-// is true for a lost member that is not in the member list, and for a seed with an address that no
-// live member has.
+// is true for a lost member that is not in the member list.
 func (p *Planner) Turn(now time.Time, alive int, missing func(Target) bool) []Target {
 	p.turns++
 	peers := p.missing(now, missing)
@@ -184,12 +158,6 @@ func (p *Planner) Turn(now time.Time, alive int, missing func(Target) bool) []Ta
 // tests can be repeated.
 func (p *Planner) missing(now time.Time, missing func(Target) bool) []*peer {
 	var peers []*peer
-	for _, s := range p.seeds {
-		if missing(s.Target) {
-			peers = append(peers, s)
-		}
-	}
-	seeds := len(peers)
 	for name, l := range p.lost {
 		if now.After(l.until) {
 			delete(p.lost, name)
@@ -197,7 +165,7 @@ func (p *Planner) missing(now time.Time, missing func(Target) bool) []*peer {
 			peers = append(peers, l)
 		}
 	}
-	slices.SortFunc(peers[seeds:], func(a, b *peer) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.Name, b.Name) })
 	return peers
 }
 
@@ -222,10 +190,7 @@ func (p *Planner) batch(peers []*peer) []Target {
 
 // rate is the average number of attempts that the whole cluster makes in one turn.
 func (p *Planner) rate(now time.Time, one *peer) float64 {
-	gap := p.interval
-	if !one.Seed() {
-		gap = min(max(now.Sub(one.seen)/absenceShare, p.turn), maxGap)
-	}
+	gap := min(max(now.Sub(one.seen)/absenceShare, p.turn), maxGap)
 	if one.refused {
 		gap = max(gap, refusedGap)
 	}
@@ -236,9 +201,6 @@ func (p *Planner) rate(now time.Time, one *peer) float64 {
 // connection for the first time.
 func (p *Planner) Done(t Target, o Outcome) (refused bool) {
 	one := p.lost[t.Name]
-	if t.Seed() {
-		one = p.seed(t.Addr)
-	}
 	if one == nil {
 		return o == Refused
 	}

@@ -25,7 +25,6 @@ func attempts(n int, length time.Duration, set func(*Planner), missing func(Targ
 		for now := start.Add(p.Wait(n)); now.Before(start.Add(length)); now = now.Add(p.Wait(n)) {
 			for _, t := range p.Turn(now, n, missing) {
 				count[t]++
-				p.Done(t, Failed)
 			}
 		}
 	}
@@ -44,15 +43,12 @@ func TestRate(t *testing.T) {
 		target Target
 		want   float64
 	}{
-		{"seed, 2 members", 2, 100 * time.Hour, func(p *Planner) { p.AddSeed("s") }, Target{Addr: "s"}, 3000},
-		{"seed, 500 members", 500, 10 * time.Hour, func(p *Planner) { p.AddSeed("s") }, Target{Addr: "s"}, 300},
 		{"lost a day ago", 50, 4 * time.Hour, func(p *Planner) { p.AddLost("x", "a", day, time.Time{}) }, Target{"x", "a"}, 9.9},
 		{"lost long ago", 10, 240 * time.Hour, func(p *Planner) { p.AddLost("x", "a", start.Add(-19*24*time.Hour), time.Time{}) }, Target{"x", "a"}, 40},
-		{"refused", 10, 100 * time.Hour, func(p *Planner) {
-			p.AddSeed("s")
-			p.Done(Target{Addr: "s"}, Refused)
-			p.interval = 59 * time.Minute
-		}, Target{Addr: "s"}, 101},
+		{"refused", 10, 30 * time.Minute, func(p *Planner) {
+			p.AddLost("x", "a", start, time.Time{})
+			p.Done(Target{"x", "a"}, Refused)
+		}, Target{"x", "a"}, 0.5},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -82,10 +78,9 @@ func TestOneAttemptATurn(t *testing.T) {
 func TestAlone(t *testing.T) {
 	t.Parallel()
 	p := planner(1)
-	for i := range 39 {
+	for i := range 40 {
 		p.AddLost(fmt.Sprint("node-", i), "a", start, time.Time{})
 	}
-	p.AddSeed("seed")
 	seen := map[Target]bool{}
 	now, turns := start, 0
 	for ; len(seen) < 40 && turns < 10; turns++ {
@@ -115,18 +110,15 @@ func TestAlone(t *testing.T) {
 func TestWhoIsLookedFor(t *testing.T) {
 	t.Parallel()
 	p := planner(1)
-	p.AddSeed("member")
-	p.AddSeed("missing")
-	p.AddSeed("missing")
 	p.AddLost("back", "a", start, time.Time{})
 	p.AddLost("gone", "b", start, time.Time{})
 	p.AddLost("old", "c", start.Add(-MaxAge-1), time.Time{})
 	p.AddLost("left", "d", start.Add(-2*time.Hour), start.Add(-time.Hour))
 	p.AddLost("pruned", "e", start, time.Time{})
 	p.RemoveLost("pruned")
-	got := p.Turn(start, 1, func(t Target) bool { return t.Addr != "member" && t.Name != "back" })
-	want := map[Target]bool{{Addr: "missing"}: true, {"gone", "b"}: true}
-	if len(got) != 2 || !want[got[0]] || !want[got[1]] {
+	got := p.Turn(start, 1, func(t Target) bool { return t.Name != "back" })
+	want := Target{"gone", "b"}
+	if len(got) != 1 || got[0] != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
@@ -136,21 +128,17 @@ func TestBounds(t *testing.T) {
 	p := planner(1)
 	for i := range maxLost + 10 {
 		p.AddLost(fmt.Sprint(i), "a", start.Add(time.Duration(i)), time.Time{})
-		p.AddSeed(fmt.Sprint(i))
 	}
 	if len(p.lost) != maxLost || p.lost["9"] != nil || p.lost["10"] == nil {
 		t.Errorf("%d lost; the oldest must give way", len(p.lost))
-	}
-	if len(p.seeds) != maxSeeds || p.seeds[0].Addr != "0" {
-		t.Errorf("%d seeds, first %s", len(p.seeds), p.seeds[0].Addr)
 	}
 }
 
 func TestRefusalsAreNews(t *testing.T) {
 	t.Parallel()
 	p := planner(1)
-	p.AddSeed("s")
-	target := Target{Addr: "s"}
+	p.AddLost("x", "a", start, time.Time{})
+	target := Target{"x", "a"}
 	for i, step := range []struct {
 		o    Outcome
 		want bool

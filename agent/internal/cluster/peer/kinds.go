@@ -17,9 +17,12 @@ const (
 	KindChecks       uint8 = 14 // health checks of the agent: nothing, backend.Checks
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
-	KindOrigin    uint8 = 17 // which cluster a store belongs to: origin.Claim in both directions
+	KindOrigin    uint8 = 17 // KindClaim of release 478d30e4
 	KindCompareIn uint8 = 18 // KindCompare, after a line with a cluster ID that the other agent must have
 
 	KindServing  uint8 = 20 // how many instances of a service stay in traffic: package update
 	KindBalancer uint8 = 21 // whether load balancers use an instance: package balancer
+
+	KindClaim         uint8 = 22 // which store an agent has: origin.Claim in both directions
+	KindComparePublic uint8 = 23 // KindCompare for the entries that agents write for themselves
 )

@@ -80,15 +80,6 @@ func (s *State) disowned() (names []string) {
 	return names
 }
 
-// HasMoved reports whether a peer is a former member that now runs in another cluster.
-func (s *State) HasMoved(c Contact) bool {
-	former := slices.ContainsFunc(c.Nodes, func(n Node) bool {
-		addr, _ := s.addrOf(n.Name)
-		return addr == c.Addr && n.addrPort() == c.Addr
-	})
-	return former && len(c.Nodes) > 1 && !s.Recognize(c)
-}
-
 // addrOf returns the last address of a member that has not left.
 func (s *State) addrOf(name string) (netip.AddrPort, bool) {
 	if m, ok := s.members.byName[name]; ok {

@@ -90,7 +90,7 @@ func (s *Store) missed(now time.Time, w witness) func(*Entry) bool {
 			forgot = w.expired
 		}
 		written := e.Version.Time()
-		return !e.Deleted && !isClusterID(e.Key) && forgot.Time().After(current) &&
+		return !e.Deleted && !IsID(e.Key) && forgot.Time().After(current) &&
 			!written.After(current) && !written.After(w.Current)
 	}
 }
@@ -175,14 +175,7 @@ func (s *Store) synced(now time.Time, w witness) {
 func (s *Store) DiscardOutdated(now time.Time, prefix string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var outdated []*Entry
-	s.each(prefix, "", func(e *Entry) bool {
-		if Reserved(e.Key) && e.Writer != s.cfg.Writer && min(now.Sub(s.presence.Synced), now.Sub(e.Version.Time())) > s.cfg.TombstoneTTL {
-			outdated = append(outdated, e)
-		}
-		return true
+	s.removeIf(prefix, func(e *Entry) bool {
+		return Reserved(e.Key) && e.Writer != s.cfg.Writer && min(now.Sub(s.presence.Synced), now.Sub(e.Version.Time())) > s.cfg.TombstoneTTL
 	})
-	for _, e := range outdated {
-		s.remove(e)
-	}
 }

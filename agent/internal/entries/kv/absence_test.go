@@ -113,7 +113,7 @@ func TestLongAbsence(t *testing.T) {
 
 	full := errors.New("the disk is full")
 	b.cfg.Preserve = func([]*Entry) error { return full }
-	if _, err := b.Compare(now, ask(now, a)); !errors.Is(err, full) || b.Get("deleted") == nil {
+	if _, err := b.Compare(now, AllEntries, ask(now, a)); !errors.Is(err, full) || b.Get("deleted") == nil {
 		t.Errorf("got %v, want the entry to stay until it is preserved", err)
 	}
 	b.cfg.Preserve = nil
@@ -147,7 +147,7 @@ func TestTombstonesBesideEarlierRelease(t *testing.T) {
 	meet(t, start.Add(day), s...)
 	now := start.Add(12 * day)
 	needRoom(s[1], now)
-	if _, err := s[0].Compare(now, askEarlier(now, s[1])); err != nil || s[0].Digest() != s[1].Digest() {
+	if _, err := s[0].Compare(now, AllEntries, askEarlier(now, s[1])); err != nil || s[0].Digest() != s[1].Digest() {
 		t.Errorf("the stores differ: %v", err)
 	}
 }

@@ -22,7 +22,7 @@ func TestReservedEntriesPassAFullStore(t *testing.T) {
 	}
 	for _, earlierRelease := range []bool{false, true} {
 		small := New(Config{Writer: "small", Limit: 10_000, TombstoneTTL: time.Hour})
-		c, err := small.Compare(now, func(question []byte) ([]byte, error) {
+		c, err := small.Compare(now, AllEntries, func(question []byte) ([]byte, error) {
 			if earlierRelease {
 				return askEarlier(now, large)(question)
 			}

@@ -5,41 +5,197 @@ import (
 	"time"
 )
 
-// clusterPrefix begins the keys that identify the cluster of a store; see package origin. As entries,
-// they are saved and merged like all others, also by earlier releases.
+// clusterPrefix begins the keys of the IDs of a store; see package origin. As entries, they are saved
+// and merged like all others, also by earlier releases.
 const clusterPrefix = reserved + "cluster/"
 
-func isClusterID(key string) bool { return strings.HasPrefix(key, clusterPrefix) }
+// IsID reports whether a key is that of an ID.
+func IsID(key string) bool { return strings.HasPrefix(key, clusterPrefix) }
 
-// ClusterKey returns the key of a cluster ID.
+// ClusterKey returns the key of an ID.
 func ClusterKey(id string) string { return clusterPrefix + id }
 
-// ClusterIDs returns the first n cluster IDs of the store.
-func (s *Store) ClusterIDs(n int) (ids []string) {
-	s.Each(clusterPrefix, "", func(e *Entry) bool {
-		ids = append(ids, strings.TrimPrefix(e.Key, clusterPrefix))
-		return len(ids) < n
+// ID identifies a store.
+type ID struct {
+	Name string
+	// Birth describes the settings with which the store was created.
+	Birth string
+}
+
+// entry is the same on all agents, so it needs no message. Those of release 478d30e4 replace it.
+func (id ID) entry() *Entry {
+	e := &Entry{Key: ClusterKey(id.Name), Version: 1, Created: 1}
+	if id.Birth != "" {
+		e.Value = []byte(id.Birth)
+	}
+	return e.seal()
+}
+
+// operators counts what operators have written or deleted: all entries but public ones and IDs.
+type operators struct {
+	entries int
+	newest  Version
+	ids     int // entries of IDs
+	// tentative is the ID while no entry has one. It becomes an entry with the first of an operator.
+	tentative ID
+}
+
+func (o *operators) add(e *Entry, n int) {
+	if IsID(e.Key) {
+		o.ids += n
+	} else if o.entries += n; n > 0 {
+		o.newest = max(o.newest, e.Version)
+	}
+}
+
+// IDs returns the IDs of the store, in order. It has one at least after SetID.
+func (s *Store) IDs() (ids []ID) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	s.each(clusterPrefix, "", func(e *Entry) bool {
+		ids = append(ids, ID{strings.TrimPrefix(e.Key, clusterPrefix), string(e.Value)})
+		return true
 	})
+	if len(ids) == 0 && s.operators.tentative.Name != "" {
+		return []ID{s.operators.tentative}
+	}
 	return ids
 }
 
-// Reset forgets the cluster: all entries but those that keep accepts, their history and the presence.
-// Watchers get all entries again.
-func (s *Store) Reset(now time.Time, keep func(*Entry) bool) {
+// Blank reports whether the store has nothing that an operator wrote or deleted.
+func (s *Store) Blank() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.operators.entries == 0
+}
+
+// LastWrite returns the newest version of what operators wrote or deleted.
+func (s *Store) LastWrite() Version {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.operators.newest
+}
+
+// SetID replaces all IDs by a tentative one. It is neither saved nor sent until the next entry of an
+// operator, or AddID.
+func (s *Store) SetID(id ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var gone []*Entry
-	s.each("", "", func(e *Entry) bool {
-		if isClusterID(e.Key) || !keep(e) {
-			gone = append(gone, e)
+	s.removeIf(clusterPrefix, func(*Entry) bool { return true })
+	s.operators.tentative = id
+}
+
+// AddID makes entries of the tentative ID, if there is one, and of further IDs.
+func (s *Store) AddID(ids ...ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keepID()
+	for _, id := range ids {
+		if e := id.entry(); s.get(e.Key) == nil {
+			s.put(e)
+		}
+	}
+}
+
+// ReplaceID is SetID and AddID in one step, so that no save has the entries without an ID.
+func (s *Store) ReplaceID(ids ...ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeIf(clusterPrefix, func(*Entry) bool { return true })
+	s.operators.tentative = ids[0]
+	for _, id := range ids {
+		s.put(id.entry())
+	}
+}
+
+// keepID makes an entry of the tentative ID. The caller holds mu.
+func (s *Store) keepID() {
+	if o := &s.operators; o.ids == 0 && o.tentative.Name != "" {
+		s.put(o.tentative.entry())
+	}
+}
+
+func (s *Store) removeIf(prefix string, gone func(*Entry) bool) {
+	var list []*Entry
+	s.each(prefix, "", func(e *Entry) bool {
+		if gone(e) {
+			list = append(list, e)
 		}
 		return true
 	})
-	for _, e := range gone {
+	for _, e := range list {
 		s.remove(e)
 	}
-	s.presence, s.witness, s.expired, s.old = Presence{Since: now}, witness{}, 0, superseded{}
-	s.arrivals = arrivals{}
+}
+
+// Scratch returns a store without a file into which that of another agent can be fetched. It has the
+// public entries of this one, so that these are not transferred.
+func (s *Store) Scratch(now time.Time) *Store {
+	scratch := New(Config{Writer: s.cfg.Writer, Limit: s.cfg.Limit, TombstoneTTL: s.cfg.TombstoneTTL})
+	scratch.SetPresence(Presence{Since: now})
+	scratch.Load(s.selected(Public)...)
+	return scratch
+}
+
+// Private returns the entries that are not public, tombstones and IDs included.
+func (s *Store) Private() []*Entry {
+	return s.selected(func(key string) bool { return !Public(key) })
+}
+
+func (s *Store) selected(accept func(key string) bool) (entries []*Entry) {
+	s.Each("", "", func(e *Entry) bool {
+		if accept(e.Key) {
+			entries = append(entries, e)
+		}
+		return true
+	})
+	return entries
+}
+
+// Replace forgets all entries that are not public, their history and the presence, and takes those of
+// another store. id applies if that has none. Watchers get all entries again.
+func (s *Store) Replace(other *Store, id ID) {
+	entries, presence := other.Private(), other.Presence()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeIf("", func(e *Entry) bool { return !Public(e.Key) })
+	s.operators = operators{tentative: id}
+	for _, e := range entries {
+		s.replace(e)
+	}
+	s.keepID()
+	s.presence, s.witness, s.old = presence, witness{}, superseded{}
 	s.unsaved.reset()
 	s.changes.skip()
+}
+
+// ForgetOthers removes the public entries of other writers, which may be from another cluster. Their
+// writers still have those of this one. Watchers get all entries again.
+func (s *Store) ForgetOthers() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeIf(reserved, func(e *Entry) bool { return Public(e.Key) && e.Writer != s.cfg.Writer })
+	s.changes.skip()
+}
+
+// Gains returns the entries of operators in another store that would replace those of this one, or
+// be added.
+func (s *Store) Gains(other *Store) (gains []*Entry) {
+	for _, e := range other.Private() {
+		if !IsID(e.Key) && e.newer(s.Get(e.Key)) {
+			gains = append(gains, e)
+		}
+	}
+	return gains
+}
+
+// SharesVersion reports whether both stores have, or had, the same version of an entry of an operator.
+func (s *Store) SharesVersion(other *Store) bool {
+	for _, e := range other.Private() {
+		own := s.Get(e.Key)
+		if own != nil && !IsID(e.Key) && (own.Created == e.Created || own.Version == e.Previous || own.Previous == e.Version) {
+			return true
+		}
+	}
+	return false
 }

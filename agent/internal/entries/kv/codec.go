@@ -17,6 +17,8 @@ const (
 	flagAnnounced = 2
 	// flagTail: an announcement has the end of the value; see tail.go.
 	flagTail = 4
+	// flagBound: an announcement has a tag of its store, and the value; see bound.go.
+	flagBound = 8
 )
 
 // ErrDamaged means that an encoded entry or message is invalid.

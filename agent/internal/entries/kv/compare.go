@@ -26,9 +26,28 @@ type Digest uint64
 
 func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
-func (s *Store) digest() Digest {
+// Scope is the part of two stores that is compared.
+type Scope uint8
+
+// The scopes.
+const (
+	AllEntries Scope = iota
+	// PublicEntries is for stores with different IDs. They learn nothing of each other's deletions.
+	PublicEntries
+)
+
+func (scope Scope) has(key string) bool { return scope == AllEntries || Public(key) }
+
+func (s *Store) sums(scope Scope) *[Buckets]uint64 {
+	if scope == PublicEntries {
+		return &s.public
+	}
+	return &s.buckets
+}
+
+func (s *Store) digest(scope Scope) Digest {
 	var sum uint64
-	for _, b := range s.buckets {
+	for _, b := range s.sums(scope) {
 		sum += b
 	}
 	return Digest(sum)
@@ -38,7 +57,7 @@ func (s *Store) digest() Digest {
 func (s *Store) Digest() Digest {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.digest()
+	return s.digest(AllEntries)
 }
 
 // The first byte of a question.
@@ -65,7 +84,7 @@ const (
 // Answer answers a question of another agent. The answer ends soon after limit bytes: the rest is asked for again, or the whole
 // question if the answer is too long for a packet. behind reports that the other agent has entries that this store lacks, or has
 // forgotten more tombstones.
-func (s *Store) Answer(now time.Time, question []byte, limit int) (answer []byte, behind bool, err error) {
+func (s *Store) Answer(now time.Time, scope Scope, question []byte, limit int) (answer []byte, behind bool, err error) {
 	d := decoder{rest: question}
 	op := d.take(1)
 	limit = min(limit, answerSize)
@@ -74,20 +93,20 @@ func (s *Store) Answer(now time.Time, question []byte, limit int) (answer []byte
 	}
 	switch op[0] {
 	case askDigest:
-		return s.answerDigest(now, &d)
+		return s.answerDigest(now, scope, &d)
 	case askBuckets:
-		answer, err = s.differing(&d)
+		answer, err = s.differing(scope, &d)
 		return answer, false, err
 	case askEntries, askChanges:
-		return s.lacking(now, op[0], &d, limit)
+		return s.lacking(now, scope, op[0], &d, limit)
 	case askValues:
-		answer, err = s.values(&d, limit)
+		answer, err = s.values(scope, &d, limit)
 		return answer, false, err
 	}
 	return nil, false, ErrDamaged
 }
 
-func (s *Store) answerDigest(now time.Time, d *decoder) (answer []byte, behind bool, err error) {
+func (s *Store) answerDigest(now time.Time, scope Scope, d *decoder) (answer []byte, behind bool, err error) {
 	digest := Digest(d.uint64())
 	w := d.witness(now, Version(d.uint64()))
 	if d.bad {
@@ -99,24 +118,27 @@ func (s *Store) answerDigest(now time.Time, d *decoder) (answer []byte, behind b
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hear(now, w)
-	if digest == s.digest() {
+	if digest == s.digest(scope) {
 		equal = 1
 	}
+	if scope == PublicEntries {
+		return append(binary.BigEndian.AppendUint64(appendTime([]byte{equal}, now), 0), partial, 0, 0), false, nil
+	}
+	s.hear(now, w)
 	answer = binary.BigEndian.AppendUint64(appendTime([]byte{equal}, s.presence.Since), uint64(s.expired))
 	answer = s.appendPresence(append(answer, partial), now) // earlier releases neither send nor read these
 	return answer, w.expired > s.expired || equal == 0 && w.Forgot > s.presence.Forgot, nil
 }
 
 // values returns entries by hash and key, up to about limit bytes. One that has changed is empty.
-func (s *Store) values(d *decoder, limit int) (answer []byte, err error) {
+func (s *Store) values(scope Scope, d *decoder, limit int) (answer []byte, err error) {
 	for len(d.rest) > 0 && len(answer) <= limit {
 		sum, key := d.uint64(), string(d.bytes(MaxKey))
 		if d.bad {
 			return nil, ErrDamaged
 		}
 		var one []byte
-		if e := s.Get(key); e != nil && e.sum == sum {
+		if e := s.Get(key); e != nil && e.sum == sum && scope.has(key) {
 			one = e.Append(nil)
 		}
 		answer = appendBytes(answer, one)
@@ -134,14 +156,14 @@ func (d *decoder) time() time.Time { return time.UnixMilli(int64(min(d.uint64(),
 func short(bucket uint64) uint32 { return uint32(bucket >> 32) }
 
 // differing returns a bit for each bucket that differs.
-func (s *Store) differing(d *decoder) ([]byte, error) {
+func (s *Store) differing(scope Scope, d *decoder) ([]byte, error) {
 	if len(d.rest) != 4*Buckets {
 		return nil, ErrDamaged
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	out := make([]byte, Buckets/8)
-	for i, sum := range s.buckets {
+	for i, sum := range s.sums(scope) {
 		if binary.BigEndian.Uint32(d.take(4)) != short(sum) {
 			out[i/8] |= 1 << (i % 8)
 		}
@@ -151,7 +173,7 @@ func (s *Store) differing(d *decoder) ([]byte, error) {
 
 // lacking returns the entries that the other agent lacks, the number of buckets for which that is complete, and the hashes
 // that this store does not have.
-func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer []byte, behind bool, err error) {
+func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit int) (answer []byte, behind bool, err error) {
 	since := d.time()
 	theirs := make(map[uint8]map[uint64]bool)
 	var order []uint8
@@ -176,7 +198,7 @@ func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer [
 		if len(entries) > limit {
 			break
 		}
-		for _, e := range s.inBucket(bucket) {
+		for _, e := range s.inBucket(scope, bucket) {
 			if theirs[bucket][e.sum] {
 				delete(theirs[bucket], e.sum)
 				continue
@@ -202,11 +224,11 @@ func (s *Store) lacking(now time.Time, op byte, d *decoder, limit int) (answer [
 	return append(answer, entries...), len(unknown) > 0, nil
 }
 
-func (s *Store) inBucket(bucket uint8) (entries []*Entry) {
+func (s *Store) inBucket(scope Scope, bucket uint8) (entries []*Entry) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	s.parts.AscendGreaterOrEqual(&Entry{bucket: bucket}, func(e *Entry) bool {
-		if e.bucket == bucket {
+		if e.bucket == bucket && scope.has(e.Key) {
 			entries = append(entries, e)
 		}
 		return e.bucket == bucket
@@ -234,10 +256,14 @@ type Compared struct {
 func (c Compared) Gained() bool { return len(c.New)+len(c.Dropped)+c.Expired > 0 }
 
 // Compare takes over all that another agent has and this store lacks. After an error, a part of it may have been taken over.
-func (s *Store) Compare(now time.Time, ask Ask) (c Compared, err error) {
+func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err error) {
 	s.mu.RLock()
-	question := binary.BigEndian.AppendUint64([]byte{askDigest}, uint64(s.digest()))
-	question = s.appendPresence(binary.BigEndian.AppendUint64(question, uint64(s.expired)), now)
+	question := binary.BigEndian.AppendUint64([]byte{askDigest}, uint64(s.digest(scope)))
+	if scope == PublicEntries {
+		question = append(binary.BigEndian.AppendUint64(question, 0), 0, 0)
+	} else {
+		question = s.appendPresence(binary.BigEndian.AppendUint64(question, uint64(s.expired)), now)
+	}
 	s.mu.RUnlock()
 	answer, err := ask(question)
 	if err != nil {
@@ -250,10 +276,14 @@ func (s *Store) Compare(now time.Time, ask Ask) (c Compared, err error) {
 	if w.Since = since; d.bad {
 		return c, ErrDamaged
 	}
+	if scope == PublicEntries {
+		w = witness{earlier: w.earlier}
+	}
 	if c.Equal = equal[0] == 1; !c.Equal {
-		if err := s.fetch(now, w, ask, &c); err != nil {
-			return c, err
-		}
+		err = s.fetch(now, scope, w, ask, &c)
+	}
+	if err != nil || scope == PublicEntries {
+		return c, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -265,12 +295,12 @@ func (s *Store) Compare(now time.Time, ask Ask) (c Compared, err error) {
 }
 
 // fetch takes over the entries that differ, and drops those that were deleted without a trace.
-func (s *Store) fetch(now time.Time, w witness, ask Ask, c *Compared) error {
+func (s *Store) fetch(now time.Time, scope Scope, w witness, ask Ask, c *Compared) error {
 	s.mu.Lock()
 	s.hear(now, w)
 	missed := s.missed(now, w)
 	s.mu.Unlock()
-	buckets, err := s.askBuckets(ask)
+	buckets, err := s.askBuckets(scope, ask)
 	if err != nil {
 		return err
 	}
@@ -284,7 +314,7 @@ func (s *Store) fetch(now time.Time, w witness, ask Ask, c *Compared) error {
 		var mine []*Entry
 		asked := 0
 		for ; asked < len(buckets) && len(question) < questionSize; asked++ {
-			entries := s.inBucket(buckets[asked])
+			entries := s.inBucket(scope, buckets[asked])
 			question = binary.AppendUvarint(append(question, buckets[asked]), uint64(len(entries)))
 			for _, e := range entries {
 				question = binary.BigEndian.AppendUint64(question, e.sum)
@@ -295,7 +325,7 @@ func (s *Store) fetch(now time.Time, w witness, ask Ask, c *Compared) error {
 		if err != nil {
 			return err
 		}
-		done, unknown, err := s.take(now, answer, ask, c)
+		done, unknown, err := s.take(now, scope, answer, ask, c)
 		if err != nil {
 			return err
 		}
@@ -312,10 +342,10 @@ func (s *Store) fetch(now time.Time, w witness, ask Ask, c *Compared) error {
 }
 
 // askBuckets returns the buckets that differ.
-func (s *Store) askBuckets(ask Ask) (differ []uint8, err error) {
+func (s *Store) askBuckets(scope Scope, ask Ask) (differ []uint8, err error) {
 	question := []byte{askBuckets}
 	s.mu.RLock()
-	for _, sum := range s.buckets {
+	for _, sum := range s.sums(scope) {
 		question = binary.BigEndian.AppendUint32(question, short(sum))
 	}
 	s.mu.RUnlock()
@@ -336,7 +366,7 @@ func (s *Store) askBuckets(ask Ask) (differ []uint8, err error) {
 
 // take merges an answer to askEntries. It returns for how many buckets the answer is complete, and the hashes that the other
 // agent does not know.
-func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done int, unknown map[uint64]bool, err error) {
+func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Compared) (done int, unknown map[uint64]bool, err error) {
 	d := decoder{rest: answer}
 	done = int(min(d.number(), Buckets+1)) //nolint:gosec // small
 	sums := d.bytes(uint64(len(answer)))
@@ -354,6 +384,7 @@ func (s *Store) take(now time.Time, answer []byte, ask Ask, c *Compared) (done i
 		switch {
 		case e.partial:
 			return 0, nil, ErrDamaged
+		case !scope.has(e.Key): // earlier releases answer with all entries
 		case !withoutValue || e.Version > latest(now):
 			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
 		case Reserved(e.Key) || s.holdsLarge(e.Key):
@@ -423,7 +454,7 @@ func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) er
 			if err != nil {
 				return err
 			}
-			if e.sum != announced[done].sum {
+			if e.sum != announced[done].sum || e.Key != announced[done].Key {
 				return ErrDamaged
 			}
 			entries = append(entries, e)

@@ -43,7 +43,7 @@ func TestCompare(t *testing.T) {
 			}
 		}
 		equal := a.Digest() == b.Digest()
-		if c, err := a.Compare(start, count(ask(start, b))); err != nil || c.Equal != equal {
+		if c, err := a.Compare(start, AllEntries, count(ask(start, b))); err != nil || c.Equal != equal {
 			t.Errorf("%+v: got %+v, %v", tt, c, err)
 		}
 		compare(t, start, b, a)
@@ -135,9 +135,9 @@ func FuzzAnswer(f *testing.F) {
 		}
 	}
 	other := newStore("b")
-	_, err := other.Compare(start, func(q []byte) ([]byte, error) {
+	_, err := other.Compare(start, AllEntries, func(q []byte) ([]byte, error) {
 		f.Add(q)
-		answer, _, err := s.Answer(start, q, MaxAnswer)
+		answer, _, err := s.Answer(start, AllEntries, q, MaxAnswer)
 		f.Add(answer)
 		return answer, err
 	})
@@ -148,7 +148,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(s.Get("1").AppendMessage(nil, "a", 1))
 	f.Add(s.Get("1").appendTail(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, _, err := s.Answer(start, b, MaxAnswer); err != nil && !errors.Is(err, ErrDamaged) {
+		if _, _, err := s.Answer(start, AllEntries, b, MaxAnswer); err != nil && !errors.Is(err, ErrDamaged) {
 			t.Errorf("answer: %v", err)
 		}
 		if e, from, err := DecodeMessage(b); err == nil && from == "" {
@@ -156,6 +156,6 @@ func FuzzAnswer(f *testing.F) {
 				t.Errorf("%+v became %+v, %v", e, again, err)
 			}
 		}
-		_, _ = newStore("c").Compare(start, func([]byte) ([]byte, error) { return b, nil })
+		_, _ = newStore("c").Compare(start, AllEntries, func([]byte) ([]byte, error) { return b, nil })
 	})
 }

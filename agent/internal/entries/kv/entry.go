@@ -30,6 +30,18 @@ const (
 // they cannot take the room of this site's services.
 const SitePrefix = reserved + "site/"
 
+// ServicePrefix and BalancerPrefix begin the keys in which members describe themselves.
+const (
+	ServicePrefix  = reserved + "service/"
+	BalancerPrefix = reserved + "balancer/"
+)
+
+// Public reports whether a key is one that agents write for themselves. All members exchange these,
+// whichever store they have.
+func Public(key string) bool {
+	return strings.HasPrefix(key, ServicePrefix) || Copied(key) || strings.HasPrefix(key, BalancerPrefix)
+}
+
 // Copied reports whether a key begins with SitePrefix.
 func Copied(key string) bool { return strings.HasPrefix(key, SitePrefix) }
 

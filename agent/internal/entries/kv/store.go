@@ -36,9 +36,11 @@ type Store struct {
 	last          Version               // the newest version seen
 	lastWriter    string
 	buckets       [Buckets]uint64 // sum of the hashes of the entries in each bucket
-	users, agents usage           // of ordinary and of reserved keys
-	copies        usage           // of SitePrefix
-	expired       Version         // the newest forgotten tombstone
+	public        [Buckets]uint64 // the same for public entries
+	operators     operators
+	users, agents usage   // of ordinary and of reserved keys
+	copies        usage   // of SitePrefix
+	expired       Version // the newest forgotten tombstone
 	arrivals      arrivals
 	presence      Presence
 	witness       witness   // the latest that had forgotten tombstones which this agent missed
@@ -276,6 +278,9 @@ func (s *Store) Load(entries ...*Entry) {
 
 // put adds an entry that is newer than the present one. The caller holds mu, as for all methods with small letters.
 func (s *Store) put(e *Entry) {
+	if s.operators.ids == 0 && !Public(e.Key) && !IsID(e.Key) {
+		s.keepID()
+	}
 	if old := s.replace(e); old != nil && old.inHistory() {
 		s.supersede(old)
 	}
@@ -304,6 +309,11 @@ func (s *Store) remove(e *Entry) {
 func (s *Store) count(e *Entry, n int) {
 	s.unsaved.touch(e.Key)
 	s.buckets[e.bucket] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
+	if Public(e.Key) {
+		s.public[e.bucket] += uint64(n) * e.sum //nolint:gosec // as above
+	} else {
+		s.operators.add(e, n)
+	}
 	u := &s.users
 	if Copied(e.Key) {
 		u = &s.copies
@@ -364,6 +374,6 @@ func (s *Store) Stats() Stats {
 	return Stats{
 		Entries: s.users.live, Tombstones: s.users.tombs.Len(), Size: s.users.size, Limit: s.cfg.Limit,
 		TombstonesSize: s.users.tombsSize, ReservedSize: s.agents.size, CopiesSize: s.copies.size,
-		Digest: s.digest(), Newest: s.last, Conflicts: s.lost,
+		Digest: s.digest(AllEntries), Newest: s.last, Conflicts: s.lost,
 	}
 }

@@ -49,14 +49,14 @@ func content(s *Store) string {
 // ask connects a store with another one, as the network does.
 func ask(now time.Time, other *Store) Ask {
 	return func(question []byte) ([]byte, error) {
-		answer, _, err := other.Answer(now, question, MaxAnswer)
+		answer, _, err := other.Answer(now, AllEntries, question, MaxAnswer)
 		return answer, err
 	}
 }
 
 func compare(t *testing.T, now time.Time, s, other *Store) Compared {
 	t.Helper()
-	c, err := s.Compare(now, ask(now, other))
+	c, err := s.Compare(now, AllEntries, ask(now, other))
 	if err != nil {
 		t.Fatalf("compare: %v", err)
 	}
@@ -147,7 +147,7 @@ func TestFuture(t *testing.T) {
 	other := newStore("evil")
 	other.Load((&Entry{Key: "large", Value: make([]byte, inlineSize+1), Version: maxVersion, Writer: "evil"}).seal())
 	questions := 0
-	c, err := s.Compare(start, func(question []byte) ([]byte, error) {
+	c, err := s.Compare(start, AllEntries, func(question []byte) ([]byte, error) {
 		questions++
 		return ask(start, other)(question)
 	})

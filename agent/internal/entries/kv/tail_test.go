@@ -49,7 +49,7 @@ func TestWhenOnlyTheTailIsSent(t *testing.T) {
 		s := newStore("a")
 		putTail(t, s, 0, oldStart, "1")
 		if tc.earlier {
-			if _, _, err := s.Answer(start, append([]byte{askDigest}, make([]byte, 16)...), MaxAnswer); err != nil {
+			if _, _, err := s.Answer(start, AllEntries, append([]byte{askDigest}, make([]byte, 16)...), MaxAnswer); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -12,7 +12,7 @@ const KeptVersions = 10
 type Unsaved struct {
 	// Keys have changed, or are gone. Each has its earlier values, oldest first.
 	Keys map[string][]*Entry
-	// Reset means that the saved history is that of another cluster.
+	// Reset means that the file has the entries and the history of another store.
 	Reset bool
 	// Position is the number of changes up to here; see Store.Changes.
 	Position uint64

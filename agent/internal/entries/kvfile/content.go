@@ -99,16 +99,16 @@ const (
 )
 
 // save writes changes and removes them from u. The checksums are complete after the last transaction.
+// The IDs are in the first one, so that a kill leaves no entry under those of another store.
 func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 	keys := slices.Sorted(maps.Keys(u.Keys))
+	if len(keys) > 1 {
+		ids := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !kv.IsID(key) })
+		keys = append(ids, slices.DeleteFunc(keys, kv.IsID)...)
+	}
 	for first := true; first || len(keys) > 0; first = false {
 		n := 0
 		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
-			if u.Reset {
-				if err := clearHistory(tx); err != nil {
-					return err
-				}
-			}
 			if n, err = saveBatch(tx, f.cfg.Store, keys, u.Keys); err != nil {
 				return err
 			}
@@ -123,7 +123,7 @@ func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 		for _, key := range keys[:n] {
 			delete(u.Keys, key)
 		}
-		keys, u.Reset = keys[n:], false
+		keys = keys[n:]
 	}
 	f.complete.Store(true)
 	return nil

@@ -104,7 +104,7 @@ func TestHistory(t *testing.T) {
 	if len(values("rare")) > 0 || len(values("large0")) > 0 || len(values("large10")) != 1 {
 		t.Error("the values that were replaced first must go first")
 	}
-	b.store.Reset(time.Now(), func(*kv.Entry) bool { return false })
+	b.store.Replace(kv.New(kv.Config{}), kv.ID{})
 	if b.flush(t); len(values("large29")) > 0 {
 		t.Error("the history of another cluster is kept")
 	}

@@ -58,9 +58,12 @@ type File struct {
 	pauseEnd   time.Time // see stormPause
 	counted    int       // entries of agents that were saved since countStart
 	countStart time.Time
+	held       bool // see Hold
 
 	marking      sync.Mutex // after writing, before mu
 	unsavedMarks markChanges
+
+	replacing sync.RWMutex // after marking; keeps users away from a file that is being replaced
 
 	mu      sync.Mutex
 	db      *bbolt.DB     // nil until there is an entry, and after damage
@@ -80,6 +83,7 @@ func Open(cfg Config) (*File, error) {
 		cfg: cfg, watcher: cfg.Store.Watch(""), unsavedMarks: markChanges{}, written: make(chan struct{}), hurry: make(chan struct{}, 1),
 	}
 	f.complete.Store(true)
+	_ = os.Remove(f.nextPath()) // of a rewrite that was interrupted
 	if _, err := os.Stat(cfg.Path); errors.Is(err, fs.ErrNotExist) {
 		cfg.Store.TakeUnsaved()
 		return f, nil
@@ -266,6 +270,9 @@ func (f *File) Save() { _, _ = f.write(false) }
 // attempt saves all changes, and returns their number since the start. With final, it also saves
 // small changes of the presence.
 func (f *File) attempt(final bool) (position uint64, err error) {
+	if f.held {
+		return f.cfg.Store.Changes(), nil
+	}
 	store, m := f.cfg.Store, meta{Presence: f.cfg.Store.Presence()}
 	if f.cfg.Origin != nil {
 		m.origin = f.cfg.Origin() // before the entries, so that these are never older
@@ -282,7 +289,12 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	if len(u.Keys) == 0 && !u.Reset && !failed && !final && !f.meta.outdated(m) {
 		return u.Position, nil
 	}
-	if err := f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0); err != nil {
+	if u.Reset {
+		err = f.rewrite(m)
+	} else {
+		err = f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0)
+	}
+	if err != nil {
 		store.ReturnUnsaved(u, false)
 		return 0, err
 	}
@@ -309,7 +321,7 @@ func (f *File) write(final bool) (position uint64, err error) {
 	case err == nil && f.err != nil:
 		f.cfg.Log.Info("all entries are saved again")
 	}
-	if f.err = err; err == nil {
+	if f.err = err; err == nil && !f.held {
 		f.saved = position
 	}
 	close(f.written)
@@ -319,6 +331,8 @@ func (f *File) write(final bool) (position uint64, err error) {
 
 // update calls a function with the open file, if there is one or create is true.
 func (f *File) update(change func(*bbolt.DB) error, create bool) error {
+	f.replacing.RLock()
+	defer f.replacing.RUnlock()
 	f.mu.Lock()
 	unused := !f.closed && f.db == nil && !create
 	f.mu.Unlock()

@@ -47,6 +47,9 @@ type Config struct {
 	// Ready returns an error while the store may lack entries of its cluster. Until then, an absent key
 	// does not count as deleted. It may be nil.
 	Ready func() error
+	// Paused reports whether the entries may be those of another cluster. No script starts then. It
+	// may be nil.
+	Paused func() bool
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
 	// When ctx ends, it kills the command.
 	Run func(ctx context.Context, command string, env []string, input []byte) (output string, err error)

@@ -19,6 +19,7 @@ const (
 	flushWait = 10 * time.Second
 	// readyPoll is the time between two looks at a store that is not ready.
 	readyPoll = time.Second
+	pausePoll = 200 * time.Millisecond
 	idleWait  = time.Hour
 )
 
@@ -167,6 +168,9 @@ func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 // next returns the task whose turn it is, or how long to wait. New work goes before retries. A retry
 // that is long overdue gets every other turn, so that a key that changes all the time cannot block it.
 func (w *worker) next(now time.Time) (*task, time.Duration) {
+	if w.cfg.Paused != nil && w.cfg.Paused() {
+		return nil, pausePoll
+	}
 	ready := w.cfg.Ready() == nil
 	w.mu.Lock()
 	defer w.mu.Unlock()

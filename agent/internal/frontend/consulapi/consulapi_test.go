@@ -95,7 +95,7 @@ func newFixture(t testing.TB) *fixture {
 	services.Start(checks)
 	var err error
 	f.entries, err = entries.Open(t.Context(), entries.Config{
-		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{},
+		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{}, Cluster: alone{},
 		Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
@@ -505,3 +505,11 @@ func BenchmarkCatalog10000(b *testing.B) {
 		c.update(snap)
 	}
 }
+
+func (alone) Settings() (name string, keys [][]byte, seeds []string, self string) { return }
+
+func (alone) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
+
+func (alone) Refused() bool { return false }
+
+func (alone) Moved() {}

@@ -20,7 +20,7 @@ type operations interface {
 	Stats() (api.Stats, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	Leave(context.Context) error
-	Join(ctx context.Context, addrs []string, replay bool) (int, error)
+	Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error)
 	ForceLeave(ctx context.Context, node string, prune bool) error
 }
 

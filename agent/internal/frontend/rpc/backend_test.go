@@ -195,11 +195,12 @@ func (s fakeSession) Log() (*logs.Ring, error)                     { return s.ri
 func (s fakeSession) Subscribe() (*event.Cursor, error)            { return s.real.Subscribe() }
 func (s fakeSession) Respond(q *event.Query, payload []byte) error { return s.real.Respond(q, payload) }
 
-func (s fakeSession) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
+func (s fakeSession) Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
 	if len(addrs) == 0 {
 		return s.real.Join(ctx, addrs, replay)
 	}
-	return s.fakeBackend.Join(ctx, addrs, replay)
+	n, err := s.fakeBackend.Join(ctx, addrs, replay)
+	return api.JoinResponse{Num: int32(n)}, err
 }
 
 func (s fakeSession) UpdateTags(ctx context.Context, set map[string]string, del []string) error {

@@ -27,7 +27,7 @@ type Backend interface {
 	Log() (*logs.Ring, error)
 	Respond(q *event.Query, payload []byte) error
 	// Join returns how many of the addresses were reached; with at least one there is no error.
-	Join(ctx context.Context, addrs []string, replay bool) (int, error)
+	Join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error)
 	// Leave leaves the cluster. It does not stop the agent: see Server.Left.
 	Leave(ctx context.Context) error
 	ForceLeave(ctx context.Context, node string, prune bool) error
@@ -57,6 +57,8 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVFreeze(context.Context, api.KVFreezeRequest) (api.Done, error)
+	ClusterAdopt(context.Context, api.ClusterRequest) (api.ClusterAdoptResponse, error)
+	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
@@ -118,6 +120,8 @@ var commands = map[string]command{
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
 	api.CommandKVFreeze:      call(Backend.KVFreeze),
+	api.CommandClusterAdopt:  call(Backend.ClusterAdopt),
+	api.CommandClusterMerge:  call(Backend.ClusterMerge),
 
 	api.CommandRolloutStart:   call(Backend.RolloutStart),
 	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
@@ -217,8 +221,8 @@ func (c *conn) forceLeave(_ uint64, req api.ForceLeaveRequest) answer {
 }
 
 func (c *conn) join(_ uint64, req api.JoinRequest) answer {
-	n, err := c.backend.Join(c.ctx, req.Existing, req.Replay)
-	return answer{err: err, body: api.JoinResponse{Num: int32(n)}}
+	resp, err := c.backend.Join(c.ctx, req.Existing, req.Replay)
+	return answer{err: err, body: resp}
 }
 
 func (c *conn) updateTags(_ uint64, req api.TagsRequest) answer {

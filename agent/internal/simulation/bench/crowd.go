@@ -134,7 +134,7 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 	case kindToken:
 		a.Body = make([]byte, tokenSize)
 	case peer.KindCompare:
-		a.Body, _, err = c.store.Answer(time.Now(), r.Body, max(limit, peer.MaxPacket))
+		a.Body, _, err = c.store.Answer(time.Now(), kv.AllEntries, r.Body, max(limit, peer.MaxPacket))
 	case peer.KindEntry: // shows that the member maintains its services
 	default:
 		a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	prefix = "_balancer/"
+	prefix = kv.BalancerPrefix
 
 	// A load balancer whose process is gone stops updates for blockTime. Then it causes warnings
 	// until forgetTime.

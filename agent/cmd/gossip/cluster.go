@@ -1,0 +1,132 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func clusterCommand() *command {
+	return &command{
+		name:     "cluster",
+		args:     "<command> [options]",
+		synopsis: "End a conflict of two stores of entries",
+		help: `Agents exchange entries only if their stores have the same ID. If a host has another store than its
+cluster, 'gossip doctor' shows both, and one of these commands makes one of them.`,
+		subs: []*command{clusterAdoptCommand(), clusterMergeCommand()},
+	}
+}
+
+func clusterFlags(fs *flag.FlagSet) *api.ClusterRequest {
+	var req api.ClusterRequest
+	fs.StringVar(&req.Node, "node", "", "`NAME`: a member with the other store (default: a seed, or else any member)")
+	fs.BoolVar(&req.Check, "check", false, "show what would happen, and change nothing")
+	return &req
+}
+
+func clusterAdoptCommand() *command {
+	return &command{
+		name:     "cluster adopt",
+		args:     onlyOptions,
+		synopsis: "Put the entries of this agent into a file, and take those of the cluster",
+		help: `Export the entries of this agent to a file in its data directory, and replace them by the other store.
+Entry handlers on this host run for the differences. Nothing changes on other hosts. 'gossip kv
+import' reads the file.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, req := c.requestFlags(fs), clusterFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error adopting the store", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.ClusterAdopt(ctx, *req)
+					if req.Check {
+						return resp, storesText(resp.Own, resp.Other) + "This agent would put its entries into a file, and take the other store.\n", err
+					}
+					return resp, clean(resp.String()) + "\n", err
+				})
+			}
+		},
+	}
+}
+
+func clusterMergeCommand() *command {
+	return &command{
+		name:     "cluster merge",
+		args:     onlyOptions,
+		synopsis: "Make one store of the entries of this agent and those of the cluster",
+		help: `Show which keys would change, ask, and then merge both stores on all hosts that have one of them. The
+newer write or deletion of each key wins, and entry handlers run. A merge cannot be undone: save
+both sides with 'gossip kv export' first, where they are readable.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, req := c.requestFlags(fs), clusterFlags(fs)
+			yes := fs.Bool("yes", false, "merge without asking")
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error merging the stores", func(cl *client.Client) (any, string, error) {
+					return c.mergeStores(ctx, cl, *req, *yes)
+				})
+			}
+		},
+	}
+}
+
+func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.ClusterRequest, yes bool) (any, string, error) {
+	if yes || req.Check {
+		resp, err := cl.ClusterMerge(ctx, req)
+		if req.Check {
+			return resp, mergeText(resp), err
+		}
+		return resp, mergeText(resp) + clean(resp.String()) + "\n", err
+	}
+	plan, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: req.Node, Check: true})
+	if err != nil {
+		return nil, "", err
+	}
+	if !c.confirm(ctx, mergeText(plan)+"Merge? [y/N] ") {
+		return nil, "", errors.New("nothing was merged; answer y, or use -yes")
+	}
+	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: plan.Other.Member, Store: plan.Other.ID})
+	return resp, clean(resp.String()) + "\n", err
+}
+
+// confirm prints a question to standard error, and reports whether the answer is yes.
+func (c *cli) confirm(ctx context.Context, question string) bool {
+	_, _ = fmt.Fprint(c.stderr, question)
+	answer := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
+		answer <- line
+	}()
+	select {
+	case line := <-answer:
+		if !strings.HasSuffix(line, "\n") {
+			_, _ = fmt.Fprintln(c.stderr)
+		}
+		line = strings.ToLower(strings.TrimSpace(line))
+		return line == "y" || line == "yes"
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func storesText(own, other api.Store) string {
+	return fmt.Sprintf("This agent has the store %s.\n%s has the store %s.\n", clean(own.String()), clean(other.Member), clean(other.String()))
+}
+
+func mergeText(r api.ClusterMergeResponse) string {
+	var text strings.Builder
+	text.WriteString(storesText(r.Own, r.Other))
+	for _, side := range []struct {
+		name    string
+		changes []api.KeyChange
+	}{{"the store of " + clean(r.Other.Member), r.There}, {"the store of this agent", r.Here}} {
+		fmt.Fprintf(&text, "Keys that change in %s: %d\n", side.name, len(side.changes))
+		for _, change := range side.changes {
+			fmt.Fprintf(&text, "  %-8s  %s\n", clean(change.Change), clean(change.Key))
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,86 @@
+package agent
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// fleet has hosts that keep their data. Production has the hosts 0 to 2, staging 3 to 5.
+type fleet struct {
+	*bubble
+	dir string
+}
+
+func withFleet(t *testing.T, test func(*testing.T, fleet)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fleet{newBubble(t), t.TempDir()}
+		defer f.end()
+		test(t, f)
+	})
+}
+
+// boot starts hosts with a cluster name. They join the seed.
+func (f fleet) boot(cluster string, seed int, hosts ...int) {
+	for _, i := range hosts {
+		f.start(nthName(i), nthAddr(i), func(cfg *Config) {
+			cfg.Cluster, cfg.DataDir, cfg.RetryInterval = cluster, f.dir, time.Second
+			if i != seed {
+				cfg.RetryJoin = []string{nthAddr(seed).String()}
+			}
+		})
+	}
+	time.Sleep(5 * time.Second)
+}
+
+func (f fleet) want(entries string, hosts ...int) {
+	f.t.Helper()
+	for _, i := range hosts {
+		if got := f.entries(nthName(i)); got != entries || f.nth(i).backend.Ready() != nil {
+			f.t.Errorf("host %d has %q, want %q; ready: %v", i, got, entries, f.nth(i).backend.Ready())
+		}
+	}
+}
+
+func TestTooSmallStoreIsNotReady(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0)
+		f.startNth(1, func(cfg *Config) { cfg.KVLimit = 1 })
+		for _, value := range []string{strings.Repeat("x", kv.MaxValue), ""} {
+			for _, key := range []string{"a", "b", "c", "d", "e"} {
+				f.write(nthName(0), key, value)
+			}
+			time.Sleep(10 * time.Second)
+			if err := f.nth(1).backend.Ready(); (err == nil) != (value == "") {
+				t.Errorf("with values of %d bytes: got %v", len(value), err)
+			}
+		}
+	})
+}
+
+func TestIsolatedAgentDeniesNoKey(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.boot("", 0, 0, 1, 2)
+		f.write(nthName(0), "old", "1")
+		time.Sleep(5 * time.Second)
+		f.net.Drop(func(from, to netip.AddrPort) bool { return (from == nthAddr(2)) != (to == nthAddr(2)) })
+		f.write(nthName(0), "new", "1")
+		time.Sleep(time.Minute)
+		for req, fails := range map[api.KVListRequest]bool{
+			{Key: "old"}: false, {Key: "new"}: true, {Prefix: true}: false, {Key: "n", Prefix: true}: true,
+			{Prefix: true, Export: true}: true, {Prefix: true, Export: true, Stale: true}: false,
+		} {
+			if _, err := f.nth(2).KVList(t.Context(), req); (err != nil) != fails {
+				t.Errorf("%+v: got %v", req, err)
+			}
+		}
+		if _, err := f.nth(2).KVWrite(t.Context(), api.KVWriteRequest{Writes: []api.KVWrite{{Key: "new", If: new(uint64)}}}); err == nil {
+			t.Error("created a key that exists")
+		}
+	})
+}

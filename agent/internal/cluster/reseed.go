@@ -1,0 +1,294 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-metrics"
+
+	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/heal"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// seedBatch limits the addresses of one seed that are contacted at a time.
+	seedBatch = 8
+	// seedDial is the time limit for a connection to a seed that is no member. The next attempt of an
+	// agent that is not ready is due then.
+	seedDial     = 5 * time.Second
+	seedCoalesce = 100 * time.Millisecond
+)
+
+// maxKept limits the seeds that are contacted again. The first ones are those of the settings.
+const maxKept = 256
+
+// keepSeeds adds addresses that should be members.
+func (c *Cluster) keepSeeds(texts []string) {
+	s := c.seeds
+	s.mu.Lock()
+	for _, text := range texts {
+		if len(s.kept) < maxKept && !slices.Contains(s.kept, text) {
+			s.kept = append(s.kept, text)
+		}
+	}
+	s.mu.Unlock()
+	s.notify()
+}
+
+type keptSeed struct {
+	heal.Seed
+	running atomic.Int32 // contacts; a command can take longer than a pause
+}
+
+// reseed contacts seeds again whenever they are lost, as planned by package heal, until the agent stops.
+func (c *Cluster) reseed() {
+	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // spreads load, protects nothing
+	plan := heal.Seed{Retry: min(c.cfg.RetryInterval, c.cfg.HealInterval), Refresh: c.cfg.HealInterval, Rand: random}
+	kept := map[string]*keptSeed{}
+	for {
+		texts, changed := c.seeds.watch()
+		snap, now, wait := c.view.Roster(), time.Now(), time.Hour
+		live := liveAddrs(snap)
+		for _, text := range texts {
+			if kept[text] == nil {
+				kept[text] = &keptSeed{Seed: plan}
+			}
+			s := kept[text]
+			contact, next := s.Turn(now, c.seedState(text, live), len(live), snap.Confidence.Synced)
+			if contact && s.running.Load() < 2 && c.checkAlive() == nil {
+				s.running.Add(1)
+				c.life.Go(func() {
+					defer s.running.Add(-1)
+					c.contactSeed(text)
+				})
+			}
+			if !next.IsZero() {
+				wait = min(wait, next.Sub(now))
+			}
+		}
+		select {
+		case <-time.After(wait):
+		case <-changed:
+			select { // a burst of joins would cost a pass over the members for each
+			case <-time.After(seedCoalesce):
+			case <-c.life.Done():
+			}
+		case <-c.life.Done():
+			return
+		}
+	}
+}
+
+func liveAddrs(snap *view.Snapshot) map[netip.AddrPort]bool {
+	live := make(map[netip.AddrPort]bool, len(snap.Members))
+	for _, m := range snap.Members {
+		if isLive(m) {
+			live[m.AddrPort()] = true
+		}
+	}
+	return live
+}
+
+func (c *Cluster) seedState(text string, live map[netip.AddrPort]bool) heal.SeedState {
+	addrs := c.lastAddrs(text)
+	switch {
+	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !c.seeds.result(a).alias }):
+		return heal.SeedLost
+	case isLiteral(text) && live[addrs[0]]:
+		return heal.SeedPresent
+	}
+	return heal.SeedListed
+}
+
+// missingAddrs returns some of the addresses that have no live member.
+func (c *Cluster) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
+	live := liveAddrs(c.view.Roster())
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] })
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	return addrs[:min(len(addrs), seedBatch)]
+}
+
+// contactSeed looks a seed up, and joins those of its addresses that are no members.
+func (c *Cluster) contactSeed(text string) {
+	addrs, err := c.resolveSeed(c.life, text)
+	if err != nil {
+		c.log.Debug("cannot look up a seed", "err", err)
+	}
+	var contacts sync.WaitGroup // together, because a silent address takes seconds
+	for _, addr := range c.missingAddrs(addrs) {
+		contacts.Go(func() {
+			joined, err := c.joinSeed(addr)
+			switch {
+			case c.life.Err() != nil:
+			case joined:
+				c.seeds.reached(text)
+				metrics.IncrCounter([]string{"gossip", "heal", "reached"}, 1)
+				c.log.Info("reached a peer that was missing", "addr", addr)
+			case err != nil:
+				metrics.IncrCounter([]string{"gossip", "heal", "failed"}, 1)
+				c.log.Debug("a missing peer is still not there", "addr", addr, "err", err)
+			}
+		})
+	}
+	contacts.Wait()
+	c.reviewRefusals() // a list may have lost the seed that refused
+	c.seeds.notify()
+}
+
+// joinSeed joins the agent at an address, unless all its members are members of this one.
+func (c *Cluster) joinSeed(addr netip.AddrPort) (joined bool, err error) {
+	apart, err := c.examineSeed(addr, seedDial)
+	if !apart || err != nil {
+		return false, err
+	}
+	if c.progress().met() {
+		_, err = c.gossip.Join(c.life, []string{addr.String()}, false)
+	} else { // the first exchange of a run is announced, and decides which events are old
+		_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true)
+	}
+	return err == nil, err
+}
+
+var errOtherStore = errors.New("it was a member, and now shares other entries with other hosts")
+
+// examineSeed reads the state of the agent at the address of a seed. apart means that it has live
+// members which this agent lacks; otherwise the address is a second one of a member.
+func (c *Cluster) examineSeed(addr netip.AddrPort, dial time.Duration) (apart bool, err error) {
+	peer, err := c.gossip.ReadState(addr, dial)
+	if err == nil && c.hasOtherStore(peer) {
+		return true, errOtherStore
+	}
+	snap := c.view.Roster()
+	apart = slices.ContainsFunc(peer.Nodes, func(n state.Node) bool {
+		m, ok := snap.Member(n.Name)
+		return !ok || !isLive(m) || m.Addr.Unmap() != n.Addr.Unmap() || m.Port != n.Port
+	})
+	c.noteSeed(addr, err, err == nil && !apart)
+	return apart, err
+}
+
+// anonymous reports whether neither a name nor a key keeps other clusters away.
+func (c *Cluster) anonymous() bool {
+	return c.cfg.Cluster == "" && (c.keyring == nil || c.cfg.AcceptsPlaintext())
+}
+
+// storeIDs returns wire.PushPull.Stores.
+func (c *Cluster) storeIDs() []string {
+	if !c.anonymous() {
+		return nil
+	}
+	return c.replica.IDs()
+}
+
+// hasOtherStore reports whether a lost seed now runs in another cluster, as far as only its store
+// can show that.
+func (c *Cluster) hasOtherStore(peer state.Contact) bool {
+	mine, theirs := c.storeIDs(), peer.State.Stores
+	if len(mine) == 0 || len(theirs) == 0 || len(peer.Nodes) < 2 ||
+		slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) }) {
+		return false
+	}
+	return c.seeds.result(peer.Addr).answered ||
+		slices.ContainsFunc(c.view.Roster().Members, func(m *view.Member) bool { return m.AddrPort() == peer.Addr }) ||
+		slices.ContainsFunc(c.saved(), func(m savedMember) bool { return m.addr == peer.Addr })
+}
+
+// noteSeed records the result of a contact with an address of a seed.
+func (c *Cluster) noteSeed(addr netip.AddrPort, err error, alias bool) {
+	if c.life.Err() != nil {
+		return
+	}
+	refused := errors.Is(err, gossip.ErrRefused)
+	if was := c.seeds.note(addr, err, alias); refused && was.refusal == nil {
+		c.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
+	}
+	c.reviewRefusals()
+}
+
+// reviewRefusals tells the joinProgress whether a seed refuses this agent.
+func (c *Cluster) reviewRefusals() {
+	c.seeds.reviewing.Lock()
+	defer c.seeds.reviewing.Unlock()
+	if c.refusal() != nil {
+		c.advance(seedRefuses)
+	} else {
+		c.advance(noSeedRefuses)
+	}
+}
+
+// refusal returns why a seed has refused this agent at the last contact, or nil.
+func (c *Cluster) refusal() error {
+	for _, text := range c.seeds.all {
+		for _, addr := range c.lastAddrs(text) {
+			if err := c.seeds.result(addr).refusal; err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Refused reports whether a seed has another name or key, and this agent remembers no member. Its
+// peers may then be new agents with the same mistake.
+func (c *Cluster) Refused() bool {
+	p := c.progress()
+	return p.refused && p.waitUntil.IsZero()
+}
+
+// ExamineSeeds contacts the seeds that are no members, and returns those that answer.
+func (c *Cluster) ExamineSeeds(ctx context.Context) []doctor.Seed {
+	ctx, cancel := context.WithTimeout(ctx, silentLookup)
+	defer cancel()
+	var addrs []netip.AddrPort
+	for _, text := range c.seeds.all {
+		addrs = append(addrs, c.peekSeed(ctx, text)...)
+	}
+	slices.SortFunc(addrs, netip.AddrPort.Compare)
+	addrs = c.missingAddrs(slices.Compact(addrs))
+	found := make(chan doctor.Seed, len(addrs))
+	for _, addr := range addrs {
+		c.life.Go(func() {
+			s := doctor.Seed{Addr: addr}
+			switch apart, err := c.examineSeed(addr, silentLookup); {
+			case errors.Is(err, gossip.ErrRefused):
+				s.Refusal = err.Error()
+			case apart:
+				s.Apart, s.OtherStore = true, errors.Is(err, errOtherStore)
+			}
+			found <- s
+		})
+	}
+	var seeds []doctor.Seed
+	for range addrs {
+		select {
+		case s := <-found:
+			if s.Apart || s.Refusal != "" {
+				seeds = append(seeds, s)
+			}
+		case <-ctx.Done():
+		}
+	}
+	slices.SortFunc(seeds, func(a, b doctor.Seed) int { return a.Addr.Compare(b.Addr) })
+	return seeds
+}
+
+// joinTried is gossip.Config.Tried.
+func (c *Cluster) joinTried(given, addr string, err error) {
+	if err == nil {
+		c.seeds.reached(given)
+	}
+	s, _ := config.ParseSeed(addr, c.seedPort())
+	if to, ok := s.Literal(); ok && slices.Contains(c.seeds.all, given) {
+		c.noteSeed(to, err, false)
+	}
+}

@@ -1,0 +1,347 @@
+package entries
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/origin"
+)
+
+// Cluster describes the cluster that an agent is in. Its methods do not block, except Moved.
+type Cluster interface {
+	// Settings returns the cluster name, the gossip keys, the sorted seeds, and the agent's own address.
+	Settings() (name string, keys [][]byte, seeds []string, self string)
+	// SeedMembers returns the other live gossip agents that are seeds. pending means that the first
+	// attempt to join the seeds may bring more. none means that the agent has no seed but itself.
+	SeedMembers() (names []string, pending, none bool)
+	// Refused reports whether the agent remembers no member, and a seed has another name or key.
+	Refused() bool
+	// Moved is called before the store is set aside, because the host is in another cluster.
+	Moved()
+}
+
+// identity applies package origin to the store.
+type identity struct {
+	settings origin.Settings // at the start
+
+	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
+	changing turn
+	// gate is read-locked from the check of an ID until entries are read or merged under it, and locked
+	// to change the IDs or the phase. It comes after changing and before mu.
+	gate sync.RWMutex
+
+	mu      sync.Mutex
+	record  origin.Record
+	phase   origin.Phase
+	decided chan struct{} // closed when the phase is no longer Starting
+	// doubtful means that the agent has started with a store that its seeds may not have.
+	doubtful bool
+	moved    bool      // origin.Record.Moved at the start, until the store is known to be at home
+	other    api.Store // in a conflict
+}
+
+// turn is a lock that is held across requests to members. A goroutine that waits for a sync.Mutex
+// would stop the virtual time of tests.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }
+
+// settings returns the settings of the start. A store stays in its cluster, however the keys are rotated
+// while its agent runs.
+func (s *Store) settings() origin.Settings { return s.identity.settings }
+
+func (s *Store) present() origin.Settings { return origin.NewSettings(s.cfg.Cluster.Settings()) }
+
+// openIdentity reads what the file has saved besides the entries, and gives the store an ID if it has none.
+func (s *Store) openIdentity(saved []byte) {
+	d, settings := &s.identity, s.present()
+	d.settings, d.decided, d.changing = settings, make(chan struct{}), make(turn, 1)
+	if json.Unmarshal(saved, &d.record) != nil || s.kv.Blank() {
+		d.record = origin.Record{Shared: !s.kv.Blank()}.Home(settings)
+	}
+	switch {
+	case s.kv.Blank():
+		s.kv.SetID(s.newID(settings.Birth()))
+		d.record = d.record.Settle(settings)
+		return
+	case len(s.kv.IDs()) == 0:
+		s.kv.SetID(s.newID(origin.InheritedBirth))
+		d.record.Shared = false
+	}
+	d.moved = d.record.Moved(settings)
+	d.doubtful = s.cfg.Adopt || d.record.Renamed(settings) || d.record.Reseeded(settings)
+}
+
+func (s *Store) newID(birth string) kv.ID {
+	return kv.ID{Name: origin.NewID(s.cfg.Now(), rand.Uint64()), Birth: birth}
+}
+
+// savedRecord returns what the file saves besides the entries.
+func (s *Store) savedRecord() []byte {
+	d, present := &s.identity, s.present()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	record := d.record
+	if !record.Renamed(d.settings) {
+		record = record.Home(present)
+	}
+	data, _ := json.Marshal(record) //nolint:errchkjson // texts only
+	return data
+}
+
+// claim describes the store.
+func (s *Store) claim() origin.Claim {
+	d, settings := &s.identity, s.settings()
+	c := describe(s.kv)
+	var births []string
+	for _, id := range s.kv.IDs() {
+		births = append(births, id.Birth)
+	}
+	c.Origins = s.present().Origins(births)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	c.Phase, c.Shared, c.Renamed = d.phase, d.record.Shared, d.record.Renamed(settings)
+	return c
+}
+
+// describe returns the part of a claim that the entries tell.
+func describe(store *kv.Store) origin.Claim {
+	c := origin.Claim{Blank: store.Blank(), Entries: store.Stats().Entries, LastWrite: uint64(store.LastWrite())}
+	for i, id := range store.IDs() {
+		if i == 0 {
+			c.Birth = id.Birth
+		}
+		if c.Inherited = c.Inherited || id.Birth == origin.InheritedBirth; i < origin.MaxIDs {
+			c.IDs = append(c.IDs, id.Name)
+		}
+	}
+	return c
+}
+
+func toStore(member string, c origin.Claim) api.Store {
+	store := api.Store{Member: member, Entries: c.Entries}
+	if len(c.IDs) > 0 {
+		store.ID = c.IDs[0]
+	}
+	if c.LastWrite > 1 {
+		store.LastWrite = kv.Version(c.LastWrite).Time()
+	}
+	return store
+}
+
+// id returns the first ID of the store.
+func (s *Store) id() kv.ID { return s.kv.IDs()[0] }
+
+func (s *Store) hasID(name string) bool {
+	return slices.ContainsFunc(s.kv.IDs(), named(name))
+}
+
+// under calls f if the store has an ID that match accepts. The IDs do not change until f returns.
+func (s *Store) under(match func(kv.ID) bool, f func()) bool {
+	s.identity.gate.RLock()
+	defer s.identity.gate.RUnlock()
+	if !slices.ContainsFunc(s.kv.IDs(), match) {
+		return false
+	}
+	s.hasPeer()
+	f()
+	return true
+}
+
+func named(name string) func(kv.ID) bool { return func(id kv.ID) bool { return id.Name == name } }
+
+// hasPeer notes that another agent has an ID of the store, so that it is never given up.
+func (s *Store) hasPeer() {
+	d := &s.identity
+	d.mu.Lock()
+	first := !d.record.Shared
+	d.record.Shared = true
+	d.mu.Unlock()
+	if !first {
+		return
+	}
+	if !s.kv.Blank() {
+		s.kv.AddID()
+	}
+	s.life.Go(s.save)
+}
+
+func (s *Store) phase() origin.Phase {
+	s.identity.mu.Lock()
+	defer s.identity.mu.Unlock()
+	return s.identity.phase
+}
+
+// setPhase returns the phase until then.
+func (s *Store) setPhase(phase origin.Phase, other api.Store) origin.Phase {
+	d, settings := &s.identity, s.settings()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	was := d.phase
+	if d.phase, d.other = phase, other; was == origin.Starting {
+		close(d.decided)
+	}
+	if phase == origin.Settled {
+		d.record = d.record.Settle(settings)
+	}
+	return was
+}
+
+// settle ends the start or a conflict.
+func (s *Store) settle() {
+	switch s.setPhase(origin.Settled, api.Store{}) {
+	case origin.Settled:
+		return
+	case origin.InConflict:
+		s.holdFile(false)
+	case origin.Starting:
+	}
+	s.life.Go(s.save)
+}
+
+// suspend keeps the entries as they are, in memory and in the file, because a member has another store.
+func (s *Store) suspend(other api.Store) (was origin.Phase) {
+	s.holdFile(true)
+	s.identity.gate.Lock()
+	defer s.identity.gate.Unlock()
+	if was = s.setPhase(origin.InConflict, other); was == origin.Starting {
+		s.kv.ForgetOthers()
+	}
+	return was
+}
+
+func (s *Store) holdFile(held bool) {
+	if s.file != nil {
+		s.file.Hold(held)
+	}
+}
+
+// atHome notes that the store belongs to the cluster with the present name and keys.
+func (s *Store) atHome() {
+	d, settings := &s.identity, s.settings()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.record.Renamed(settings) {
+		s.life.Go(s.save)
+	}
+	d.record, d.moved = d.record.Home(settings), false
+}
+
+// adopts is origin.Facts.Adopt.
+func (s *Store) adopts() bool {
+	s.identity.mu.Lock()
+	defer s.identity.mu.Unlock()
+	return s.cfg.Adopt || s.identity.moved
+}
+
+// Leaving saves that the operator takes this host out of its cluster.
+func (s *Store) Leaving() {
+	d, settings := &s.identity, s.present()
+	d.mu.Lock()
+	d.record.Left = &settings.Credentials
+	d.mu.Unlock()
+	s.save()
+}
+
+// Changed reports whether the store has entries of operators, and how the settings differ from those
+// with which it was saved.
+func (s *Store) Changed() (written, renamed, reseeded bool) {
+	d, settings := &s.identity, s.settings()
+	written = !s.kv.Blank()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return written, d.record.Renamed(settings), d.record.Reseeded(settings)
+}
+
+// Decided reports whether the agent has compared its store with those of its seeds, and whether
+// they conflict.
+func (s *Store) Decided() (decided, conflict bool) {
+	phase := s.phase()
+	return phase != origin.Starting, phase == origin.InConflict
+}
+
+// IDs returns the first IDs of the store of this agent's cluster, or none if that is blank. They match
+// no others while the agent does not know its cluster.
+func (s *Store) IDs() []string {
+	if s.usable() != nil {
+		s.identity.mu.Lock()
+		defer s.identity.mu.Unlock()
+		return []string{s.identity.other.ID}
+	}
+	if c := describe(s.kv); !c.Blank {
+		return c.IDs
+	}
+	return nil
+}
+
+// Conflict returns an error while the seeds of this agent have another store.
+func (s *Store) Conflict() error {
+	d := &s.identity
+	d.mu.Lock()
+	phase, other := d.phase, d.other
+	d.mu.Unlock()
+	if phase != origin.InConflict {
+		return nil
+	}
+	return fmt.Errorf("%w: this agent has the store %v, but %s has %v; %s",
+		api.ErrStoreConflict, toStore(s.cfg.Self, describe(s.kv)), other.Member, other, api.StoreRemedy)
+}
+
+var errUndecided = errors.New("the agent has not joined its cluster yet: its name, key or seeds have changed, and it has not compared its store with theirs")
+
+// usable returns an error while the entries of operators may be those of another cluster.
+func (s *Store) usable() error {
+	d := &s.identity
+	d.mu.Lock()
+	phase, doubtful := d.phase, d.doubtful && (d.record.Shared || d.moved || s.cfg.Adopt)
+	d.mu.Unlock()
+	switch {
+	case phase == origin.InConflict:
+		return s.Conflict()
+	case phase == origin.Starting && doubtful:
+		return errUndecided
+	}
+	return nil
+}
+
+// readable is usable for a key or a prefix.
+func (s *Store) readable(key string) error {
+	if kv.Public(key) {
+		return nil
+	}
+	return s.usable()
+}
+
+// decisionWait is how long a write waits for the first comparison with the seeds.
+const decisionWait = 2 * time.Second
+
+// awaitUsable is usable for writes, which boot scripts send right after the start.
+func (s *Store) awaitUsable(ctx context.Context) error {
+	if errors.Is(s.usable(), errUndecided) {
+		select {
+		case <-s.identity.decided:
+		case <-time.After(decisionWait):
+		case <-ctx.Done():
+		}
+	}
+	return s.usable()
+}
+
+// change calls a function that writes entries of operators, unless they are not usable.
+func (s *Store) change(write func() ([]*kv.Entry, error)) ([]*kv.Entry, error) {
+	s.identity.gate.RLock()
+	defer s.identity.gate.RUnlock()
+	if err := s.usable(); err != nil {
+		return nil, err
+	}
+	return write()
+}
