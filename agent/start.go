@@ -165,7 +165,7 @@ func (a *Agent) inAudience(audience event.Audience) bool {
 func (a *Agent) openCluster() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	return a.cluster.Open(
-		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport, FormerNames: a.formerNames()},
+		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport, DNS: a.host.DNS, FormerNames: a.formerNames()},
 		cluster.Hooks{
 			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
 			Forget:   func(member string) { a.catalog.Forget(member) },

@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/seed"
 )
 
 // Host is the machine of an agent. The zero value is the real one.
 type Host struct {
 	// Transport connects the agent to other members.
 	Transport gossip.Transport
+	// DNS resolves the names of seeds.
+	DNS seed.DNS
 	// Sockets connects the agent to its clients.
 	Sockets Sockets
 	// Dial connects the agent to other sites.
