@@ -142,7 +142,7 @@ type Gossip struct {
 	ignoreOld atomic.Int32
 	joined    chan struct{} // capacity 1
 	versions  chan struct{} // capacity 1; see versionWatch
-	joining   sync.Mutex    // one join at a time (Serf reference 2.4)
+	joining   chan struct{} // one join at a time (Serf reference 2.4)
 
 	incarnations incarnationCache
 	// askForRefutations starts an exchange of state, unless there were too many; see limitAsks.
@@ -185,7 +185,7 @@ func New(cfg Config) (*Gossip, error) {
 	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
-	g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1)
+	g.joining, g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)

@@ -48,8 +48,8 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 	done := make(chan result, 1)
 	started := g.spawn(func() {
 		if ignoreOld { // the others do not disturb each other, and may well take half a minute
-			g.joining.Lock()
-			defer g.joining.Unlock()
+			g.joining <- struct{}{} // waiting for a mutex would stop virtual time
+			defer func() { <-g.joining }()
 		}
 		if ctx.Err() != nil {
 			done <- result{0, ctx.Err()}
