@@ -46,11 +46,24 @@ func awaitEnd(t *testing.T, r *running, code int, text string) {
 	}
 }
 
+// awaitSaved waits until the snapshot of an agent has live members, so that a kill does not lose them.
+func awaitSaved(t *testing.T, dataDir, node string, members ...string) {
+	t.Helper()
+	for _, name := range members {
+		if err := within(name+" in the snapshot of "+node, func() bool {
+			text, _ := os.ReadFile(filepath.Join(dataDir, node, "snapshot"))
+			return strings.Contains(string(text), "alive: "+name+" ")
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestNewHostName(t *testing.T) {
 	t.Parallel()
 	one, two := lan(t)
-	data := "-data-dir=" + t.TempDir()
-	peerData := "-data-dir=" + t.TempDir()
+	dir, peerDir := t.TempDir(), t.TempDir()
+	data, peerData := "-data-dir="+dir, "-data-dir="+peerDir
 	peer := agentOnHost(t, two, "peer", peerData)
 	r := agentOnHost(t, one, "ip-1", data, "-retry-join=10.77.0.2", "-retry-interval=1s")
 	awaitIn(t, one, "members", "peer")
@@ -60,6 +73,8 @@ func TestNewHostName(t *testing.T) {
 	} {
 		runIn(t, one, "gossip "+command)
 	}
+	awaitSaved(t, dir, "ip-1", "ip-1", "peer")
+	awaitSaved(t, peerDir, "peer", "ip-1")
 	peer.kill()
 	for _, name := range []string{"ip-2", "ip-1", "ip-3"} {
 		r.kill()
@@ -74,6 +89,7 @@ func TestNewHostName(t *testing.T) {
 		awaitIn(t, ns, "members -status=alive", "peer")
 	}
 
+	awaitSaved(t, dir, "ip-3", "ip-3")
 	r.kill()
 	agentOnHost(t, one, "ip-4", data)
 	awaitIn(t, two, "members -status=alive", "ip-4")
