@@ -57,9 +57,10 @@ func (s surface) addJSON(name, text string) bool {
 }
 
 // addRoute adds a route with its headers and fields, and reports whether it answers with 200.
-func (s surface) addRoute(t *testing.T, addr, line string) bool {
+// values are pairs of a placeholder in the path and its value.
+func (s surface) addRoute(t *testing.T, addr, line string, values ...string) bool {
 	words := append(strings.SplitN(line, " ", 3), "")
-	resp, body, err := request(words[0], "http://"+addr+words[1], words[2])
+	resp, body, err := request(words[0], "http://"+addr+strings.NewReplacer(values...).Replace(words[1]), words[2])
 	must(t, err)
 	if resp.StatusCode != http.StatusOK {
 		return false
@@ -106,6 +107,15 @@ func populated(t *testing.T, b *build, settings object) []*host {
 	if b.has(t, "kv") {
 		h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
 	}
+	if b.has(t, "sites") {
+		remote := hosts[1].follow("us", b)
+		h.await("service ls -datacenter=us", remote.name)
+		h.cli("failover", "set", "web", "-to=us", "-min-healthy=1").ok(t)
+		h.cli("service", "register", "-external=rds-1", "-name=sql", "-address="+newIP(), "-port=19007").ok(t)
+	}
+	if b.has(t, "rollout") {
+		h.startRollouts()
+	}
 	h.await("rtt n1 n2")
 	return hosts
 }
@@ -140,11 +150,16 @@ func TestHTTP(t *testing.T) {
 		if !b.has(t, "-http-addr") {
 			return nil
 		}
-		h, s := populated(t, b, nil)[0], surface{}
+		hosts, s := populated(t, b, nil), surface{}
+		h := hosts[0]
 		awaitPage(t, "http://"+h.http()+"/readyz")
 		routes := read(t, own("testdata", "routes"))
 		for _, line := range contentLines(routes) {
-			if !s.addRoute(t, h.http(), line) && b == releases[len(releases)-1] {
+			if strings.Contains(line, "force-leave") {
+				hosts[1].stop()
+				h.await("members -status=failed", "n2")
+			}
+			if !s.addRoute(t, h.http(), line, "$PEER", hosts[1].bind()) && b == releases[len(releases)-1] {
 				t.Errorf("%s fails", line)
 			}
 		}
@@ -173,7 +188,14 @@ func TestMetrics(t *testing.T) {
 				packets <- string(buffer[:n])
 			}
 		}()
-		h := populated(t, b, object{"statsd_addr": statsd.LocalAddr().String()})[0]
+		settings := object{"statsd_addr": statsd.LocalAddr().String()}
+		if b.has(t, "sites") {
+			settings["site"] = object{"ap": object{"addresses": []string{nowhere}}}
+		}
+		h := populated(t, b, settings)[0]
+		// A reply code has a metric only after its first use. The site ap is down.
+		h.cli("resolve", "missing.node.gossip")
+		h.cli("resolve", "web.service.ap.gossip")
 		h.cli("event", "-wait=50s", "deploy", "v1").ok(t)
 		h.cli("query", "-timeout=1s", "release").ok(t)
 		machine, err := os.Hostname()

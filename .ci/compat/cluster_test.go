@@ -5,7 +5,9 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"os"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -16,6 +18,7 @@ type host struct {
 	key           string // the first one of the cluster
 	settings      object // beyond those of start
 	build         *build
+	process       *os.Process
 	stop          func()
 }
 
@@ -36,9 +39,17 @@ func (b *build) has(t *testing.T, name string) bool {
 	if name[0] == '-' {
 		args = []string{"agent", "-h"}
 	}
-	r := b.run(t, b.bin, gossip, args...)
-	return strings.Contains(r.stdout+r.stderr, "  "+name+" ")
+	key := fmt.Sprint(b.name, args)
+	help, ok := helpTexts.Load(key)
+	if !ok {
+		r := b.run(t, b.bin, gossip, args...)
+		help = r.stdout + r.stderr
+		helpTexts.Store(key, help)
+	}
+	return strings.Contains(help.(string), "  "+name+" ")
 }
+
+var helpTexts sync.Map
 
 // newCluster starts the hosts n1, n2, ... with these builds. Each publishes the service web by a tag.
 func newCluster(t *testing.T, settings object, members ...*build) []*host {
@@ -72,13 +83,27 @@ func (h *host) add(name string, b *build) *host {
 	return added
 }
 
-// start replaces the running agent. It has no seeds, so it must find its peers in its files.
+// start replaces the running agent. Without seeds in its settings, it must find its peers in its files.
 func (h *host) start(b *build) {
 	t := h.t
 	t.Helper()
 	if h.stop != nil {
 		h.stop()
 	}
+	h.build = b
+	h.process, h.stop = daemon(t, h.dir, b.path(gossip), "agent", "-config-file", h.configure())
+	h.await("members", h.name)
+}
+
+// kill ends the agent as a crash does.
+func (h *host) kill() {
+	must(h.t, h.process.Kill())
+	h.stop()
+}
+
+// configure writes the settings, and returns the path of their file.
+func (h *host) configure() string {
+	t, b := h.t, h.build
 	settings := object{
 		"node_name": h.name, "bind": h.bind(), "rpc_addr": h.rpc(), "dns_addr": h.dns(),
 		"keyring_file": "keyring", "tags_file": "tags",
@@ -95,9 +120,7 @@ func (h *host) start(b *build) {
 			"entry:app/=echo $GOSSIP_ENTRY_KEY >>handled", "entry:bad/=test "+h.name+" != n2")
 	}
 	maps.Copy(settings, h.settings)
-	h.build = b
-	h.stop = daemon(t, h.dir, b.path(gossip), "agent", "-config-file", write(t, h.dir, h.name+".json", encode(t, settings)))
-	h.await("members", h.name)
+	return write(t, h.dir, h.name+".json", encode(t, settings))
 }
 
 // client runs the command line of a build against this agent.
@@ -136,4 +159,27 @@ func (h *host) register(name string) {
 	definition := object{"name": name, "port": 19005, "tags": []string{"v2"}, "meta": object{"rack": "r1"}, "check": object{"ttl": "1h"}}
 	h.cli("service", "register", write(h.t, h.dir, "service.json", encode(h.t, object{"service": definition}))).ok(h.t)
 	h.cli("service", "check", "-output=fine", "service:"+name, "passing").ok(h.t)
+}
+
+// follow makes this agent a gateway to a new site with one agent, and returns that agent.
+func (h *host) follow(site string, b *build) *host {
+	h.t.Helper()
+	remote := newHost(h.t, site+"-1", newKey(), object{"datacenter": site}, b)
+	h.settings = merge(merge(object{}, nil, h.settings), []string{"site", site}, object{"addresses": []string{remote.rpc()}})
+	h.configure()
+	h.cli("reload").ok(h.t)
+	h.await("service ls -datacenter="+site, remote.name)
+	return remote
+}
+
+// startRollouts completes a rollout of app/done, and leaves one of app/running after its first wave.
+func (h *host) startRollouts() {
+	h.t.Helper()
+	for _, line := range []string{
+		"kv put -wait=50s app/done v1", "rollout start app/done v2 -service=web -no-drain -watch=0s",
+		"kv put -wait=50s app/running v1", "rollout start app/running v2 -service=web -no-drain -watch=1h -detach",
+	} {
+		h.cli(strings.Fields(line)...).ok(h.t)
+	}
+	h.await("rollout status app/running", "watch")
 }

@@ -129,6 +129,121 @@ func TestRegisteredServices(t *testing.T) {
 	})
 }
 
+// The checks have a TTL and nothing reports to them again, so only the files have their results.
+func TestCheckResultsAndTagChanges(t *testing.T) {
+	bothWaysWith(t, "reload", func(t *testing.T, writer, reader *build) {
+		h := newCluster(t, object{
+			"tags_file": "", "tags": object{"svc:web": "19005", "deleted": "x", "changed": "old"},
+			"service": object{"name": "configured", "port": 19005, "check": object{"ttl": "1h"}},
+		}, writer)[0]
+		h.register("api")
+		h.cli("tags", "-delete=deleted", "-set=changed=new", "-set=added=a ü").ok(t)
+		tags := func() string {
+			return fmt.Sprint(decode[struct{ Members []struct{ Tags object } }](t, h.cli("members", "-format=json").ok(t, "a ü", "new")))
+		}
+		before := tags()
+		// A stop saves the results in checks.json. After a kill, the last ones are in checks.log.
+		for _, c := range []struct {
+			status string
+			end    func(*host)
+		}{{"warning", func(h *host) { h.stop() }}, {"passing", (*host).kill}} {
+			h.start(writer)
+			for _, name := range []string{"api", "configured"} {
+				h.cli("service", "check", "-output=reported as "+c.status, "service:"+name, c.status).ok(t)
+			}
+			c.end(h)
+			h.start(reader)
+			for _, name := range []string{"api", "configured"} {
+				h.cli("service", "show", "-format=json", name).ok(t, `"status": "`+c.status+`"`, "reported as "+c.status)
+			}
+			same(t, "the tags", before, tags())
+		}
+	})
+}
+
+// The other site is down, and the agent is alone, so that nothing can replace what it loses.
+func TestSitesAndExternalServices(t *testing.T) {
+	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
+		gateway, h := hosts[0], hosts[1]
+		remote := gateway.follow("us", writer)
+		for _, line := range []string{
+			"failover set web -to=us,ap -min-healthy=2 -return-after=1m",
+			"service register -external=rds-1 -name=sql -address=127.0.0.2 -port=19007 -tag=primary",
+			"service register -external=rds-2 -name=sql -address=127.0.0.3 -port=19007",
+			"service deregister -external=rds-2 sql",
+		} {
+			h.cli(strings.Fields(line)...).ok(t)
+		}
+		h.await("resolve -short web.service.us", remote.ip)
+		view := func() string {
+			client := releaseOf(writer, reader)
+			rules := decode[object](t, h.client(client, "failover", "list", "-format=json").ok(t, "ap"))["rules"]
+			return encode(t, rules) + h.client(client, "service", "ls", "-all", "sql").ok(t, "rds-1", "primary") +
+				h.client(client, "service", "ls", "-datacenter=us").ok(t, remote.name)
+		}
+		before := view()
+		gateway.cli("leave").ok(t)
+		h.await("members -status=left", gateway.name)
+		remote.stop()
+		h.start(reader)
+		h.await("resolve -short web.service.us", remote.ip)
+		same(t, "the rules and services", before, view())
+	})
+}
+
+func TestRollouts(t *testing.T) {
+	bothWaysWith(t, "rollout", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
+		h := hosts[0]
+		h.startRollouts()
+		h.cli("rollout", "pause", "app/running").ok(t)
+		view := func() string {
+			return h.client(releaseOf(writer, reader), "rollout", "status", "-format=json", "app/done").ok(t, "promoted")
+		}
+		before := view()
+		hosts[1].await("rollout status app/running", "paused")
+		hosts[1].stop()
+		for _, h := range hosts {
+			h.start(reader)
+		}
+		awaitMembers(t, hosts)
+		same(t, "the ended rollout", before, view())
+		h.await("rollout status app/running", "paused")
+		h.cli("rollout", "abort", "app/running").ok(t)
+		for _, h := range hosts {
+			h.await("kv get app/running", "v1")
+			h.cli("kv", "get", "app/done").ok(t, "v2")
+		}
+
+		// The driver and the member of a rollout need not have the same build.
+		hosts[1].start(writer)
+		awaitMembers(t, hosts)
+		h.cli("rollout", "start", "app/done", "v3", "-service=web", "-drain=0s", "-watch=0s").ok(t)
+		hosts[1].await("kv get app/done", "v3")
+	})
+}
+
+// The ID of the cluster is in the entries _cluster/ID. The agent is alone, so only its file has them.
+func TestClusterID(t *testing.T) {
+	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
+		h := hosts[0]
+		h.cli("kv", "put", "-wait=50s", "app/a", "text").ok(t)
+		h.await("kv ls _cluster/", "_cluster/")
+		hosts[1].cli("leave").ok(t)
+		h.await("members -status=left", "n2")
+		ids := func() string {
+			return fmt.Sprint(matches(`(?m)^(_cluster/\S+)`, h.cli("kv", "ls", "_cluster/").ok(t, "_cluster/")))
+		}
+		before := ids()
+		h.start(reader)
+		h.await("kv get app/a", "text")
+		h.cli("kv", "put", "app/b", "text").ok(t)
+		same(t, "the ID of the cluster", before, ids())
+	})
+}
+
 // A release that does not know scopes and expiry rejects such tokens, and loses none of them.
 func TestLimitedTokens(t *testing.T) {
 	t.Parallel()
@@ -136,6 +251,8 @@ func TestLimitedTokens(t *testing.T) {
 		if !release.has(t, "token") {
 			continue
 		}
+		help := release.run(t, release.bin, gossip, "token", "new", "-h")
+		knows := map[*build]bool{tree: true, release: strings.Contains(help.stdout, "-key-prefix")}
 		dir := tempDir(t)
 		create := func(b *build, args ...string) string {
 			return b.run(t, dir, gossip, append([]string{"token", "new", "-tokens-file=tokens", "-level=write"}, args...)...).ok(t)
@@ -144,12 +261,12 @@ func TestLimitedTokens(t *testing.T) {
 		plain := create(release, "plain")
 		for _, b := range []*build{release, tree} {
 			h := newCluster(t, object{"tokens_file": dir + "/tokens", "default_level": "read"}, b)[0]
-			for token, want := range map[string]bool{scoped: false, expiring: b == tree, plain: true} {
+			for token, want := range map[string]bool{scoped: false, expiring: knows[b], plain: true} {
 				if r := h.cli("kv", "put", "other", "v", "-rpc-auth", token); (r.code == 0) != want {
 					t.Errorf("%s: want success %t, got %v", b.name, want, r)
 				}
 			}
-			if r := h.cli("kv", "put", "a b/c", "v", "-rpc-auth", scoped); (r.code == 0) != (b == tree) {
+			if r := h.cli("kv", "put", "a b/c", "v", "-rpc-auth", scoped); (r.code == 0) != knows[b] {
 				t.Errorf("%s, inside the scope: %v", b.name, r)
 			}
 		}
@@ -225,7 +342,7 @@ func TestLbsyncState(t *testing.T) {
 		// The releases reduce weights above 256 in different ways. An upgrade must keep either ring,
 		// but an earlier release cannot know the rule of a later one.
 		weights := []int{200, 400, 600}
-		if reader != tree && reader != releases[len(releases)-1] {
+		if reader == releases[0] {
 			weights = []int{20, 40, 60}
 		}
 		lb := newBalancer(t, writer, weights...)

@@ -52,7 +52,7 @@ func (lb *balancer) cli(b *build, line string) result {
 // start runs gossip-lbsync, and waits until all targets are in sync.
 func (lb *balancer) start(b *build) (stop func()) {
 	lb.t.Helper()
-	stop = daemon(lb.t, lb.dir, b.path(lbsync), "run", "-config=lbsync.hcl")
+	_, stop = daemon(lb.t, lb.dir, b.path(lbsync), "run", "-config=lbsync.hcl")
 	awaitPage(lb.t, "http://"+lb.http+"/readyz")
 	return stop
 }

@@ -126,7 +126,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 func TestMixedCatalog(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
-		if !release.has(t, "kv") {
+		if !release.has(t, "kv") || release.has(t, "sites") {
 			continue
 		}
 		parallel(t, release.name, func(t *testing.T) {

@@ -171,7 +171,7 @@ func (b *build) run(t *testing.T, dir, program string, args ...string) result {
 }
 
 // daemon runs a program until stop is called or the test ends.
-func daemon(t *testing.T, dir, program string, args ...string) (stop func()) {
+func daemon(t *testing.T, dir, program string, args ...string) (process *os.Process, stop func()) {
 	t.Helper()
 	log, err := os.CreateTemp(dir, "log")
 	must(t, err)
@@ -193,7 +193,7 @@ func daemon(t *testing.T, dir, program string, args ...string) (stop func()) {
 			t.Logf("end of the log of %v:\n%s", cmd, strings.Join(lines[max(0, len(lines)-5):], "\n"))
 		}
 	})
-	return stop
+	return cmd.Process, stop
 }
 
 var httpClient = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}

@@ -81,6 +81,7 @@ func TestRPC(t *testing.T) {
 				s.addValue("record "+filter, next())
 			}
 		}
+		s.addUpdate(h)
 		for _, filter := range filters {
 			if failure, _ := h.call("stream", object{"Type": filter}); failure == "" {
 				s["filter "+filter] = present
@@ -115,12 +116,47 @@ func (s surface) addAnswers(h, peer *host) {
 		"x-gossip-kv-status":  {"Key": "app/a", "Wait": 50 * time.Second, "Handled": true},
 		"x-gossip-kv-watch":   {"Prefix": "app/", "Wait": time.Millisecond},
 		"x-gossip-kv-write":   {"Writes": []object{{"Key": "b", "Value": []byte("x"), "Flags": 1}}},
+
+		"x-gossip-versions": nil, "x-gossip-reload": nil, "x-gossip-sites": nil, "x-gossip-site-identity": nil,
+		"x-gossip-failover-list": nil, "x-gossip-rollout-list": nil,
+		"x-gossip-kv-room":           {"Sizes": []object{{"Key": "c", "Size": 1}}},
+		"x-gossip-external-register": {"Node": "rds-2", "Definition": []byte(`{"name": "sql", "address": "127.0.0.2"}`)},
+		"x-gossip-failover-set":      {"service": "api", "sites": []string{"us", "ap"}, "min_healthy": 1},
+		"x-gossip-rollout-start":     {"key": "app/a", "value": []byte("v2"), "options": object{"service": "web"}, "dry_run": true},
+		"x-gossip-rollout-status":    {"Key": "app/done", "Values": true},
+		"x-gossip-rollout-control":   {"Key": "app/running", "Action": "pause"},
 	}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		if failure, next := h.call(name, requests[name]); failure == "" {
 			s.addValue("answer "+name, next())
 		} else if failure != "Unsupported command" {
 			h.t.Errorf("RPC %s: %s", name, failure)
+		}
+	}
+}
+
+// addUpdate adds the records of an update of a service, and the question to its load balancer.
+func (s surface) addUpdate(h *host) {
+	failure, question := h.call("x-gossip-balancer", object{"Name": "edge", "Services": []string{"api"}})
+	if failure == "Unsupported command" {
+		return
+	}
+	refusal, record := h.call("x-gossip-service-update", object{"Service": "api", "MinHealthy": 1})
+	if failure+refusal != "" {
+		h.t.Fatalf("RPC of an update: %s %s", failure, refusal)
+	}
+	question() // the header
+	asked := question()
+	s.addValue("record x-gossip-balancer", asked)
+	if failure, _ := h.call("x-gossip-balancer-answer", object{"Name": "edge", "ID": asked["ID"], "Done": true}); failure != "" {
+		h.t.Fatalf("RPC x-gossip-balancer-answer: %s", failure)
+	}
+	for {
+		record() // the header
+		step := record()
+		s.addValue("record x-gossip-service-update", step)
+		if step["Step"] == "ready" {
+			return
 		}
 	}
 }

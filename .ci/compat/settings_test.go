@@ -1,11 +1,16 @@
 package compat
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // documented returns the rows of all tables in the manual whose header begins with this text.
@@ -75,11 +80,26 @@ func (s surface) requireSamples(t *testing.T, rows [][]string, column int) {
 	}
 }
 
+// writeCredentials writes the files that samples name, because the agent checks their content.
+func writeCredentials(t *testing.T, dir string) {
+	public, private, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour)}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	must(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	must(t, err)
+	write(t, dir, "cert.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
+	write(t, dir, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	write(t, dir, "secret", "token")
+}
+
 func TestAgentSettings(t *testing.T) {
 	empty := object{"string": "", "number": 0, "duration": "0s", "switch": false, "yes": false, "list": []any{}, "table": object{}}
 	known := map[string]string{} // types by key
 	guard(t, "settings", func(t *testing.T, b *build) surface {
 		dir := tempDir(t)
+		writeCredentials(t, dir)
 		check := []string{"agent", "-check", "-bind", nowhere, "-data-dir", dir}
 		if !b.has(t, "-check") {
 			check = []string{"dns", "export", "-members-file", own("testdata", "members.json")}
@@ -114,6 +134,9 @@ func TestAgentSettings(t *testing.T) {
 			s.trySamples(t, b, "definitions", try)
 			if b != tree {
 				s.requireSamples(t, b.documented(t, "| field | default |"), 0)
+			}
+			if b != tree && b.has(t, "sites") {
+				s.requireSamples(t, b.documented(t, "| key in `site` |"), 0)
 			}
 		}
 		return s

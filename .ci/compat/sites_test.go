@@ -5,11 +5,14 @@ import (
 	"testing"
 )
 
-// TestSitesBesideReleases: an agent of a release never takes an instance of another site for a local
-// one. If a gateway follows such an agent, it names the cause.
+// TestSitesBesideReleases: an agent of a release without sites never takes an instance of another site
+// for a local one. If a gateway follows such an agent, it names the cause.
 func TestSitesBesideReleases(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
+		if release.has(t, "sites") {
+			continue
+		}
 		parallel(t, release.name, func(t *testing.T) {
 			us, ap := newHost(t, "us-1", newKey(), object{"datacenter": "us"}, tree), newHost(t, "ap-1", newKey(), nil, release)
 			us.cli("service", "register", "-name", "web", "-id", "remote", "-port", "19006").ok(t)
@@ -35,4 +38,19 @@ func TestSitesBesideReleases(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestMixedSites: a gateway follows a site of another build, and a member of that build uses the copy,
+// the failover rule and the external service that the gateway has written.
+func TestMixedSites(t *testing.T) {
+	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, reader)
+		remote := hosts[0].follow("us", reader)
+		remote.register("api")
+		hosts[0].cli("failover", "set", "api", "-to=us").ok(t)
+		hosts[0].cli("service", "register", "-external=rds-1", "-name=sql", "-address=127.0.0.2", "-port=19007").ok(t)
+		hosts[1].await("resolve -short api.query", remote.ip)
+		hosts[1].await("resolve -short sql.service", "127.0.0.2")
+		hosts[1].await("sites", "us", "n1*")
+	})
 }

@@ -54,6 +54,9 @@ func TestTerraformState(t *testing.T) {
 		if writer.has(t, "kv") && reader.has(t, "kv") {
 			files = append(files, "entry.tf")
 		}
+		if writer.has(t, "rollout") && reader.has(t, "rollout") {
+			files = append(files, "rollout.tf", "external.tf")
+		}
 		dir := hosts[0].workspace(files...)
 		write(t, dir, "terraform.tfvars.json", encode(t, object{"peer": hosts[1].bind(), "key": newKey()}))
 		writer.terraform(t, dir, "apply", "-auto-approve").ok(t)
