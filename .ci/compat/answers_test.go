@@ -120,17 +120,21 @@ func populated(t *testing.T, b *build, settings object) []*host {
 	return hosts
 }
 
+// scriptEnv prepares the directory of a host for scripts, and returns their environment.
+func (h *host) scriptEnv() []string {
+	// 'dns check' must not ask the resolvers of this machine. Its only resolver is this getent.
+	write(h.t, h.dir, "resolv.conf", "")
+	must(h.t, os.Symlink(own("testdata", "getent"), h.dir+"/getent"))
+	return []string{"PATH=" + h.dir + ":" + h.build.bin + ":" + systemPath(), "GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}
+}
+
 func TestJSON(t *testing.T) {
 	guard(t, "json", func(t *testing.T, b *build) surface {
 		hosts := populated(t, b, nil)
 		h := hosts[0]
 		values := strings.NewReplacer(": ", " -format=json ", "$KEY", newKey(), "$PEER", hosts[1].bind(),
 			"$DNSKEY", h.cli("dns", "keygen").ok(t))
-		// 'dns check' must not ask the resolvers of this machine. Its only resolver is this getent.
-		write(t, h.dir, "resolv.conf", "")
-		must(t, os.Symlink(own("testdata", "getent"), h.dir+"/getent"))
-		env := []string{"PATH=" + h.dir + ":" + b.bin, "GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}
-		s := surface{}
+		env, s := h.scriptEnv(), surface{}
 		for _, line := range contentLines(read(t, own("testdata", "commands"))) {
 			if strings.HasPrefix(line, "force-leave") {
 				hosts[1].stop()

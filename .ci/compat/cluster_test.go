@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"strings"
-	"sync"
 	"testing"
 )
 
@@ -16,7 +15,7 @@ type host struct {
 	t             *testing.T
 	name, ip, dir string
 	key           string // the first one of the cluster
-	settings      object // beyond those of start
+	settings      object // beyond those of configure; nil removes one of these
 	build         *build
 	process       *os.Process
 	stop          func()
@@ -35,21 +34,12 @@ func (b *build) has(t *testing.T, name string) bool {
 	if b == tree {
 		return true
 	}
-	args := []string{"-h"}
+	command := gossip
 	if name[0] == '-' {
-		args = []string{"agent", "-h"}
+		command += " agent"
 	}
-	key := fmt.Sprint(b.name, args)
-	help, ok := helpTexts.Load(key)
-	if !ok {
-		r := b.run(t, b.bin, gossip, args...)
-		help = r.stdout + r.stderr
-		helpTexts.Store(key, help)
-	}
-	return strings.Contains(help.(string), "  "+name+" ")
+	return strings.Contains(b.help(t)[command], "  "+name+" ")
 }
-
-var helpTexts sync.Map
 
 // newCluster starts the hosts n1, n2, ... with these builds. Each publishes the service web by a tag.
 func newCluster(t *testing.T, settings object, members ...*build) []*host {
@@ -83,7 +73,8 @@ func (h *host) add(name string, b *build) *host {
 	return added
 }
 
-// start replaces the running agent. Without seeds in its settings, it must find its peers in its files.
+// start replaces the running agent. Without seeds in its settings, it must find its peers in its
+// files.
 func (h *host) start(b *build) {
 	t := h.t
 	t.Helper()
@@ -120,6 +111,7 @@ func (h *host) configure() string {
 			"entry:app/=echo $GOSSIP_ENTRY_KEY >>handled", "entry:bad/=test "+h.name+" != n2")
 	}
 	maps.Copy(settings, h.settings)
+	maps.DeleteFunc(settings, func(_ string, value any) bool { return value == nil })
 	return write(t, h.dir, h.name+".json", encode(t, settings))
 }
 
@@ -172,7 +164,8 @@ func (h *host) follow(site string, b *build) *host {
 	return remote
 }
 
-// startRollouts completes a rollout of app/done, and leaves one of app/running after its first wave.
+// startRollouts completes a rollout of app/done, and leaves one of app/running after its first
+// wave.
 func (h *host) startRollouts() {
 	h.t.Helper()
 	for _, line := range []string{

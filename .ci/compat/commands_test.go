@@ -3,6 +3,7 @@ package compat
 import (
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -12,13 +13,11 @@ func TestCommands(t *testing.T) {
 	known := map[string][]string{} // flags by command, such as "gossip kv put"
 	guard(t, "commands", func(t *testing.T, b *build) surface {
 		dir := tempDir(t)
-		output := func(line string) string {
-			words := strings.Fields(line)
-			r := b.run(t, dir, words[0], words[1:]...)
-			return r.stdout + r.stderr
-		}
+		output := func(line string) string { return b.output(t, dir, line) }
 		if b != tree {
-			readHelp(t, output, known)
+			for name, help := range b.help(t) {
+				known[name] = append(known[name], matches(`(?m)^  (-[a-z][\w-]*)`, help)...)
+			}
 		}
 		s := surface{}
 		for name, flags := range known {
@@ -50,22 +49,40 @@ func TestCommands(t *testing.T) {
 	})
 }
 
-func readHelp(t *testing.T, output func(string) string, known map[string][]string) {
-	const flagLine = `(?m)^  (-[a-z][\w-]*)`
-	queue := matches(`(?m)^    ([a-z-]+)  `, output("gossip -h"))
-	lbHelp := output("gossip-lbsync -h")
+// output runs a command line, and returns all that it prints.
+func (b *build) output(t *testing.T, dir, line string) string {
+	words := strings.Fields(line)
+	r := b.run(t, dir, words[0], words[1:]...)
+	return r.stdout + r.stderr
+}
+
+var (
+	readingHelp sync.Mutex
+	helpOf      = map[*build]map[string]string{}
+)
+
+// help returns the help texts of both programs by command, such as "gossip kv put".
+func (b *build) help(t *testing.T) map[string]string {
+	readingHelp.Lock()
+	defer readingHelp.Unlock()
+	if helpOf[b] != nil {
+		return helpOf[b]
+	}
+	texts := map[string]string{gossip: b.output(t, b.bin, "gossip -h")}
+	queue := matches(`(?m)^    ([a-z-]+)  `, texts[gossip])
+	lbHelp := b.output(t, b.bin, "gossip-lbsync -h")
 	lbCommands := matches(`(?m)^  ([a-z]+)`, lbHelp)
 	if len(queue) == 0 || len(lbCommands) == 0 {
 		t.Fatal("found no commands in the help")
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		name := gossip + " " + queue[0]
-		help := output(name + " -h")
-		known[name] = append(known[name], matches(flagLine, help)...)
-		queue = append(queue, matches(`(?m)^  (`+queue[0]+` [a-z-]+)  `, help)...)
+		texts[name] = b.output(t, b.bin, name+" -h")
+		queue = append(queue, matches(`(?m)^  (`+queue[0]+` [a-z-]+)  `, texts[name])...)
 	}
 	for _, word := range lbCommands {
-		name := lbsync + " " + word
-		known[name] = append(known[name], matches(flagLine, lbHelp)...)
+		texts[lbsync+" "+word] = lbHelp
 	}
+	helpOf[b] = texts
+	return texts
 }

@@ -133,7 +133,7 @@ func TestRegisteredServices(t *testing.T) {
 func TestCheckResultsAndTagChanges(t *testing.T) {
 	bothWaysWith(t, "reload", func(t *testing.T, writer, reader *build) {
 		h := newCluster(t, object{
-			"tags_file": "", "tags": object{"svc:web": "19005", "deleted": "x", "changed": "old"},
+			"tags_file": nil, "tags": object{"svc:web": "19005", "deleted": "x", "changed": "old"},
 			"service": object{"name": "configured", "port": 19005, "check": object{"ttl": "1h"}},
 		}, writer)[0]
 		h.register("api")
@@ -224,7 +224,8 @@ func TestRollouts(t *testing.T) {
 	})
 }
 
-// The ID of the cluster is in the entries _cluster/ID. The agent is alone, so only its file has them.
+// The ID of the cluster is in the entries _cluster/ID. The agent is alone, so only its file has
+// them.
 func TestClusterID(t *testing.T) {
 	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
@@ -251,8 +252,7 @@ func TestLimitedTokens(t *testing.T) {
 		if !release.has(t, "token") {
 			continue
 		}
-		help := release.run(t, release.bin, gossip, "token", "new", "-h")
-		knows := map[*build]bool{tree: true, release: strings.Contains(help.stdout, "-key-prefix")}
+		knows := map[*build]bool{tree: true, release: strings.Contains(release.help(t)["gossip token new"], "-key-prefix")}
 		dir := tempDir(t)
 		create := func(b *build, args ...string) string {
 			return b.run(t, dir, gossip, append([]string{"token", "new", "-tokens-file=tokens", "-level=write"}, args...)...).ok(t)

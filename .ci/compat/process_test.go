@@ -107,13 +107,15 @@ func newIP() string {
 
 var childAttributes = syscall.SysProcAttr{Setpgid: true}
 
+func systemPath() string { return os.Getenv("PATH") + ":/usr/sbin:/sbin" }
+
 // command does not pass on the environment, so that no program finds a real agent or its files.
 func command(ctx context.Context, dir string, env []string, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.WaitDelay = dir, 5*time.Second
 	cmd.SysProcAttr = &childAttributes
 	cmd.Env = append([]string{
-		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + dir, "TMPDIR=" + dir,
+		"PATH=" + systemPath(), "HOME=" + dir, "TMPDIR=" + dir,
 		"GOSSIP_RPC_ADDR=" + nowhere, "GOSSIP_DNS_ADDR=" + nowhere,
 	}, env...)
 	return cmd

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestSitesBesideReleases: an agent of a release without sites never takes an instance of another site
-// for a local one. If a gateway follows such an agent, it names the cause.
+// TestSitesBesideReleases: an agent of a release without sites never takes an instance of another
+// site for a local one. If a gateway follows such an agent, it names the cause.
 func TestSitesBesideReleases(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
@@ -40,8 +40,8 @@ func TestSitesBesideReleases(t *testing.T) {
 	}
 }
 
-// TestMixedSites: a gateway follows a site of another build, and a member of that build uses the copy,
-// the failover rule and the external service that the gateway has written.
+// TestMixedSites: a gateway follows a site of another build, and a member of that build uses the
+// copy, the failover rule and the external service that the gateway has written.
 func TestMixedSites(t *testing.T) {
 	bothWaysWith(t, "sites", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, reader)

@@ -19,11 +19,14 @@ const (
 	required = " (required)"
 	// null is the shape of a value whose type is not known.
 	null = "null"
+	// exactText and extensibleText begin a shape that is a text. The second may get more lines.
+	exactText, extensibleText = "text\n", "extensible text\n"
 )
 
 var surfaceKinds = []string{
 	"go", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
 	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
+	"output", "lbsync-output", "stated-defaults", "defaults",
 }
 
 // difference is something that worked with a release, and does not with the tree.
@@ -51,6 +54,8 @@ func differences(names []string, released []surface, current surface) (found []d
 		case slices.ContainsFunc(found, func(d difference) bool { return partOf(name, d.name) }):
 		case !ok:
 			found = append(found, difference{by[name], name, "removed"})
+		case isText(shape) && isText(promised[name]):
+			found = append(found, changedLines(by[name], name, promised[name], shape)...)
 		case shape != promised[name] && promised[name] != null:
 			found = append(found, difference{by[name], name, fmt.Sprintf("changed from %s to %s", promised[name], shape)})
 		}
@@ -61,6 +66,32 @@ func differences(names []string, released []surface, current surface) (found []d
 			if by[parent] != "" && by[name] != by[parent] {
 				found = append(found, difference{by[parent], input, "is now required"})
 			}
+		}
+	}
+	return found
+}
+
+func isText(shape string) bool {
+	return strings.HasPrefix(shape, exactText) || strings.HasPrefix(shape, extensibleText)
+}
+
+// changedLines returns a difference for each line, so that an exception accepts only that line.
+func changedLines(release, name, before, after string) (found []difference) {
+	add := func(line, change string) {
+		found = append(found, difference{release, fmt.Sprintf("%s: %q", name, line), change})
+	}
+	rest := slices.Collect(strings.Lines(after))[1:]
+	var added []string
+	for _, line := range slices.Collect(strings.Lines(before))[1:] {
+		if i := slices.Index(rest, line); i < 0 {
+			add(line, "removed, changed or moved")
+		} else {
+			added, rest = append(added, rest[:i]...), rest[i+1:]
+		}
+	}
+	if strings.HasPrefix(before, exactText) {
+		for _, line := range append(added, rest...) {
+			add(line, "added")
 		}
 	}
 	return found
@@ -129,6 +160,18 @@ func guard(t *testing.T, kind string, extract func(*testing.T, *build) surface) 
 	report(t, kind, differences(names, all[:len(all)-1], all[len(all)-1]))
 }
 
+// guardLatest is guard for values of which the latest release has all. It wins against the earlier
+// releases, so they need not run.
+func guardLatest(t *testing.T, kind string, extract func(*testing.T, *build) surface) {
+	t.Helper()
+	guard(t, kind, func(t *testing.T, b *build) surface {
+		if b != tree && b != releases[len(releases)-1] {
+			return nil
+		}
+		return extract(t, b)
+	})
+}
+
 func TestRules(t *testing.T) {
 	type s = surface
 	for name, c := range map[string]struct {
@@ -145,6 +188,12 @@ func TestRules(t *testing.T) {
 		"dropped demand":  {second: s{"a": "x", "a.b" + required: "x"}, tree: s{"a": "x"}},
 		"exception":       {first: s{"a": "x", "bc": "x"}, exceptions: "r1 | go | a, b* | reason"},
 		"stale exception": {second: s{"a": "x"}, exceptions: "r1 | go | a | reason", want: "stale exception r1 | go | a: delete it\nr2 | go | a: removed"},
+		"added field":     {second: s{"a": extensibleText + "x\nz\n"}, tree: s{"a": extensibleText + "x\ny\nz\n"}},
+		"changed field":   {second: s{"a": extensibleText + "x\nz\n"}, tree: s{"a": extensibleText + "y\nz\n"}, want: `r2 | go | a: "x\n": removed, changed or moved`},
+		"moved line":      {second: s{"a": extensibleText + "x\ny\n"}, tree: s{"a": extensibleText + "y\nx\n"}, want: `r2 | go | a: "y\n": removed, changed or moved`},
+		"added line":      {second: s{"a": exactText}, tree: s{"a": exactText + "x"}, want: `r2 | go | a: "x": added`},
+		"later text wins": {first: s{"a": exactText + "x"}, second: s{"a": exactText + "y"}, tree: s{"a": exactText + "y"}},
+		"accepted line":   {second: s{"a": exactText}, tree: s{"a": exactText + "x\ny"}, exceptions: `r2 | go | a: "x\n" | reason`, want: `r2 | go | a: "y": added`},
 		"no reason":       {exceptions: "r1 | go | a | ", want: `invalid exception "r1 | go | a |"; want RELEASE | SURFACE | NAMES | REASON`},
 	} {
 		found := differences([]string{"r1", "r2"}, []s{c.first, c.second}, c.tree)

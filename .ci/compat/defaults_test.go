@@ -1,0 +1,122 @@
+package compat
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestStatedDefaults compares the values that help texts and tables of the manual give as defaults.
+// Descriptions such as "the host name" may change.
+func TestStatedDefaults(t *testing.T) {
+	flagLine := regexp.MustCompile(`(?m)^  (-[a-z][\w-]*).*(?:\n {6,}\S.*)*`)
+	guard(t, "stated-defaults", func(t *testing.T, b *build) surface {
+		s := surface{}
+		for name, help := range b.help(t) {
+			switch {
+			case strings.HasPrefix(name, lbsync):
+				name = lbsync // all commands have one help
+			case name == "gossip dns":
+				name += " serve" // its options are those of that command
+			}
+			for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
+				values := matches(`(?:\(default|;\s+default|without a TIME, at most) ([^)\n]+)`, m[0])
+				if values != nil && !strings.HasPrefix(values[0], "the ") {
+					s[name+" "+m[1]] = values[0]
+				}
+			}
+		}
+		s.addTable("setting", b.documented(t, "| key | flag | type |"), 0, 3)
+		s.addTable("lbsync", b.documented(t, "| block | key |"), 1, 2)
+		if b.has(t, "service") {
+			s.addTable("definition", b.documented(t, "| field | default |"), 0, 1)
+		}
+		if b.has(t, "sites") {
+			s.addTable("site", b.documented(t, "| key in `site` |"), 0, 1)
+		}
+		for _, name := range []string{"gossip agent -bind", "setting retry_interval", "lbsync wait add"} {
+			if b != tree && s[name] == "" {
+				t.Errorf("did not find the default of %q; repair the extractor", name)
+			}
+		}
+		return s
+	})
+}
+
+// addTable adds the literal values in the defaults of each key. A column before the keys names
+// their block, and is empty if that is the same as above.
+func (s surface) addTable(prefix string, rows [][]string, keyColumn, defaultColumn int) {
+	block := ""
+	for _, row := range rows {
+		if keyColumn > 0 && strings.TrimSpace(row[0]) != "" {
+			block = " " + matches(`(\w+)`, row[0])[0]
+		}
+		keys, defaults := matches(quotedName, row[keyColumn]), strings.Split(row[defaultColumn], ",")
+		if len(keys) != len(defaults) {
+			defaults = []string{row[defaultColumn]}
+		}
+		for i, text := range defaults {
+			if values := matches("(`[^`]*`|^ \\d+ $)", text); values != nil && keys != nil {
+				s[prefix+block+" "+keys[i]] = strings.TrimSpace(strings.Join(values, " "))
+			}
+		}
+	}
+}
+
+// TestDefaults compares the defaults that the programs use: those of all flags, of the agent's
+// settings, and of a minimal configuration of gossip-lbsync. No command prints them, so the test
+// builds the programs with additions from testdata/probe.
+func TestDefaults(t *testing.T) {
+	guardLatest(t, "defaults", func(t *testing.T, b *build) surface {
+		dir, s := tempDir(t), surface{}
+		write(t, dir, "lbsync.hcl", read(t, own("testdata", "probe", "lbsync.hcl")))
+		write(t, dir, "template", "")
+		programs := map[string]string{
+			gossip: b.buildProbe(t, dir, "agent/cmd/gossip"),
+			lbsync: b.buildProbe(t, dir, "lbsync/cmd/gossip-lbsync"),
+		}
+		for name := range b.help(t) {
+			words := strings.Fields(name)
+			r := run(t, dir, nil, programs[words[0]], append(words[1:], "-h")...)
+			for _, line := range matches(`(?m)^default (.*)`, r.ok(t, "\ndefault ")) {
+				key, value, _ := strings.Cut(strings.ReplaceAll(line, dir, "DIR"), " = ")
+				s[words[0]+" "+key] = value
+			}
+		}
+		for _, name := range []string{
+			"gossip kv verify -wait", "gossip Config.RetryInterval", "gossip-lbsync gossip-lbsync -for",
+			"gossip-lbsync Config.Services[web].Wait.add",
+		} {
+			if b != tree && s[name] == "" {
+				t.Errorf("did not find the default of %q; repair the probe", name)
+			}
+		}
+		return s
+	})
+}
+
+// buildProbe builds a program that prints its defaults when it exits. An overlay leaves the source
+// unchanged.
+func (b *build) buildProbe(t *testing.T, dir, path string) string {
+	source, program := filepath.Join(b.src, path), filepath.Base(path)
+	overlay := map[string]string{
+		filepath.Join(source, "probe.go"):          own("testdata", "probe", "probe.go"),
+		filepath.Join(source, "probe_settings.go"): own("testdata", "probe", program+".go"),
+	}
+	files, err := filepath.Glob(filepath.Join(source, "*.go"))
+	must(t, err)
+	hooks := strings.NewReplacer("flag.NewFlagSet(", "probeFlags(flag.NewFlagSet)(", "os.Exit(", "probeExit(os.Exit)(")
+	for _, file := range files {
+		overlay[file] = write(t, dir, program+"-"+filepath.Base(file), hooks.Replace(read(t, file)))
+	}
+	built := filepath.Join(dir, program)
+	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", built,
+		"-overlay", write(t, dir, "overlay.json", encode(t, object{"Replace": overlay})), "./"+path)
+	cmd.Dir, cmd.Env = b.src, goEnv(b.src)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("cannot build %s with testdata/probe: %v\n%s", program, err, out)
+	}
+	return built
+}
