@@ -142,7 +142,7 @@ func (f fleet) inConflict(entries string, hosts ...int) {
 		_, history := a.session().KVHistory(ctx, api.KVHistoryRequest{Key: "db"})
 		_, status := a.session().KVStatus(ctx, api.KVStatusRequest{})
 		_, freeze := a.KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
-		_, rollout := a.session().RolloutStart(ctx, api.RolloutStartRequest{Key: "db"})
+		_, rollout := a.session().RolloutStart(ctx, api.RolloutStartRequest{Key: "db", Options: api.RolloutOptions{Nodes: []string{nthName(i)}}})
 		_, rules := a.session().FailoverList(ctx, api.FailoverListRequest{})
 		for n, err := range []error{a.backend.Ready(), read, write, watch, history, status, freeze, rollout, rules} {
 			if text := fmt.Sprint(err); !strings.Contains(text, "conflict") || !strings.Contains(text, api.StoreRemedy) {
@@ -228,7 +228,7 @@ func TestRebuiltSeedsAreWrittenTo(t *testing.T) {
 		f.run(p, 0, 1, 5)
 		f.down(5)
 		f.put(0, "b=1")
-		f.net.Drop(nil)
+		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(35 * time.Second)
 		if p.name+p.key != "" {
 			f.one("a=1 b=1", 0, 1, 2, 3)
@@ -264,7 +264,7 @@ func TestNewSeedsWereWrittenTo(t *testing.T) {
 		before, _ := os.ReadFile(file)
 		for range 2 { // a restart changes nothing
 			f.run(p.with(6, 7), 2)
-			time.Sleep(10 * time.Minute)
+			time.Sleep(time.Minute)
 			f.inConflict("a=1 test=old", 2)
 			f.want("b=1", 6, 7)
 			f.faults("store", 2, 6)
@@ -339,7 +339,7 @@ func TestRefusedAgentsFoundNothing(t *testing.T) {
 				f.put(0, "a=1")
 				for _, host := range []int{2, 3} {
 					f.run(wrong, host)
-					time.Sleep(10 * time.Minute)
+					time.Sleep(time.Minute)
 					if err := f.nth(host).backend.Ready(); !strings.Contains(fmt.Sprint(err), "refuses") || f.nth(2).backend.Ready() == nil {
 						t.Errorf("host %d: got %v", host, err)
 					}
@@ -364,7 +364,11 @@ func TestHostsMove(t *testing.T) {
 				target := prod.with(4, 5, 6, 0)
 				target.adopt = name == "setting"
 				f.run(target, 4, 5, 6)
-				time.Sleep(6 * time.Minute)
+				pause := 10 * time.Second
+				if p.key == "" { // encryption makes the simulation slow
+					pause = 6 * time.Minute
+				}
+				time.Sleep(pause)
 				if declared := target.adopt || name == "leave" && p.name+p.key != ""; !declared {
 					f.inConflict(staging, 4, 5)
 					f.want(production, 0, 1, 2, 6)
@@ -384,7 +388,7 @@ func TestHostsMove(t *testing.T) {
 					f.faults("", 0, 4)
 					f.down(4)
 					f.run(prod, 4)
-					time.Sleep(6 * time.Minute)
+					time.Sleep(pause)
 				}
 			})
 		})
@@ -443,7 +447,7 @@ func TestFreshClusterEndsWithOneStore(t *testing.T) {
 						f.write(nthName(host), fmt.Sprint(host), "x")
 					}
 					time.Sleep(apart)
-					f.net.Drop(nil)
+					f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
 					time.Sleep(35 * time.Second)
 					f.one("0=x 1=x 2=x 3=x 4=x 5=x", 0, 1, 2, 3, 4, 5)
 				})
@@ -455,11 +459,11 @@ func TestFreshClusterEndsWithOneStore(t *testing.T) {
 func TestBlankStoresAgree(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		f.run(place{}.with(0, 1), 3, 2, 1, 0)
-		f.net.Drop(func(from, to netip.AddrPort) bool { return true })
+		f.net.Drop(func(_, _ netip.AddrPort) bool { return true })
 		for host := range 4 {
 			f.write(nthName(host), fmt.Sprint(host), "x")
 		}
-		f.net.Drop(nil)
+		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(10 * time.Second)
 		f.one("0=x 1=x 2=x 3=x", 0, 1, 2, 3)
 	})
@@ -511,7 +515,7 @@ func TestOperatorJoins(t *testing.T) {
 }
 
 func TestSilentSeedsAreFoundSoon(t *testing.T) {
-	for _, silence := range []time.Duration{15 * time.Second, 17 * time.Minute} {
+	for _, silence := range []time.Duration{15 * time.Second, 3 * time.Minute} {
 		withFleet(t, func(_ *testing.T, f fleet) {
 			p := guards["key"]
 			f.run(p.with(0), 0, 1)
@@ -521,7 +525,7 @@ func TestSilentSeedsAreFoundSoon(t *testing.T) {
 			})
 			f.up(p.with(0, 5, 6, 7), 5, 6, 7)
 			time.Sleep(silence)
-			f.net.Drop(nil)
+			f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
 			time.Sleep(35 * time.Second)
 			f.one("a=1", 0, 1, 5, 6, 7)
 		})
