@@ -142,7 +142,7 @@ func (f fleet) inConflict(entries string, hosts ...int) {
 		_, history := a.session().KVHistory(ctx, api.KVHistoryRequest{Key: "db"})
 		_, status := a.session().KVStatus(ctx, api.KVStatusRequest{})
 		_, freeze := a.KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
-		_, rollout := a.session().RolloutStart(ctx, api.RolloutStartRequest{Key: "db", Options: api.RolloutOptions{Nodes: []string{nthName(i)}}})
+		_, rollout := a.session().RolloutStart(ctx, api.RolloutStartRequest{Key: "db", Options: api.RolloutOptions{Members: []string{nthName(i)}}})
 		_, rules := a.session().FailoverList(ctx, api.FailoverListRequest{})
 		for n, err := range []error{a.backend.Ready(), read, write, watch, history, status, freeze, rollout, rules} {
 			if text := fmt.Sprint(err); !strings.Contains(text, "conflict") || !strings.Contains(text, api.StoreRemedy) {
@@ -395,6 +395,20 @@ func TestHostsMove(t *testing.T) {
 	}
 }
 
+func TestHostMovesToClusterOfOne(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		f.run(place{}.with(0), 0)
+		f.put(0, "db=production", "flag=on")
+		f.run(place{}.with(3), 3, 4)
+		f.put(3, staging)
+		f.leave(4)
+		f.run(place{}.with(0), 4)
+		time.Sleep(time.Minute)
+		f.inConflict(staging, 4)
+		f.want(production, 0)
+	})
+}
+
 func TestSeedMovesAway(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		prod, _ := f.twoClusters(place{})
@@ -503,6 +517,18 @@ func TestOperatorJoins(t *testing.T) {
 			}
 		})
 	})
+	for _, from := range []int{0, 5} {
+		t.Run(fmt.Sprint("new host, from ", from), func(t *testing.T) {
+			withFleet(t, func(_ *testing.T, f fleet) {
+				f.run(place{}.with(0), 0, 1)
+				f.run(place{}, 5)
+				f.put(0, "a=1")
+				f.put(5, "b=1")
+				join(f, from, 5-from, "")
+				f.one("a=1 b=1", 0, 1, 5)
+			})
+		})
+	}
 	t.Run("declared move", func(t *testing.T) {
 		withFleet(t, func(_ *testing.T, f fleet) {
 			prod, _ := f.twoClusters(guards["name"])

@@ -300,3 +300,19 @@ func TestNarrowScreen(t *testing.T) {
 		p.shot("phone-" + name)
 	}
 }
+
+// Both sides show both stores, and the remedy.
+func TestTwoStores(t *testing.T) {
+	prod, stage := start(t, []string{"prod-1", "prod-2"}), start(t, []string{"stage-1", "stage-2"})
+	prod[0].put(t, "kv/db", "production")
+	stage[0].put(t, "kv/db", "staging")
+	run(t, "kv", "verify", "-rpc-addr="+prod[0].host+":7373", "-wait=1m")
+	run(t, "kv", "verify", "-rpc-addr="+stage[0].host+":7373", "-wait=1m")
+	run(t, "leave", "-rpc-addr="+stage[1].host+":7373")
+	run(t, "join", "-rpc-addr="+stage[0].host+":7373", prod[0].host)
+	p := open(t, prod[0].url())
+	p.sees("The cluster has two stores of entries", "Store of stage-1", "(1 entry, last write", "gossip cluster adopt")
+	p.shot("stores")
+	run(t, "cluster", "adopt", "-rpc-addr="+stage[0].host+":7373")
+	p.until(`!document.body.innerText.includes('two stores')`)
+}

@@ -149,6 +149,8 @@ type KVStatusResponse struct {
 	Failed []string `json:"failed,omitempty"`
 	// Isolated is why this agent may not reach members that are alive, or "". OK is then false.
 	Isolated string `json:"isolated,omitempty"`
+	// Store is that of this agent, if a member has another one.
+	Store *Store `json:"store,omitempty"`
 }
 
 // The values of KVMember.Status.

@@ -32,6 +32,12 @@ groups:
         annotations:
           summary: "The agent on {{ $labels.node }} cannot write its entries to the disk: gossip info"
 
+      - alert: GossipStoreConflict
+        expr: gossip_entries_store_conflict == 1
+        for: 1m
+        annotations:
+          summary: "The agent on {{ $labels.node }} has another store than its seeds, and uses no entries: gossip doctor"
+
       - alert: GossipEntriesNearlyFull
         expr: gossip_entries_size_bytes / gossip_entries_limit_bytes > 0.9
         for: 15m

@@ -12,11 +12,17 @@ tests:
       - {series: 'gossip_service_traffic{service="web", state="serving", traffic="active", node="web-2"}', values: "1x10"}
       - {series: 'gossip_handler_failures_total{node="web-2"}', values: "0 0 0 1 1 1"}
       - {series: 'gossip_entries_saved{node="web-1"}', values: "0x10"}
+      - {series: 'gossip_entries_store_conflict{node="web-1"}', values: "1x10"}
       - {series: 'gossip_entries_size_bytes{node="web-1"}', values: "95x20"}
       - {series: 'gossip_entries_limit_bytes{node="web-1"}', values: "100x20"}
       - {series: 'gossip_rollouts{state="paused", node="web-1"}', values: "1x20"}
       - {series: 'gossip_rollout_rolled_back_timestamp_seconds{node="web-1"}', values: "0 0 100x70"}
     alert_rule_test:
+      - eval_time: 2m
+        alertname: GossipStoreConflict
+        exp_alerts:
+          - exp_labels: {node: web-1}
+            exp_annotations: {summary: "The agent on web-1 has another store than its seeds, and uses no entries: gossip doctor"}
       - eval_time: 11m
         alertname: GossipRolloutPaused
         exp_alerts:

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -196,12 +197,16 @@ func TestKVHostileMember(t *testing.T) {
 	}
 	defer func() { _ = conn.Close() }()
 	version := kv.Version(time.Since(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)).Milliseconds()) << 12
+	id := regexp.MustCompile(`store_id = (\S+)`).FindStringSubmatch(runProgram(t, "gossip", "info", "-rpc-addr="+rpc).stdout)[1]
 	send := func(key, writer string) {
 		t.Helper()
 		version++
 		e := kv.Entry{Key: key, Value: []byte("$(touch pwned); \x1b[31m"), Version: version, Writer: writer}
+		if whole, err := kv.Decode(e.Append(nil)); err == nil { // with its hash
+			e = *whole
+		}
 		const userMessage = 8
-		if _, err := conn.Write(e.AppendMessage([]byte{userMessage, byte(wire.TypeEntry)}, "forged", 1300)); err != nil {
+		if _, err := conn.Write(e.AppendBound([]byte{userMessage, byte(wire.TypeEntry)}, kv.ID{Name: id}, "forged", 1300)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -38,6 +38,9 @@ func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KV
 		resp.Isolated = snap.Confidence.Distrust()
 	}
 	resp.Members = b.askEntries(ctx, req, names)
+	if slices.ContainsFunc(resp.Members, func(m api.KVMember) bool { return m.OtherStore != nil }) {
+		resp.Store = new(b.cfg.Entries.Own())
+	}
 	resp.Entry = b.cfg.Entries.Stored(req.Key)
 	resp.OK = resp.Isolated == "" && !replaced(req, resp.Entry)
 	for _, m := range resp.Members {

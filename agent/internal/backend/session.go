@@ -116,12 +116,15 @@ func (s Session) Leave(ctx context.Context) error {
 		return err
 	}
 	s.b.cfg.Entries.Leaving()
-	return s.LeaveToStop(ctx)
+	return s.changed("leave", s.b.leave(ctx))
 }
 
 // LeaveToStop is Leave for the program of the agent. That leaves at each stop, so it says nothing about
 // where the host goes next.
 func (s Session) LeaveToStop(ctx context.Context) error {
+	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
+		return err
+	}
 	return s.changed("leave", s.b.leave(ctx))
 }
 

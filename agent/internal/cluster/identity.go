@@ -35,16 +35,7 @@ const seedWait = 2 * time.Second
 // forward to members, such as a virtual address, these are all members. pending means that the first
 // join may bring more. none means that this agent has no seed but itself.
 func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
-	addrs, unknown := map[netip.AddrPort]bool{}, false
-	for _, text := range c.seeds.all {
-		last := c.lastAddrs(text)
-		unknown = unknown || len(last) == 0
-		for _, addr := range last {
-			if !c.isOwn(addr) {
-				addrs[addr] = true
-			}
-		}
-	}
+	addrs, unknown := c.otherSeeds()
 	none = len(addrs) == 0 && !unknown
 	pending = !none && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < seedWait)
 	names = c.peersWhere(func(m *view.Member) bool { return addrs[m.AddrPort()] })
@@ -57,6 +48,27 @@ func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
 		}
 	}
 	return names, pending, none
+}
+
+// otherSeeds returns the last addresses of the seeds without this agent's own, and whether a seed has none.
+func (c *Cluster) otherSeeds() (addrs map[netip.AddrPort]bool, unknown bool) {
+	addrs = map[netip.AddrPort]bool{}
+	for _, text := range c.seeds.all {
+		last := c.lastAddrs(text)
+		unknown = unknown || len(last) == 0
+		for _, addr := range last {
+			if !c.isOwn(addr) {
+				addrs[addr] = true
+			}
+		}
+	}
+	return addrs, unknown
+}
+
+// Seeks reports whether this agent has other seeds than itself, uses discovery, or was asked to join.
+func (c *Cluster) Seeks() bool {
+	addrs, unknown := c.otherSeeds()
+	return len(addrs) > 0 || unknown || c.cfg.Discover != "" || c.seeds.asked.Load()
 }
 
 // MembersAt returns the other live gossip agents at the addresses of a join.

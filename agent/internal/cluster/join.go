@@ -28,6 +28,7 @@ func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, e
 	if slices.ContainsFunc(addrs, config.IsSeedCommand) {
 		return 0, seed.ErrNotConfigured
 	}
+	c.seeds.asked.Store(true)
 	return c.joinAndWait(ctx, addrs, replay, false)
 }
 

@@ -22,6 +22,7 @@ import (
 type seeds struct {
 	all     []string // sorted
 	started time.Time
+	asked   atomic.Bool // a client has asked for a join
 	tried   atomic.Bool // a join of them has ended
 
 	mu      sync.Mutex

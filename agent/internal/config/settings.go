@@ -93,7 +93,7 @@ var settings = []setting{
 		help: "maximum number of entries written per second through this agent; bursts can be five times as large"},
 	{key: "kv_conflict", flag: "kv-conflict", arg: "ACTION", initial: ConflictWait,
 		values: []string{ConflictWait, ConflictAdopt}, field: func(c *Config) any { return &c.KVConflict },
-		help: "if the seeds have another store at the start: wait for the operator, or adopt theirs and put this one into a file"},
+		help: "if the seeds have another store: wait for the operator, or adopt theirs"},
 	{key: "kv_tombstone_ttl", initial: 240 * time.Hour, min: int64(time.Hour), field: func(c *Config) any { return &c.KVTombstoneTTL },
 		help: "minimum time for which deletions are remembered, at least 1h"},
 
@@ -259,7 +259,7 @@ var settings = []setting{
 	{key: "flap_half_life", zero: true, initial: 2 * time.Minute, field: func(c *Config) any { return &c.FlapHalfLife },
 		help: "half-life of the penalty for flapping members and services; 0s: no penalty"},
 	{key: "heal_interval", zero: true, initial: 2 * time.Minute, field: func(c *Config) any { return &c.HealInterval },
-		help: "how often the cluster tries to reach seeds that are not members; 0s: never"},
+		help: "how often the cluster looks for new addresses of its seeds; 0s: never contact lost seeds"},
 	{key: "restart_grace", zero: true, initial: 1250 * time.Millisecond, field: func(c *Config) any { return &c.RestartGrace },
 		help: "how long the host of a member may refuse connections before the member is marked as failed"},
 	{key: "reclaim_timeout", zero: true, initial: 10 * time.Second, field: func(c *Config) any { return &c.ReclaimTimeout },

@@ -114,7 +114,7 @@ func (s *Store) askEarlierClaim(member string) (origin.Claim, error) {
 	if json.Unmarshal(answer, &old) != nil || slices.ContainsFunc(old.IDs, func(id string) bool { return kv.CheckKey(kv.ClusterKey(id)) != nil }) {
 		return c, kv.ErrDamaged
 	}
-	c.IDs, c.Blank, c.Shared, c.Renamed = old.IDs, len(old.IDs) == 0, old.Shared, old.Doubt > 1
+	c.IDs, c.Blank, c.Shared, c.Renamed, c.Seeks = old.IDs, len(old.IDs) == 0, old.Shared, old.Doubt > 1, true
 	return c, nil
 }
 

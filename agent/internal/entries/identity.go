@@ -22,6 +22,8 @@ type Cluster interface {
 	// SeedMembers returns the other live gossip agents that are seeds. pending means that the first
 	// attempt to join the seeds may bring more. none means that the agent has no seed but itself.
 	SeedMembers() (names []string, pending, none bool)
+	// Seeks reports whether the agent has other seeds than itself, or looks for members in another way.
+	Seeks() bool
 	// Refused reports whether the agent remembers no member, and a seed has another name or key.
 	Refused() bool
 	// Moved is called before the store is set aside, because the host is in another cluster.
@@ -37,6 +39,9 @@ type identity struct {
 	// gate is read-locked from the check of an ID until entries are read or merged under it, and locked
 	// to change the IDs or the phase. It comes after changing and before mu.
 	gate sync.RWMutex
+
+	// saving means that the result of an adoption or a merge is not on the disk yet. It requires gate.
+	saving bool
 
 	mu      sync.Mutex
 	record  origin.Record
@@ -78,7 +83,7 @@ func (s *Store) openIdentity(saved []byte) {
 		d.record.Shared = false
 	}
 	d.moved = d.record.Moved(settings)
-	d.doubtful = s.cfg.Adopt || d.record.Renamed(settings) || d.record.Reseeded(settings)
+	d.doubtful = settings.HasSeeds() && (s.cfg.Adopt || d.record.Renamed(settings) || d.record.Reseeded(settings))
 }
 
 func (s *Store) newID(birth string) kv.ID {
@@ -106,7 +111,7 @@ func (s *Store) claim() origin.Claim {
 	for _, id := range s.kv.IDs() {
 		births = append(births, id.Birth)
 	}
-	c.Origins = s.present().Origins(births)
+	c.Origins, c.Seeks = s.present().Origins(births), s.cfg.Cluster.Seeks()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c.Phase, c.Shared, c.Renamed = d.phase, d.record.Shared, d.record.Renamed(settings)
@@ -149,7 +154,7 @@ func (s *Store) hasID(name string) bool {
 func (s *Store) under(match func(kv.ID) bool, f func()) bool {
 	s.identity.gate.RLock()
 	defer s.identity.gate.RUnlock()
-	if !slices.ContainsFunc(s.kv.IDs(), match) {
+	if s.identity.saving || !slices.ContainsFunc(s.kv.IDs(), match) {
 		return false
 	}
 	s.hasPeer()
@@ -198,31 +203,23 @@ func (s *Store) setPhase(phase origin.Phase, other api.Store) origin.Phase {
 
 // settle ends the start or a conflict.
 func (s *Store) settle() {
-	switch s.setPhase(origin.Settled, api.Store{}) {
-	case origin.Settled:
-		return
-	case origin.InConflict:
-		s.holdFile(false)
-	case origin.Starting:
+	if s.setPhase(origin.Settled, api.Store{}) == origin.InConflict && s.file != nil {
+		s.file.Release()
 	}
 	s.life.Go(s.save)
 }
 
 // suspend keeps the entries as they are, in memory and in the file, because a member has another store.
 func (s *Store) suspend(other api.Store) (was origin.Phase) {
-	s.holdFile(true)
+	if s.file != nil {
+		s.file.Hold()
+	}
 	s.identity.gate.Lock()
 	defer s.identity.gate.Unlock()
 	if was = s.setPhase(origin.InConflict, other); was == origin.Starting {
 		s.kv.ForgetOthers()
 	}
 	return was
-}
-
-func (s *Store) holdFile(held bool) {
-	if s.file != nil {
-		s.file.Hold(held)
-	}
 }
 
 // atHome notes that the store belongs to the cluster with the present name and keys.

@@ -104,6 +104,8 @@ func (a *agent) Settings() (name string, keys [][]byte, seeds []string, self str
 
 func (a *agent) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
 
+func (a *agent) Seeks() bool { return true }
+
 func (a *agent) Refused() bool { return false }
 
 func (a *agent) Moved() {}
@@ -279,8 +281,8 @@ func TestIdle(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if want := 10 * 10; c.asked < want*8/10 || c.asked > want*12/10 || c.bytes > c.asked*40 {
-			t.Errorf("%d questions and %d bytes, want about %d of at most 40 bytes", c.asked, c.bytes, want)
+		if want := 10 * 10; c.asked < want*8/10 || c.asked > want*12/10 || c.bytes > c.asked*70 {
+			t.Errorf("%d questions and %d bytes, want about %d of at most 70 bytes, with the ID", c.asked, c.bytes, want)
 		}
 	})
 }

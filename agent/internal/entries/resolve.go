@@ -139,24 +139,35 @@ func (s *Store) adopt(e encounter) (path string, err error) {
 	if len(e.theirs.IDs) > 0 {
 		id = firstID(e.theirs)
 	}
-	s.identity.gate.Lock()
-	s.kv.Replace(theirs, id)
-	s.identity.gate.Unlock()
-	s.log.Info("took the entries of this cluster", "member", e.member, "store", s.id().Name)
-	return path, s.resolved(e)
+	s.log.Info("taking the entries of this cluster", "member", e.member, "store", id.Name)
+	return path, s.resolve(e, func() { s.kv.Replace(theirs, id) })
 }
 
-// resolved saves the store after an adoption or a merge, and lets the members fetch it.
-func (s *Store) resolved(e encounter) error {
+// resolve changes a suspended store, and saves it in one step. No member gets an entry before that, so
+// a kill leaves the old store beside the other one, or the new store.
+func (s *Store) resolve(e encounter, change func()) (err error) {
+	d := &s.identity
+	d.gate.Lock()
+	d.saving = true
+	change()
+	d.gate.Unlock()
 	s.hasPeer()
 	s.atHome()
+	if s.file != nil {
+		s.file.Release()
+		s.save()
+		err = s.file.Err()
+	}
+	d.gate.Lock()
+	d.saving = false
+	d.gate.Unlock()
 	s.earlier.note(e, true)
-	s.settle()
 	s.catchUp()
+	s.settle()
 	s.Differs(e.member)
 	s.Wake()
-	if s.save(); s.file != nil && s.file.Err() != nil {
-		return fmt.Errorf("the change has taken effect, but is lost if the agent stops before it can save it: %w", s.file.Err())
+	if err != nil {
+		return fmt.Errorf("the change has taken effect, but is lost if the agent stops before it can save it: %w", err)
 	}
 	return nil
 }
@@ -193,33 +204,12 @@ func (s *Store) merge(e encounter, check bool) (resp api.ClusterMergeResponse, e
 	if len(ids) == 0 && len(e.theirs.IDs) > 0 {
 		ids = append(ids, firstID(e.theirs))
 	}
-	if err := s.addIDs(ids); err != nil {
-		return resp, err
-	}
-	s.merged(e.member, s.kv.Merge(s.cfg.Now(), incoming...))
-	s.log.Info("merged the entries of two stores", "member", e.member, "keys changed there", len(resp.There), "here", len(resp.Here))
-	return resp, s.resolved(e)
-}
-
-// addIDs saves further IDs before any entry is exchanged under them. A kill therefore leaves two
-// separate stores, or two that complete the merge.
-func (s *Store) addIDs(ids []kv.ID) error {
-	s.identity.gate.Lock()
-	defer s.identity.gate.Unlock()
-	before := s.kv.IDs()
-	s.kv.AddID(ids...)
-	if s.file == nil {
-		return nil
-	}
-	s.file.Hold(false)
-	s.save()
-	err := s.file.Err()
-	if err != nil {
-		s.file.Hold(s.phase() == origin.InConflict)
-		s.kv.ReplaceID(before...)
-		return fmt.Errorf("nothing was merged, because the store cannot be saved: %w", err)
-	}
-	return nil
+	s.suspend(resp.Other)
+	s.log.Info("merging the entries of two stores", "member", e.member, "keys changed there", len(resp.There), "here", len(resp.Here))
+	return resp, s.resolve(e, func() {
+		s.kv.AddID(ids...)
+		s.kv.Merge(s.cfg.Now(), incoming...)
+	})
 }
 
 func growth(store *kv.Store, entries []*kv.Entry) (bytes int) {
@@ -264,6 +254,7 @@ func (s *Store) Joined(members []string, hadPeers, theyHadPeers bool) (notice st
 	}
 	for _, e := range s.others(sample(members)) {
 		e.facts.Seed, e.facts.Joined, e.facts.Adopt = true, hadPeers && theyHadPeers, moved && !hadPeers
+		e.theirs.Seeks = true // the operator has named it
 		if notice = s.joined(e); notice != "" {
 			break
 		}
@@ -279,7 +270,7 @@ func (s *Store) joined(e encounter) (notice string) {
 		if path, err = s.adopt(e); err == nil {
 			return api.ClusterAdoptResponse{Other: toStore(e.member, e.theirs), File: path}.String()
 		}
-	case verdict == origin.Merge && e.facts.Joined:
+	case verdict == origin.Merge, verdict == origin.Give:
 		var merged api.ClusterMergeResponse
 		if merged, err = s.merge(e, false); err == nil {
 			return merged.String()

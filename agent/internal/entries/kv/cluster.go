@@ -98,14 +98,12 @@ func (s *Store) AddID(ids ...ID) {
 }
 
 // ReplaceID is SetID and AddID in one step, so that no save has the entries without an ID.
-func (s *Store) ReplaceID(ids ...ID) {
+func (s *Store) ReplaceID(id ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeIf(clusterPrefix, func(*Entry) bool { return true })
-	s.operators.tentative = ids[0]
-	for _, id := range ids {
-		s.put(id.entry())
-	}
+	s.operators.tentative = id
+	s.keepID()
 }
 
 // keepID makes an entry of the tentative ID. The caller holds mu.

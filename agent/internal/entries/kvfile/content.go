@@ -109,6 +109,11 @@ func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 	for first := true; first || len(keys) > 0; first = false {
 		n := 0
 		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
+			if u.Reset {
+				if err := clearHistory(tx); err != nil {
+					return err
+				}
+			}
 			if n, err = saveBatch(tx, f.cfg.Store, keys, u.Keys); err != nil {
 				return err
 			}
@@ -123,7 +128,7 @@ func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 		for _, key := range keys[:n] {
 			delete(u.Keys, key)
 		}
-		keys = keys[n:]
+		keys, u.Reset = keys[n:], false
 	}
 	f.complete.Store(true)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 
 	"go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
@@ -24,6 +25,15 @@ func openHistory(tx *bbolt.Tx) (history, error) {
 	values, err1 := tx.CreateBucketIfNotExists(historyBucket)
 	order, err2 := tx.CreateBucketIfNotExists(orderBucket)
 	return history{values, order}, errors.Join(err1, err2)
+}
+
+func clearHistory(tx *bbolt.Tx) error {
+	for _, name := range [][]byte{historyBucket, orderBucket} {
+		if err := tx.DeleteBucket(name); err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
+			return err
+		}
+	}
+	return nil
 }
 
 // eachOf calls f for the earlier values of a key, oldest first.

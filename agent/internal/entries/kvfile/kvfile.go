@@ -53,12 +53,12 @@ type File struct {
 	watcher  *kv.Watcher // of Run
 	complete atomic.Bool // all entries in the file have checksums
 
-	writing    sync.Mutex
-	meta       meta      // as saved
-	pauseEnd   time.Time // see stormPause
-	counted    int       // entries of agents that were saved since countStart
-	countStart time.Time
-	held       bool // see Hold
+	writing     sync.Mutex
+	meta        meta      // as saved
+	pauseEnd    time.Time // see stormPause
+	counted     int       // entries of agents that were saved since countStart
+	countStart  time.Time
+	held, whole bool // see Hold and Release
 
 	marking      sync.Mutex // after writing, before mu
 	unsavedMarks markChanges
@@ -286,11 +286,11 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	}
 	u := store.TakeUnsaved()
 	f.pace(time.Now(), &u)
-	if len(u.Keys) == 0 && !u.Reset && !failed && !final && !f.meta.outdated(m) {
+	if len(u.Keys) == 0 && !u.Reset && !f.whole && !failed && !final && !f.meta.outdated(m) {
 		return u.Position, nil
 	}
-	if u.Reset {
-		err = f.rewrite(m)
+	if u.Reset || f.whole {
+		err = f.rewrite(u, m)
 	} else {
 		err = f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0)
 	}
@@ -298,7 +298,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 		store.ReturnUnsaved(u, false)
 		return 0, err
 	}
-	f.meta = m
+	f.meta, f.whole = m, false
 	return u.Position, nil
 }
 

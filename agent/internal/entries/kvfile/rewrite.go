@@ -3,6 +3,7 @@ package kvfile
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 
 	"go.etcd.io/bbolt"
@@ -11,20 +12,26 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 )
 
-// Hold stops or resumes the saving of entries. When it returns, no save is in progress. Changes
-// in between are saved afterwards.
-func (f *File) Hold(held bool) {
+// Hold stops the saving of entries. When it returns, no save is in progress.
+func (f *File) Hold() {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	f.held = held
+	f.held = true
+}
+
+// Release ends Hold. The next save has all changes since, or none of them if the agent is killed.
+func (f *File) Release() {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	f.held, f.whole = false, f.whole || f.held
 }
 
 // nextPath is the name of a new file until it is complete.
 func (f *File) nextPath() string { return f.cfg.Path + ".new" }
 
-// rewrite replaces the file in one step by one with all entries of the store, and without a history.
-// It keeps the marks of handlers, so that these run for the differences. The caller holds writing.
-func (f *File) rewrite(m meta) (err error) {
+// rewrite saves changes in a copy of the file, and replaces the file by that. One transaction of this
+// size would be slow. The caller holds writing.
+func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 	f.marking.Lock()
 	defer f.marking.Unlock()
 	defer func() {
@@ -33,11 +40,25 @@ func (f *File) rewrite(m meta) (err error) {
 			err = fmt.Errorf("cannot replace the file of entries %s: %w", f.cfg.Path, err)
 		}
 	}()
+	err = f.update(func(db *bbolt.DB) error {
+		return db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(f.nextPath(), 0o600) })
+	}, false)
+	if err != nil {
+		return err
+	}
 	next, err := bbolt.Open(f.nextPath(), 0o600, &bbolt.Options{Timeout: lockWait})
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.fill(next, m), next.Close()); err != nil {
+	u.Keys = maps.Clone(u.Keys) // save removes them
+	writer := &File{cfg: f.cfg}
+	err = guard(func() error {
+		if err := writer.save(next, &u, m); err != nil {
+			return err
+		}
+		return writer.commit(next, func(*bbolt.Tx) error { return nil }) // all entries have checksums now
+	})
+	if err := errors.Join(err, next.Close()); err != nil {
 		return err
 	}
 	f.replacing.Lock()
@@ -54,42 +75,4 @@ func (f *File) rewrite(m meta) (err error) {
 	}
 	_, openErr := f.open()
 	return errors.Join(err, openErr)
-}
-
-// fill writes the entries of the store and the marks of the present file into an empty one.
-func (f *File) fill(next *bbolt.DB, m meta) error {
-	all := kv.Unsaved{Keys: map[string][]*kv.Entry{}}
-	f.cfg.Store.Each("", "", func(e *kv.Entry) bool {
-		all.Keys[e.Key] = nil
-		return true
-	})
-	writer := &File{cfg: f.cfg}
-	if err := writer.save(next, &all, m); err != nil {
-		return err
-	}
-	return writer.commit(next, func(to *bbolt.Tx) error {
-		return f.update(func(db *bbolt.DB) error {
-			return db.View(func(from *bbolt.Tx) error { return copyMarks(to, from) })
-		}, false)
-	})
-}
-
-func copyMarks(to, from *bbolt.Tx) error {
-	handled := from.Bucket(handledBucket)
-	if handled == nil {
-		return nil
-	}
-	copies, err := to.CreateBucket(handledBucket)
-	if err != nil {
-		return err
-	}
-	return handled.ForEachBucket(func(handler []byte) error {
-		one, err := copies.CreateBucket(handler)
-		if err != nil {
-			return err
-		}
-		return handled.Bucket(handler).ForEach(func(key, mark []byte) error {
-			return one.Put(key, append([]byte{}, mark...)) // bbolt keeps the value until the commit
-		})
-	})
 }

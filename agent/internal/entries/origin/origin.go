@@ -38,6 +38,8 @@ type Claim struct {
 	Blank bool `json:",omitzero"`
 	// Shared means that the store has had a peer.
 	Shared bool `json:",omitzero"`
+	// Seeks means that the agent looks for a cluster, and is not one by itself.
+	Seeks bool `json:",omitzero"`
 	// Renamed means that the store has come with another cluster name or key.
 	Renamed bool `json:",omitzero"`
 	// Inherited means that release 384c772 created the store, without an ID.
@@ -65,6 +67,9 @@ func firstCommon(a, b []string) string {
 
 // unmatched reports whether a store of release 384c772 has not found its cluster yet.
 func (c Claim) unmatched() bool { return c.Inherited && !c.Shared }
+
+// newcomer reports whether a store was written to before its agent found its cluster.
+func (c Claim) newcomer() bool { return !c.Shared && c.Seeks }
 
 // Facts are what an agent knows besides two claims.
 type Facts struct {
@@ -142,15 +147,19 @@ func mayMerge(mine, theirs Claim, f Facts) bool {
 	case mine.unmatched() || theirs.unmatched():
 		return false
 	}
-	return !mine.Shared || !theirs.Shared || firstCommon(mine.Origins, theirs.Origins) != ""
+	return mine.newcomer() || theirs.newcomer() || firstCommon(mine.Origins, theirs.Origins) != ""
 }
 
 // merge decides which ID remains. One that no other agent has is given up, so that IDs do not pile up.
 func merge(mine, theirs Claim) Verdict {
+	yields := mine.Seeks
+	if mine.Seeks == theirs.Seeks {
+		yields = older(theirs, mine)
+	}
 	switch {
 	case len(theirs.IDs) == 0:
 		return Merge
-	case !mine.Shared && (theirs.Shared || theirs.Earlier || older(theirs, mine)):
+	case !mine.Shared && (theirs.Shared || theirs.Earlier || yields):
 		return Take
 	case !theirs.Shared && !theirs.Earlier:
 		return Give

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// claim reads words: IDs are single letters. A store is settled, has entries and has had a peer, unless
+// claim reads words: IDs are single letters. A store is settled, has entries, seeds and has had a peer, unless
 // a word says otherwise.
 func claim(text string) Claim {
 	words := strings.Fields(text)
 	has := func(word string) bool { return slices.Contains(words, word) }
-	c := Claim{Phase: Settled, Blank: has("blank"), Shared: !has("lone"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
+	c := Claim{Phase: Settled, Blank: has("blank"), Shared: !has("lone"), Seeks: !has("seedless"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
 	for _, word := range words {
 		switch {
 		case len(word) == 1:
@@ -56,6 +56,9 @@ func TestDecide(t *testing.T) {
 		{"a lone", "b lone", Facts{}, Give},
 		{"a", "b lone earlier", Facts{}, Merge},
 		{"a lone", "b lone earlier", Facts{}, Take},
+		{"a starting", "b lone seedless", seed, Conflict},
+		{"a lone seedless", "b", Facts{}, Apart},
+		{"a lone", "b lone seedless", Facts{}, Take},
 		{"a lone renamed", "b", Facts{}, Apart},
 		{"a lone", "b renamed", Facts{}, Apart},
 		{"a lone", "b conflict", Facts{}, Apart},
@@ -98,7 +101,7 @@ func TestDecide(t *testing.T) {
 // Two settled agents agree: if one expects the other to take its ID, that one does, and never both.
 func TestVerdictsFit(t *testing.T) {
 	t.Parallel()
-	words := []string{"blank", "lone", "renamed", "inherited", "born1"}
+	words := []string{"blank", "lone", "renamed", "inherited", "born1", "seedless"}
 	all := func(id string) (claims []Claim) {
 		for set := range 1 << len(words) {
 			text := id

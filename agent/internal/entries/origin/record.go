@@ -41,6 +41,9 @@ func NewSettings(name string, keys [][]byte, seeds []string, self string) Settin
 	return s
 }
 
+// HasSeeds reports whether any seed is configured.
+func (s Settings) HasSeeds() bool { return len(s.seeds) > 0 }
+
 // InheritedBirth is the birth of a store of release 384c772, whose settings are not known.
 const InheritedBirth = "inherited"
 

@@ -510,6 +510,8 @@ func (alone) Settings() (name string, keys [][]byte, seeds []string, self string
 
 func (alone) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
 
+func (alone) Seeks() bool { return false }
+
 func (alone) Refused() bool { return false }
 
 func (alone) Moved() {}

@@ -71,7 +71,7 @@ func TestIndexRisesWithLateEntry(t *testing.T) {
 	}
 	f.do(http.MethodPut, "kv/app/b", "x")
 	before := f.get("kv/app?recurse").index
-	f.entries.Receive(late[0].Append(nil))
+	f.entries.Receive(late[0].AppendBound(nil, kv.ID{Name: f.entries.Own().ID}, "n2", 1000))
 	if after, again := f.get(fmt.Sprint("kv/app?recurse&wait=1m&index=", before)).index, f.get("kv/app?recurse").index; after <= before || again != after {
 		t.Errorf("got the indexes %d, %d, %d; want one rise", before, after, again)
 	}

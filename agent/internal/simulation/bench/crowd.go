@@ -133,7 +133,12 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 	switch r.Kind {
 	case kindToken:
 		a.Body = make([]byte, tokenSize)
-	case peer.KindCompare:
+	case peer.KindClaim: // the store has only services, and takes the ID of the agent
+		a.Body = r.Body
+	case peer.KindCompareIn:
+		_, r.Body, _ = bytes.Cut(r.Body, []byte("\n"))
+		fallthrough
+	case peer.KindCompare, peer.KindComparePublic:
 		a.Body, _, err = c.store.Answer(time.Now(), kv.AllEntries, r.Body, max(limit, peer.MaxPacket))
 	case peer.KindEntry: // shows that the member maintains its services
 	default:

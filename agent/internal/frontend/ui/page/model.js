@@ -95,15 +95,32 @@ export function commonTag(some, members) {
  * @property {string} [failing_key]
  * @property {string} [unsaved]
  * @property {string[]} [problems]
+ * @property {string} [conflict] why it uses no entries
+ * @property {{id: string, entries: number, last_write?: string}} [other_store] if it has another ID than this agent's
+ * @property {{id: string, entries: number, last_write?: string}} [own] the store of this agent
  */
+
+/**
+ * Describes both stores and the remedy, if a member exchanges no entries with its cluster.
+ * @param {Store} store
+ * @returns {string}
+ */
+export function storeConflict({conflict, other_store: other, own}) {
+  if (conflict) return conflict.replace(/^./, first => first.toUpperCase());
+  if (!other || !own) return '';
+  const text = (/** @type {typeof other} */ s) =>
+    `${s.id} (${plural(s.entries, 'entry', 'entries')}${s.last_write ? `, last write ${s.last_write.replace(/\.\d+/, '')}` : ''})`;
+  return `It has the store ${text(other)}, but this agent has ${text(own)}. Run 'gossip cluster adopt' on each host ` +
+    `with the wrong store, or 'gossip cluster merge' on one host, to keep both`;
+}
 
 /**
  * Returns what is wrong with a store, apart from its handlers.
  * @param {Store} store
  * @returns {string[]}
  */
-export const storeProblems = ({differs, unsaved, problems = []}) => [
-  ...differs ? ['Its entries differ from those of this agent'] : [],
+export const storeProblems = ({differs, other_store, unsaved, problems = []}) => [
+  ...differs && !other_store ? ['Its entries differ from those of this agent'] : [],
   ...unsaved ? [`It cannot save entries: ${unsaved}`] : [],
   ...problems,
 ];

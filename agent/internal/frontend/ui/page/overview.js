@@ -2,7 +2,7 @@
 
 import {ago, clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
 import {
-  commonTag, compare, countBy, group, number, plural, services, siteVerdict, states, statusOf, storeProblems, tone,
+  commonTag, compare, countBy, group, number, plural, services, siteVerdict, states, statusOf, storeConflict, storeProblems, tone,
   troubledGateways, unhealthyStates, versionOf,
 } from './model.js';
 import {nodes, recentChanges, refreshStores, state} from './state.js';
@@ -25,12 +25,13 @@ export function overview() {
     refreshStores();
     const stores = state.stores.filter(s => state.members.get(s.name)?.status === 'alive');
     const failing = stores.filter(s => s.failing).length, troubled = stores.filter(s => storeProblems(s).length).length;
+    const apart = stores.some(storeConflict);
     const paused = (state.rollouts?.rollouts ?? []).filter(r => r.state === 'paused' || r.state === 'rolling-back');
     const list = attention(members, found, stores, paused, state.links);
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
     const sites = siteVerdict(state.links);
-    fill(head, {status, down, instances, common, failing, troubled, sites, doubt: state.doubt, services: found.length}, headline);
+    fill(head, {status, down, instances, common, failing, troubled, apart, sites, doubt: state.doubt, services: found.length}, headline);
     const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
       .sort(([a], [b]) => compare(b, a));
     fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt}, summary);
@@ -41,12 +42,13 @@ export function overview() {
   }};
 }
 
-function headline({status, down, instances, common, failing, troubled, sites, doubt, services}) {
+function headline({status, down, instances, common, failing, troubled, apart, sites, doubt, services}) {
   const {failed = 0, flapping = 0, alive = 0} = status;
   const parts = [];
   if (down.length) parts.push(down.length === 1 ? `service ${down[0]} is down` : `${down.length} services are down`);
   if (failed) parts.push(plural(failed, 'member has', 'members have') + ' failed');
   if (failing) parts.push(plural(failing, 'member has', 'members have') + ' failing entry handlers');
+  if (apart) parts.push('the cluster has two stores of entries');
   parts.push(...sites.faults);
   const unhealthy = unhealthyStates.reduce((sum, name) => sum + (instances[name] ?? 0), 0);
   const tone = parts.length ? 'bad' : unhealthy + flapping + troubled + sites.warnings.length ? 'warn' : 'ok';
@@ -121,6 +123,8 @@ function attention(members, found, stores, rollouts, links) {
       add('failed', {rank: 2.5, key: 'h/' + s.name, name: `Handler on ${s.name}`, href, all: href, text});
     }
     const text = storeProblems(s).join('. '), href = link('members', s.name);
+    const conflict = storeConflict(s);
+    if (conflict) add('failed', {rank: 0.7, key: 'c/' + s.name, name: `Store of ${s.name}`, href, all: link('members'), text: conflict, whole: true});
     if (text) add('warning', {rank: 3.5, key: 'e/' + s.name, name: `Entries of ${s.name}`, href, all: link('members'), text});
   }
   for (const r of rollouts) {
@@ -153,7 +157,7 @@ function shorten(problems) {
 }
 
 const problem = p => el('li', null, el('a.row.problem', {href: p.href},
-  statusLabel(p.status), el('span.name', null, p.name), ago(p.since), el('span.detail', null, p.text)));
+  statusLabel(p.status), el('span.name', null, p.name), ago(p.since), el(p.whole ? 'span.detail.whole' : 'span.detail', null, p.text)));
 
 const verbs = { // of one member, and of several
   join: ['joined'], leave: ['left'], failed: ['failed'], update: ['changed'], reap: ['was removed', 'were removed'],

@@ -275,12 +275,14 @@ export async function refreshStores() {
   if (state.link !== 'live' || comparing) return;
   comparing = true;
   try {
-    /** @type {import('./model.js').Store[]} */
-    const members = (await get('gossip/replication?key=')).members;
-    state.stores = members.map(m => ({...m, differs: m.status === 'other' && differing.has(m.name)}));
+    /** @type {{members: import('./model.js').Store[], store: import('./model.js').Store['own']}} */
+    const {members, store} = await get('gossip/replication?key=');
+    state.stores = members.map(m => ({...m, own: store, differs: m.status === 'other' && differing.has(m.name)}));
     differing = new Set(members.filter(m => m.status === 'other').map(m => m.name));
   } catch (error) {
-    state.stores = []; // the agent is gone or not ready, which the page shows anyway
+    // Otherwise the agent is gone or not ready, which the page shows anyway.
+    const conflict = String(error).match(/conflict of two stores: .*/s)?.[0];
+    state.stores = conflict ? [{name: state.node, status: 'other', conflict}] : [];
     if (error instanceof Denied) return; // the token has a scope; do not ask again
   }
   notify();
