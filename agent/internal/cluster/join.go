@@ -34,12 +34,14 @@ func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, e
 
 // joinConfigured is Join for the addresses of the settings.
 func (c *Cluster) joinConfigured(ctx context.Context, addrs []string) (int, error) {
-	defer c.seeds.tried.Store(true)
 	return c.joinAndWait(ctx, addrs, c.cfg.ReplayOnJoin, true)
 }
 
 func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
 	n, err := c.join(ctx, addrs, replay, configured)
+	if configured {
+		c.seeds.tried.Store(true)
+	}
 	if n > 0 && c.seesOthers() {
 		c.awaitSynced(ctx)
 	}
