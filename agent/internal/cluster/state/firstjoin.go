@@ -34,7 +34,8 @@ func (s *State) holdEarly(m *wire.UserEvent, raw []byte) bool {
 func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	first := s.cfg.SkipOldEvents && !s.clocks.synced
 	if first && !s.first.replay {
-		if requested = requested || !s.resumes(pp); requested && pp.EventLTime <= 1 {
+		// With new seeds, the first peer may have moved here together with this host.
+		if requested = requested || s.withheld || !s.resumes(pp); requested && pp.EventLTime <= 1 || s.withheld {
 			s.blankSince = s.now
 		}
 		// The peer may lack events that this agent handled before it left.
