@@ -299,7 +299,7 @@ var errUndecided = errors.New("the agent has not joined its cluster yet: its nam
 func (s *Store) usable() error {
 	d := &s.identity
 	d.mu.Lock()
-	phase, doubtful := d.phase, d.doubtful && (d.record.Shared || d.moved || s.cfg.Adopt)
+	phase, doubtful := d.phase, d.doubtful && (d.record.Shared || d.record.Renamed(d.settings) || d.moved || s.cfg.Adopt)
 	d.mu.Unlock()
 	switch {
 	case phase == origin.InConflict:
