@@ -49,6 +49,9 @@ func (s *State) applyIntent(m *member) {
 	m.statusTime = in.time
 	if in.leave {
 		s.startLeaving(m)
+		if s.cfg.Probation > 0 { // the leave may be from an earlier run, and the member must hear of it to refute it
+			s.askForRefutation(m.pub.AddrPort(), m.pub.Name)
+		}
 	}
 }
 
