@@ -190,12 +190,17 @@ func (c *Cluster) storeIDs() []string {
 	return c.replica.IDs()
 }
 
+// storeDiffers reports whether this agent and a peer have entries of operators, and no common ID.
+func (c *Cluster) storeDiffers(peer state.Contact) bool {
+	mine, theirs := c.storeIDs(), peer.State.Stores
+	return len(mine) > 0 && len(theirs) > 0 &&
+		!slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) })
+}
+
 // hasOtherStore reports whether a lost seed now runs in another cluster, as far as only its store
 // can show that.
 func (c *Cluster) hasOtherStore(peer state.Contact) bool {
-	mine, theirs := c.storeIDs(), peer.State.Stores
-	if len(mine) == 0 || len(theirs) == 0 || len(peer.Nodes) < 2 ||
-		slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) }) {
+	if len(peer.Nodes) < 2 || !c.storeDiffers(peer) {
 		return false
 	}
 	return c.seeds.result(peer.Addr).answered ||

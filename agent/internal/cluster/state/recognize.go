@@ -17,11 +17,12 @@ const maxAbsent = 1024
 
 // Contact is the state of a peer that was read without merging it.
 type Contact struct {
-	Addr     netip.AddrPort
-	Expected string         // name of the member that had the address; may be empty
-	Recent   bool           // that member was alive a moment ago
-	Nodes    []Node         // the members that the peer lists as alive, itself included
-	State    *wire.PushPull // not nil
+	Addr       netip.AddrPort
+	Expected   string         // name of the member that had the address; may be empty
+	Recent     bool           // that member was alive a moment ago
+	OtherStore bool           // both agents have entries of operators, and no common ID
+	Nodes      []Node         // the members that the peer lists as alive, itself included
+	State      *wire.PushPull // not nil
 }
 
 func (n Node) addrPort() netip.AddrPort { return netip.AddrPortFrom(n.Addr.Unmap(), n.Port) }
@@ -52,7 +53,7 @@ func (s *State) Recognize(c Contact) bool {
 		return true
 	case listed && !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds:
 		return true // this agent has lost its memory in a restart
-	case common < others && slices.Contains(c.State.Disowned, s.name):
+	case c.OtherStore && others > 0, common < others && slices.Contains(c.State.Disowned, s.name):
 		return false
 	case others > 0:
 		// A few common members may have moved from one cluster to the other.

@@ -21,8 +21,8 @@ func host(text string) state.Node {
 func TestRecognize(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		alive, failed, absent, disowned string
-		recent, joining, want           bool
+		alive, failed, absent, disowned   string
+		recent, joining, otherStore, want bool
 	}{
 		"both remember each other":            {alive: "p x y", failed: "me", want: true},
 		"the peer remembers a removed member": {alive: "p x y", absent: "me", want: true},
@@ -35,6 +35,7 @@ func TestRecognize(t *testing.T) {
 		"another cluster":                     {alive: "x y"},
 		"the member has moved":                {alive: "p x y", recent: true},
 		"two members have moved":              {alive: "p a x"},
+		"they have another store now":         {alive: "p a x y", recent: true, otherStore: true},
 		"most have moved, and say so":         {alive: "p a b x", disowned: "me", recent: true},
 		"this host has followed them":         {alive: "p a b", disowned: "me", want: true},
 		"it has left, and looks for seeds":    {alive: "p", joining: true},
@@ -53,7 +54,7 @@ func TestRecognize(t *testing.T) {
 			if _, err := s.Step(time.Time{}, state.RemoteState{State: &wire.PushPull{}}); err != nil {
 				t.Fatal(err)
 			}
-			c := state.Contact{Expected: "p", Recent: tt.recent, State: pp}
+			c := state.Contact{Expected: "p", Recent: tt.recent, OtherStore: tt.otherStore, State: pp}
 			for _, text := range strings.Fields(tt.alive) {
 				c.Nodes = append(c.Nodes, host(text))
 			}
