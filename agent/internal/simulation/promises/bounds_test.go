@@ -7,13 +7,13 @@ import (
 
 // The bounds of docs/guarantees.md. Change them there first.
 const (
-	localBound   = 200 * time.Millisecond // a change shows on its own agent
-	spreadBound  = 10 * time.Second       // a change or a started agent shows on all agents
-	rejoinBound  = 30 * time.Second       // the same during and after a partition
-	slowBound    = 60 * time.Second       // all of these without UDP, or after a change of address
-	contestBound = 90 * time.Second       // a host that has moved is a member of a cluster that has just restarted
-	holdLimit    = 5 * time.Minute        // an isolated agent keeps its answers
-	flapReturns  = 3                      // returns after which a member may be damped
+	localBound  = 200 * time.Millisecond // a change shows on its own agent
+	spreadBound = 10 * time.Second       // a change or a started agent shows on all agents
+	healBound   = 35 * time.Second       // the same during and after a partition, with the default intervals
+	quickHeal   = 30 * time.Second       // with short ones
+	slowBound   = 60 * time.Second       // all of these without UDP, or after a change of address
+	holdLimit   = 5 * time.Minute        // an isolated agent keeps its answers
+	flapReturns = 3                      // returns after which a member may be damped
 )
 
 // failureBound is the time until an unreachable member is out, or the agent is not ready.
@@ -40,7 +40,6 @@ type presence struct {
 	links   [maxHosts]link
 
 	wasReady bool // since its start
-	moving   bool // it has not been ready since its move
 }
 
 // link is the relation of an observer to another member.
@@ -59,7 +58,7 @@ type model struct {
 	detected  time.Time       // until then, a new neighbor may pass on an unreachable member as alive
 	hold      span[time.Time] // in this time, the hosts of the fault must know that they are isolated
 	retention time.Duration   // reconnect_timeout
-	abandoned [2]int          // by cluster: members that moved away without a leave
+	rejoin    time.Duration   // healBound or quickHeal
 	writeLog
 	rolloutLog
 	siteLog
@@ -89,7 +88,7 @@ func (m *model) advance() {
 		}
 		o.record()
 		if m.fault.verb == "noudp" && m.affected(o) {
-			o.slow = after(rejoinBound)
+			o.slow = after(m.rejoin)
 		}
 		for _, h := range m.members {
 			if l := &o.links[h.index]; o.running && h.running && m.alive(o, h) == yes {
@@ -110,7 +109,7 @@ func (m *model) spread(o, h *member) time.Duration {
 	case !passed(o.slow) || !passed(h.slow):
 		return slowBound
 	case !m.connected() || !passed(m.calm):
-		return rejoinBound
+		return m.rejoin
 	}
 	return spreadBound
 }
@@ -168,9 +167,8 @@ func (m *model) started(h *member, wiped, moved bool) {
 	h.starts++
 	h.copy = copyModel{flips: map[port]int{}}
 	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
-	m.contest(h.cluster)
 	if !m.connected() || !passed(m.calm) { // its first peer may have a wrong view
-		h.unsure = latest(h.unsure, after(rejoinBound))
+		h.unsure = latest(h.unsure, after(m.rejoin))
 	}
 	if moved {
 		h.unsure = after(slowBound)
@@ -197,7 +195,7 @@ func (m *model) stopped(h *member) {
 func (m *model) suspend(h *member, d time.Duration) {
 	h.returns++
 	m.troubled = true
-	h.unsure = latest(h.unsure, after(d+rejoinBound))
+	h.unsure = latest(h.unsure, after(d+m.rejoin))
 	m.calm = latest(m.calm, h.unsure)
 	m.hold.most = time.Time{}
 }
@@ -206,7 +204,7 @@ func (m *model) suspend(h *member, d time.Duration) {
 func (m *model) disturbed(fault step) {
 	wasHealthy := m.healthy()
 	if !m.connected() {
-		m.calm = latest(m.calm, after(rejoinBound))
+		m.calm = latest(m.calm, after(m.rejoin))
 	}
 	before := m.fault
 	m.fault, m.hold, m.troubled = fault, span[time.Time]{}, m.troubled || len(fault.hosts) > 0
@@ -255,7 +253,7 @@ func (m *model) relink() {
 		for _, h := range m.members {
 			works := min(known(o.cluster == h.cluster), max(across, known(m.affected(o) == m.affected(h))))
 			if l := &o.links[h.index]; l.works != works {
-				l.works, l.settled = works, after(rejoinBound)
+				l.works, l.settled = works, after(m.rejoin)
 				m.detected = after(m.failureBound())
 				if works != yes {
 					l.breaks++

@@ -28,7 +28,7 @@ func (m *model) check(o *member, r reading) []violation {
 	if r.ready && m.isolated(o) {
 		v.add("ready while isolated", "reports that it is ready")
 	}
-	if !r.ready && m.healthy() && m.abandoned[o.cluster] < len(m.runningIn(o.cluster)) {
+	if !r.ready && m.healthy() {
 		v.add("not ready without a fault", "reports that it is not ready")
 	}
 	for _, a := range r.answers {

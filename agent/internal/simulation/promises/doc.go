@@ -4,9 +4,12 @@
 // agents in virtual time. At each revision of an agent, the test reads its services and entries by
 // DNS, HTTP and RPC, and compares them and the runs of its handlers with a model. The model knows only
 // what clients did, what the agents confirmed, and which faults occurred. It shares no code with the
-// agent. Each seventh seed above 300 is about two sites, and with -sites all are. Each fifth one is about
-// rollouts, and with -rollouts all are. Of the others, even seeds are mostly about services, odd seeds
-// about entries, events and two clusters. With -returns, whole clusters return beside other stores.
+// agent. The last digit of a seed selects a generator, and -generator NAME overrides that. Half of the
+// seeds use the default intervals.
+//
+// The generator fleet runs the procedures of operators on any number of clusters and stores. It has
+// its own steps (fleet_test.go) and model (fleetmodel_test.go). The others test one cluster with one
+// store, beside which a second one may run.
 //
 // A failure prints a shrunk scenario. Save it in testdata to make it a fixed test. A seed always
 // gives the same scenario, but agents choose peers at random, so a failure may need several runs:

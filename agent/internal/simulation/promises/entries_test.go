@@ -9,7 +9,6 @@ import (
 // The bounds of docs/guarantees.md for entries.
 const (
 	handlerBound = 10 * time.Second       // a handler has run, with the splay and the failures of this test
-	renameBound  = 10 * time.Minute       // hosts with new settings count as a cluster of their own
 	clockSlack   = 250 * time.Millisecond // writes that are closer together can win in any order
 )
 
@@ -50,20 +49,11 @@ func (w *write) String() string {
 
 // store is what the model knows about the entries of one host.
 type store struct {
-	limit       int       // kv_limit
-	born        time.Time // when the host began without the data of its cluster
-	left        time.Time // when it left, or its cluster got a name or key; zero once it is back
-	away        time.Time // left, as it was when the agent started
-	reseeded    bool      // it has lost a seed
-	provisional bool      // it may still replace its entries by those of the cluster
-	shown       entries
-	shownSince  [len(keys)]time.Time
-	handled     [len(keys)]string // the last value that its handler has installed
-	unrecorded  [len(keys)]bool   // the agent stopped before its disk had room for that run
-}
-
-func (s *store) hasEntries() bool {
-	return slices.ContainsFunc(s.shown[:], func(e entry) bool { return e.value != "" })
+	limit      int // kv_limit
+	shown      entries
+	shownSince [len(keys)]time.Time
+	handled    [len(keys)]string // the last value that its handler has installed
+	unrecorded [len(keys)]bool   // the agent stopped before its disk had room for that run
 }
 
 // writeLog has the writes of all clients.
@@ -158,34 +148,10 @@ func (m *model) unsaved(h *member) {
 // reopen applies a start of the agent to its entries.
 func (m *model) reopen(h *member, wiped bool) {
 	if wiped {
-		h.store = store{limit: h.limit, born: time.Now()}
+		h.store = store{limit: h.limit}
 		m.release(h, func(*write) bool { return true })
 	}
-	h.left, h.away, h.shown = time.Time{}, h.left, entries{}
-	for _, o := range m.members {
-		back := o.changed.Add(spreadBound + renameBound)
-		returning := o == h || wiped && h.starts > 0 && o.running && o.cluster == h.cluster && h.changed.Before(back)
-		if returning && !o.away.IsZero() && (o.reseeded || m.skewed) && m.replacedSince(o, h) {
-			m.setAside(o)
-		}
-	}
-}
-
-// replacedSince reports whether h may return to hosts that have all lost their data since it left.
-func (m *model) replacedSince(h, starting *member) bool {
-	var fresh, old bool
-	for _, o := range m.members {
-		if o != h && (o.running || o == starting) && o.cluster == h.cluster {
-			fresh = fresh || !o.born.Before(h.away)
-			old = old || o.born.Before(h.away)
-		}
-	}
-	return fresh && (!old || !m.connected())
-}
-
-func (m *model) setAside(h *member) {
-	h.born, h.provisional = time.Now(), true
-	m.release(h, func(*write) bool { return true })
+	h.shown = entries{}
 }
 
 // known returns the writes that o has, and with due also those that it must have fetched.
@@ -259,10 +225,9 @@ func (v *verdict) checkEntry(key int, e entry, trusted bool) {
 	switch {
 	case w == nil:
 		v.add("entries: never written", "has %s = %q", keys[key], e.value)
-	case v.o.provisional && !trusted:
 	case w.cluster != v.o.cluster:
 		v.add("entries: from another cluster", "has the %v", w)
-	case before.value != "" && before.value != e.value && e.version <= before.version && !v.o.provisional:
+	case before.value != "" && before.value != e.value && e.version <= before.version:
 		v.add("entries: changed without a higher version", "had %s = %v, and has %v", keys[key], before, e)
 	case v.tombstonesLost():
 	default:
@@ -276,12 +241,11 @@ func (v *verdict) checkEntry(key int, e entry, trusted bool) {
 
 // accept records a reading. From now on, the agent may not return to anything older.
 func (m *model) accept(o *member, r entryReading) {
-	o.provisional = o.provisional && !r.trusted
 	for key, e := range r.list {
 		if e != o.shown[key] {
 			o.shown[key], o.shownSince[key] = e, time.Now()
 		}
-		if w := m.writeOf(key, e.value); e.value != "" && w != nil && !o.provisional {
+		if w := m.writeOf(key, e.value); e.value != "" && w != nil {
 			w.hold(o)
 		}
 		if r.ready && !m.crowded(o) {

@@ -25,20 +25,22 @@ func toEntries(list []api.Entry, failed bool) (all entries) {
 		all[key].failed = failed
 	}
 	for _, e := range list {
-		all[keyIndex(e.Key)] = entry{value: string(e.Value), version: e.Version}
+		if key := keyIndex(e.Key); key >= 0 { // a fleet has other keys
+			all[key] = entry{value: string(e.Value), version: e.Version}
+		}
 	}
 	return all
 }
 
 // followEntries keeps the result of a watch, and signals each change.
-func (p *process) followEntries(ctx context.Context, cfg client.Config) {
+func (p *process) followEntries(ctx context.Context, cfg client.Config, prefix string) {
 	update := func(all entries) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.watched, p.entriesChanged = all, true
 		p.signal()
 	}
-	_ = client.FollowEntries(ctx, cfg, keyPrefix,
+	_ = client.FollowEntries(ctx, cfg, prefix,
 		func(list []api.Entry) { update(toEntries(list, false)) }, func(error) { update(toEntries(nil, true)) })
 }
 
@@ -93,7 +95,7 @@ func (e entry) String() string {
 // observeEntries checks the entries of an agent. It reads them only if they may have changed.
 func (w *world) observeEntries(m *machine, revised bool) {
 	p := m.process
-	if !w.watchEntries {
+	if w.watched == "" {
 		return
 	}
 	if p.takeEntriesChanged() || revised || !p.entries.ready || len(w.model.checkEntries(m.member, p.entries)) > 0 {

@@ -20,6 +20,7 @@ type machine struct {
 	settings agent.Config
 	addr     netip.AddrPort
 	clock    time.Duration
+	seeds    []string  // the addresses behind its retry_join
 	seed     bool      // it is in retry_join of the others
 	spare    bool      // it never is
 	silent   bool      // it has no power
@@ -36,9 +37,22 @@ func address(n int) netip.AddrPort {
 
 // create prepares all hosts, and starts the first ones.
 func (w *world) create(s step) {
+	w.prepare(s)
+	if w.named = s.has("named"); w.named {
+		w.identities = [2]identity{{name: 1}, {name: 2}}
+	}
+	for _, m := range w.machines[:s.number("size")] {
+		w.start(m, step{})
+	}
+}
+
+func (w *world) prepare(s step) {
 	cfg := agent.DefaultConfig()
 	cfg.LogLevel, cfg.RPCAddr, cfg.HTTPAddr, cfg.DNSAddr = "ERR", rpcAddr, httpAddr, dnsAddr
-	cfg.RetryInterval, cfg.ReconnectInterval, cfg.HealInterval = 2*time.Second, 2*time.Second, 5*time.Second
+	if w.model.rejoin = healBound; !s.has("defaults") {
+		cfg.RetryInterval, cfg.ReconnectInterval, cfg.HealInterval = 2*time.Second, 2*time.Second, 5*time.Second
+		w.model.rejoin = quickHeal
+	}
 	cfg.ReconnectTimeout = cmp.Or(s.duration("reconnect_timeout"), cfg.ReconnectTimeout)
 	cfg.TombstoneTimeout, w.model.retention = cfg.ReconnectTimeout, cfg.ReconnectTimeout
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
@@ -50,9 +64,6 @@ func (w *world) create(s step) {
 	for h := range w.machines {
 		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))
 		w.machines[h] = &machine{member: w.model.members[h], settings: cfg, addr: address(h + 1), seed: h < s.number("size")}
-	}
-	for _, m := range w.machines[:s.number("size")] {
-		w.start(m, step{})
 	}
 }
 
@@ -66,7 +77,7 @@ func (w *world) start(m *machine, s step) {
 	if n := s.number("addr"); n > 0 {
 		m.addr = address(n)
 	}
-	for w.inUse(m.addr) || !w.guarded() && slices.Contains(w.seeds[1-m.cluster], m.addr) { // a seed would join the clusters
+	for w.inUse(m.addr) || w.identities[0] == w.identities[1] && slices.Contains(w.seeds[1-m.cluster], m.addr) { // a seed would join the clusters
 		m.addr = netip.AddrPortFrom(m.addr.Addr().Next(), m.addr.Port())
 	}
 	if s.has("wiped") {
@@ -75,9 +86,8 @@ func (w *world) start(m *machine, s step) {
 	}
 	m.spare = m.spare || s.has("spare")
 	m.seed, m.silent, m.clock = !m.spare, false, cmp.Or(s.duration("clock"), m.clock)
-	m.settings.Cluster, m.settings.EncryptKey = w.identities[m.cluster].name, w.identities[m.cluster].key
+	w.identities[m.cluster].apply(&m.settings)
 	m.settings.KVLimit = cmp.Or(s.number("kv_limit"), m.settings.KVLimit)
-	seeds := m.settings.RetryJoin
 	m.settings.Bind, m.settings.RetryJoin = m.addr.String(), nil
 	for _, other := range w.machines {
 		if other.addr == m.addr {
@@ -87,7 +97,9 @@ func (w *world) start(m *machine, s step) {
 			w.seeds[m.cluster] = append(w.seeds[m.cluster], other.addr)
 		}
 	}
-	m.reseeded = m.reseeded || slices.ContainsFunc(seeds, func(seed string) bool { return !slices.Contains(m.settings.RetryJoin, seed) })
+	if m.seeds = m.settings.RetryJoin; w.named {
+		m.settings.RetryJoin = []string{w.publish(m.cluster)}
+	}
 	m.limit, w.model.skewed = m.settings.KVLimit, w.model.skewed || m.clock != 0
 	w.model.started(m.member, s.has("wiped"), m.addr != before)
 	w.wire()
@@ -96,6 +108,19 @@ func (w *world) start(m *machine, s step) {
 	}
 	m.process = w.launch(&m.settings, m.clock, &m.site)
 	w.wireSites()
+}
+
+// publish puts the seeds of a cluster into DNS, and returns their name.
+func (w *world) publish(cluster int) string {
+	var addrs []netip.AddrPort
+	for _, m := range w.machines {
+		if m.seed && m.cluster == cluster {
+			addrs = append(addrs, m.addr)
+		}
+	}
+	name := datacenters[cluster] + seedDomain
+	w.names.set(name, addrs)
+	return name
 }
 
 func (w *world) inUse(addr netip.AddrPort) bool {
@@ -114,7 +139,8 @@ func (w *world) startSerf(m *machine, _ step) {
 	cfg := memberlist.DefaultLANConfig()
 	cfg.Name, cfg.Transport, cfg.LogOutput, cfg.EnableCompression = m.settings.NodeName, must(w.net.Listen(m.addr)), io.Discard, false
 	cfg.DelegateProtocolMin, cfg.DelegateProtocolMax, cfg.DelegateProtocolVersion = 2, 5, 5
-	list, seeds := must(memberlist.Create(cfg)), m.settings.RetryJoin
+	cfg.Label = m.settings.Cluster
+	list, seeds := must(memberlist.Create(cfg)), m.seeds
 	m.serf = list
 	go func() { _, _ = list.Join(seeds) }()
 }
@@ -127,22 +153,40 @@ func (m *machine) stopSerf() {
 }
 
 func (w *world) stop(m *machine, s step) {
-	p, dir := m.process, m.settings.DataDir
+	p := m.process
 	if p == nil {
 		return
 	}
 	w.observe()
-	m.process, m.silent = nil, s.verb == "poweroff"
 	w.model.stopped(m.member)
+	crash := w.halt(m, s.verb)
+	if crash {
+		w.model.crashed(m.member)
+	} else {
+		w.observeScripts(m, p)
+	}
+	hadNoRoom := m.diskFull || crash && !passed(m.freed.Add(spreadBound))
+	w.freeDisk(m, s)
+	if _, err := os.Stat(filepath.Join(m.settings.NodeDir(), "kv.db")); err != nil && hadNoRoom {
+		w.model.unsaved(m.member)
+	}
+}
+
+// halt ends an agent. It reports whether the agent had no time to save anything.
+func (w *world) halt(m *machine, verb string) (crash bool) {
+	p, dir := m.process, m.settings.DataDir
+	m.process, m.silent = nil, verb == "poweroff"
 	w.wire()
-	crash := (s.verb == "kill" || s.verb == "poweroff") && !m.diskFull
-	if crash { // what the agent writes from now on is lost
+	if crash = (verb == "kill" || verb == "poweroff") && !m.diskFull; crash { // what the agent writes from now on is lost
 		w.ok(os.CopyFS(dir+".crash", os.DirFS(dir)))
 	}
-	m.leaving = s.verb == "leave"
+	m.leaving = verb == "leave" || verb == "terminate"
 	w.background("stop", func() error {
 		defer p.stop()
-		if s.verb == "leave" {
+		switch verb {
+		case "leave":
+			return p.rpc.Leave(w.t.Context())
+		case "terminate":
 			return p.agent.Leave(w.t.Context())
 		}
 		return nil
@@ -150,18 +194,8 @@ func (w *world) stop(m *machine, s step) {
 	w.finish()
 	if m.leaving = false; crash {
 		w.replace(dir, dir+".crash")
-		w.model.crashed(m.member)
-	} else {
-		w.observeScripts(m, p)
 	}
-	if s.verb == "leave" || w.model.deserted(m.member) {
-		m.left = time.Now()
-	}
-	hadNoRoom := m.diskFull || crash && !passed(m.freed.Add(spreadBound))
-	w.freeDisk(m, s)
-	if _, err := os.Stat(filepath.Join(dir, m.settings.NodeName, "kv.db")); err != nil && hadNoRoom {
-		w.model.unsaved(m.member)
-	}
+	return crash
 }
 
 func (w *world) replace(dir, by string) {

@@ -1,8 +1,10 @@
 package promises
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 )
 
@@ -91,25 +93,33 @@ func (g *generator) flap() string {
 	return ""
 }
 
-// From firstSiteSeed on, each siteShare-th seed is about sites.
-const firstSiteSeed, siteShare = 301, 7
+var generators = map[string]func(seed uint64) scenario{
+	"fleet": generateFleet, "services": generateServices, "entries": generateEntries,
+	"rollouts": generateRollouts, "sites": generateSites,
+}
 
-// generate returns a scenario about sites, or about rollouts for each fifth seed. Otherwise it is about
-// services for an even seed, and about entries for an odd seed.
+// shares selects a generator by the last digit of a seed.
+var shares = [10]string{"fleet", "services", "entries", "rollouts", "fleet", "sites", "services", "entries", "rollouts", "fleet"}
+
+// generate returns the scenario of a seed. Half of the seeds of each generator have the default intervals.
 func generate(seed uint64) scenario {
-	if *onlyReturns {
-		return generateReturns(seed)
+	sc := generators[cmp.Or(*onlyGenerator, shares[seed%10])](seed)
+	if seed/10%2 == 0 {
+		sc[0].words = append(sc[0].words, "defaults")
 	}
-	if *onlySites || seed >= firstSiteSeed && seed%siteShare == 0 && !*onlyRollouts {
-		return generateSites(seed)
+	if !sc.isFleet() && (seed/20%4 == 0 || sc.mayFoundTwice()) {
+		sc[0].words = append(sc[0].words, "named")
 	}
-	if seed%5 == 4 || *onlyRollouts {
-		return generateRollouts(seed)
-	}
-	if seed%2 == 1 {
-		return generateEntries(seed / 2)
-	}
-	return generateServices(seed / 2)
+	return sc
+}
+
+// mayFoundTwice reports whether a host without data may be written to before it has met the others. In a cluster
+// without a name, that begins a second store. Those cases are left to the model of a fleet.
+func (sc scenario) mayFoundTwice() bool {
+	return sc.uses("put", "fill", "release", "rollout", "failover") && slices.ContainsFunc(sc, func(s step) bool {
+		added := s.verb == "start" && slices.Max(s.hosts) >= sc[0].number("size") && slices.Max(s.hosts) < spareHost
+		return added || s.has("wiped")
+	})
 }
 
 func generateServices(seed uint64) scenario {

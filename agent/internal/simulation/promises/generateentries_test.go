@@ -57,22 +57,18 @@ var entryFaults = []func(*generator) string{
 	},
 }
 
-// clusterFaults need a second cluster.
-var clusterFaults = []func(*generator) string{
-	(*generator).move,
-	func(g *generator) string { // an address is reused, and a member may have missed the leave
-		spare, end := hostName(spareHost), ""
-		g.add("start", spare, "spare\nwait for=11s")
-		if h := g.victim(); g.IntN(2) == 0 {
-			end = g.down(h)
-		} else {
-			g.add(g.pick("", "pause "+h+" for=4s", "pause "+h+" for=15s"))
-		}
-		g.add(g.pick("leave", "leave", "poweroff"), spare)
-		g.add("start", hostName(heirHost), "cluster=1", fmt.Sprint("addr=", spareHost+1))
-		return end
-	},
-	(*generator).merge,
+// reuseAddress gives the address of a member to the second cluster. Another member may have missed the leave.
+func (g *generator) reuseAddress() string {
+	spare, end := hostName(spareHost), ""
+	g.add("start", spare, "spare\nwait for=11s")
+	if h := g.victim(); g.IntN(2) == 0 {
+		end = g.down(h)
+	} else {
+		g.add(g.pick("", "pause "+h+" for=4s", "pause "+h+" for=15s"))
+	}
+	g.add(g.pick("leave", "leave", "poweroff"), spare)
+	g.add("start", hostName(heirHost), "cluster=1", fmt.Sprint("addr=", spareHost+1))
+	return end
 }
 
 // shutDown stops all hosts for long. They return in any order.
@@ -89,7 +85,6 @@ func (g *generator) shutDown() string {
 
 func (g *generator) restartAll() string {
 	g.down(g.all())
-	g.add(g.pick("", "identify name", "identify key"))
 	return "start " + g.all()
 }
 
@@ -104,15 +99,6 @@ func (g *generator) startApart() string {
 	return "heal"
 }
 
-func (g *generator) move() string {
-	g.add("move", g.victim(), g.pick("", "stop", "kill"), g.pick("", "", fmt.Sprint("paused=", g.IntN(g.size))))
-	g.operateAtFault()
-	g.add("wait for=2s")
-	return ""
-}
-
-func (g *generator) merge() string { g.add("merge"); return "" }
-
 // generateEntries returns a scenario about entries, events and clusters, with few services.
 func generateEntries(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), maxSize: spareHost}
@@ -120,9 +106,9 @@ func generateEntries(seed uint64) scenario {
 	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("", "", "reconnect_timeout=20s"), g.pick("", "", "kv_limit=1"),
 		g.pick("", "splay", "flaky"))
 	kinds := []func(*generator) string{faults[g.IntN(len(faults))], entryFaults[g.IntN(len(entryFaults))]}
-	if g.second = g.IntN(3) == 0; g.second {
+	if g.second = g.IntN(5) == 0; g.second {
 		g.startSecond()
-		kinds[g.IntN(2)] = clusterFaults[g.IntN(5)/2]
+		kinds[g.IntN(2)] = (*generator).reuseAddress
 	}
 	g.operations = append(g.operations, (*generator).put, (*generator).delete)
 	for range 4 {
@@ -140,31 +126,8 @@ func generateEntries(seed uint64) scenario {
 	return g.withFaults(func() func(*generator) string { return kinds[g.IntN(2)] })
 }
 
-// generateReturns returns a scenario in which a whole cluster returns beside new hosts or a second cluster.
-func generateReturns(seed uint64) scenario {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 9)), maxSize: spareHost}
-	g.size = 3 + g.IntN(5)/3
-	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("", "", "reconnect_timeout=20s"))
-	kinds := []func(*generator) string{
-		(*generator).startApart, (*generator).startApart, (*generator).startNew,
-		(*generator).restartSome, (*generator).flap, (*generator).shutDown,
-	}
-	kinds = append(kinds, func(g *generator) string {
-		kinds[len(kinds)-1] = (*generator).restartSome // after two renamings, groups that never met are two clusters
-		return g.restartAll()
-	})
-	if g.second = g.IntN(2) == 0; g.second {
-		g.startSecond()
-		kinds[0], kinds[1] = (*generator).move, (*generator).merge
-	}
-	g.operations = append(g.operations, (*generator).put, (*generator).delete)
-	g.add("put", g.host(), strings.Join(keys[:1+g.IntN(len(keys))], " "))
-	g.operate()
-	return g.withFaults(func() func(*generator) string { return kinds[g.IntN(len(kinds))] })
-}
-
 func (g *generator) startSecond() {
-	g.add(g.pick("", "", "identify cluster=1 name", "identify cluster=1 key"))
+	g.add(g.pick("", "", "identify name", "identify key"))
 	g.add("start", hostNames(secondHost, secondHost+1+g.IntN(2)), "cluster=1\nput", hostName(secondHost), g.key())
 }
 

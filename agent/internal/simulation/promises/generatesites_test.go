@@ -38,7 +38,7 @@ var siteFaults = []func(*generator) string{
 // generateSites returns a scenario in which two sites follow each other while gateways and links fail.
 func generateSites(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 3)), hosts: append(siteHosts[0][:3:3], siteHosts[1]...)}
-	g.add("cluster size=3 sites\nidentify cluster=1 key\nstart n8 n9 n10 cluster=1")
+	g.add("cluster size=3 sites\nidentify key\nstart n8 n9 n10 cluster=1")
 	register := func(g *generator) {
 		instance := g.host() + " " + g.pick("web", "web-2")
 		g.instances = append(g.instances, instance)

@@ -52,12 +52,8 @@ func (p *process) shell(command string, env []string, input []byte) error {
 
 // observeScripts passes the scripts that an agent has run to the model.
 func (w *world) observeScripts(m *machine, p *process) {
-	p.mu.Lock()
-	scripts := p.scripts
-	p.scripts = nil
-	p.mu.Unlock()
 	v := verdict{model: w.model, o: m.member}
-	for _, s := range scripts {
+	for _, s := range p.takeScripts() {
 		w.log(fmt.Sprintf("%s ran %s%s %q", hostName(m.index), s.variable("ENTRY_KEY"), s.variable("USER_EVENT"), s.input))
 		key := s.variable("ENTRY_KEY")
 		if key == "" {

@@ -66,9 +66,13 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 		parsed: map[string][]healthEntry{}, failed: map[string]bool{}, watched: toEntries(nil, true),
 	}
 	p.site = server
-	endpoint := must(w.net.Listen(netip.MustParseAddrPort(settings.Bind)))
+	addr := netip.MustParseAddrPort(settings.Bind)
+	endpoint, dns := must(w.net.Listen(addr)), resolver{names: &w.names}
+	if w.named {
+		dns.omit = addr
+	}
 	w.ok(p.agent.Start(host.With(ctx, host.Host{
-		Transport: endpoint, Sockets: &p.sockets, Shell: p.shell, Dial: w.wan.dialer(ctx, must(strconv.Atoi(settings.NodeName[1:]))),
+		Transport: endpoint, DNS: dns, Sockets: &p.sockets, Shell: p.shell, Dial: w.wan.dialer(ctx, must(strconv.Atoi(settings.NodeName[1:]))),
 		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
 	})))
 
@@ -79,8 +83,8 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 	p.watcher = client.NewWatcher(client.WatcherConfig{Client: rpc})
 	go func() { _ = p.watcher.Run(ctx) }()
 	go p.follow(ctx)
-	if w.watchEntries {
-		go p.followEntries(ctx, rpc)
+	if w.watched != "" {
+		go p.followEntries(ctx, rpc, w.watched)
 	}
 	if w.model.unavailable > 0 {
 		p.serveSite(ctx, rpc)
@@ -119,6 +123,14 @@ func (p *process) takeViews() []client.View {
 	views := p.views
 	p.views = nil
 	return views
+}
+
+func (p *process) takeScripts() []script {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	scripts := p.scripts
+	p.scripts = nil
+	return scripts
 }
 
 // exited reports whether the agent has asked for its end, as after a lost vote about its name.

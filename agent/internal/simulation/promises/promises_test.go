@@ -22,9 +22,7 @@ var (
 	onlyKind  = flag.String("kind", "", "Report only violations whose kind contains this text")
 	showLogs  = flag.Bool("logs", false, "Print the steps and the logs of all agents")
 
-	onlyRollouts = flag.Bool("rollouts", false, "Generate a scenario about rollouts from each seed")
-	onlyReturns  = flag.Bool("returns", false, "Generate a scenario about a cluster that returns from each seed")
-	onlySites    = flag.Bool("sites", false, "Generate a scenario about sites from each seed")
+	onlyGenerator = flag.String("generator", "", "Use this generator for each seed: fleet, services, entries, rollouts or sites")
 )
 
 func TestMain(m *testing.M) {
@@ -44,13 +42,7 @@ func fixedSeeds() uint64 {
 }
 
 func TestSeeds(t *testing.T) {
-	var seeds []uint64
 	for seed := range fixedSeeds() {
-		if seeds = append(seeds, seed); seed%10 == 0 {
-			seeds = append(seeds, firstSiteSeed+seed/10*siteShare)
-		}
-	}
-	for _, seed := range seeds {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { verify(t, generate(seed)) }) {
 			return // shrinking takes long
 		}

@@ -34,7 +34,7 @@ var requests = map[string]func(*member, step) request{
 
 // actions are all other steps. They wait for the requests before them.
 var actions = map[string]func(*world, step){
-	"cluster":  (*world).create, // size=N [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N] [sites]
+	"cluster":  (*world).create, // size=N [defaults] [named] [reconnect_timeout=D] [kv_limit=N] [splay] [flaky] [unavailable=N] [sites]
 	"wait":     func(w *world, s step) { w.wait(s.duration("for")) },
 	"start":    eachHost((*world).start),     // HOSTS [wiped] [addr=N] [clock=D] [kv_limit=N] [cluster=1] [spare]
 	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
@@ -48,9 +48,7 @@ var actions = map[string]func(*world, step){
 	"diskfree": eachHost((*world).freeDisk),
 	"age":      (*world).age, // for=D: longer than kv_tombstone_ttl
 
-	"identify": (*world).identify,       // [cluster=1] name|key
-	"move":     eachHost((*world).move), // HOST [stop|kill] [paused=N]: to the other cluster, while host N is paused
-	"merge":    (*world).merge,
+	"identify": (*world).identify, // name|key: of the second cluster
 
 	"put":    eachHost((*world).write),   // HOSTS KEYS [if=seen|other] [http]: several keys are an import
 	"delete": eachHost((*world).write),   // HOSTS KEY|prefix=P [if=seen] [http]
@@ -91,6 +89,11 @@ const maxHosts = 12
 
 func hostName(h int) string { return "n" + strconv.Itoa(h) }
 
+func parseHost(name string) (h int, ok bool) {
+	h, err := strconv.Atoi(name[1:])
+	return h, err == nil && name[0] == 'n' && h < maxHosts
+}
+
 func parse(text string) (scenario, error) {
 	var sc scenario
 	for line := range strings.Lines(text) {
@@ -100,18 +103,28 @@ func parse(text string) (scenario, error) {
 		}
 		s := step{verb: fields[0]}
 		for _, word := range fields[1:] {
-			if h, err := strconv.Atoi(word[1:]); err == nil && word[0] == 'n' && h < maxHosts {
+			if h, ok := parseHost(word); ok {
 				s.hosts = append(s.hosts, h)
 			} else {
 				s.words = append(s.words, word)
 			}
 		}
-		if actions[s.verb] == nil && (requests[s.verb] == nil || len(s.hosts) != 1) {
+		sc = append(sc, s)
+		valid := actions[s.verb] != nil || requests[s.verb] != nil && len(s.hosts) == 1
+		if sc.isFleet() {
+			valid = fleetActions[s.verb] != nil
+		}
+		if !valid {
 			return nil, fmt.Errorf("invalid step %q", line)
 		}
-		sc = append(sc, s)
 	}
 	return sc, nil
+}
+
+func (sc scenario) isFleet() bool { return sc[0].verb == "fleet" }
+
+func (sc scenario) uses(verbs ...string) bool {
+	return slices.ContainsFunc(sc, func(s step) bool { return slices.Contains(verbs, s.verb) })
 }
 
 func (sc scenario) String() string {

@@ -36,14 +36,16 @@ type world struct {
 	services []string // that the scenario has used
 	warnings bool     // it has reported a warning
 
-	watchEntries bool                // the scenario writes entries
-	identities   [2]identity         // by cluster
-	renamed      int                 // how often they have changed
-	seeds        [2][]netip.AddrPort // the addresses that are or were in retry_join, by cluster
-	jumped       atomic.Int64        // nanoseconds by which all wall clocks are ahead
+	watched    string      // the prefix of the entries that the scenario writes
+	identities [2]identity // by cluster
+	named      bool        // both clusters have a name, and find their seeds in DNS
+	names      names
+	seeds      [2][]netip.AddrPort // the addresses that are or were in retry_join, by cluster
+	jumped     atomic.Int64        // nanoseconds by which all wall clocks are ahead
 
 	releases [maxHosts]releaseReading // the latest
 
+	inspect  func() // checks all agents
 	revised  chan struct{}
 	pending  map[string]bool // calls in the background, by subject
 	finished chan func()     // their results
@@ -86,27 +88,38 @@ func run(t *testing.T, sc scenario) (found []violation) {
 			t: t, dir: dir, began: time.Now(), model: newModel(), reached: &reached,
 			net:     simnet.New(simnet.Options{Delay: time.Millisecond, Jitter: time.Millisecond}),
 			revised: make(chan struct{}, 1), pending: map[string]bool{}, finished: make(chan func()),
-			watchEntries: slices.ContainsFunc(sc, func(s step) bool { return s.verb == "put" || s.verb == "delete" }),
 		}
 		defer w.close()
-		for _, s := range sc {
-			w.take(s)
-		}
-		w.take(step{verb: "heal"})
-		w.wait(max(spreadBound, time.Until(w.model.settled())) + time.Second)
-		if w.watchEntries {
-			w.wait(handlerBound)
-			w.checkConvergence()
-		}
-		if w.model.unavailable > 0 {
-			w.finishRollouts()
-		}
-		if w.model.sites {
-			w.finishSites()
+		if sc.isFleet() {
+			runFleet(w, sc)
+		} else {
+			runCluster(w, sc)
 		}
 		found = w.found
 	})
 	return found
+}
+
+func runCluster(w *world, sc scenario) {
+	w.inspect = w.observeCluster
+	if sc.uses("put", "delete") {
+		w.watched = keyPrefix
+	}
+	for _, s := range sc {
+		w.take(s)
+	}
+	w.take(step{verb: "heal"})
+	w.wait(max(spreadBound, time.Until(w.model.settled())) + time.Second)
+	if w.watched != "" {
+		w.wait(handlerBound)
+		w.checkConvergence()
+	}
+	if w.model.unavailable > 0 {
+		w.finishRollouts()
+	}
+	if w.model.sites {
+		w.finishSites()
+	}
 }
 
 func (w *world) close() {
@@ -213,6 +226,10 @@ func (w *world) next(d time.Duration) {
 func (w *world) observe() {
 	synctest.Wait()
 	w.reached.Store(time.Now().UnixNano())
+	w.inspect()
+}
+
+func (w *world) observeCluster() {
 	w.model.advance()
 	var revised [maxHosts]bool
 	for h, m := range w.machines {
@@ -246,7 +263,7 @@ func (w *world) observeServices(m *machine) bool {
 	w.report(w.model.checkMembers(m.member, view)...)
 	p.last = p.read(w.services, w.warnings)
 	if m.copy.trusted = p.last.trusted; p.last.trusted {
-		m.wasReady, m.moving = true, false
+		m.wasReady = true
 	}
 	if passed(p.reread) {
 		p.last.active, p.reread = p.readMetrics(), after(rereadInterval)

@@ -128,7 +128,7 @@ func (w *world) empty(m *machine, s step) {
 	}
 	if err == nil && before.ready && w.model.healthy() && !w.model.twoClusters() && passed(w.model.filledAt.Add(spreadBound)) {
 		w.wait(spreadBound) // until the deletions no longer depend on this host
-		w.model.emptied = after(rejoinBound)
+		w.model.emptied = after(w.model.rejoin)
 	}
 }
 

@@ -1,0 +1,44 @@
+package promises
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+)
+
+const seedDomain = ".seeds.test"
+
+// names is the DNS in which agents look up their seeds.
+type names struct{ records sync.Map }
+
+func (n *names) set(name string, addrs []netip.AddrPort) { n.records.Store(name, addrs) }
+
+func (n *names) get(name string) []netip.AddrPort {
+	found, _ := n.records.Load(strings.TrimSuffix(name, "."))
+	addrs, _ := found.([]netip.AddrPort)
+	return addrs
+}
+
+// resolver is the view of one host. If it omits the host itself, the agent founds no cluster alone.
+type resolver struct {
+	*names
+	omit netip.AddrPort
+}
+
+func (r resolver) LookupNetIP(_ context.Context, _, name string) (ips []netip.Addr, err error) {
+	for _, addr := range r.get(name) {
+		if addr != r.omit {
+			ips = append(ips, addr.Addr())
+		}
+	}
+	if len(ips) == 0 {
+		err = &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+	}
+	return ips, err
+}
+
+func (resolver) LookupSRV(_ context.Context, _, _, name string) (string, []*net.SRV, error) {
+	return "", nil, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+}
