@@ -2,6 +2,9 @@ module github.com/gossip/gossip/examples
 
 go 1.26.0
 
-require github.com/gossip/gossip/agent v0.0.0-20261226133731-de8d2953fe79
+require (
+	github.com/gossip/gossip/agent v0.0.0-20261226133731-de8d2953fe79
+	golang.org/x/sys v0.49.0
+)
 
 require github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect

@@ -1,0 +1,129 @@
+package main
+
+import (
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+// drill is one procedure on one fleet. It has a process of its own, which prints the steps to
+// standard output and the verdict to standard error. The first failure ends the process, and with it
+// all programs of the fleet. So the steps of a procedure return no errors.
+type drill struct {
+	stage   *harness.Stage
+	network *network
+	oracle  *oracle.Oracle
+	began   time.Time
+	// random makes all choices. A draw must never depend on timing, or a seed would not repeat.
+	random *rand.Rand
+	fleet  fleet
+
+	prod      *cluster
+	edge      *host // runs the load balancer of prod
+	hosts     []*host
+	balancer  balancer
+	authority *certificate // signs new certificates
+	addresses int          // used so far
+	values    int          // written so far
+
+	// correct undoes the mistake that the operator has made, if there is one.
+	correct func()
+	stops   []string // the remedies so far
+
+	output sync.Mutex
+}
+
+func newRandom(s spec) *rand.Rand {
+	name := fnv.New64a()
+	_, _ = name.Write([]byte(s.procedure))
+	return rand.New(rand.NewPCG(s.seed, name.Sum64()))
+}
+
+func runInside(stage *harness.Stage, s spec) {
+	p, _ := findProcedure(s.procedure)
+	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s)}
+	d.fleet = chooseFleet(d.random, p)
+	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
+	var err error
+	d.network, err = newNetwork(stage)
+	d.must(err)
+	d.setUp()
+	d.step(nil, "# the procedure begins")
+	p.run(d)
+	d.finish(s.watch)
+	verdict := "worked"
+	if len(d.stops) > 0 {
+		verdict = "stopped; remedies: " + strings.Join(d.stops, ", ")
+	}
+	d.exit(0, verdict)
+}
+
+// step prints a command or an action, for a person who repeats the drill.
+func (d *drill) step(h *host, format string, args ...any) {
+	d.output.Lock()
+	defer d.output.Unlock()
+	where := ""
+	if h != nil {
+		where = h.id + ": "
+	}
+	text := strings.ReplaceAll(fmt.Sprintf(format, args...), d.stage.Dir+"/", "")
+	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n"+strings.Repeat(" ", 23))
+	fmt.Printf("  %s %4.0fs  %s%s\n", time.Now().Format(time.TimeOnly), time.Since(d.began).Seconds(), where, text)
+}
+
+func (d *drill) exit(code int, verdict string) {
+	d.output.Lock() // for good: no step follows the verdict
+	fmt.Fprintln(os.Stderr, verdict)
+	os.Exit(code)
+}
+
+// judge ends the drill if the oracle has found harm.
+func (d *drill) judge(f *oracle.Finding) {
+	if f != nil {
+		d.step(nil, "# %s", f)
+		d.exit(1, f.String())
+	}
+}
+
+// stuck ends the drill because the procedure can neither go on nor has a remedy.
+func (d *drill) stuck(h *host, format string, args ...any) {
+	d.judge(&oracle.Finding{Kind: oracle.Stuck, Host: h.id, Text: fmt.Sprintf(format, args...)})
+}
+
+// must ends the drill after an error of the drill itself, or of the machine.
+func (d *drill) must(err error) {
+	if err != nil {
+		d.exit(2, "the drill cannot run: "+err.Error())
+	}
+}
+
+// chance reports true in one of n cases.
+func (d *drill) chance(n int) bool { return d.random.IntN(n) == 0 }
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+func (d *drill) pick(hosts []*host) *host { return pick(d.random, hosts...) }
+
+func (d *drill) shuffled(hosts []*host) []*host {
+	hosts = slices.Clone(hosts)
+	d.random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	return hosts
+}
+
+func without(hosts []*host, others ...*host) []*host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return slices.Contains(others, h) })
+}
+
+// pause lets time pass as a part of the procedure.
+func (d *drill) pause(t time.Duration) {
+	d.step(nil, "sleep %.0f", t.Seconds())
+	time.Sleep(t)
+}

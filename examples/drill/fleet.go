@@ -1,0 +1,196 @@
+package main
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// storage is what a host keeps when its agent restarts.
+type storage string
+
+const (
+	persistent storage = "a persistent data_dir"
+	emptyDir   storage = "a data_dir that each start empties"
+	noDataDir  storage = "no data_dir"
+	mixed      storage = "a persistent data_dir on every second host" // only for a fleet
+)
+
+type seedForm string
+
+const (
+	byAddress seedForm = "address"
+	byName    seedForm = "name"
+	bySRV     seedForm = "srv="
+	byCommand seedForm = "exec="
+)
+
+// fleet is the untidiness of a drill.
+type fleet struct {
+	webs             int // hosts with the service web; edge is one more host
+	named, keyed     bool
+	keyInSettings    bool // encrypt_key instead of keyring_file
+	seeds            seedForm
+	leaveOnTerminate bool
+	storage          storage
+	nginx            bool // instead of HAProxy
+	tokens, tls      bool
+	bootWrites       bool // boot scripts write on all hosts at once
+	writes, newHosts int  // still to come at the worst moments
+	careless         bool // the operator forgets a step or takes a wrong key, if the procedure has one
+}
+
+func chooseFleet(r *rand.Rand, p procedure) fleet {
+	chance := func(n int) bool { return r.IntN(n) == 0 }
+	f := fleet{
+		webs: 2 + r.IntN(3), named: chance(2), keyed: chance(2), keyInSettings: chance(3),
+		seeds: pick(r, byAddress, byAddress, byName, bySRV, byCommand), leaveOnTerminate: chance(2),
+		storage: pick(r, persistent, persistent, persistent, mixed, emptyDir, noDataDir),
+		nginx:   chance(2), tokens: chance(8), tls: chance(8), bootWrites: chance(4),
+		writes: pick(r, 0, 2, 3), newHosts: r.IntN(2), careless: chance(2),
+	}
+	if p.require != nil {
+		p.require(&f)
+	}
+	// Without a name or key, stores that were written to before they met need not merge.
+	f.bootWrites = f.bootWrites && (f.named || f.keyed)
+	return f
+}
+
+// keepsData reports whether the entries survive if all agents stop.
+func (f fleet) keepsData() bool { return f.storage == persistent || f.storage == mixed }
+
+func (f fleet) String() string {
+	parts := []string{fmt.Sprintf("edge and %d web hosts", f.webs), "seeds by " + string(f.seeds), string(f.storage)}
+	for _, trait := range []struct {
+		set  bool
+		text string
+	}{
+		{f.named, "a name"}, {f.keyed, "a key"}, {!f.named && !f.keyed, "no name or key"},
+		{f.leaveOnTerminate, "leave_on_terminate"}, {f.nginx, "nginx"}, {!f.nginx, "HAProxy"},
+		{f.tokens, "tokens"}, {f.tls, "TLS"},
+	} {
+		if trait.set {
+			parts = append(parts, trait.text)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// settings are the settings of an agent that procedures change.
+type settings struct {
+	name        string
+	keys        string // the content of the keyring file
+	encryptMode string
+	seeds       string // retry_join, as JSON
+	adopt       bool   // kv_conflict = "adopt"
+}
+
+// cluster is a group of hosts that the operator means to be one cluster.
+type cluster struct {
+	id       string
+	settings settings // for all its hosts
+	seeds    []*host
+	seedList string // names the DNS records and the file that list the seeds
+}
+
+func toJSON(v any) string {
+	text, _ := json.Marshal(v) // only strings, numbers, lists and maps
+	return string(text)
+}
+
+func (d *drill) newKey() string {
+	key := make([]byte, 32)
+	for i := range key {
+		key[i] = byte(d.random.Uint32())
+	}
+	return base64.StdEncoding.EncodeToString(key)
+}
+
+func (d *drill) newKeyring() string { return toJSON([]string{d.newKey()}) }
+
+// newCluster returns a cluster without hosts. If the fleet has names or keys, it gets its own.
+func (d *drill) newCluster(id string) *cluster {
+	c := &cluster{id: id, seedList: id}
+	if d.fleet.named {
+		c.settings.name = id
+	}
+	if d.fleet.keyed {
+		c.settings.keys = d.newKeyring()
+	}
+	return c
+}
+
+// members returns the hosts of a cluster that have power.
+func (d *drill) members(c *cluster) (hosts []*host) {
+	for _, h := range d.hosts {
+		if h.cluster == c && h.on {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
+}
+
+// webs returns the hosts of prod with the service web.
+func (d *drill) webs() []*host { return without(d.members(d.prod), d.edge) }
+
+// publishSeeds makes these hosts the seeds of a cluster. DNS records and the output of a command
+// change at once. Hosts get another retry_join only when their settings are written.
+func (d *drill) publishSeeds(c *cluster, seeds ...*host) {
+	c.seeds = seeds
+	var addrs, names []string
+	zone := c.seedList + ".test"
+	for _, h := range seeds {
+		addrs, names = append(addrs, h.addr), append(names, h.name+"."+zone)
+		d.network.setRecords(h.name+"."+zone, h.addr)
+	}
+	list := addrs
+	switch d.fleet.seeds {
+	case byAddress:
+	case byName:
+		list = []string{"seeds." + zone}
+		d.network.setRecords("seeds."+zone, addrs...)
+	case bySRV:
+		list = []string{"srv=_gossip._tcp." + zone}
+		d.network.setRecords("_gossip._tcp."+zone, names...)
+	case byCommand:
+		list = []string{"exec=cat " + d.write(c.seedList+".seeds", strings.Join(addrs, "\n"))}
+	}
+	c.settings.seeds = toJSON(list)
+	if d.fleet.seeds != byAddress {
+		d.step(nil, "let %q lead to %s", list[0], strings.Join(addrs, ", "))
+	}
+}
+
+// found starts the new hosts of a cluster, of which the first two are seeds, and writes its entries.
+// All clusters have app/db and app/flag, so that mixed stores overwrite each other.
+func (d *drill) found(c *cluster, hosts ...*host) {
+	d.publishSeeds(c, hosts[:min(2, len(hosts))]...)
+	for _, group := range [][]*host{c.seeds, without(hosts, c.seeds...)} {
+		d.boot(group...)
+		for _, h := range group {
+			if d.fleet.bootWrites {
+				d.tryWrite(h, "app/boot-"+h.id, d.newValue(c))
+			}
+		}
+	}
+	d.await(hosts...)
+	for _, key := range []string{"app/db", "app/flag", "app/old", "app/only-" + c.id} {
+		d.put(hosts[0], key)
+	}
+	d.remove(hosts[0], "app/old")
+}
+
+// setUp starts prod, with its load balancer and steady requests.
+func (d *drill) setUp() {
+	d.prod = d.newCluster("prod")
+	d.createCredentials()
+	hosts := d.newHosts(d.prod, d.fleet.webs)
+	d.edge = d.newHost(d.prod, "edge")
+	d.edge.web = false
+	d.found(d.prod, append(hosts, d.edge)...)
+	d.installBalancer()
+	d.settle()
+}

@@ -1,0 +1,321 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+// commandLimit ends a command, a start or a stop that hangs.
+const commandLimit = time.Minute
+
+// host is a machine with an agent. Its files are in the directory with its ID.
+type host struct {
+	id         string // stays when the name changes
+	name, addr string
+	cluster    *cluster
+	storage    storage
+	web        bool
+	settings   settings // as in its files
+	on         bool
+	// arriving is set while the host may still have the entries of another cluster.
+	arriving bool
+
+	ns     *namespace
+	agent  *harness.Process
+	server *harness.Process
+	starts int
+	shown  string // the settings in the last step
+
+	stopWatching func()
+	looking      sync.Mutex // orders the looks at the agent, and guards handled
+	handled      int        // lines of the handler's file that the oracle has
+}
+
+// The handler writes one line for each run: the key, and the value unless it was deleted.
+const handler = `entry:app/=read -r value; echo "$GOSSIP_ENTRY_KEY $value" >>`
+
+// webConfig makes nginx a web server that answers with the ID of its host.
+const webConfig = nginxPreamble + `master_process off;
+pid web.pid;
+http {
+` + nginxPaths + `    server {
+        listen 8080;
+        location / { return 200 "%s"; }
+    }
+}
+`
+
+func (d *drill) newAddress() string {
+	d.addresses++
+	return fmt.Sprint("10.0.0.", 10+d.addresses)
+}
+
+// newHost returns a host with an empty disk and no power.
+func (d *drill) newHost(c *cluster, id string) *host {
+	h := &host{id: id, name: id, addr: d.newAddress(), cluster: c, storage: d.fleet.storage, web: true}
+	if h.storage == mixed {
+		h.storage = []storage{persistent, emptyDir}[(len(d.hosts)+d.fleet.webs)%2]
+	}
+	d.hosts = append(d.hosts, h)
+	return h
+}
+
+func (d *drill) newHosts(c *cluster, n int) (hosts []*host) {
+	for range n {
+		hosts = append(hosts, d.newHost(c, fmt.Sprint("web-", len(d.hosts)+1)))
+	}
+	return hosts
+}
+
+func (d *drill) path(h *host, name string) string { return d.stage.Path(filepath.Join(h.id, name)) }
+
+// write replaces a file of the stage in one step, and returns its path.
+func (d *drill) write(name, content string) string {
+	path, err := d.stage.Write(name+".new", content)
+	d.must(err)
+	d.must(os.Chmod(path, 0o600))
+	d.must(os.Rename(path, d.stage.Path(name)))
+	return d.stage.Path(name)
+}
+
+func (d *drill) read(path string) string {
+	text, err := os.ReadFile(path)
+	d.must(err)
+	return string(text)
+}
+
+// configure writes the settings of a host. All others keep their defaults.
+func (d *drill) configure(h *host, s settings) {
+	config := map[string]any{"retry_join": json.RawMessage(s.seeds)}
+	if s.name != "" {
+		config["cluster"] = s.name
+	}
+	if s.keys != "" {
+		var keys []string
+		d.must(json.Unmarshal([]byte(s.keys), &keys))
+		if d.fleet.keyInSettings {
+			config["encrypt_key"] = keys[0]
+		} else {
+			config["keyring_file"] = d.path(h, "keyring")
+		}
+		if !d.fleet.keyInSettings && s.keys != h.settings.keys {
+			d.write(h.id+"/keyring", s.keys)
+			d.step(h, "echo '%s' >keyring", s.keys)
+		}
+	}
+	if s.encryptMode != "" {
+		config["encrypt_mode"] = s.encryptMode
+	}
+	if s.adopt {
+		config["kv_conflict"] = "adopt"
+	}
+	if d.fleet.leaveOnTerminate {
+		config["leave_on_terminate"] = true
+	}
+	if shown := toJSON(config); shown != h.shown {
+		h.shown = shown
+		d.step(h, "set %s", shown)
+	}
+	config["data_dir"] = d.path(h, "data")
+	if h.storage == noDataDir {
+		config["data_dir"] = ""
+	}
+	config["event_handlers"] = []string{handler + d.path(h, "handled")}
+	if h.web {
+		config["service"] = map[string]any{
+			"name": "web", "port": 8080, "check": map[string]string{"http": "http://localhost:8080/health", "interval": "5s"},
+		}
+	}
+	d.configureAccess(h, config)
+	d.write(h.id+"/agent.json", toJSON(config))
+	h.settings = s
+}
+
+// spawn starts a program on a host. Each start has its own log.
+func (d *drill) spawn(h *host, log, program string, args ...string) (p *harness.Process) {
+	h.starts++
+	d.must(h.ns.do(func() (err error) {
+		p, err = d.stage.Start(fmt.Sprintf("%s/%02d-%s", h.id, h.starts, log), program, args...)
+		return err
+	}))
+	return p
+}
+
+// system returns the path of a program that is not part of gossip.
+func (d *drill) system(name string) string {
+	path, err := harness.LookPath(name)
+	d.must(err)
+	return path
+}
+
+// powerOn connects a host, and starts its web server.
+func (d *drill) powerOn(h *host) {
+	var err error
+	h.ns, err = d.network.connect(h.addr)
+	d.must(err)
+	d.must(h.ns.setHostname(h.name))
+	h.on = true
+	d.step(h, "power on as %s at %s, with %s", h.name, h.addr, h.storage)
+	if h.web {
+		config := d.write(h.id+"/web.conf", fmt.Sprintf(webConfig, h.id))
+		h.server = d.spawn(h, "web", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
+		d.must(d.eventually(func() error { _, _, err := h.ns.get(webAddr, "/"); return err }))
+	}
+}
+
+// boot powers hosts on, and starts their agents with the settings of their clusters.
+func (d *drill) boot(hosts ...*host) {
+	for _, h := range hosts {
+		d.powerOn(h)
+		d.configure(h, h.cluster.settings)
+	}
+	d.start(hosts...)
+}
+
+// start starts agents at the same time, and returns when they answer. They need not be ready.
+func (d *drill) start(hosts ...*host) {
+	for _, h := range hosts {
+		d.oracle.Started(h.id, oracle.Member{Cluster: h.cluster.id, Name: h.name, Addr: h.addr, Web: h.web}, time.Now())
+		if h.storage != persistent {
+			d.wipe(h)
+		}
+		d.step(h, "start the agent")
+		h.agent = d.spawn(h, "agent", "gossip", "agent", "-config-file="+d.path(h, "agent.json"))
+	}
+	for _, h := range hosts {
+		if err := d.eventually(func() error {
+			d.checkRunning(h)
+			_, _, err := h.ns.get(httpAddr, "/readyz")
+			return err
+		}); err != nil {
+			d.stuck(h, "does not answer: %v", err)
+		}
+		d.watch(h)
+	}
+}
+
+func (d *drill) checkRunning(h *host) {
+	if !h.agent.Running() {
+		d.stuck(h, "lost its agent, which exited with %d:\n%s", h.agent.Code(), harness.LastLines(h.agent.Log(), 5))
+	}
+}
+
+func (d *drill) eventually(condition func() error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
+	defer cancel()
+	return harness.Eventually(ctx, condition)
+}
+
+// wipe empties the data directory of a host whose agent does not run.
+func (d *drill) wipe(h *host) {
+	d.must(os.RemoveAll(d.path(h, "data")))
+	d.oracle.Wiped(h.id)
+}
+
+// stop stops agents at the same time, as systemd does. The web servers keep running.
+func (d *drill) stop(hosts ...*host) {
+	for _, h := range hosts {
+		d.checkRunning(h)
+		h.stopWatching()
+		d.step(h, "stop the agent with SIGTERM")
+		d.must(h.agent.Signal(syscall.SIGTERM))
+	}
+	for _, h := range hosts {
+		d.ended(h)
+	}
+}
+
+// leave makes an agent leave its cluster and exit. The web server keeps running.
+func (d *drill) leave(h *host) {
+	h.stopWatching()
+	d.gossip(h, "leave")
+	d.ended(h)
+}
+
+func (d *drill) ended(h *host) {
+	select {
+	case <-h.agent.Done():
+	case <-time.After(commandLimit):
+		d.stuck(h, "has an agent that does not exit")
+	}
+	h.agent = nil
+	d.judgeHandler(h)
+	d.oracle.Stopped(h.id, time.Now())
+}
+
+// restart restarts agents at the same time, with the settings of their clusters.
+func (d *drill) restart(hosts ...*host) {
+	d.stop(hosts...)
+	for _, h := range hosts {
+		d.configure(h, h.cluster.settings)
+	}
+	d.start(hosts...)
+}
+
+// powerOff cuts the power of hosts. If an agent still runs, its host counts as broken.
+func (d *drill) powerOff(hosts ...*host) {
+	for _, h := range hosts {
+		d.step(h, "power off")
+		if h.agent != nil {
+			h.stopWatching()
+			d.judgeHandler(h)
+			d.oracle.Broke(h.id, time.Now())
+		}
+		d.must(h.ns.disconnect())
+		h.on = false
+		if h.server != nil {
+			h.server.Kill()
+		}
+		if h.agent != nil {
+			h.agent.Kill()
+			d.judgeHandler(h)
+			d.oracle.Broke(h.id, time.Now()) // for the runs of the handler since the call above
+			d.ended(h)
+		}
+	}
+}
+
+// run runs a program of gossip on a host, without a step.
+func (d *drill) run(h *host, env []string, program string, args ...string) (r harness.Result) {
+	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
+	defer cancel()
+	err := h.ns.do(func() (err error) {
+		r, err = d.stage.Run(ctx, slices.Concat(d.operatorEnv(), env), program, args...)
+		return err
+	})
+	if ctx.Err() != nil {
+		d.stuck(h, "has a command that hangs: %v", err)
+	}
+	d.must(err)
+	return r
+}
+
+// try runs a command of gossip as a step. The command may fail.
+func (d *drill) try(h *host, args ...string) harness.Result {
+	d.step(h, "gossip %s", strings.Join(args, " "))
+	r := d.run(h, nil, "gossip", args...)
+	if r.Code != 0 {
+		d.step(h, "# exit code %d: %s", r.Code, harness.LastLines(r.Stdout+r.Stderr, 4))
+	}
+	return r
+}
+
+// gossip runs a command of gossip that has to succeed, and returns its output.
+func (d *drill) gossip(h *host, args ...string) string {
+	r := d.try(h, args...)
+	if r.Code != 0 {
+		d.stuck(h, "cannot run `gossip %s`", strings.Join(args, " "))
+	}
+	return r.Stdout
+}

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+func addHosts(d *drill) {
+	hosts := d.newHosts(d.prod, 1+d.random.IntN(2))
+	if d.fleet.careless && d.fleet.keyed {
+		d.bootWithWrongKey(hosts[0])
+		d.boot(hosts[1:]...)
+	} else {
+		d.boot(hosts...)
+	}
+	d.worstMoment(hosts[0])
+	for _, h := range hosts {
+		d.verify(h)
+	}
+}
+
+// bootWithWrongKey starts a host that still has the key which its package has created.
+func (d *drill) bootWithWrongKey(h *host) {
+	wrong := h.cluster.settings
+	wrong.keys = d.newKeyring()
+	d.mistake(h.id+" does not get the key of the cluster", func() { d.restart(h) })
+	d.powerOn(h)
+	d.configure(h, wrong)
+	d.start(h)
+}
+
+// retire takes hosts out of service. With a leave, they serve until the load balancer has followed.
+func (d *drill) retire(leave bool, hosts ...*host) {
+	if leave {
+		for _, h := range hosts {
+			if d.fleet.leaveOnTerminate {
+				d.stop(h)
+			} else {
+				d.leave(h)
+			}
+		}
+		d.pause(oracle.Change)
+	}
+	d.powerOff(hosts...)
+}
+
+func removeHosts(d *drill) {
+	survivor := d.pick(d.prod.seeds)
+	hosts := d.shuffled(without(d.webs(), survivor))
+	most := d.chance(2)
+	if !most {
+		hosts = hosts[:1]
+	}
+	leave := d.chance(2)
+	d.retire(leave, hosts...)
+	d.worstMoment(hosts[0])
+	// Survivors of a sudden loss of most hosts count as isolated until the operator removes the others.
+	if !leave && (most || !d.fleet.careless) {
+		for _, h := range hosts {
+			d.forget(survivor, h.name)
+		}
+	}
+}
+
+func replaceHosts(d *drill) {
+	hosts := d.shuffled(d.webs())
+	if d.chance(2) {
+		hosts = hosts[:1]
+	}
+	leave, sameName, sameAddress := d.chance(2), d.chance(2), d.chance(2)
+	for _, old := range hosts[:min(3, len(hosts))] {
+		d.retire(leave, old)
+		if !leave && !d.fleet.careless {
+			d.forget(d.edge, old.name)
+		}
+		h := d.newHosts(d.prod, 1)[0]
+		if sameName {
+			h.name = old.name
+		}
+		if sameAddress {
+			h.addr = old.addr
+		}
+		d.succeed(old, h)
+		d.boot(h)
+		d.worstMoment(h)
+		d.verify(h)
+		d.settle() // the next host goes only when this one has taken over its requests
+	}
+}
+
+// succeed puts a host into the place that another one has among the seeds, if any.
+func (d *drill) succeed(old, h *host) {
+	c := h.cluster
+	if i := slices.Index(c.seeds, old); i >= 0 {
+		d.publishSeeds(c, slices.Replace(slices.Clone(c.seeds), i, i+1, h)...)
+	}
+}
+
+func restartHosts(d *drill) {
+	hosts := d.shuffled(d.members(d.prod))
+	if d.chance(2) && d.fleet.keepsData() {
+		d.stop(hosts...)
+		for _, h := range hosts {
+			d.start(h)
+			d.worstMoment(h)
+		}
+		d.await(hosts...)
+		return
+	}
+	for _, h := range hosts {
+		d.restart(h)
+		d.worstMoment(h)
+		d.verify(h)
+	}
+}
+
+// someSeeds returns all seeds of prod, or one of them.
+func (d *drill) someSeeds() []*host {
+	seeds := d.shuffled(d.prod.seeds)
+	if d.chance(4) {
+		return seeds[:1]
+	}
+	return seeds
+}
+
+func restartSeeds(d *drill) {
+	seeds := d.someSeeds()
+	d.restart(seeds...)
+	d.worstMoment(seeds[0])
+	for _, h := range seeds {
+		d.verify(h)
+	}
+}
+
+func rebuildSeeds(d *drill) {
+	seeds := d.someSeeds()
+	// A leave of the last instances would leave the load balancer without a server.
+	d.retire(d.chance(3) && len(seeds) < len(d.webs()), seeds...)
+	d.pause(oracle.Change)
+	for _, h := range seeds {
+		d.step(h, "empty the data directory")
+		d.wipe(h)
+	}
+	if d.fleet.careless && d.fleet.keyed && len(seeds) == 1 {
+		d.bootWithWrongKey(seeds[0])
+	} else {
+		d.boot(seeds...)
+	}
+	d.worstMoment(seeds[0])
+	for _, h := range seeds {
+		d.verify(h)
+	}
+}
+
+func replaceSeeds(d *drill) {
+	c, old := d.prod, d.someSeeds()
+	rest, hosts := d.shuffled(d.members(c)), d.newHosts(c, len(old))
+	seeds := append(without(c.seeds, old...), hosts...)
+	c.seedList = "new-" + c.id
+	// New hosts that list only each other found a cluster. If no host has a disk, a roll to them cannot
+	// carry the entries, so the new hosts first join through the old seeds.
+	if d.chance(4) || !d.fleet.keepsData() {
+		d.boot(hosts...)
+		d.await(hosts...)
+		d.publishSeeds(c, seeds...)
+		rest = append(rest, hosts...)
+	} else {
+		d.publishSeeds(c, seeds...)
+		d.boot(hosts...)
+		d.await(hosts...)
+	}
+	d.worstMoment(hosts[0])
+	if forgotten := d.pick(rest); d.fleet.careless {
+		d.mistake(forgotten.id+" keeps the old seeds", func() { d.restart(forgotten) })
+		rest = without(rest, forgotten)
+	}
+	d.roll(rest)
+	d.settle()
+	d.retire(true, old...)
+}

@@ -1,0 +1,230 @@
+package main
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+func changeAddress(d *drill) {
+	h := d.pick(d.members(d.prod))
+	running := d.chance(2)
+	if !running {
+		d.stop(h)
+	}
+	h.addr = d.newAddress()
+	d.step(h, "change the address to %s", h.addr)
+	d.oracle.Readdressed(h.id, h.addr, time.Now())
+	d.must(h.ns.setAddress(h.addr))
+	d.succeed(h, h)
+	if !running {
+		d.configure(h, d.prod.settings)
+		d.start(h)
+	}
+	d.worstMoment(h)
+	d.await(h)
+}
+
+func changeName(d *drill) {
+	if d.chance(2) {
+		h := d.pick(d.members(d.prod))
+		old := h.name
+		d.stop(h)
+		h.name += "-renamed"
+		d.step(h, "hostname %s", h.name)
+		d.must(h.ns.setHostname(h.name))
+		d.start(h)
+		d.worstMoment(h)
+		d.await(h)
+		if !d.fleet.careless {
+			d.forget(d.pick(without(d.members(d.prod), h)), old)
+		}
+		return
+	}
+	// After a power cut, DHCP gives all hosts new addresses, and names that follow from them.
+	hosts := d.shuffled(d.members(d.prod))
+	d.pause(oracle.Change) // agents save what they have received within this time
+	d.powerOff(hosts...)
+	d.killBalancer()
+	var old []string
+	for _, h := range hosts {
+		old = append(old, h.name)
+		h.name, h.addr = h.name+"-renamed", d.newAddress()
+	}
+	d.publishSeeds(d.prod, d.prod.seeds...)
+	d.boot(hosts...)
+	d.startBalancer()
+	d.worstMoment(hosts[0])
+	d.await(hosts...)
+	for _, name := range old {
+		d.forget(d.edge, name)
+	}
+}
+
+// image stops the agent of a host to copy its data directory to new hosts of a cluster.
+func (d *drill) image(source *host, c *cluster, n int) []*host {
+	clones := d.newHosts(c, n)
+	d.stop(source)
+	for _, h := range clones {
+		h.storage = persistent
+		d.step(h, "copy the data directory of %s", source.id)
+		d.must(os.CopyFS(d.path(h, "data"), os.DirFS(d.path(source, "data"))))
+		d.oracle.Cloned(source.id, h.id)
+	}
+	d.start(source)
+	d.verify(source)
+	return clones
+}
+
+func withDisk(hosts []*host) []*host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.storage != persistent })
+}
+
+func cloneHost(d *drill) {
+	c := d.prod
+	if d.chance(3) {
+		c = d.foundStaging(1)
+	}
+	clones := d.image(d.pick(withDisk(d.members(d.prod))), c, 1+d.random.IntN(2))
+	// The image is out of date when it is used.
+	d.put(d.edge, "app/db")
+	d.remove(d.edge, "app/flag")
+	for _, h := range clones {
+		h.arriving = c != d.prod
+	}
+	d.boot(clones...)
+	d.worstMoment(clones[0])
+	d.await(clones...)
+}
+
+func (d *drill) foundStaging(hosts int) *cluster {
+	c := d.newCluster("staging")
+	d.found(c, d.newHosts(c, hosts)...)
+	d.settle()
+	return c
+}
+
+func moveHosts(d *drill) {
+	from, to := d.prod, d.foundStaging(1+d.random.IntN(2))
+	if d.chance(2) {
+		from, to = to, from
+	}
+	hosts := d.newHosts(from, 1+d.random.IntN(2))
+	d.boot(hosts...)
+	d.await(hosts...)
+	d.settle()
+	d.move(to, hosts...)
+}
+
+// move moves hosts that are no seeds to another cluster, all at the same time.
+func (d *drill) move(to *cluster, hosts ...*host) {
+	from, leave, s := hosts[0].cluster, d.chance(2), to.settings
+	if leave {
+		for _, h := range hosts {
+			d.leave(h)
+		}
+	} else {
+		d.stop(hosts...)
+	}
+	s.adopt = d.chance(4)
+	for _, h := range hosts {
+		h.cluster, h.arriving = to, true
+		d.configure(h, s)
+		if s.adopt && d.try(h, "agent", "-check", "-config-file="+d.path(h, "agent.json")).Code != 0 {
+			d.configure(h, to.settings) // an earlier release does not have the setting
+		}
+	}
+	d.start(hosts...)
+	d.worstMoment(hosts[0])
+	d.await(hosts...)
+	for _, h := range hosts {
+		d.forget(from.seeds[0], h.name)
+	}
+}
+
+// forParting lets two clusters merge: they have no names, and the same key if any.
+func forParting(f *fleet) {
+	small(f)
+	f.named = false
+}
+
+func partClusters(d *drill) {
+	staging := d.newCluster("staging")
+	staging.settings.keys = d.prod.settings.keys
+	hosts := d.newHosts(staging, 3)
+	d.found(staging, hosts...)
+	d.settle()
+	prodBackup, stagingBackup := d.backUp(d.edge), d.backUp(hosts[0])
+
+	d.step(nil, "# the accident")
+	d.oracle.Joined(d.prod.id, staging.id)
+	d.gossip(hosts[0], "join", d.edge.addr)
+	d.pause(oracle.Change)
+
+	d.step(nil, "# staging gets a new key, empty data directories, and its backup")
+	d.stop(hosts...)
+	restored := &cluster{id: "restored-staging", settings: staging.settings, seeds: staging.seeds, seedList: staging.seedList}
+	restored.settings.keys = d.newKeyring()
+	for _, h := range hosts {
+		d.step(h, "empty the data directory")
+		d.wipe(h)
+		h.cluster = restored
+		d.configure(h, restored.settings)
+	}
+	d.start(hosts...)
+	d.await(hosts...)
+	d.restore(hosts[0], stagingBackup)
+
+	d.step(nil, "# prod removes the members and entries of staging")
+	for _, h := range hosts {
+		d.forget(d.edge, h.name)
+	}
+	d.await(d.edge)
+	foreign := d.backUp(d.edge)
+	d.restore(d.edge, prodBackup)
+	for _, key := range slices.Sorted(maps.Keys(foreign.entries)) {
+		if prodBackup.entries[key] == oracle.Deleted {
+			d.remove(d.edge, key)
+		}
+	}
+	d.settle()
+	d.pause(oracle.Change)
+	d.oracle.Parted(d.prod.id)
+	if d.chance(2) {
+		d.move(d.prod, hosts[2])
+	}
+}
+
+type backup struct {
+	path    string
+	entries map[string]string
+}
+
+func (d *drill) backUp(h *host) backup {
+	text := d.gossip(h, "kv", "export")
+	var entries []struct {
+		Key   string
+		Value []byte
+	}
+	d.must(json.Unmarshal([]byte(text), &entries))
+	b := backup{d.write(d.newValue(h.cluster)+".json", text), map[string]string{}}
+	for _, e := range entries {
+		b.entries[e.Key] = string(e.Value)
+	}
+	return b
+}
+
+func (d *drill) restore(h *host, b backup) {
+	var confirms []func()
+	for key, value := range b.entries {
+		confirms = append(confirms, d.oracle.Write(h.cluster.id, key, value, time.Now()))
+	}
+	d.gossip(h, "kv", "import", b.path)
+	for _, confirm := range confirms {
+		confirm()
+	}
+}

@@ -1,0 +1,225 @@
+// Drill runs the procedures of the manual on real programs with default settings, and reports each
+// one that does harm. A seed chooses a procedure and an untidy fleet. Each drill is a process with
+// its own network, so many run side by side. See docs/CONTRIBUTING.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"iter"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+const (
+	// shortWatch covers the intervals of 30 s in which agents contact seeds and failed members.
+	shortWatch = 35 * time.Second
+	// longWatch covers heal_interval, dns_stale_limit, and the 5 minutes in which an agent waits for peers.
+	longWatch = 6 * time.Minute
+	// drillLimit, plus the time to watch, ends a drill that hangs.
+	drillLimit = 12 * time.Minute
+	// stagger spreads the starts, which need the most processor time.
+	stagger = time.Second
+	// fixedSeeds is the number of fixed drills for each procedure.
+	fixedSeeds = 2
+)
+
+// spec determines all choices of a drill.
+type spec struct {
+	procedure string
+	seed      uint64
+	watch     time.Duration
+}
+
+func (s spec) String() string { return fmt.Sprintf("%s %d", s.procedure, s.seed) }
+
+type options struct {
+	bin, procedure       string
+	seed                 uint64
+	count, parallel      int
+	duration, watch      time.Duration
+	fixed, long, verbose bool
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip and gossip-lbsync")
+	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure: "+strings.Join(procedureNames(), ", "))
+	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
+	flag.IntVar(&o.count, "count", 0, "number of new drills")
+	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
+	flag.DurationVar(&o.watch, "watch", shortWatch, "time to watch the fleet after the procedure")
+	flag.IntVar(&o.parallel, "parallel", 32, "maximum number of drills at a time")
+	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure")
+	flag.BoolVar(&o.long, "long", false, "run each procedure once, and watch the fleet for "+longWatch.String())
+	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
+	inside := flag.String("inside", "", "internal: run one drill in this directory, as the first process of its namespaces")
+	flag.Parse()
+	if _, known := findProcedure(o.procedure); flag.NArg() > 0 || o.parallel < 1 || o.procedure != "" && !known {
+		flag.Usage()
+		os.Exit(2)
+	}
+	if *inside != "" {
+		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, spec{o.procedure, o.seed, o.watch})
+		return
+	}
+	if err := runAll(o); err != nil {
+		fmt.Fprintln(os.Stderr, "drill:", err)
+		os.Exit(1)
+	}
+}
+
+// specs returns the drills that the options select.
+func (o options) specs() iter.Seq[spec] {
+	names := procedureNames()
+	if o.procedure != "" {
+		names = []string{o.procedure}
+	}
+	if o.count == 0 && o.duration == 0 && !o.fixed {
+		if o.seed != 0 {
+			o.count = 1
+		} else {
+			o.duration = 10 * time.Minute
+		}
+	}
+	if o.seed == 0 {
+		o.seed = uint64(time.Now().UnixMilli())
+	}
+	var first []spec
+	for _, name := range names {
+		if o.long {
+			first = append(first, spec{name, o.seed, longWatch})
+		}
+		for seed := uint64(1); o.fixed && seed <= fixedSeeds; seed++ {
+			first = append(first, spec{name, seed, o.watch})
+		}
+	}
+	return func(yield func(spec) bool) {
+		start := time.Now()
+		for _, s := range first {
+			if !yield(s) {
+				return
+			}
+		}
+		for n := 0; n < o.count || o.count == 0 && time.Since(start) < o.duration; n++ {
+			seed := o.seed + uint64(n)
+			if o.duration > 0 && time.Since(start) > o.duration || !yield(spec{names[seed%uint64(len(names))], seed, o.watch}) {
+				return
+			}
+		}
+	}
+}
+
+// supported returns why drills cannot run on this machine.
+func supported() error {
+	attributes, err := isolated()
+	if err != nil {
+		return err
+	}
+	for _, program := range []string{"haproxy", "nginx", "ip"} {
+		if _, err := harness.LookPath(program); err != nil {
+			return fmt.Errorf("%s is not installed; run `make deps`", program)
+		}
+	}
+	program, _ := harness.LookPath("ip")
+	probe := exec.Command(program, "link", "add", "name", "probe", "type", "veth")
+	probe.SysProcAttr = attributes
+	if out, err := probe.CombinedOutput(); err != nil {
+		return fmt.Errorf("they need root and network namespaces: %w %s", err, out)
+	}
+	return nil
+}
+
+func runAll(o options) error {
+	if err := supported(); err != nil {
+		fmt.Println("drill: SKIPPED:", err)
+		return nil
+	}
+	for _, program := range []string{"gossip", "gossip-lbsync"} {
+		if _, err := os.Stat(filepath.Join(o.bin, program)); err != nil {
+			return fmt.Errorf("%w; run `make`, or correct -bin", err)
+		}
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var (
+		running       sync.WaitGroup
+		mu            sync.Mutex
+		ended, failed int
+	)
+	slots, start := make(chan struct{}, o.parallel), time.Now()
+	for s := range o.specs() {
+		if slots <- struct{}{}; ctx.Err() != nil {
+			break
+		}
+		running.Go(func() {
+			defer func() { <-slots }()
+			report, passed := runOne(ctx, o, s)
+			mu.Lock()
+			defer mu.Unlock()
+			if ctx.Err() != nil {
+				return
+			}
+			fmt.Print(report)
+			if ended++; !passed {
+				failed++
+			}
+		})
+		time.Sleep(stagger)
+	}
+	running.Wait()
+	fmt.Printf("drill: %d of %d drills passed in %s\n", ended-failed, ended, time.Since(start).Round(time.Second))
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d failed", failed)
+	}
+	return nil
+}
+
+// runOne runs a drill in new namespaces. After a failure, it keeps the files of the hosts.
+func runOne(interrupted context.Context, o options, s spec) (report string, passed bool) {
+	ctx, cancel := context.WithTimeout(interrupted, drillLimit+s.watch)
+	defer cancel()
+	stage, err1 := harness.New(o.bin)
+	self, err2 := os.Executable()
+	attributes, err3 := isolated()
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return fmt.Sprintf("FAIL %s: %v\n", s, err), false
+	}
+	cmd := exec.CommandContext(ctx, self, "-inside", stage.Dir, "-bin", stage.Bin,
+		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
+	var steps, verdict strings.Builder
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &steps, &verdict, attributes
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // no proxy, token or GOGC of the caller
+	start := time.Now()
+	err := cmd.Run()
+	summary, details, _ := strings.Cut(verdict.String(), "\n")
+	if err == nil || interrupted.Err() != nil {
+		stage.Close()
+		report = fmt.Sprintf("ok   %s (%s): %s\n", s, time.Since(start).Round(time.Second), summary)
+		if o.verbose {
+			report += steps.String()
+		}
+		return report, true
+	}
+	if summary == "" {
+		summary = errors.Join(ctx.Err(), err).Error()
+	}
+	repeat := fmt.Sprintf("make drill PROCEDURE=%s SEED=%d BIN=%s", s.procedure, s.seed, stage.Bin)
+	if s.watch != shortWatch {
+		repeat += " ARGS=-watch=" + s.watch.String()
+	}
+	return fmt.Sprintf("FAIL %s: %s\n%s%s  Logs and data: %s\n  Repeat: %s\n\n", s, summary, &steps, details, stage.Dir, repeat), false
+}

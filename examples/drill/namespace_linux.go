@@ -1,0 +1,81 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// isolated returns the attributes of a process with its own network, mounts and process IDs. It can
+// reach nothing outside, and all its descendants end with it.
+func isolated() (*syscall.SysProcAttr, error) {
+	return &syscall.SysProcAttr{
+		Cloneflags:   unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWPID,
+		Unshareflags: unix.CLONE_NEWNS, // also makes all mounts private
+		Pdeathsig:    unix.SIGKILL,
+	}, nil
+}
+
+// mountSystem gives an isolated process its own /proc and /etc/resolv.conf.
+func mountSystem(resolvConf string) error {
+	if os.Getpid() != 1 {
+		return errors.New("the process has no namespaces of its own")
+	}
+	if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
+		return fmt.Errorf("mount /proc: %w", err)
+	}
+	if err := unix.Mount(resolvConf, "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("mount /etc/resolv.conf: %w", err)
+	}
+	return nil
+}
+
+// namespace is the network and the host name of one host. It lasts as long as the drill.
+type namespace struct{ net, uts *os.File }
+
+func newNamespace() (*namespace, error) {
+	n := &namespace{}
+	return n, onOwnThread(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWUTS); err != nil {
+			return fmt.Errorf("create a namespace: %w", err)
+		}
+		var err1, err2 error
+		n.net, err1 = os.Open("/proc/thread-self/ns/net")
+		n.uts, err2 = os.Open("/proc/thread-self/ns/uts")
+		return errors.Join(err1, err2)
+	})
+}
+
+// path returns the name of the network namespace for the command ip.
+func (n *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.net.Fd()) }
+
+// do calls f in the namespace. Sockets and processes that f itself creates stay there.
+func (n *namespace) do(f func() error) error {
+	return onOwnThread(func() error {
+		if err := errors.Join(unix.Setns(int(n.net.Fd()), 0), unix.Setns(int(n.uts.Fd()), 0)); err != nil {
+			return fmt.Errorf("enter a namespace: %w", err)
+		}
+		return f()
+	})
+}
+
+func (n *namespace) setHostname(name string) error {
+	return n.do(func() error { return unix.Sethostname([]byte(name)) })
+}
+
+// The main thread cannot end, so it must never enter a namespace.
+func init() { runtime.LockOSThread() }
+
+// onOwnThread calls f on a thread that ends afterwards, so that no other code gets its namespaces.
+func onOwnThread(f func() error) error {
+	result := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		result <- f()
+	}()
+	return <-result
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"strings"
+	"sync"
+
+	"github.com/gossip/gossip/examples/internal/harness"
+)
+
+// router is the address of the bridge between the hosts, and of their name server.
+const router = "10.0.0.1"
+
+// network is a switch with a name server. It has no link to the outside.
+type network struct {
+	ports int
+
+	mu      sync.Mutex
+	records map[string][]string // by name: addresses, or the targets of a name that begins with _
+}
+
+func newNetwork(stage *harness.Stage) (*network, error) {
+	resolvConf, err := stage.Write("resolv.conf", "nameserver "+router+"\n")
+	if err != nil {
+		return nil, err
+	}
+	if err := mountSystem(resolvConf); err != nil {
+		return nil, err
+	}
+	if err := ip("link set lo up", "link add name switch address 02:00:0a:00:00:01 type bridge",
+		"address add "+router+"/24 dev switch", "link set switch up"); err != nil {
+		return nil, err
+	}
+	conn, err := net.ListenPacket("udp", router+":53")
+	if err != nil {
+		return nil, err
+	}
+	n := &network{records: map[string][]string{}}
+	go n.serveNames(conn)
+	return n, nil
+}
+
+// ip runs commands of the program ip.
+func ip(commands ...string) error {
+	program, err := harness.LookPath("ip")
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command(program, "-batch", "-")
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %s: %w: %s", strings.Join(commands, "; "), err, out)
+	}
+	return nil
+}
+
+// connect returns a new namespace with this address. The hardware address follows from it, so that
+// the ARP caches stay right if a new host gets the address of an old one.
+func (n *network) connect(addr string) (*namespace, error) {
+	ns, err := newNamespace()
+	if err != nil {
+		return nil, err
+	}
+	n.ports++
+	octets := netip.MustParseAddr(addr).As4()
+	mac := net.HardwareAddr(append([]byte{2, 0}, octets[:]...))
+	if err := ip(
+		fmt.Sprintf("link add name port%d type veth peer name eth0 address %s netns %s", n.ports, mac, ns.path()),
+		fmt.Sprintf("link set port%d master switch up", n.ports),
+	); err != nil {
+		return nil, err
+	}
+	if err := ns.do(func() error { return ip("link set lo up", "link set eth0 up") }); err != nil {
+		return nil, err
+	}
+	return ns, ns.setAddress(addr)
+}
+
+func (n *namespace) setAddress(addr string) error {
+	return n.do(func() error {
+		return ip("address flush dev eth0 scope global", "address add "+addr+"/24 dev eth0", "route replace default via "+router)
+	})
+}
+
+func (n *namespace) disconnect() error {
+	return n.do(func() error { return ip("link set eth0 down") })
+}
+
+// dial connects from the namespace to an IP address.
+func (n *namespace) dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	err = n.do(func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+		return err
+	})
+	return conn, err
+}
+
+func (n *network) setRecords(name string, values ...string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.records[name] = values
+}
+
+func (n *network) serveNames(conn net.PacketConn) {
+	query := make([]byte, 512)
+	for {
+		size, client, err := conn.ReadFrom(query)
+		if err != nil {
+			return
+		}
+		if reply := n.answer(query[:size]); reply != nil {
+			_, _ = conn.WriteTo(reply, client)
+		}
+	}
+}
+
+// answer returns the reply to a DNS query, with A or SRV records, or nil for a malformed query.
+func (n *network) answer(query []byte) []byte {
+	const header, typeA, typeSRV, nxdomain = 12, 1, 33, 3
+	var labels []string
+	end := header
+	for end < len(query) && query[end] != 0 {
+		next := min(end+1+int(query[end]), len(query))
+		labels, end = append(labels, string(query[end+1:next])), next
+	}
+	if end += 5; end > len(query) {
+		return nil
+	}
+	name, kind := strings.ToLower(strings.Join(labels, ".")), query[end-3]
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	values := n.records[name]
+	reply := append([]byte{query[0], query[1], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[header:end]...)
+	if len(values) == 0 {
+		reply[3] |= nxdomain
+	}
+	for _, value := range values {
+		var data []byte
+		switch service := strings.HasPrefix(name, "_"); {
+		case kind == typeA && !service:
+			data = netip.MustParseAddr(value).AsSlice()
+		case kind == typeSRV && service:
+			data = binary.BigEndian.AppendUint16([]byte{0, 1, 0, 1}, 7946)
+			for label := range strings.SplitSeq(value+".", ".") {
+				data = append(append(data, byte(len(label))), label...)
+			}
+		default:
+			continue
+		}
+		reply[7]++
+		reply = append(append(reply, 0xc0, header, 0, kind, 0, 1, 0, 0, 0, 0, 0, byte(len(data))), data...)
+	}
+	return reply
+}

@@ -1,0 +1,190 @@
+package oracle
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Deleted is the value of a key that was deleted, or never written.
+const Deleted = ""
+
+type write struct {
+	value string
+	// confirmed is false while the command runs, and after an error: the write may have taken effect.
+	confirmed bool
+}
+
+// ledger has all writes to a cluster, by key and oldest first.
+type ledger struct {
+	writes map[string][]write
+	mixed  *ledger // of a cluster that the operator has joined to this one
+}
+
+// disk is what a host has shown since its data directory was last empty.
+type disk struct {
+	seen  map[string]int // by key: the index of the newest write in an answer
+	runs  []run
+	stale map[string]bool // keys of the cluster from which the host has moved
+}
+
+type run struct {
+	key, value string
+	at         time.Time
+}
+
+func newDisk() disk { return disk{seen: map[string]int{}} }
+
+// forgetSince allows a killed agent to fetch recent writes again, and to repeat their handlers.
+func (d *disk) forgetSince(t time.Time) {
+	clear(d.seen)
+	d.runs = slices.DeleteFunc(d.runs, func(r run) bool { return r.at.After(t) })
+}
+
+func (o *Oracle) ledger(cluster string) *ledger {
+	if o.ledgers[cluster] == nil {
+		o.ledgers[cluster] = &ledger{writes: map[string][]write{}}
+	}
+	return o.ledgers[cluster]
+}
+
+// movedDisk returns the disk of a host that has left the cluster. Its handlers may remove each key.
+func (l *ledger) movedDisk() disk {
+	d := newDisk()
+	d.stale = map[string]bool{}
+	for key := range l.writes {
+		d.stale[key] = true
+	}
+	return d
+}
+
+// Write records a write or deletion before its command runs. Call confirm if the command succeeds.
+func (o *Oracle) Write(cluster, key, value string, now time.Time) (confirm func()) {
+	defer o.lock()()
+	l := o.ledger(cluster)
+	index := len(l.writes[key])
+	l.writes[key] = append(l.writes[key], write{value: value})
+	o.extend(now.Add(Change))
+	return func() {
+		defer o.lock()()
+		l.writes[key][index].confirmed = true
+	}
+}
+
+// Wiped records that the data directory of a host is empty.
+func (o *Oracle) Wiped(id string) {
+	defer o.lock()()
+	o.host(id).disk = newDisk()
+}
+
+// Cloned records that a new host has a copy of the data directory of another one.
+func (o *Oracle) Cloned(from, to string) {
+	defer o.lock()()
+	source, clone := o.host(from), o.host(to)
+	clone.Cluster = source.Cluster
+	clone.disk = disk{maps.Clone(source.disk.seen), slices.Clone(source.disk.runs), source.disk.stale}
+}
+
+// Joined records that the operator has joined two clusters. Until Parted, each may have the entries
+// and the instances of the other.
+func (o *Oracle) Joined(a, b string) {
+	defer o.lock()()
+	o.ledger(a).mixed, o.ledger(b).mixed = o.ledger(b), o.ledger(a)
+}
+
+// Parted records that the operator has removed the hosts and entries of the other cluster.
+func (o *Oracle) Parted(cluster string) {
+	defer o.lock()()
+	o.ledger(cluster).mixed = nil
+}
+
+// count returns how often the value was written.
+func (l *ledger) count(key, value string) (n int) {
+	for _, source := range []*ledger{l, l.mixed} {
+		if source == nil {
+			continue
+		}
+		for _, w := range source.writes[key] {
+			if w.value == value {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// HandlerRan judges a run of the entry handler of a host. Each write justifies one run on each disk.
+func (o *Oracle) HandlerRan(id, key, value string, now time.Time) *Finding {
+	defer o.lock()()
+	h := o.host(id)
+	allowed, runs := o.ledger(h.Cluster).count(key, value), 0
+	if value == Deleted && h.disk.stale[key] {
+		allowed++
+	}
+	h.disk.runs = append(h.disk.runs, run{key, value, now})
+	for _, r := range h.disk.runs {
+		if r.key == key && r.value == value {
+			runs++
+		}
+	}
+	switch {
+	case runs <= allowed:
+		return nil
+	case allowed > 0:
+		return found(NeedlessRun, id, "ran its handler again for %s", describe(key, value))
+	case value == Deleted:
+		return found(LostEntry, id, "ran its handler for a deletion of %s, which no client deleted", key)
+	}
+	return found(ForeignEntry, id, "ran its handler for %s, which no client wrote to %s", describe(key, value), h.Cluster)
+}
+
+// judgeEntries finds foreign values, and values that are older than those which the host had.
+func (l *ledger) judgeEntries(id string, d *disk, entries map[string]string) *Finding {
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		if l.count(key, entries[key]) == 0 {
+			return found(ForeignEntry, id, "has %s, which no client wrote to its cluster", describe(key, entries[key]))
+		}
+	}
+	if l.mixed != nil {
+		return nil // the writes of two clusters have no common order
+	}
+	for _, key := range slices.Sorted(maps.Keys(l.writes)) {
+		from, had := d.seen[key]
+		if !had && entries[key] == Deleted {
+			continue
+		}
+		ahead := slices.IndexFunc(l.writes[key][from:], func(w write) bool { return w.value == entries[key] })
+		if ahead < 0 {
+			return found(LostEntry, id, "had %s, and now has %s", describe(key, l.writes[key][from].value), describe(key, entries[key]))
+		}
+		d.seen[key] = from + ahead
+	}
+	return nil
+}
+
+// judgeComplete requires the last confirmed write of each key or a later one, and the entries of a peer.
+func (l *ledger) judgeComplete(id string, entries, peer map[string]string) *Finding {
+	for _, key := range slices.Sorted(maps.Keys(l.writes)) {
+		valid := []string{Deleted}
+		for _, w := range l.writes[key] {
+			if w.confirmed {
+				valid = nil
+			}
+			valid = append(valid, w.value)
+		}
+		if !slices.Contains(valid, entries[key]) {
+			return found(LostEntry, id, "has %s, not %s", describe(key, entries[key]), describe(key, valid[0]))
+		}
+	}
+	if !maps.Equal(entries, peer) {
+		return found(SplitCluster, id, "has the entries %v, but another member has %v", entries, peer)
+	}
+	return nil
+}
+
+func describe(key, value string) string {
+	if value == Deleted {
+		return "no " + key
+	}
+	return key + "=" + value
+}

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+func nameCluster(d *drill) {
+	s := d.prod.settings
+	s.name = "prod"
+	d.switchTo(s)
+}
+
+// switchTo gives prod a name or key that its running agents reject.
+func (d *drill) switchTo(s settings) {
+	c := d.prod
+	hosts, old := d.shuffled(d.members(c)), c.settings
+	c.settings = s
+	if d.chance(2) || !d.fleet.keepsData() {
+		d.mistake("the change is rolled out like any other", func() {
+			c.settings = old
+			for _, h := range d.members(c) {
+				if h.settings != old {
+					d.restart(h)
+				}
+			}
+		})
+		d.roll(hosts)
+		d.correct = nil // a roll that has reached its end is not undone
+		return
+	}
+	// The forgotten host is not the only one with a disk.
+	if forgotten := d.pick(without(hosts, withDisk(hosts)[0])); d.fleet.careless {
+		d.mistake(forgotten.id+" is forgotten", func() { d.restart(forgotten) })
+		hosts = without(hosts, forgotten)
+	}
+	d.restart(hosts...)
+	d.worstMoment(hosts[0])
+	d.await(hosts...)
+}
+
+func encryptCluster(d *drill) {
+	c := d.prod
+	c.settings.keys = d.newKeyring()
+	modes := []string{"accept", "send", "require"}
+	faultyRound, victim, wrongKey := pick(d.random, modes...), d.pick(d.members(c)), d.chance(2)
+	wrong := d.newKeyring()
+	for _, mode := range modes {
+		c.settings.encryptMode = mode
+		hosts := d.shuffled(d.members(c))
+		if d.fleet.careless && mode == faultyRound {
+			hosts = without(hosts, victim)
+			correct := func() { d.restart(victim) }
+			if wrongKey {
+				d.mistake(victim.id+" gets another key", correct)
+				s := c.settings
+				s.keys = wrong
+				d.stop(victim)
+				d.configure(victim, s)
+				d.start(victim)
+				d.verify(victim)
+			} else {
+				d.mistake(victim.id+" misses the round "+mode, correct)
+			}
+		}
+		d.roll(hosts)
+	}
+}
+
+func rotateKey(d *drill) {
+	c := d.prod
+	if d.fleet.keyInSettings {
+		s := c.settings
+		s.keys = d.newKeyring()
+		d.switchTo(s)
+		return
+	}
+	var old []string
+	d.must(json.Unmarshal([]byte(c.settings.keys), &old))
+	hosts, key := d.shuffled(d.members(c)), d.newKey()
+	h, absent := hosts[0], hosts[1]
+	if d.fleet.careless {
+		d.stop(absent)
+		if d.fleet.leaveOnTerminate {
+			// The manual: a host that has left gets the current keyring file before it joins again.
+			defer func() {
+				d.configure(absent, c.settings)
+				d.start(absent)
+				d.verify(absent)
+			}()
+		} else {
+			d.mistake("the agent of "+absent.id+" is down", func() {
+				d.start(absent)
+				d.verify(absent)
+			})
+		}
+	}
+	steps := [][]string{{"keys", "-install", key}, {"keys", "-use", key}, {"keys", "-remove", old[0]}}
+	for _, step := range steps {
+		for d.try(h, step...).Code != 0 {
+			if !d.correctMistake() && time.Now().After(d.oracle.Due()) {
+				d.stuck(h, "cannot replace the key")
+			}
+			time.Sleep(time.Second)
+			d.try(h, steps[0]...)
+		}
+		// The agents have changed their files. New hosts get a copy.
+		c.settings.keys = strings.Join(strings.Fields(d.read(d.path(h, "keyring"))), "")
+		for _, m := range d.members(c) {
+			if m.agent != nil {
+				m.settings.keys = c.settings.keys
+			}
+		}
+		d.worstMoment(h)
+		d.await(without(d.members(c), absent)...)
+	}
+	d.restart(h) // with the file that it has saved
+	d.verify(h)
+}
+
+func rotateTokens(d *drill) {
+	forgotten := d.pick(d.members(d.prod))
+	distribute := func(skip *host) {
+		d.step(nil, "copy the tokens file to the hosts")
+		for _, h := range without(d.members(d.prod), skip) {
+			d.installTokens(h)
+		}
+	}
+	operator, balancer := d.newToken("operator-2", "operate"), d.newToken("balancer-2", "write")
+	if d.fleet.careless {
+		d.mistake(forgotten.id+" does not get the new tokens file", func() { distribute(nil) })
+		distribute(forgotten)
+	} else {
+		distribute(nil)
+	}
+	d.worstMoment(d.edge)
+	d.step(nil, "give the new tokens to the operator and to gossip-lbsync")
+	old := d.write("old.token", d.read(d.stage.Path(operatorToken)))
+	d.write(operatorToken, operator)
+	d.write(balancerToken, balancer)
+	d.restartSync()
+	d.tryEverywhere(nil, true)
+	d.tool("token", "rm", "operator", "-tokens-file", d.stage.Path(tokensFile))
+	d.tool("token", "rm", "balancer", "-tokens-file", d.stage.Path(tokensFile))
+	distribute(nil)
+	d.tryEverywhere([]string{"GOSSIP_TOKEN_FILE=" + old}, false)
+	d.boot(d.newHosts(d.prod, 1)...) // the load balancer must still follow
+}
+
+func rotateCertificates(d *drill) {
+	forgotten := d.pick(d.members(d.prod))
+	old, next := d.authority, d.newAuthority()
+	distribute := func(skip *host) {
+		for _, h := range without(d.members(d.prod), skip) {
+			d.installCertificate(h)
+		}
+	}
+	d.step(nil, "add the new authority to ca.pem of the hosts and clients")
+	d.write(caFile, old.pem+next.pem)
+	if d.fleet.careless {
+		d.mistake(forgotten.id+" does not get the new ca.pem", func() { distribute(nil) })
+		distribute(forgotten)
+	} else {
+		distribute(nil)
+	}
+	d.worstMoment(d.edge)
+	d.step(nil, "give the clients certificates of the new authority")
+	d.authority = next
+	d.issue(next, "client")
+	d.issue(old, "old-client")
+	d.restartSync()
+	d.tryEverywhere(d.tlsEnv("client"), true)
+	d.step(nil, "give the hosts certificates of the new authority, then remove the old one")
+	distribute(nil)
+	d.write(caFile, next.pem)
+	distribute(nil)
+	d.tryEverywhere(d.tlsEnv("client"), true)
+	d.tryEverywhere(d.tlsEnv("old-client"), false)
+	d.restart(d.edge) // gossip-lbsync has to connect again
+	d.verify(d.edge)
+	d.boot(d.newHosts(d.prod, 1)...)
+}
+
+// tryEverywhere requires that all agents accept, or refuse, a client with this environment.
+func (d *drill) tryEverywhere(env []string, accept bool) {
+	const notice = 3 * time.Second // agents read changed files within a second
+	for _, h := range d.members(d.prod) {
+		d.step(h, "%s", strings.TrimSpace(strings.Join(env, " ")+" gossip members"))
+		d.oracle.Repaired(time.Now())
+		for start := time.Now(); ; time.Sleep(500 * time.Millisecond) {
+			late := time.Now().After(d.oracle.Due())
+			r := d.run(h, env, "gossip", "members")
+			if (r.Code == 0) == accept {
+				break
+			}
+			if late || time.Since(start) > notice && d.correct != nil {
+				d.step(h, "# exit code %d: %s", r.Code, r.Stderr)
+				if !d.correctMistake() {
+					d.stuck(h, "has not applied the changed files")
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+// The addresses on each host. Those of the agent are its defaults.
+const (
+	httpAddr     = "127.0.0.1:8500"
+	dnsAddr      = "127.0.0.1:8600"
+	webAddr      = "127.0.0.1:8080"
+	balancerAddr = "127.0.0.1:80"
+)
+
+const (
+	lookInterval = 2 * time.Second
+	// answerLimit is long, because a request on a busy machine can wait for seconds.
+	answerLimit = 20 * time.Second
+)
+
+// get sends a request from the namespace. It has its own connection, so it is never repeated.
+func (n *namespace) get(addr, path string) (status int, body string, err error) {
+	client := http.Client{Timeout: answerLimit, Transport: &http.Transport{DialContext: n.dial, DisableKeepAlives: true}}
+	resp, err := client.Get("http://" + addr + path)
+	if err != nil {
+		return 0, "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, strings.TrimSpace(string(text)), err
+}
+
+// getJSON reads a list from the agent. The status 404 stands for an empty one.
+func (n *namespace) getJSON(path string, list any) error {
+	status, body, err := n.get(httpAddr, path)
+	switch {
+	case err != nil || status == http.StatusNotFound:
+		return err
+	case status != http.StatusOK:
+		return fmt.Errorf("GET %s: status %d: %s", path, status, body)
+	}
+	return json.Unmarshal([]byte(body), list)
+}
+
+// lookUpWeb returns the addresses of the service web in the DNS of the agent.
+func (n *namespace) lookUpWeb() (addrs []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	defer cancel()
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return n.dial(ctx, network, dnsAddr)
+	}}
+	ips, _ := resolver.LookupIP(ctx, "ip4", "web.service.gossip.") // an error gives a client no address either
+	for _, ip := range ips {
+		addrs = append(addrs, ip.String())
+	}
+	return addrs
+}
+
+// view asks the agent what a user can ask it. Members and DNS are only judged when the fleet settles,
+// so it skips them unless full is set.
+func (n *namespace) view(full bool) oracle.View {
+	status, body, err := n.get(httpAddr, "/readyz")
+	if err != nil {
+		return oracle.View{Cause: err.Error()}
+	}
+	if status != http.StatusOK {
+		return oracle.View{Cause: body}
+	}
+	var entries []struct {
+		Key   string
+		Value []byte
+	}
+	if err := n.getJSON("/v1/kv/app/?recurse", &entries); err != nil {
+		return oracle.View{Ready: true, Cause: err.Error()}
+	}
+	v := oracle.View{Ready: true, Entries: map[string]string{}, Alive: map[string]string{}}
+	for _, e := range entries {
+		v.Entries[e.Key] = string(e.Value)
+	}
+	if !full {
+		return v
+	}
+	var members []struct {
+		Name, Addr string
+		Status     int
+	}
+	if err := n.getJSON("/v1/agent/members", &members); err != nil {
+		return oracle.View{Ready: true, Cause: err.Error()}
+	}
+	for _, m := range members {
+		if m.Status == 1 {
+			v.Alive[m.Name] = m.Addr
+		}
+	}
+	v.Web = n.lookUpWeb()
+	return v
+}
+
+// look shows the oracle the answers of an agent, and the runs of its handler. The caller holds h.looking.
+func (d *drill) look(h *host, full bool) oracle.View {
+	v := h.ns.view(full)
+	d.judge(d.oracle.Saw(h.id, v))
+	d.judgeRuns(h)
+	return v
+}
+
+func (d *drill) judgeHandler(h *host) {
+	h.looking.Lock()
+	defer h.looking.Unlock()
+	d.judgeRuns(h)
+}
+
+func (d *drill) judgeRuns(h *host) {
+	text, err := os.ReadFile(d.path(h, "handled"))
+	if !os.IsNotExist(err) {
+		d.must(err)
+	}
+	lines := strings.Split(string(text), "\n")
+	for ; h.handled < len(lines)-1; h.handled++ {
+		key, value, _ := strings.Cut(lines[h.handled], " ")
+		d.judge(d.oracle.HandlerRan(h.id, key, value, time.Now()))
+	}
+}
+
+// watch looks at an agent in the background, until h.stopWatching is called.
+func (d *drill) watch(h *host) {
+	h.stopWatching = every(lookInterval, func() {
+		h.looking.Lock()
+		defer h.looking.Unlock()
+		d.look(h, false)
+	})
+}
+
+// survey looks at all agents, and returns what is not yet as the operator means it to be.
+func (d *drill) survey() []oracle.Finding {
+	for _, h := range d.hosts {
+		if h.agent != nil {
+			d.checkRunning(h)
+			h.looking.Lock()
+			defer h.looking.Unlock() // a short look must not replace the full one
+			d.look(h, true)
+		}
+	}
+	return d.oracle.Unsettled(time.Now())
+}
+
+// every calls f now and then in each interval. stop waits for a call in progress.
+func every(interval time.Duration, f func()) (stop func()) {
+	var running sync.WaitGroup
+	stopped := make(chan struct{})
+	running.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			f()
+			select {
+			case <-stopped:
+				return
+			case <-tick.C:
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		running.Wait()
+	}
+}
