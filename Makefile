@@ -31,8 +31,8 @@ test: build ## Test all modules, with real agents, load balancers and DNS server
 	@.ci/test modules
 
 .PHONY: test-all
-test-all: build deps ## Run the slow tests: race detector, releases, go install, Consul's clients, browser, packages
-	@.ci/test race tagged benchmarks compat consul ui release
+test-all: build deps ## Run the slow tests: race detector, drills, releases, go install, Consul's clients, browser, packages
+	@.ci/test race tagged benchmarks drill compat consul ui release
 
 .PHONY: check
 check: ## Check the code without tests: gofmt, go vet, linter, pins, go mod tidy, builds for six platforms
@@ -73,6 +73,12 @@ simulate: ## Measure simulated clusters with the timing of Serf and of gossip (N
 .PHONY: soak
 soak: ## Test docs/guarantees.md with new random faults for SOAKTIME (10m; SEED=4711 sets the first seed)
 	go -C agent/internal/simulation/promises test -trimpath -timeout 0 -run Soak -soak $(SOAKTIME) $(if $(SEED),-seed $(SEED)) $(ARGS)
+
+.PHONY: drill
+drill: $(if $(BIN),,build) ## Run procedures of the manual on real programs, as root: long cases, then new seeds (TIME=10m COUNT=200 SEED=4711 PROCEDURE=move BIN=folder)
+	@.ci/deps drill
+	$(GOBUILD) -o bin/.drill ./examples/drill
+	bin/.drill -bin '$(or $(BIN),bin)' $(if $(SEED)$(COUNT),,-long) $(if $(SEED),-seed $(SEED)) $(if $(COUNT),-count $(COUNT)) $(if $(TIME),-time $(TIME)) $(if $(PROCEDURE),-procedure $(PROCEDURE)) $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (10s)

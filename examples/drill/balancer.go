@@ -10,7 +10,7 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-const requestInterval = 333 * time.Millisecond
+const requestInterval = 500 * time.Millisecond
 
 // These files follow the tutorial and load-balancers.md. DIR is replaced.
 const (
@@ -96,7 +96,7 @@ func (d *drill) installBalancer() {
 
 func (d *drill) startBalancer() {
 	h, b := d.edge, &d.balancer
-	d.step(h, "start the load balancer, gossip-lbsync, and three requests a second")
+	d.step(h, "start the load balancer, gossip-lbsync, and two requests a second")
 	config := d.path(h, "balancer.conf")
 	if d.fleet.nginx {
 		b.proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", d.path(h, ""), "-c", config)

@@ -88,7 +88,8 @@ func (d *drill) exit(code int, verdict string) {
 // judge ends the drill if the oracle has found harm.
 func (d *drill) judge(f *oracle.Finding) {
 	if f != nil {
-		d.step(nil, "# %s", f)
+		load, _ := os.ReadFile("/proc/loadavg")
+		d.step(nil, "# %s\n# load of the machine: %s", f, load)
 		d.exit(1, f.String())
 	}
 }

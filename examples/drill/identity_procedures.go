@@ -54,6 +54,7 @@ func changeName(d *drill) {
 	for _, h := range hosts {
 		old = append(old, h.name)
 		h.name, h.addr = h.name+"-renamed", d.newAddress()
+		d.oracle.Readdressed(h.id, h.addr, time.Now())
 	}
 	d.publishSeeds(d.prod, d.prod.seeds...)
 	d.boot(hosts...)
@@ -109,11 +110,12 @@ func (d *drill) foundStaging(hosts int) *cluster {
 }
 
 func moveHosts(d *drill) {
-	from, to := d.prod, d.foundStaging(1+d.random.IntN(2))
+	moving := 1 + d.random.IntN(2)
+	from, to := d.prod, d.foundStaging(3-moving)
 	if d.chance(2) {
 		from, to = to, from
 	}
-	hosts := d.newHosts(from, 1+d.random.IntN(2))
+	hosts := d.newHosts(from, moving)
 	d.boot(hosts...)
 	d.await(hosts...)
 	d.settle()

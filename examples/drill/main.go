@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,8 +29,8 @@ const (
 	longWatch = 6 * time.Minute
 	// drillLimit, plus the time to watch, ends a drill that hangs.
 	drillLimit = 12 * time.Minute
-	// stagger spreads the starts, which need the most processor time.
-	stagger = time.Second
+	// minParallel drills run side by side even on a busy machine.
+	minParallel = 4
 	// fixedSeeds is the number of fixed drills for each procedure.
 	fixedSeeds = 2
 )
@@ -59,8 +60,8 @@ func main() {
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
 	flag.DurationVar(&o.watch, "watch", shortWatch, "time to watch the fleet after the procedure")
-	flag.IntVar(&o.parallel, "parallel", 32, "maximum number of drills at a time")
-	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure")
+	flag.IntVar(&o.parallel, "parallel", 16*runtime.NumCPU(), "maximum number of drills at a time")
+	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure, or skip them if this machine cannot")
 	flag.BoolVar(&o.long, "long", false, "run each procedure once, and watch the fleet for "+longWatch.String())
 	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
 	inside := flag.String("inside", "", "internal: run one drill in this directory, as the first process of its namespaces")
@@ -140,9 +141,29 @@ func supported() error {
 	return nil
 }
 
+// busy watches the machine for a second, and reports whether processes queue for its processors.
+// Agents that starve mark each other as failed, so no further drill may start then.
+func busy() bool {
+	const samples = 20
+	waiting := 0
+	for range samples {
+		time.Sleep(time.Second / samples)
+		var average float64
+		var runnable int
+		text, _ := os.ReadFile("/proc/loadavg")
+		if _, err := fmt.Sscanf(string(text), "%f %f %f %d/", &average, &average, &average, &runnable); err == nil {
+			waiting += runnable - 1 // without this process
+		}
+	}
+	return waiting > 2*runtime.NumCPU()*samples
+}
+
 func runAll(o options) error {
 	if err := supported(); err != nil {
-		fmt.Println("drill: SKIPPED:", err)
+		if !o.fixed {
+			return fmt.Errorf("drills cannot run here: %w", err)
+		}
+		fmt.Println("drill: the drills were skipped:", err)
 		return nil
 	}
 	for _, program := range []string{"gossip", "gossip-lbsync"} {
@@ -159,6 +180,9 @@ func runAll(o options) error {
 	)
 	slots, start := make(chan struct{}, o.parallel), time.Now()
 	for s := range o.specs() {
+		for busy() && len(slots) >= minParallel && ctx.Err() == nil {
+			continue // busy takes a second
+		}
 		if slots <- struct{}{}; ctx.Err() != nil {
 			break
 		}
@@ -175,7 +199,6 @@ func runAll(o options) error {
 				failed++
 			}
 		})
-		time.Sleep(stagger)
 	}
 	running.Wait()
 	fmt.Printf("drill: %d of %d drills passed in %s\n", ended-failed, ended, time.Since(start).Round(time.Second))
@@ -202,7 +225,9 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
 	var steps, verdict strings.Builder
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &steps, &verdict, attributes
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // no proxy, token or GOGC of the caller
+	// The programs get no proxy or token of the caller. As on a host with one processor, they spend no
+	// time on waking idle threads.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}
 	start := time.Now()
 	err := cmd.Run()
 	summary, details, _ := strings.Cut(verdict.String(), "\n")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -37,17 +38,24 @@ func mountSystem(resolvConf string) error {
 // namespace is the network and the host name of one host. It lasts as long as the drill.
 type namespace struct{ net, uts *os.File }
 
-func newNamespace() (*namespace, error) {
-	n := &namespace{}
-	return n, onOwnThread(func() error {
+func currentNamespace() (*namespace, error) {
+	net, err1 := os.Open("/proc/thread-self/ns/net")
+	uts, err2 := os.Open("/proc/thread-self/ns/uts")
+	return &namespace{net, uts}, errors.Join(err1, err2)
+}
+
+// home is the namespace of the drill itself.
+var home = sync.OnceValues(currentNamespace)
+
+func newNamespace() (n *namespace, err error) {
+	err = visit(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWUTS); err != nil {
 			return fmt.Errorf("create a namespace: %w", err)
 		}
-		var err1, err2 error
-		n.net, err1 = os.Open("/proc/thread-self/ns/net")
-		n.uts, err2 = os.Open("/proc/thread-self/ns/uts")
-		return errors.Join(err1, err2)
+		n, err = currentNamespace()
+		return err
 	})
+	return n, err
 }
 
 // path returns the name of the network namespace for the command ip.
@@ -55,9 +63,9 @@ func (n *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getp
 
 // do calls f in the namespace. Sockets and processes that f itself creates stay there.
 func (n *namespace) do(f func() error) error {
-	return onOwnThread(func() error {
-		if err := errors.Join(unix.Setns(int(n.net.Fd()), 0), unix.Setns(int(n.uts.Fd()), 0)); err != nil {
-			return fmt.Errorf("enter a namespace: %w", err)
+	return visit(func() error {
+		if err := n.enter(); err != nil {
+			return err
 		}
 		return f()
 	})
@@ -67,15 +75,24 @@ func (n *namespace) setHostname(name string) error {
 	return n.do(func() error { return unix.Sethostname([]byte(name)) })
 }
 
-// The main thread cannot end, so it must never enter a namespace.
-func init() { runtime.LockOSThread() }
+func (n *namespace) enter() error {
+	if err := errors.Join(unix.Setns(int(n.net.Fd()), 0), unix.Setns(int(n.uts.Fd()), 0)); err != nil {
+		return fmt.Errorf("enter a namespace: %w", err)
+	}
+	return nil
+}
 
-// onOwnThread calls f on a thread that ends afterwards, so that no other code gets its namespaces.
-func onOwnThread(f func() error) error {
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread()
-		result <- f()
-	}()
-	return <-result
+// visit calls f, which may change the namespaces of its thread, and then returns the thread home.
+func visit(f func() error) error {
+	origin, err := home()
+	if err != nil {
+		return err
+	}
+	runtime.LockOSThread()
+	err = f()
+	if err := origin.enter(); err != nil {
+		return err // the thread stays locked, so that no other goroutine gets it
+	}
+	runtime.UnlockOSThread()
+	return err
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,16 +21,17 @@ const (
 func (d *drill) await(hosts ...*host) {
 	for _, h := range hosts {
 		d.step(h, "wait for /readyz")
-		for asked := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+		for asked := time.Now(); ; time.Sleep(400 * time.Millisecond) {
 			d.checkRunning(h)
 			late := time.Now().After(d.oracle.Due())
-			if status, _, _ := h.ns.get(httpAddr, "/readyz"); status == http.StatusOK {
+			v := h.ns.view(false)
+			if v.Ready {
 				break
 			}
 			if late || time.Since(asked) > patience {
 				if !d.consult(h) && late {
 					d.showDoctor(h)
-					d.stuck(h, "is not ready, and no remedy is named: %s", h.ns.view(false).Cause)
+					d.stuck(h, "is not ready, and no remedy is named: %s", v.Cause)
 				}
 				asked = time.Now()
 			}

@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	lookInterval = 2 * time.Second
+	lookInterval = 3 * time.Second
 	// answerLimit is long, because a request on a busy machine can wait for seconds.
 	answerLimit = 20 * time.Second
 )

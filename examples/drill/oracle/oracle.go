@@ -132,7 +132,7 @@ func (o *Oracle) Stopped(id string, now time.Time) {
 	o.extend(now.Add(Rejoin))
 }
 
-// Readdressed records that a running host got another address. Its old address is dead.
+// Readdressed records that a host got another address. Its old address is dead.
 func (o *Oracle) Readdressed(id, addr string, now time.Time) {
 	defer o.lock()()
 	o.host(id).Addr = addr

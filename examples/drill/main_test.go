@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"net"
+	"slices"
+	"testing"
+)
+
+func TestSpecs(t *testing.T) {
+	for name, tt := range map[string]struct {
+		options
+		want int
+	}{
+		"a seed alone repeats one drill": {options{seed: 7}, 1},
+		"count":                          {options{count: 200}, 200},
+		"fixed":                          {options{fixed: true}, fixedSeeds * len(procedures)},
+		"long":                           {options{long: true, count: 1}, len(procedures) + 1},
+		"one procedure":                  {options{fixed: true, procedure: "move"}, fixedSeeds},
+	} {
+		distinct := map[spec]bool{}
+		for s := range tt.specs() {
+			distinct[s] = true
+		}
+		if len(distinct) != tt.want {
+			t.Errorf("%s: %d drills, want %d", name, len(distinct), tt.want)
+		}
+	}
+}
+
+func TestPrintedSeedRepeatsTheFleet(t *testing.T) {
+	for s := range (options{count: 100, seed: 1}).specs() {
+		again := slices.Collect(options{procedure: s.procedure, seed: s.seed}.specs())
+		p, _ := findProcedure(s.procedure)
+		if len(again) != 1 || chooseFleet(newRandom(again[0]), p) != chooseFleet(newRandom(s), p) {
+			t.Fatalf("%s is repeated as %v", s, again)
+		}
+	}
+}
+
+func TestNameServer(t *testing.T) {
+	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	n := &network{records: map[string][]string{
+		"seeds.prod.test": {"10.0.0.11", "10.0.0.12"}, "_gossip._tcp.prod.test": {"web-1.prod.test"},
+	}}
+	go n.serveNames(conn)
+	resolver := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("udp", conn.LocalAddr().String())
+	}}
+	if ips, err := resolver.LookupNetIP(t.Context(), "ip4", "seeds.prod.test."); len(ips) != 2 {
+		t.Errorf("addresses: %v, %v", ips, err)
+	}
+	_, targets, err := resolver.LookupSRV(t.Context(), "gossip", "tcp", "prod.test.")
+	if len(targets) != 1 || targets[0].Target != "web-1.prod.test." || targets[0].Port != 7946 {
+		t.Errorf("SRV: %v, %v", targets, err)
+	}
+	if ips, err := resolver.LookupNetIP(t.Context(), "ip4", "other.test."); err == nil {
+		t.Errorf("an unknown name has %v", ips)
+	}
+	if reply := n.answer(append(make([]byte, 12), 9, 'a')); reply != nil {
+		t.Errorf("reply to a truncated query: %v", reply)
+	}
+}
