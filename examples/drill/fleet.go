@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"time"
 )
 
 // storage is what a host keeps when its agent restarts.
@@ -37,9 +38,10 @@ type fleet struct {
 	storage          storage
 	nginx            bool // instead of HAProxy
 	tokens, tls      bool
-	bootWrites       bool // boot scripts write on all hosts at once
-	writes, newHosts int  // still to come at the worst moments
-	careless         bool // the operator forgets a step or takes a wrong key, if the procedure has one
+	bootWrites       bool          // boot scripts write on all hosts at once
+	writes, newHosts int           // still to come at the worst moments
+	pace             time.Duration // between two hosts of a roll: none for a script
+	careless         bool          // the operator forgets a step or takes a wrong key, if the procedure has one
 }
 
 func chooseFleet(r *rand.Rand, p procedure) fleet {
@@ -49,7 +51,7 @@ func chooseFleet(r *rand.Rand, p procedure) fleet {
 		seeds: pick(r, byAddress, byAddress, byName, bySRV, byCommand), leaveOnTerminate: chance(2),
 		storage: pick(r, persistent, persistent, persistent, mixed, emptyDir, noDataDir),
 		nginx:   chance(2), tokens: chance(8), tls: chance(8), bootWrites: chance(4),
-		writes: pick(r, 0, 2, 3), newHosts: r.IntN(2), careless: chance(2),
+		writes: pick(r, 0, 2, 3), newHosts: r.IntN(2), careless: chance(2), pace: pick(r, 0, 5*time.Second),
 	}
 	if p.require != nil {
 		p.require(&f)

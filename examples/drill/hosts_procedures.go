@@ -170,7 +170,9 @@ func replaceSeeds(d *drill) {
 		d.boot(hosts...)
 		d.await(hosts...)
 	}
-	d.worstMoment(hosts[0])
+	for _, h := range hosts {
+		d.worstMoment(h)
+	}
 	if forgotten := d.pick(rest); d.fleet.careless {
 		d.mistake(forgotten.id+" keeps the old seeds", func() { d.restart(forgotten) })
 		rest = without(rest, forgotten)

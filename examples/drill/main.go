@@ -30,7 +30,7 @@ const (
 	// drillLimit, plus the time to watch, ends a drill that hangs.
 	drillLimit = 12 * time.Minute
 	// minParallel drills run side by side even on a busy machine.
-	minParallel = 4
+	minParallel = 8
 	// fixedSeeds is the number of fixed drills for each procedure.
 	fixedSeeds = 2
 )
@@ -155,7 +155,7 @@ func busy() bool {
 			waiting += runnable - 1 // without this process
 		}
 	}
-	return waiting > 2*runtime.NumCPU()*samples
+	return waiting > 4*runtime.NumCPU()*samples
 }
 
 func runAll(o options) error {

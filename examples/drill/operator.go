@@ -52,6 +52,9 @@ func (d *drill) verify(h *host) {
 		}
 		time.Sleep(time.Second)
 	}
+	if d.fleet.pace > 0 {
+		d.pause(d.fleet.pace)
+	}
 }
 
 // roll gives the hosts the settings of their cluster, one host at a time.
