@@ -23,6 +23,8 @@ const (
 	// calm is the time after which to try to delete a busy server again. Idle connections end
 	// within 5 s.
 	calm = 400 * time.Millisecond
+	// provenFor is how long the checks of a server that was taken out count when it returns.
+	provenFor = time.Minute
 	// tries is the number of unknown failures of a step before a reload.
 	tries = 2
 	// mixedTries is the number of attempts while a replaced worker still answers.
@@ -48,7 +50,8 @@ type learned struct {
 	pinned   map[cli.Ref]bool
 	busy     map[cli.Ref]time.Time
 	failed   map[plan.Attempt]int
-	added    map[cli.Ref]bool // not up since
+	added    map[cli.Ref]bool            // not up since
+	proven   map[plan.Endpoint]time.Time // when a healthy server was taken out
 }
 
 // update resets the state if the process is a new one.
@@ -63,6 +66,19 @@ func (l *learned) update(info cli.Info) {
 	*l = learned{
 		instance: info.Instance, version: info.Version, refused: refused, closed: map[string]bool{}, pinned: map[cli.Ref]bool{},
 		busy: map[cli.Ref]time.Time{}, failed: map[plan.Attempt]int{}, added: map[cli.Ref]bool{},
+		proven: map[plan.Endpoint]time.Time{},
+	}
+}
+
+// expire forgets proven servers that were out for too long, are up again, or have failed a check.
+func (l *learned) expire(servers plan.Actual, now time.Time) {
+	maps.DeleteFunc(l.proven, func(_ plan.Endpoint, since time.Time) bool { return now.Sub(since) > provenFor })
+	for backend := range servers {
+		for _, s := range servers[backend] {
+			if !s.InMaint() && (s.Up() || !s.NotFailing()) {
+				delete(l.proven, plan.Endpoint{Backend: backend, Addr: s.Addr})
+			}
+		}
 	}
 }
 
@@ -70,7 +86,10 @@ func (l *learned) update(info cli.Info) {
 func (l *learned) known(now time.Time) plan.Known {
 	k := plan.Known{
 		Version: l.version, Refused: maps.Clone(l.refused), Closed: maps.Clone(l.closed), Pinned: maps.Clone(l.pinned),
-		Busy: map[cli.Ref]bool{}, Failed: map[plan.Attempt]bool{}, Added: maps.Clone(l.added),
+		Busy: map[cli.Ref]bool{}, Failed: map[plan.Attempt]bool{}, Added: maps.Clone(l.added), Proven: map[plan.Endpoint]bool{},
+	}
+	for endpoint := range l.proven {
+		k.Proven[endpoint] = true
 	}
 	for ref, since := range l.busy {
 		if now.Sub(since) < calm {
@@ -123,6 +142,7 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	}
 	a.learned.update(info)
 	maps.DeleteFunc(a.learned.added, func(ref cli.Ref, _ bool) bool { return servers[ref.Backend][ref.Server].Up() })
+	a.learned.expire(servers, time.Now())
 	known := a.learned.known(time.Now())
 	return adapter.Actual{
 		Unread:   a.unread(ctx, servers),
@@ -388,6 +408,10 @@ func (a *Adapter) do(ctx context.Context, step plan.Step) error {
 	switch step.Kind {
 	case plan.Add:
 		l.added[step.Ref] = true
+	case plan.Park:
+		if step.Healthy.IsValid() {
+			l.proven[plan.Endpoint{Backend: step.Backend, Addr: step.Healthy}] = time.Now()
+		}
 	case plan.Kill:
 		l.busy[step.Ref] = time.Now()
 	case plan.Delete:

@@ -10,6 +10,7 @@ package plan
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,6 +59,15 @@ type Known struct {
 	Failed map[Attempt]bool
 	// Added are servers that were added at runtime and have not been up since.
 	Added map[cli.Ref]bool
+	// Proven are servers that were healthy when a step took them out a short time ago, and have
+	// failed no check since.
+	Proven map[Endpoint]bool
+}
+
+// Endpoint identifies a server that may return under another name, as in another slot.
+type Endpoint struct {
+	Backend string
+	Addr    netip.AddrPort
 }
 
 // Attempt is a kind of step for a server.
@@ -110,6 +120,8 @@ const (
 type Step struct {
 	Attempt
 	Commands []cli.Command
+	// Healthy is the address of a server that passes its checks, if the step takes it out.
+	Healthy netip.AddrPort
 }
 
 // Plan is the steps to do now.
@@ -164,7 +176,7 @@ func (m *maker) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
 		m.reload("HAProxy repeatedly failed to apply %q to %s at run time", kind, ref)
 		return
 	}
-	m.Steps = append(m.Steps, Step{a, commands})
+	m.Steps = append(m.Steps, Step{Attempt: a, Commands: commands})
 }
 
 func (m *maker) backend(b Backend, have map[string]Server) {
@@ -264,7 +276,9 @@ func (m *maker) add(b Backend, ref cli.Ref, want conf.Server) {
 	if want.Agent() {
 		commands = append(commands, cli.On("enable agent", ref), cli.On("set server", ref, "agent", "up")) // its check does not run otherwise
 	}
-	commands = append(commands, b.probation(ref, want)...)
+	if !m.rescues(b, want) {
+		commands = append(commands, b.probation(ref, want)...)
+	}
 	if b.DynamicCookie { // computes all cookies again, because HAProxy before 3.0 gives an added server none
 		commands = append(commands, cli.EnableDynamicCookie(b.Name))
 	}
@@ -331,6 +345,14 @@ func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
 			probation = nil
 		}
 	}
+	if m.rescues(b, want) {
+		probation = nil
+		if !moves && !got.Up() && got.Admin&cli.AdminDrain == 0 && !got.InMaint() && got.NotFailing() {
+			// Unlike "health up", this lets a single failed check take the server out again.
+			commands = append(commands, cli.On("set server", ref, "state", "maint"))
+			out = true
+		}
+	}
 	if moves {
 		commands = append(commands, cli.SetAddr(ref, want.Addr))
 		kind = Move
@@ -378,8 +400,13 @@ func (m *maker) park(ref cli.Ref, got Server) {
 	if !got.InMaint() {
 		commands = append(commands, cli.On("set server", ref, "state", "maint"))
 	}
-	if len(commands) > 0 {
-		m.step(Park, ref, commands...)
+	if len(commands) == 0 {
+		return
+	}
+	n := len(m.Steps)
+	m.step(Park, ref, commands...)
+	if len(m.Steps) > n && got.Up() && got.NotFailing() {
+		m.Steps[n].Healthy = got.Addr
 	}
 }
 

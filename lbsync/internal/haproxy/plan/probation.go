@@ -20,6 +20,19 @@ func (b Backend) probation(ref cli.Ref, want conf.Server) []cli.Command {
 	return []cli.Command{cli.On("set server", ref, "health", "down")}
 }
 
+// NotFailing reports whether the last check of the server has passed, or none has run yet.
+func (s Server) NotFailing() bool {
+	words := strings.FieldsFunc(s.Found, func(r rune) bool { return r == '/' || r == ' ' })
+	return len(words) == 0 || words[0] == "INI" || strings.HasSuffix(words[0], "OK")
+}
+
+// rescues reports whether a returning server skips its probation, because clients would get errors
+// otherwise. A rolling restart of agents takes each server out for a moment, and can reach the last
+// one while all others are still on probation.
+func (m *maker) rescues(b Backend, want conf.Server) bool {
+	return !m.staying && b.Probation && want.Checked() && !want.Agent() && want.Weight > 0 && m.known.Proven[Endpoint{b.Name, want.Addr}]
+}
+
 // patience is the time that a server may need to pass its checks, as a multiple of CheckTime.
 const patience = 20
 
@@ -42,6 +55,7 @@ func stuck(want conf.Server, got Server, others map[string]Server) bool {
 // their ports at the same time, they move one after another.
 type reserve struct {
 	serving int
+	staying bool // a server that gets requests keeps them after this plan
 	coming  bool // another server is expected to pass its checks soon
 }
 
@@ -54,6 +68,7 @@ func reserveOf(b Backend, have map[string]Server) (r reserve) {
 		got, ok := have[want.Name]
 		if ok && serves(got) {
 			r.serving++
+			r.staying = r.staying || !want.Disabled && want.Weight > 0
 		}
 		fresh := !ok || !got.Up() && !got.InMaint() && got.Since < patience*CheckTime(want)
 		r.coming = r.coming || fresh && !want.Disabled && want.Weight > 0
