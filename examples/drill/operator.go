@@ -279,18 +279,27 @@ func (d *drill) newValue(c *cluster) string {
 	return fmt.Sprintf("%s-%d", c.id, d.values)
 }
 
-// tryWrite writes or deletes an entry, and reports whether all live members have confirmed that.
+// tryWrite writes or deletes an entry, and reports whether all live members have confirmed that. Like a
+// boot script, it repeats a refused write for a while, so that the agent gets it as early as it allows.
 func (d *drill) tryWrite(h *host, key, value string) bool {
 	args := []string{"kv", "put", "-wait=3s", key, value}
 	if value == oracle.Deleted {
 		args = []string{"kv", "rm", "-wait=3s", key}
 	}
-	confirm := d.oracle.Write(h.cluster.id, key, value, time.Now())
-	if d.try(h, args...).Code != 0 {
-		return false
+	for range 3 {
+		report := d.oracle.Write(h.cluster.id, key, value, time.Now())
+		r := d.try(h, args...)
+		if r.Code == 0 {
+			report(oracle.Confirmed)
+			return true
+		}
+		if !strings.Contains(r.Stderr, "nothing was changed") {
+			break
+		}
+		report(oracle.Refused)
+		time.Sleep(200 * time.Millisecond)
 	}
-	confirm()
-	return true
+	return false
 }
 
 func (d *drill) put(h *host, key string) { d.mustWrite(h, key, d.newValue(h.cluster)) }
@@ -299,11 +308,11 @@ func (d *drill) remove(h *host, key string) { d.mustWrite(h, key, oracle.Deleted
 
 // mustWrite writes or deletes an entry on an agent that has no reason to refuse that.
 func (d *drill) mustWrite(h *host, key, value string) {
-	confirm := d.oracle.Write(h.cluster.id, key, value, time.Now())
+	report := d.oracle.Write(h.cluster.id, key, value, time.Now())
 	if value == oracle.Deleted {
 		d.gossip(h, "kv", "rm", key)
 	} else {
 		d.gossip(h, "kv", "put", key, value)
 	}
-	confirm()
+	report(oracle.Confirmed)
 }

@@ -9,11 +9,23 @@ import (
 // Deleted is the value of a key that was deleted, or never written.
 const Deleted = ""
 
+// Outcome is what the command of a write has reported.
+type Outcome int
+
+// The outcomes of a write.
+const (
+	Unknown   Outcome = iota // the command still runs, or has failed; the write may take effect
+	Confirmed                // the write must last
+	Refused                  // the command has reported that nothing was changed
+)
+
 type write struct {
-	value string
-	// confirmed is false while the command runs, and after an error: the write may have taken effect.
-	confirmed bool
+	value   string
+	outcome Outcome
 }
+
+// gives reports whether the write can have led to the value.
+func (w write) gives(value string) bool { return w.value == value && w.outcome != Refused }
 
 // ledger has all writes to a cluster, by key and oldest first.
 type ledger struct {
@@ -58,16 +70,16 @@ func (l *ledger) movedDisk() disk {
 	return d
 }
 
-// Write records a write or deletion before its command runs. Call confirm if the command succeeds.
-func (o *Oracle) Write(cluster, key, value string, now time.Time) (confirm func()) {
+// Write records a write or deletion before its command runs. Call report when it has ended.
+func (o *Oracle) Write(cluster, key, value string, now time.Time) (report func(Outcome)) {
 	defer o.lock()()
 	l := o.ledger(cluster)
 	index := len(l.writes[key])
 	l.writes[key] = append(l.writes[key], write{value: value})
 	o.extend(now.Add(Change))
-	return func() {
+	return func(outcome Outcome) {
 		defer o.lock()()
-		l.writes[key][index].confirmed = true
+		l.writes[key][index].outcome = outcome
 	}
 }
 
@@ -105,7 +117,7 @@ func (l *ledger) count(key, value string) (n int) {
 			continue
 		}
 		for _, w := range source.writes[key] {
-			if w.value == value {
+			if w.gives(value) {
 				n++
 			}
 		}
@@ -153,7 +165,7 @@ func (l *ledger) judgeEntries(id string, d *disk, entries map[string]string) *Fi
 		if !had && entries[key] == Deleted {
 			continue
 		}
-		ahead := slices.IndexFunc(l.writes[key][from:], func(w write) bool { return w.value == entries[key] })
+		ahead := slices.IndexFunc(l.writes[key][from:], func(w write) bool { return w.gives(entries[key]) })
 		if ahead < 0 {
 			return found(LostEntry, id, "had %s, and now has %s", describe(key, l.writes[key][from].value), describe(key, entries[key]))
 		}
@@ -167,10 +179,12 @@ func (l *ledger) judgeComplete(id string, entries, peer map[string]string) *Find
 	for _, key := range slices.Sorted(maps.Keys(l.writes)) {
 		valid := []string{Deleted}
 		for _, w := range l.writes[key] {
-			if w.confirmed {
-				valid = nil
+			switch w.outcome {
+			case Confirmed:
+				valid = []string{w.value}
+			case Unknown:
+				valid = append(valid, w.value)
 			}
-			valid = append(valid, w.value)
 		}
 		if !slices.Contains(valid, entries[key]) {
 			return found(LostEntry, id, "has %s, not %s", describe(key, entries[key]), describe(key, valid[0]))

@@ -19,9 +19,9 @@ func fleet() *Oracle {
 	o.Started("b", Member{"prod", "b", "2", false}, start)
 	o.Started("s", Member{"staging", "s", "3", true}, start)
 	o.Stopped("s", start)
-	o.Write("prod", "db", "old", start)()
-	o.Write("prod", "db", "new", start)()
-	o.Write("staging", "db", "test", start)()
+	o.Write("prod", "db", "old", start)(Confirmed)
+	o.Write("prod", "db", "new", start)(Confirmed)
+	o.Write("staging", "db", "test", start)(Confirmed)
 	return o
 }
 
@@ -48,6 +48,7 @@ func TestHarm(t *testing.T) {
 		"an old value returns":           {func(o *Oracle) *Finding { saw(o, "new"); return saw(o, "old") }, LostEntry},
 		"an entry vanishes":              {func(o *Oracle) *Finding { saw(o, "new"); return saw(o, Deleted) }, LostEntry},
 		"a new disk is empty":            {func(o *Oracle) *Finding { saw(o, "new"); o.Wiped("a"); return saw(o, Deleted) }, ""},
+		"a refused write appears":        {func(o *Oracle) *Finding { o.Write("prod", "db", "no", start)(Refused); return saw(o, "no") }, ForeignEntry},
 		"a value of staging":             {func(o *Oracle) *Finding { return saw(o, "test") }, ForeignEntry},
 		"the operator has joined":        {func(o *Oracle) *Finding { o.Joined("prod", "staging"); return saw(o, "test") }, ""},
 		"the operator has parted":        {func(o *Oracle) *Finding { o.Joined("prod", "staging"); o.Parted("prod"); return saw(o, "test") }, ForeignEntry},

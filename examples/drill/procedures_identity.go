@@ -221,12 +221,12 @@ func (d *drill) backUp(h *host) backup {
 }
 
 func (d *drill) restore(h *host, b backup) {
-	var confirms []func()
+	var reports []func(oracle.Outcome)
 	for key, value := range b.entries {
-		confirms = append(confirms, d.oracle.Write(h.cluster.id, key, value, time.Now()))
+		reports = append(reports, d.oracle.Write(h.cluster.id, key, value, time.Now()))
 	}
 	d.gossip(h, "kv", "import", b.path)
-	for _, confirm := range confirms {
-		confirm()
+	for _, report := range reports {
+		report(oracle.Confirmed)
 	}
 }
