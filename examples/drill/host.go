@@ -42,8 +42,9 @@ type host struct {
 	handled      int        // lines of the handler's file that the oracle has
 }
 
-// The handler writes one line for each run: the key, and the value unless it was deleted.
-const handler = `entry:app/=read -r value; echo "$GOSSIP_ENTRY_KEY $value" >>`
+// The handler writes one line for each run: the key, and the value unless it was deleted. Its
+// command is the same on all hosts, as it is on a clone.
+const handler = `entry:app/=read -r value; echo "$GOSSIP_ENTRY_KEY $value" >>"$HANDLED"`
 
 // webConfig makes nginx a web server that answers with the ID of its host.
 const webConfig = nginxPreamble + `master_process off;
@@ -131,7 +132,7 @@ func (d *drill) configure(h *host, s settings) {
 	if h.storage == noDataDir {
 		config["data_dir"] = ""
 	}
-	config["event_handlers"] = []string{handler + d.path(h, "handled")}
+	config["event_handlers"] = []string{handler}
 	if h.web {
 		config["service"] = map[string]any{
 			"name": "web", "port": 8080, "check": map[string]string{"http": "http://localhost:8080/health", "interval": "5s"},
@@ -191,7 +192,8 @@ func (d *drill) start(hosts ...*host) {
 			d.wipe(h)
 		}
 		d.step(h, "start the agent")
-		h.agent = d.spawn(h, "agent", "gossip", "agent", "-config-file="+d.path(h, "agent.json"))
+		h.agent = d.spawn(h, "agent", d.system("env"), "HANDLED="+d.path(h, "handled"),
+			d.stage.Program("gossip"), "agent", "-config-file="+d.path(h, "agent.json"))
 	}
 	for _, h := range hosts {
 		if err := d.eventually(func() error {
@@ -203,6 +205,21 @@ func (d *drill) start(hosts ...*host) {
 		}
 		d.watch(h)
 	}
+}
+
+// supervise starts an agent again that has exited with that request. Any other exit ends the drill.
+func (d *drill) supervise(h *host) {
+	if h.agent.Running() {
+		return
+	}
+	if last := harness.LastLines(h.agent.Log(), 1); h.agent.Code() != 0 && strings.Contains(last, "start the agent again") {
+		d.step(h, "# the agent has exited with %d: %s", h.agent.Code(), last)
+		h.stopWatching()
+		d.ended(h)
+		d.start(h)
+		d.repaired("start again")
+	}
+	d.checkRunning(h)
 }
 
 func (d *drill) checkRunning(h *host) {

@@ -22,7 +22,7 @@ func (d *drill) await(hosts ...*host) {
 	for _, h := range hosts {
 		d.step(h, "wait for /readyz")
 		for asked := time.Now(); ; time.Sleep(400 * time.Millisecond) {
-			d.checkRunning(h)
+			d.supervise(h)
 			late := time.Now().After(d.oracle.Due())
 			v := h.ns.view(false)
 			if v.Ready {

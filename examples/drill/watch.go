@@ -146,7 +146,7 @@ func (d *drill) watch(h *host) {
 func (d *drill) survey() []oracle.Finding {
 	for _, h := range d.hosts {
 		if h.agent != nil {
-			d.checkRunning(h)
+			d.supervise(h)
 			h.looking.Lock()
 			defer h.looking.Unlock() // a short look must not replace the full one
 			d.look(h, true)
