@@ -1,0 +1,98 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// isolated returns the attributes of a process with its own network, mounts and process IDs. It can
+// reach nothing outside, and all its descendants end with it.
+func isolated() (*syscall.SysProcAttr, error) {
+	return &syscall.SysProcAttr{
+		Cloneflags:   unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWPID,
+		Unshareflags: unix.CLONE_NEWNS, // also makes all mounts private
+		Pdeathsig:    unix.SIGKILL,
+	}, nil
+}
+
+// mountSystem gives an isolated process its own /proc and /etc/resolv.conf.
+func mountSystem(resolvConf string) error {
+	if os.Getpid() != 1 {
+		return errors.New("the process has no namespaces of its own")
+	}
+	if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
+		return fmt.Errorf("mount /proc: %w", err)
+	}
+	if err := unix.Mount(resolvConf, "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("mount /etc/resolv.conf: %w", err)
+	}
+	return nil
+}
+
+// namespace is the network and the host name of one host. It lasts as long as the drill.
+type namespace struct{ net, uts *os.File }
+
+func currentNamespace() (*namespace, error) {
+	net, err1 := os.Open("/proc/thread-self/ns/net")
+	uts, err2 := os.Open("/proc/thread-self/ns/uts")
+	return &namespace{net, uts}, errors.Join(err1, err2)
+}
+
+// home is the namespace of the drill itself.
+var home = sync.OnceValues(currentNamespace)
+
+func newNamespace() (n *namespace, err error) {
+	err = visit(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWUTS); err != nil {
+			return fmt.Errorf("create a namespace: %w", err)
+		}
+		n, err = currentNamespace()
+		return err
+	})
+	return n, err
+}
+
+// path returns the name of the network namespace for the command ip.
+func (n *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.net.Fd()) }
+
+// do calls f in the namespace. Sockets and processes that f itself creates stay there.
+func (n *namespace) do(f func() error) error {
+	return visit(func() error {
+		if err := n.enter(); err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+func (n *namespace) setHostname(name string) error {
+	return n.do(func() error { return unix.Sethostname([]byte(name)) })
+}
+
+func (n *namespace) enter() error {
+	if err := errors.Join(unix.Setns(int(n.net.Fd()), 0), unix.Setns(int(n.uts.Fd()), 0)); err != nil {
+		return fmt.Errorf("enter a namespace: %w", err)
+	}
+	return nil
+}
+
+// visit calls f, which may change the namespaces of its thread, and then returns the thread home.
+func visit(f func() error) error {
+	origin, err := home()
+	if err != nil {
+		return err
+	}
+	runtime.LockOSThread()
+	err = f()
+	if err := origin.enter(); err != nil {
+		return err // the thread stays locked, so that no other goroutine gets it
+	}
+	runtime.UnlockOSThread()
+	return err
+}
