@@ -212,7 +212,7 @@ func (f *fleet) disturb(s step) {
 	f.model.fault = s
 	f.wire()
 	for _, h := range f.hosts {
-		h.tied = 0
+		h.tied, h.saved = 0, 0 // only seeds must end a partition
 	}
 	f.changed(0)
 }

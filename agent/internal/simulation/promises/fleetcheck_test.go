@@ -269,7 +269,7 @@ func (f *fleet) checkPair(h, g *fleetHost) {
 	case f.mayLackPeers(h, h.saved) || f.mayLackPeers(g, g.saved) || f.mayWait(h) || f.mayWait(g):
 	case h.mergesWith == g:
 		f.fail(h, "stores: not merged by the operator", "has %v, but %s", h.listed, other)
-	case mustMerge(h, g):
+	case f.mustMerge(h, g):
 		f.fail(h, "stores: not merged", "has %v, but %s", h.listed, other)
 	}
 }

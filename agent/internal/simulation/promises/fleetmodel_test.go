@@ -106,6 +106,7 @@ type agentRun struct {
 	novice     bool      // it has started without saved members
 	blank      bool      // it has started without entries
 	unchanged  bool      // it has the settings of its last run
+	joins      bool      // an operator has run gossip join on it
 	ordered    bool      // an operator runs adopt
 	mustAdopt  bool      // a conflict must end without the operator
 
@@ -404,7 +405,7 @@ func mayMerge(h, g *fleetHost) bool {
 	if !strangers(h, g) || h.marked || g.marked || h.blank && len(h.held) == 0 || g.blank && len(g.held) == 0 {
 		return false
 	}
-	lone := true
+	lone := h.joins || h.seedName != "" || h.seedList&^h.bit() != 0 // it looks for a cluster, and has not found one
 	for r := range h.held {
 		lone = lone && !r.shared
 	}
@@ -422,7 +423,7 @@ func mayMerge(h, g *fleetHost) bool {
 }
 
 // mustMerge reports whether the stores of two members must merge without an operator.
-func mustMerge(h, g *fleetHost) bool {
+func (f *fleet) mustMerge(h, g *fleetHost) bool {
 	twins := h.identity != identity{} && h.sameCluster(g.profile)
 	for _, l := range stores(h, g) {
 		if l.renamed {
@@ -430,7 +431,7 @@ func mustMerge(h, g *fleetHost) bool {
 		}
 		twins = twins && !slices.ContainsFunc(l.founders, func(by founder) bool { return !h.sameCluster(by.profile) })
 	}
-	return twins || !h.hadPeer
+	return twins || !h.hadPeer && f.seedAddrs(h) != 0
 }
 
 func (f *fleet) allowMerge(hosts []*fleetHost) {
@@ -448,7 +449,7 @@ func (f *fleet) joining(h, to *fleetHost) {
 	}
 	whole := func(o *fleetHost) bool {
 		hosts := f.around(o)
-		return len(hosts) > 1 && o.saved == o.group && !slices.ContainsFunc(hosts, func(g *fleetHost) bool {
+		return (len(hosts) > 1 || !o.hadPeer) && o.saved == o.group && !slices.ContainsFunc(hosts, func(g *fleetHost) bool {
 			return !g.ready || !kin(o, g) || g.lineages[0].root().renamed
 		})
 	}
@@ -456,7 +457,7 @@ func (f *fleet) joining(h, to *fleetHost) {
 		h.mergesWith = to
 	}
 	h.mayConflict = h.mayConflict || (h.adopts || h.mayAdopt) && slices.ContainsFunc(both, func(g *fleetHost) bool { return strangers(h, g) })
-	h.knows, h.tied = h.knows|to.bit(), h.tied|to.bit()
+	h.knows, h.tied, h.joins = h.knows|to.bit(), h.tied|to.bit(), true
 	to.shuns &^= h.bit()
 	f.changed(0)
 }
