@@ -351,7 +351,8 @@ func (f *fleet) join(s step) {
 		f.joining(h, to)
 	}
 	err := f.call(func(ctx context.Context) error {
-		_, err := h.process.rpc.Join(ctx, []string{to.addr.String()}, false)
+		resp, err := h.process.rpc.JoinWith(ctx, api.JoinRequest{Existing: []string{to.addr.String()}})
+		f.log(resp.Entries)
 		return err
 	})
 	f.changed(0)
