@@ -94,7 +94,7 @@ func (s *Store) fetchWhole(e encounter) (*kv.Store, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("cannot fetch the entries of %s: %w", e.member, err)
-	case c.Partial && s.Synced() == nil:
+	case c.Partial && s.Synced() == nil && e.theirs.Shared: // a store that never had a peer lacks nothing
 		return nil, fmt.Errorf("%s is not ready, and may lack entries; try again, or choose another member with -node", e.member)
 	case c.Rejected > 0:
 		return nil, errNoSpace
