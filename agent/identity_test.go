@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -554,6 +555,35 @@ func TestSilentSeedsAreFoundSoon(t *testing.T) {
 			f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
 			time.Sleep(35 * time.Second)
 			f.one("a=1", 0, 1, 5, 6, 7)
+		})
+	}
+}
+
+func TestNewSeedsLoseNoEvent(t *testing.T) {
+	eachGuard(t, func(t *testing.T, f fleet, p place) {
+		f.run(p.with(0), 0, 1, 2)
+		f.put(0, "a=1")
+		f.down(2)
+		f.must(f.nth(0).session().UserEvent("deploy", nil, false))
+		f.run(p.with(1), 2)
+		if events, _ := f.nth(2).session().UserEvents(); len(events) != 1 {
+			t.Errorf("got the events %v", events)
+		}
+	})
+}
+
+// Without a name or key, only an agreed ID keeps the writes of boot scripts in one store.
+func TestFirstWritesWaitForTheCluster(t *testing.T) {
+	for range 10 {
+		withFleet(t, func(_ *testing.T, f fleet) {
+			f.up(place{}.with(0, 1, 2, 3), 0, 1, 2, 3)
+			var writers sync.WaitGroup
+			for host := range 4 {
+				writers.Go(func() { f.write(nthName(host), fmt.Sprint(host), "x") })
+			}
+			writers.Wait()
+			time.Sleep(5 * time.Second)
+			f.one("0=x 1=x 2=x 3=x", 0, 1, 2, 3)
 		})
 	}
 }

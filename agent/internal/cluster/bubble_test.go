@@ -36,14 +36,14 @@ type member struct {
 
 type noData struct{}
 
-func (noData) Receive([]byte)                                {}
-func (noData) Sum() uint64                                   { return 0 }
-func (noData) Differs(string)                                {}
-func (noData) Wake()                                         {}
-func (noData) Changed() (written, renamed, reseeded bool)    { return false, false, false }
-func (noData) Decided() (decided, conflict bool)             { return true, false }
-func (noData) IDs() []string                                 { return nil }
-func (noData) Review([]*view.Member, bool, *view.Confidence) {}
+func (noData) Receive([]byte)                                  {}
+func (noData) Sum() uint64                                     { return 0 }
+func (noData) Differs(string)                                  {}
+func (noData) Wake()                                           {}
+func (noData) Changed() (ids []string, renamed, reseeded bool) { return nil, false, false }
+func (noData) Decided() (decided, conflict bool)               { return true, false }
+func (noData) IDs() []string                                   { return nil }
+func (noData) Review([]*view.Member, bool, *view.Confidence)   {}
 
 func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg config.Config, former ...string) *member {
 	tb.Helper()

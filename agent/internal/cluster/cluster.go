@@ -70,9 +70,9 @@ type Replica interface {
 	Wake()
 	// Review can lower the confidence in a list of members.
 	Review(members []*view.Member, joining bool, c *view.Confidence)
-	// Changed reports whether operators have written data, and whether it was saved with another name
-	// or key, and with other seeds.
-	Changed() (written, renamed, reseeded bool)
+	// Changed returns the IDs of the data that operators have written, and whether it was saved with
+	// another name or key, and with other seeds.
+	Changed() (ids []string, renamed, reseeded bool)
 	// Decided reports whether the data was compared with that of the seeds, and whether they conflict.
 	Decided() (decided, conflict bool)
 	// IDs identify the data of this agent's cluster. There are none if operators have written nothing.

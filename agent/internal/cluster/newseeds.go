@@ -40,8 +40,8 @@ func (c *Cluster) saved() savedMembers {
 // hasNewSeeds reports whether the seeds may lead to another cluster than the saved members. With the
 // name or key of the last run, both belong to this one.
 func (c *Cluster) hasNewSeeds() bool {
-	written, renamed, reseeded := c.replica.Changed()
-	if !written || len(c.last) == 0 || len(c.seeds.all) == 0 || !renamed && !c.anonymous() {
+	ids, renamed, reseeded := c.replica.Changed()
+	if len(ids) == 0 || len(c.last) == 0 || len(c.seeds.all) == 0 || !renamed && !c.anonymous() {
 		return false
 	}
 	if reseeded {

@@ -182,18 +182,11 @@ func (c *Cluster) anonymous() bool {
 	return c.cfg.Cluster == "" && (c.keyring == nil || c.cfg.AcceptsPlaintext())
 }
 
-// storeIDs returns wire.PushPull.Stores.
-func (c *Cluster) storeIDs() []string {
-	if !c.anonymous() {
-		return nil
-	}
-	return c.replica.IDs()
-}
-
-// storeDiffers reports whether this agent and a peer have entries of operators, and no common ID.
+// storeDiffers reports whether this agent and a peer have entries of operators, and no common ID. With
+// a name or a key, that does not matter for members.
 func (c *Cluster) storeDiffers(peer state.Contact) bool {
-	mine, theirs := c.storeIDs(), peer.State.Stores
-	return len(mine) > 0 && len(theirs) > 0 &&
+	mine, theirs := c.replica.IDs(), peer.State.Stores
+	return c.anonymous() && len(mine) > 0 && len(theirs) > 0 &&
 		!slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) })
 }
 

@@ -53,7 +53,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		EventsSkipped: c.recordSkipped,
 		Reaped:        c.forget,
 		Departed:      c.depart,
-		Stores:        c.storeIDs,
+		Stores:        func() []string { return c.replica.IDs() },
 		Quit:          c.loseName,
 		Probe:         c.probe,
 		Metric:        c.recordMetric,
@@ -134,7 +134,8 @@ func (c *Cluster) Listen(replica Replica) error {
 	})
 	withheld := c.hasNewSeeds()
 	if withheld {
-		c.core.Post(state.Withhold{Members: c.last.addrs()})
+		ids, _, _ := c.replica.Changed()
+		c.core.Post(state.Withhold{Members: c.last.addrs(), Stores: ids})
 		c.advance(savedWithheld)
 	} else {
 		c.recall()

@@ -249,14 +249,14 @@ func (s *Store) Leaving() {
 	s.save()
 }
 
-// Changed reports whether the store has entries of operators, and how the settings differ from those
-// with which it was saved.
-func (s *Store) Changed() (written, renamed, reseeded bool) {
+// Changed returns the first IDs of the store, or none if it is blank, and how the settings differ from
+// those with which it was saved.
+func (s *Store) Changed() (ids []string, renamed, reseeded bool) {
 	d, settings := &s.identity, s.settings()
-	written = !s.kv.Blank()
+	ids = s.writtenIDs()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return written, d.record.Renamed(settings), d.record.Reseeded(settings)
+	return ids, d.record.Renamed(settings), d.record.Reseeded(settings)
 }
 
 // Decided reports whether the agent has compared its store with those of its seeds, and whether
@@ -274,6 +274,10 @@ func (s *Store) IDs() []string {
 		defer s.identity.mu.Unlock()
 		return []string{s.identity.other.ID}
 	}
+	return s.writtenIDs()
+}
+
+func (s *Store) writtenIDs() []string {
 	if c := describe(s.kv); !c.Blank {
 		return c.IDs
 	}
@@ -321,12 +325,27 @@ func (s *Store) readable(key string) error {
 // decisionWait is how long a write waits for the first comparison with the seeds.
 const decisionWait = 2 * time.Second
 
-// awaitUsable is usable for writes, which boot scripts send right after the start.
+// awaitUsable is usable for writes, which boot scripts send right after the start. A blank store waits
+// until it has the ID of its cluster: otherwise several hosts would each create a store.
 func (s *Store) awaitUsable(ctx context.Context) error {
+	if s.phase() == origin.Settled && !s.kv.Blank() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, decisionWait)
+	defer cancel()
 	if errors.Is(s.usable(), errUndecided) {
 		select {
 		case <-s.identity.decided:
-		case <-time.After(decisionWait):
+		case <-ctx.Done():
+		}
+	}
+	for s.settings().HasSeeds() && s.kv.Blank() && ctx.Err() == nil {
+		snap, changed := s.cfg.View.Watch()
+		if snap.Confidence.Synced {
+			break
+		}
+		select {
+		case <-changed:
 		case <-ctx.Done():
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // An agent changes only its own IDs, and only after it has asked another one. Answering changes
-// nothing, so two agents that meet at the same time need no agreement.
+// no ID, so two agents that meet at the same time need no agreement.
 
 var (
 	errOtherStore = errors.New("the member has another store")

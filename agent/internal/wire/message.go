@@ -87,7 +87,7 @@ type PushPull struct {
 	Absent   []string // members that the sender remembers, but does not list
 	Disowned []string // members of the cluster from which the sender has moved in this run
 	Joining  bool     // the sender has left a cluster, and has not reached its seeds since
-	Stores   []string // IDs of the entries of the sender's cluster, if that has neither name nor key
+	Stores   []string // IDs of the entries of the sender's cluster
 }
 
 // EventSlot has all user events with the same LTime.

@@ -14,6 +14,7 @@ const maxEarly = 1024
 
 // firstJoin is what the decision needs.
 type firstJoin struct {
+	stores []string // see Withhold
 	last   Restore
 	replay bool      // old events were requested
 	early  []Receive // user events that arrived before the first exchange
@@ -35,7 +36,8 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	first := s.cfg.SkipOldEvents && !s.clocks.synced
 	if first && !s.first.replay {
 		// With new seeds, the first peer may have moved here together with this host.
-		if requested = requested || s.withheld || !s.resumes(pp); requested && pp.EventLTime <= 1 || s.withheld {
+		moved := s.withheld && len(pp.Stores) > 0 && !slices.ContainsFunc(pp.Stores, func(id string) bool { return slices.Contains(s.first.stores, id) })
+		if requested = requested || moved || !s.resumes(pp); requested && pp.EventLTime <= 1 || moved {
 			s.blankSince = s.now
 		}
 		// The peer may lack events that this agent handled before it left.

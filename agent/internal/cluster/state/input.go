@@ -133,7 +133,10 @@ type (
 	}
 	// Withhold hides the members of the previous run from peers and from Recognize, until Recall or
 	// Disown. The host may have moved to another cluster.
-	Withhold struct{ Members map[string]netip.AddrPort }
+	Withhold struct {
+		Members map[string]netip.AddrPort
+		Stores  []string // IDs of the saved entries
+	}
 	// Recall ends Withhold: the host has not moved.
 	Recall struct{ Members map[string]netip.AddrPort }
 	// Disown forgets members of the previous run that were not seen in this one. It causes no event.

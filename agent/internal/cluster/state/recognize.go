@@ -121,7 +121,7 @@ func (s *State) rememberAbsent(m *view.Member) {
 }
 
 func (s *State) withhold(in Withhold) {
-	s.withheld, s.former = true, in.Members
+	s.withheld, s.former, s.first.stores = true, in.Members, in.Stores
 	clear(s.absent)
 }
 
