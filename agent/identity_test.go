@@ -194,8 +194,11 @@ func TestSeedsRestartTogether(t *testing.T) {
 		p = p.with(0, 1)
 		f.run(p, 0, 1, 2, 3, 4)
 		f.put(2, "a=1")
-		f.terminate(0, 1)
-		time.Sleep(2 * time.Minute)
+		f.must(f.nth(0).Leave(f.t.Context()))
+		f.must(f.nth(1).Leave(f.t.Context()))
+		time.Sleep(2 * time.Second) // they still answer
+		f.down(0, 1)
+		time.Sleep(10 * time.Second)
 		f.up(p, 0, 1)
 		time.Sleep(35 * time.Second)
 		f.one("a=1", 0, 1, 2, 3, 4)

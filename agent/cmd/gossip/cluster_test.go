@@ -126,7 +126,7 @@ func TestKillWhileConflictEnds(t *testing.T) {
 						_, _ = moved.ClusterMerge(ctx, api.ClusterRequest{})
 					}
 				}()
-				for ctx.Err() == nil && !reached(folder, old) { //nolint:revive // a pause would miss the step
+				for ctx.Err() == nil && !reached(folder, old) { // a pause would miss the step
 				}
 				moved.kill()
 				there := seed.counts(t)

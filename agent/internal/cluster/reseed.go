@@ -173,7 +173,9 @@ func (c *Cluster) examineSeed(addr netip.AddrPort, dial time.Duration) (apart bo
 		m, ok := snap.Member(n.Name)
 		return !ok || !isLive(m) || m.Addr.Unmap() != n.Addr.Unmap() || m.Port != n.Port
 	})
-	c.noteSeed(addr, err, err == nil && !apart)
+	// A seed that has just left still answers, too.
+	own := slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return m.AddrPort() == addr })
+	c.noteSeed(addr, err, err == nil && !apart && !own && len(peer.Nodes) > 0)
 	return apart, err
 }
 
@@ -207,7 +209,11 @@ func (c *Cluster) noteSeed(addr netip.AddrPort, err error, alias bool) {
 		return
 	}
 	refused := errors.Is(err, gossip.ErrRefused)
-	if was := c.seeds.note(addr, err, alias); refused && was.refusal == nil {
+	was := c.seeds.note(addr, err, alias)
+	if was.alias != alias {
+		c.seeds.notify()
+	}
+	if refused && was.refusal == nil {
 		c.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
 	}
 	c.reviewRefusals()
