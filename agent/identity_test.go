@@ -316,6 +316,20 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 	})
 }
 
+func TestConflictOutlastsPartition(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		prod, _ := f.twoClusters(place{})
+		f.down(5)
+		f.run(prod, 5)
+		f.net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(5) || to == nthAddr(5) })
+		time.Sleep(10 * time.Minute)
+		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+		time.Sleep(time.Minute)
+		f.inConflict(staging, 5)
+		f.alive(4, 0, 5)
+	})
+}
+
 func TestReplacementInPair(t *testing.T) {
 	eachGuard(t, func(_ *testing.T, f fleet, p place) {
 		f.run(p.with(1, 2), 1, 2)

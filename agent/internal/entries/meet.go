@@ -173,8 +173,9 @@ func (s *Store) askSeeds() (source string) {
 	doubtful := s.identity.doubtful
 	s.identity.mu.Unlock()
 	p := s.poll(seeds, s.adopts())
-	if phase == origin.InConflict && !p.settled { // a seed that only restarts ends no conflict
-		if others := s.poll(s.peers(), false); others.verdict == origin.Conflict || others.silent {
+	if phase == origin.InConflict && !p.settled { // neither the restart of a seed nor a partition ends a conflict
+		others := s.poll(s.peers(), false)
+		if others.verdict == origin.Conflict || others.silent || s.cfg.View.Roster().Confidence.Isolated {
 			return ""
 		}
 	}
