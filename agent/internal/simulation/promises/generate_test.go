@@ -107,12 +107,8 @@ func generate(seed uint64) scenario {
 	if seed/10%2 == 0 {
 		sc[0].words = append(sc[0].words, "defaults")
 	}
-	switch {
-	case sc.isFleet():
-	case seed/20%4 == 0 || sc.mayFoundTwice():
+	if !sc.isFleet() && (seed/20%4 == 0 || sc.mayFoundTwice()) {
 		sc[0].words = append(sc[0].words, "named")
-	case sc.uses("put", "fill"): // likewise for the first hosts
-		sc = slices.Insert(sc, 1, step{verb: "wait", words: []string{"for=1s"}})
 	}
 	return sc
 }

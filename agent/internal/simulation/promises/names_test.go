@@ -28,8 +28,9 @@ type resolver struct {
 }
 
 func (r resolver) LookupNetIP(_ context.Context, _, name string) (ips []netip.Addr, err error) {
-	for _, addr := range r.get(name) {
-		if addr != r.omit {
+	addrs := r.get(name)
+	for _, addr := range addrs {
+		if addr != r.omit || len(addrs) == 1 {
 			ips = append(ips, addr.Addr())
 		}
 	}
