@@ -59,6 +59,7 @@ func (c *Cluster) reseed() {
 		texts, changed := c.seeds.watch()
 		snap, now, wait := c.view.Roster(), time.Now(), time.Hour
 		live := liveAddrs(snap)
+		c.reviewRefusals()
 		for _, text := range texts {
 			if kept[text] == nil {
 				kept[text] = &keptSeed{Seed: plan}
@@ -226,9 +227,10 @@ func (c *Cluster) reviewRefusals() {
 
 // refusal returns why a seed has refused this agent at the last contact, or nil.
 func (c *Cluster) refusal() error {
+	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(c.view.Roster()) })
 	for _, text := range c.seeds.all {
 		for _, addr := range c.lastAddrs(text) {
-			if err := c.seeds.result(addr).refusal; err != nil {
+			if err := c.seeds.result(addr).refusal; err != nil && !live()[addr] { // a member is not contacted again
 				return err
 			}
 		}
