@@ -107,6 +107,9 @@ func runFleet(w *world, sc scenario) {
 	}
 	for !f.checked.stores {
 		w.wait(time.Second)
+		if slices.ContainsFunc(f.hosts[:], func(h *fleetHost) bool { return h.up && !h.ready && f.awaitsLost(h) }) {
+			f.checked.members, f.checked.stores = false, false
+		}
 	}
 }
 
@@ -315,7 +318,7 @@ func (f *fleet) merge(h *fleetHost, s step) {
 
 // command runs adopt or merge. Both must work in a conflict.
 func (f *fleet) command(h *fleetHost, s step, call func(context.Context, *process) error) (err error) {
-	p, due := h.process, h.barred && passed(h.joined)
+	p, due := h.process, h.barred && passed(h.joined) && !slices.ContainsFunc(f.seeds(h), f.awaitsLost)
 	f.changed(0)
 	done := make(chan error, 1)
 	go func() {

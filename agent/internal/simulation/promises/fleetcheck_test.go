@@ -212,14 +212,25 @@ func (f *fleet) mayLackPeers(h *fleetHost, members addrSet) bool {
 
 // mayWait reports whether a starting agent has lost a member, or is refused by a seed and has no ready peer.
 func (f *fleet) mayWait(h *fleetHost) bool {
-	return !passed(h.waits) || !h.wasReady && f.isRefused(h) && !slices.ContainsFunc(f.among(h.saved), func(g *fleetHost) bool { return g.ready })
+	return f.awaitsLost(h) || !h.wasReady && f.isRefused(h) && !slices.ContainsFunc(f.among(h.saved), func(g *fleetHost) bool { return g.ready })
+}
+
+// awaitsLost reports whether h may still wait for a member that stopped at about the time of its start.
+func (f *fleet) awaitsLost(h *fleetHost) bool {
+	detection := f.model.failureBound()
+	return slices.ContainsFunc(f.hosts[:], func(g *fleetHost) bool {
+		return slices.ContainsFunc(g.stops, func(s stop) bool {
+			return s.addr&h.misses&^h.group != 0 && s.at.After(h.since.Add(-detection)) && s.at.Before(h.joined) &&
+				!passed(s.at.Add(detection+lostWait))
+		})
+	})
 }
 
 // checkMembers checks that all agents which seeds or saved members connect are one cluster.
 func (f *fleet) checkMembers() {
 	running := f.among(^addrSet(0))
 	groups := components(running, func(h, g *fleetHost) bool {
-		foreign := h.identity == identity{} && strangers(h, g)
+		foreign := h.identity == identity{} && (strangers(h, g) || g.mayConflict)
 		return f.reaches(h, g) && (h.tied&g.bit() != 0 || (h.saved|f.seedAddrs(h))&g.bit() != 0 && !foreign)
 	})
 	for _, h := range running {

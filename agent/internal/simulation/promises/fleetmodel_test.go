@@ -65,8 +65,14 @@ type fleetHost struct {
 	*machine
 	edited  profile // for the next start
 	profile         // of the last start
+	stops   []stop
 	disk
 	agentRun
+}
+
+type stop struct {
+	addr addrSet
+	at   time.Time
 }
 
 // disk is what outlasts a restart.
@@ -100,7 +106,6 @@ type agentRun struct {
 	up, ending bool
 	since      time.Time
 	joined     time.Time // by then it has compared its store with the seeds that answer
-	waits      time.Time // until then it may wait for the entries of a member that has stopped
 	group      addrSet   // the running agents with which it may be connected
 	tied       addrSet   // agents that it must have joined
 	novice     bool      // it has started without saved members
@@ -289,11 +294,6 @@ func (f *fleet) stopping(h *fleetHost, verb string) {
 			g.mergesWith = nil
 		}
 	}
-	for _, g := range f.around(h) {
-		if !passed(g.joined) {
-			g.waits = after(f.model.failureBound() + lostWait)
-		}
-	}
 	steady := f.checked.members
 	f.changed(0)
 	if leaves && steady {
@@ -304,6 +304,7 @@ func (f *fleet) stopping(h *fleetHost, verb string) {
 }
 
 func (f *fleet) stopped(h *fleetHost, verb string, crashed bool) {
+	h.stops = append(h.stops, stop{h.bit(), time.Now()})
 	h.agentRun, h.ended = agentRun{ordered: h.ordered, mayConflict: h.mayConflict, group: h.group}, verb
 	if crashed { // it can lose what it has just received
 		h.mayRepeat = true

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -83,6 +84,7 @@ func (w *world) write(m *machine, s step) {
 		w.report(violation{"entries: refused without a reason", fmt.Sprint(s, ": ", err)})
 	}
 	for _, change := range b.writes {
+		change.at = time.Now() // the agent may have held it back
 		changed := slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return e.Key == keyPrefix+keys[change.key] }) ||
 			byHTTP && (change.value != "" || before.list[change.key].value != "")
 		if err == nil && b.missed != nil && b.missed.key == change.key && (!changed || change.value != "") {
