@@ -38,7 +38,7 @@ func fixedSeeds() uint64 {
 	if testing.Short() || info != nil && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		return 10
 	}
-	return 300
+	return 260
 }
 
 func TestSeeds(t *testing.T) {

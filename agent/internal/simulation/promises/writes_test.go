@@ -87,7 +87,11 @@ func (w *world) write(m *machine, s step) {
 		change.at = time.Now() // the agent may have held it back
 		changed := slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return e.Key == keyPrefix+keys[change.key] }) ||
 			byHTTP && (change.value != "" || before.list[change.key].value != "")
-		if err == nil && b.missed != nil && b.missed.key == change.key && (!changed || change.value != "") {
+		denied := err == nil && b.missed != nil && b.missed.key == change.key
+		if denied && byHTTP && before.list[change.key].failed { // the agent may have fetched the key meanwhile
+			changed = p.readEntries().list[change.key] == entry{}
+		}
+		if denied && (!changed || change.value != "") {
 			w.report(violation{"entries: success from an incomplete store", fmt.Sprint(s, " overlooks the ", b.missed)})
 		}
 		switch {
