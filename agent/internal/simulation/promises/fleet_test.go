@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -330,8 +331,7 @@ func (f *fleet) command(h *fleetHost, s step, call func(context.Context, *proces
 		f.world.observe()
 		confirmed := len(done) > 0
 		if f.stop(h, step{verb: "kill"}); !confirmed {
-			<-done
-			return context.Canceled
+			return errors.Join(context.Canceled, <-done)
 		}
 	}
 	for len(done) == 0 {
