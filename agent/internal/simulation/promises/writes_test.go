@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -83,9 +84,13 @@ func (w *world) write(m *machine, s step) {
 		w.report(violation{"entries: refused without a reason", fmt.Sprint(s, ": ", err)})
 	}
 	for _, change := range b.writes {
+		waited := time.Since(change.at) > 0 // for the first comparison with its seeds
+		change.at = time.Now()
 		changed := slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return e.Key == keyPrefix+keys[change.key] }) ||
 			byHTTP && (change.value != "" || before.list[change.key].value != "")
-		if err == nil && b.missed != nil && b.missed.key == change.key && (!changed || change.value != "") {
+		denied := err == nil && b.missed != nil && b.missed.key == change.key
+		changed = changed || denied && byHTTP && waited // it has fetched the key meanwhile, or the value will show
+		if denied && (!changed || change.value != "") {
 			w.report(violation{"entries: success from an incomplete store", fmt.Sprint(s, " overlooks the ", b.missed)})
 		}
 		switch {
