@@ -427,6 +427,49 @@ func TestHostMovesToClusterOfOne(t *testing.T) {
 	})
 }
 
+// Both clusters have the same settings, which lead to other hosts.
+func TestMoveBetweenEqualSettings(t *testing.T) {
+	for _, adopt := range []bool{false, true} {
+		withFleet(t, func(_ *testing.T, f fleet) {
+			p := guards["key"].with(0)
+			f.run(p, 0, 4)
+			f.put(0, staging)
+			if adopt {
+				f.down(4)
+			} else {
+				f.leave(4)
+			}
+			f.wipe(0)
+			f.run(p, 0, 1)
+			f.put(0, "db=production", "flag=on")
+			p.adopt = adopt
+			if f.run(p, 4); adopt {
+				f.want(production, 4)
+			} else {
+				f.inConflict(staging, 4)
+			}
+			f.want(production, 0, 1)
+		})
+	}
+}
+
+func TestSeedAdoptsFromMemberInConflict(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.twoClusters(place{})
+		f.down(1, 2, 4, 5)
+		f.run(place{}.with(3), 1, 2)
+		time.Sleep(10 * time.Second) // until the stopped members have failed
+		for _, node := range []string{"", nthName(1)} {
+			f.inConflict(production, 1, 2)
+			if _, err := f.nth(3).session().ClusterAdopt(t.Context(), api.ClusterRequest{Node: node}); (err != nil) != (node == "") {
+				t.Errorf("with the node %q: got %v", node, err)
+			}
+			time.Sleep(10 * time.Second)
+		}
+		f.want(production, 1, 2, 3)
+	})
+}
+
 func TestSeedMovesAway(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		prod, _ := f.twoClusters(place{})
@@ -515,6 +558,23 @@ func TestOperatorJoins(t *testing.T) {
 			f.twoClusters(place{})
 			join(f, 5, 2, "2 in the store of n002, and 0 in that of this agent")
 			f.one(staging, 0, 1, 2, 3, 4, 5)
+		})
+	})
+	t.Run("rebuilt seed", func(t *testing.T) {
+		withFleet(t, func(_ *testing.T, f fleet) {
+			f.run(place{}.with(0), 0, 1, 2)
+			f.put(0, "a=1")
+			f.must(f.nth(0).Leave(f.t.Context()))
+			f.wipe(0)
+			time.Sleep(6 * time.Minute)
+			f.net.Drop(func(from, to netip.AddrPort) bool {
+				return from != nthAddr(3) && to != nthAddr(3) && (from == nthAddr(0) || to == nthAddr(0))
+			})
+			f.run(place{}.with(0), 0, 3)
+			f.put(3, "b=1")
+			f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+			join(f, 1, 0, "Merged two stores")
+			f.one("a=1 b=1", 0, 1, 2, 3)
 		})
 	})
 	t.Run("one host", func(t *testing.T) {

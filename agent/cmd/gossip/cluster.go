@@ -60,7 +60,7 @@ func clusterMergeCommand() *command {
 		synopsis: "Make one store of the entries of this agent and those of the cluster",
 		help: `Show which keys would change, ask, and then merge both stores on all hosts that have one of them. The
 newer write or deletion of each key wins, and entry handlers run. A merge cannot be undone: save
-both sides with 'gossip kv export' first, where they are readable.`,
+both sides with 'gossip kv export -stale' first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, req := c.requestFlags(fs), clusterFlags(fs)
 			yes := fs.Bool("yes", false, "merge without asking")

@@ -44,13 +44,13 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	if n == 0 {
 		return resp, err
 	}
+	joined := b.cfg.Cluster.MembersAt(ctx, addrs, len(b.cfg.Entries.IDs()) > 0)
 	var newcomers []string
 	for _, m := range b.cfg.View.Roster().Members {
 		if was, ok := before.Member(m.Name); m.Status == view.StatusAlive && (!ok || was.Status != view.StatusAlive) {
 			newcomers = append(newcomers, m.Name)
 		}
 	}
-	joined := b.cfg.Cluster.MembersAt(ctx, addrs)
 	if len(joined) == 0 { // the addresses forward to them
 		joined = newcomers
 	}

@@ -71,15 +71,28 @@ func (c *Cluster) Seeks() bool {
 	return len(addrs) > 0 || unknown || c.cfg.Discover != "" || c.seeds.asked.Load()
 }
 
-// MembersAt returns the other live gossip agents at the addresses of a join.
-func (c *Cluster) MembersAt(ctx context.Context, given []string) []string {
+// MembersAt returns the other live gossip agents at the addresses of a join. With wait, it gives a
+// member that is listed as left or failed a moment to prove that it is back.
+func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []string {
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
 	var addrs []netip.AddrPort
 	for _, text := range given {
 		addrs = append(addrs, c.peekSeed(ctx, text)...)
 	}
-	return c.peersWhere(func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) })
+	at := func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) }
+	for wait && ctx.Err() == nil {
+		snap, changed := c.view.Watch()
+		if slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive }) ||
+			!slices.ContainsFunc(snap.Members, at) {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return c.peersWhere(at)
 }
 
 func (c *Cluster) peersWhere(accept func(*view.Member) bool) (names []string) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -41,7 +42,8 @@ func (c *Cluster) saved() savedMembers {
 // name or key of the last run, both belong to this one.
 func (c *Cluster) hasNewSeeds() bool {
 	ids, renamed, reseeded := c.replica.Changed()
-	if len(ids) == 0 || len(c.last) == 0 || len(c.seeds.all) == 0 || !renamed && !c.anonymous() {
+	mayMove := renamed || c.anonymous() || c.cfg.KVConflict == config.ConflictAdopt
+	if len(ids) == 0 || len(c.last) == 0 || len(c.seeds.all) == 0 || !mayMove {
 		return false
 	}
 	if reseeded {

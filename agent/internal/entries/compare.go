@@ -276,8 +276,9 @@ func (s *Store) partial() bool {
 // Review lowers the confidence in a list of members while the store is not ready, or cannot be
 // compared. joining means that a join by this agent is in progress.
 func (s *Store) Review(members []*view.Member, joining bool, c *view.Confidence) {
-	refused := s.cfg.Cluster.Refused()
+	refused, phase := s.cfg.Cluster.Refused(), s.phase()
 	s.mu.Lock()
+	s.readiness.conflict = phase == origin.InConflict
 	s.readiness.review(time.Now(), members, joining, refused, c)
 	s.mu.Unlock()
 	if c.Synced && s.phase() == origin.Starting { // there is no member to ask

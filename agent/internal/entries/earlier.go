@@ -90,7 +90,7 @@ type claim478 struct {
 func (s *Store) askEarlierClaim(member string) (origin.Claim, error) {
 	id := s.id()
 	status, err := s.askStatus(member, id.Name, peer.Options{Wait: askWait})
-	c := origin.Claim{Earlier: true, Phase: origin.Settled, Shared: true, Entries: status.Entries}
+	c := origin.Claim{Earlier: true, Phase: origin.Settled, Shared: true, Ready: true, Entries: status.Entries}
 	if err != nil || status.Version != 0 {
 		c.IDs = []string{id.Name}
 		return c, err
@@ -105,7 +105,7 @@ func (s *Store) askEarlierClaim(member string) (origin.Claim, error) {
 	case unnamed:
 		store, _, err := s.peek(encounter{member: member, theirs: c})
 		c = describe(store)
-		c.Earlier, c.Phase, c.Shared = true, origin.Settled, true
+		c.Earlier, c.Phase, c.Shared, c.Ready = true, origin.Settled, true, true
 		return c, err
 	case err != nil:
 		return c, err

@@ -1,6 +1,7 @@
 package entries
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -112,9 +113,13 @@ func (s *Store) claim() origin.Claim {
 		births = append(births, id.Birth)
 	}
 	c.Origins, c.Seeks = s.present().Origins(births), s.cfg.Cluster.Seeks()
+	c.Ready = cmp.Or(s.Synced(), s.Space()) == nil
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c.Phase, c.Shared, c.Renamed = d.phase, d.record.Shared, d.record.Renamed(settings)
+	if d.phase != origin.Settled && (d.record.Left != nil || s.cfg.Adopt) {
+		c.Origins = nil // the operator moves the host, and equal settings can lead to another cluster
+	}
 	return c
 }
 

@@ -203,7 +203,7 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 // List reads entries. Until the store is ready, it returns only single entries that exist. An
 // isolated agent also returns lists, unless they are empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	if err := s.readable(req.Key); err != nil && (!req.Stale || errors.Is(err, api.ErrStoreConflict)) {
+	if err := s.readable(req.Key); err != nil && (!req.Stale || !req.Export && errors.Is(err, api.ErrStoreConflict)) {
 		return api.KVListResponse{}, err
 	}
 	req.Stable = req.Stable || req.Export

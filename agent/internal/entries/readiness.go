@@ -37,6 +37,7 @@ type readiness struct {
 	storeless map[string]bool      // until complete: the member's release has no entries
 	seen      map[string]time.Time // until complete: when a member was last alive
 	onlySeeds time.Time            // since when only a join is missing
+	conflict  bool                 // only services are fetched, and those of failed members get no traffic
 	full      bool                 // entries of other members did not fit
 
 	failed  map[string]bool // the members that were tried since the last success
@@ -165,7 +166,7 @@ func (r *readiness) count(now time.Time, members []*view.Member) (peers, missing
 			r.seen[m.Name] = now
 			peers++
 			stores = stores || !r.storeless[m.Name]
-		} else if m.Status != view.StatusFailed || now.Sub(r.seen[m.Name]) >= lostWait {
+		} else if m.Status != view.StatusFailed || r.conflict || now.Sub(r.seen[m.Name]) >= lostWait {
 			continue
 		}
 		if !r.fetched[m.Name] {

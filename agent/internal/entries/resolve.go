@@ -94,7 +94,7 @@ func (s *Store) fetchWhole(e encounter) (*kv.Store, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("cannot fetch the entries of %s: %w", e.member, err)
-	case c.Partial && s.Synced() == nil && e.theirs.Shared: // a store that never had a peer lacks nothing
+	case !e.theirs.Ready && s.Synced() == nil: // an agent that is not ready fetches the rest before it is
 		return nil, fmt.Errorf("%s is not ready, and may lack entries; try again, or choose another member with -node", e.member)
 	case c.Rejected > 0:
 		return nil, errNoSpace
@@ -112,8 +112,9 @@ func (s *Store) Adopt(_ context.Context, req api.ClusterRequest) (resp api.Clust
 	resp.Own, resp.Other = s.Own(), toStore(e.member, e.theirs)
 	switch {
 	case err != nil:
-	case e.theirs.Phase != origin.Settled:
-		err = fmt.Errorf("%s is not ready, so its store is not that of the cluster; run the command there", e.member)
+	case e.theirs.Phase != origin.Settled && req.Node == "":
+		err = fmt.Errorf("only members that are in conflict themselves have another store, such as %s; if theirs is the wrong one, "+
+			"run the command there; if that of this agent is, add -node %[1]s", e.member)
 	case !req.Check:
 		resp.File, err = s.adopt(e)
 	}

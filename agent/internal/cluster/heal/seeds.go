@@ -8,8 +8,9 @@ import (
 const (
 	// firstSeedPause is the time until the first attempt at a seed. It doubles with each.
 	firstSeedPause = time.Second
-	// unreadyPause is the longest pause of an agent that is not ready.
-	unreadyPause = 5 * time.Second
+	// shortPause is the longest pause of an agent that is not ready, and of the first shortAttempts. A seed
+	// that returns without its members gives wrong answers until it is found, and most return soon.
+	shortPause, shortAttempts = 5 * time.Second, 62
 	// seedShare is how many members make each attempt at a lost seed. In a larger cluster they are
 	// chosen at random, and one attempt in 3,000 then has no member.
 	seedShare = 8
@@ -18,8 +19,8 @@ const (
 // SeedPause returns the time from the start of one attempt at a seed to the next. attempts is the
 // number so far.
 func SeedPause(attempts int, limit time.Duration, ready bool) time.Duration {
-	if !ready {
-		limit = min(limit, unreadyPause)
+	if !ready || attempts < shortAttempts {
+		limit = min(limit, shortPause)
 	}
 	if attempts > 10 {
 		return limit

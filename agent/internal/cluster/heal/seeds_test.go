@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 )
@@ -30,12 +31,13 @@ func TestSeedTimes(t *testing.T) {
 		length time.Duration
 		want   string
 	}{
-		{SeedLost, seedShare, true, 2 * time.Minute, "[1 3 7 15 31 61 91]"},
-		{SeedLost, 1000, false, 20 * time.Second, "[1 3 7 12 17]"},
+		{SeedLost, seedShare, true, 20 * time.Second, "[1 3 7 12 17]"},
+		{SeedLost, seedShare, true, 400 * time.Second, " 292 297 302 332 362 392]"},
+		{SeedLost, 1000, false, 400 * time.Second, " 387 392 397]"},
 		{SeedListed, 1, true, 5 * time.Minute, "[120 240]"},
 		{SeedPresent, 1, false, time.Hour, "[]"},
 	} {
-		if got := fmt.Sprint(contacts(tt.state, tt.n, tt.ready, tt.length, 1)); got != tt.want {
+		if got := fmt.Sprint(contacts(tt.state, tt.n, tt.ready, tt.length, 1)); !strings.HasSuffix(got, tt.want) {
 			t.Errorf("%+v: got %s", tt, got)
 		}
 	}
@@ -45,7 +47,7 @@ func TestSeedTimes(t *testing.T) {
 func TestSeedIsShared(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{20, 500} {
-		for state, want := range map[SeedState]float64{SeedLost: seedShare * 123, SeedListed: 29} {
+		for state, want := range map[SeedState]float64{SeedLost: seedShare * 171, SeedListed: 29} {
 			got := 0.0
 			for member := range n {
 				got += float64(len(contacts(state, n, true, time.Hour, uint64(member))))

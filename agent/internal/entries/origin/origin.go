@@ -50,7 +50,8 @@ type Claim struct {
 	// Earlier means that the agent runs a release that never gives up an ID.
 	Earlier bool `json:"-"`
 
-	// For messages only.
+	// For commands and messages only.
+	Ready     bool   `json:",omitzero"` // the agent has the entries of its store
 	Entries   int    `json:",omitzero"`
 	LastWrite uint64 `json:",omitzero"` // a version
 }
