@@ -69,7 +69,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err := a.services.Configure(next.Services, next.Checks); err != nil {
 		return a.settings, err
 	}
-	if kept := a.settings.Kept(cfg); len(kept) > 0 {
+	if kept := a.backend.WithKeyring(a.settings.Kept(cfg)); len(kept) > 0 {
 		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(kept, ", "))
 	}
 	a.logs.SetLevel(level)

@@ -316,3 +316,21 @@ func TestTwoStores(t *testing.T) {
 	run(t, "cluster", "adopt", "-rpc-addr="+stage[0].host+":7373")
 	p.until(`!document.body.innerText.includes('two stores')`)
 }
+
+func TestStoreInConflict(t *testing.T) {
+	dir := "-data-dir=" + t.TempDir()
+	prod, moved := start(t, []string{"prod-1"})[0], start(t, []string{"moved"}, dir, "-cluster=staging")[0]
+	prod.put(t, "kv/db", "production")
+	moved.put(t, "kv/db", "staging")
+	moved.stop()
+	moved = start(t, []string{"moved"}, dir, "-join="+prod.host)[0]
+	p := open(t, moved.url())
+	p.sees("The cluster has two stores of entries", "Store of moved", "but prod-1 has", "gossip cluster merge", "2 alive")
+	p.visit("#/entries")
+	p.sees("conflict of two stores")
+	run(t, "cluster", "adopt", "-rpc-addr="+moved.host+":7373")
+	prod.put(t, "kv/after-the-adoption", "1")
+	p.sees("after-the-adoption")
+	p.visit("#/")
+	p.sees("All 2 members are alive")
+}

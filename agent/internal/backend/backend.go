@@ -5,6 +5,7 @@ package backend
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,6 +115,15 @@ func (b *Backend) SetDNS(dns *dnsbridge.Bridge) { b.dns.Store(dns) }
 func (b *Backend) coordinate(node string) api.CoordinateResponse {
 	coord, ok := b.cfg.Cluster.Coordinate(node)
 	return api.CoordinateResponse{Coord: coord, Ok: ok}
+}
+
+// WithKeyring adds keyring_file to the settings that wait for a restart, if the file has another key.
+func (b *Backend) WithKeyring(settings []string) []string {
+	const setting = "keyring_file"
+	if b.cfg.Cluster.KeyringReplaced() && !slices.Contains(settings, setting) {
+		return append(settings, setting)
+	}
+	return settings
 }
 
 func (b *Backend) leave(ctx context.Context) error {

@@ -137,6 +137,7 @@ func (s Session) Reload(ctx context.Context, _ api.ReloadRequest) (api.ReloadRes
 		return api.ReloadResponse{}, errors.New("this agent is part of another program, which does not reload on request")
 	}
 	resp, err := s.b.cfg.Reload(ctx)
+	resp.Restart = s.b.WithKeyring(resp.Restart)
 	return resp, s.changed("reload", err)
 }
 

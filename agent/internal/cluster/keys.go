@@ -183,3 +183,6 @@ func keyError(sum api.KeyResponse) error {
 	}
 	return nil
 }
+
+// KeyringReplaced reports whether the keyring file has got another key, which only a restart reads.
+func (c *Cluster) KeyringReplaced() bool { return c.keyring != nil && c.keyring.Replaced() }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -129,4 +130,15 @@ func (k *Keyring) save() error {
 		return fmt.Errorf("encode keyring: %w", err)
 	}
 	return atomicfile.Write(k.path, data, 0o600)
+}
+
+// Replaced reports whether the file has another key that encrypts than the keyring, which reads it only once.
+func (k *Keyring) Replaced() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.path == "" {
+		return false
+	}
+	saved, err := LoadKeyring(k.path)
+	return err == nil && !bytes.Equal(saved.Primary(), k.Primary())
 }
