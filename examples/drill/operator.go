@@ -89,7 +89,7 @@ func (d *drill) correctMistake() bool {
 
 func (d *drill) repaired(remedy string) {
 	d.stops = append(d.stops, remedy)
-	d.oracle.Repaired(time.Now())
+	d.oracle.Acted(time.Now())
 	if len(d.stops) > maxStops {
 		d.stuck(d.edge, "and its fleet stop again after each remedy: %s", strings.Join(d.stops, ", "))
 	}
@@ -211,7 +211,7 @@ func (d *drill) finish(watch time.Duration) {
 	for d.oracle.Excused(time.Now().Add(-3*time.Second), time.Now()) {
 		time.Sleep(time.Second)
 	}
-	d.oracle.Repaired(time.Now())
+	d.oracle.Acted(time.Now())
 	var written []*cluster
 	for _, h := range d.shuffled(d.hosts) {
 		if h.agent != nil && !slices.Contains(written, h.cluster) {

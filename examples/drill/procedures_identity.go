@@ -168,7 +168,13 @@ func partClusters(d *drill) {
 	d.pause(oracle.Change)
 
 	d.step(nil, "# staging gets a new key, empty data directories, and its backup")
-	d.stop(hosts...)
+	if d.fleet.careless {
+		d.stop(hosts...)
+	} else {
+		for _, h := range hosts {
+			d.leave(h)
+		}
+	}
 	restored := &cluster{id: "restored-staging", settings: staging.settings, seeds: staging.seeds, seedList: staging.seedList}
 	restored.settings.keys = d.newKeyring()
 	for _, h := range hosts {

@@ -187,7 +187,7 @@ func (d *drill) tryEverywhere(env []string, accept bool) {
 	const notice = 3 * time.Second // agents read changed files within a second
 	for _, h := range d.members(d.prod) {
 		d.step(h, "%s", strings.TrimSpace(strings.Join(env, " ")+" gossip members"))
-		d.oracle.Repaired(time.Now())
+		d.oracle.Acted(time.Now())
 		for start := time.Now(); ; time.Sleep(500 * time.Millisecond) {
 			late := time.Now().After(d.oracle.Due())
 			r := d.run(h, env, "gossip", "members")

@@ -159,8 +159,8 @@ func (o *Oracle) outage(from, until time.Time) {
 	o.extend(until)
 }
 
-// Repaired records that the operator has applied a remedy. The bounds start again.
-func (o *Oracle) Repaired(now time.Time) {
+// Acted records another step of the operator, such as a remedy. The bounds start again.
+func (o *Oracle) Acted(now time.Time) {
 	defer o.lock()()
 	o.extend(now.Add(Rejoin))
 }
