@@ -113,7 +113,8 @@ func (d *drill) consult(h *host) bool {
 	case d.correct != nil:
 	case slices.ContainsFunc(d.hosts, func(h *host) bool { return h.arriving }):
 		return false // the second store is that of the other host
-	case join != nil && d.belongs(join[1], h.cluster):
+	// With a name or key, and if doctor offers to wait, a split has to end without the operator.
+	case join != nil && d.belongs(join[1], h.cluster) && h.settings.name+h.settings.keys == "" && !strings.Contains(report, "wait for"):
 		remedy = []string{"join", join[1]}
 	case strings.Contains(report, "gossip cluster merge"):
 		remedy = []string{"cluster", "merge", "-yes"}
