@@ -89,7 +89,7 @@ func (d *drill) correctMistake() bool {
 
 func (d *drill) repaired(remedy string) {
 	d.stops = append(d.stops, remedy)
-	d.oracle.Repaired(time.Now())
+	d.oracle.Acted(time.Now())
 	if len(d.stops) > maxStops {
 		d.stuck(d.edge, "and its fleet stop again after each remedy: %s", strings.Join(d.stops, ", "))
 	}
@@ -113,7 +113,8 @@ func (d *drill) consult(h *host) bool {
 	case d.correct != nil:
 	case slices.ContainsFunc(d.hosts, func(h *host) bool { return h.arriving }):
 		return false // the second store is that of the other host
-	case join != nil && d.belongs(join[1], h.cluster):
+	// With a name or key, and if doctor offers to wait, a split has to end without the operator.
+	case join != nil && d.belongs(join[1], h.cluster) && h.settings.name+h.settings.keys == "" && !strings.Contains(report, "wait for"):
 		remedy = []string{"join", join[1]}
 	case strings.Contains(report, "gossip cluster merge"):
 		remedy = []string{"cluster", "merge", "-yes"}
@@ -211,7 +212,7 @@ func (d *drill) finish(watch time.Duration) {
 	for d.oracle.Excused(time.Now().Add(-3*time.Second), time.Now()) {
 		time.Sleep(time.Second)
 	}
-	d.oracle.Repaired(time.Now())
+	d.oracle.Acted(time.Now())
 	var written []*cluster
 	for _, h := range d.shuffled(d.hosts) {
 		if h.agent != nil && !slices.Contains(written, h.cluster) {
