@@ -332,5 +332,5 @@ func TestStoreInConflict(t *testing.T) {
 	prod.put(t, "kv/after-the-adoption", "1")
 	p.sees("after-the-adoption")
 	p.visit("#/")
-	p.sees("All 2 members are alive")
+	p.sees("Entries of moved", "entries-other-cluster-")
 }

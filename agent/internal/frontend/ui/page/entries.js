@@ -28,7 +28,10 @@ export function entries(params) {
     loadEntries();
     add.hidden = !may('write');
     const filter = words(input.value);
-    if (!state.entries) return;
+    if (!state.entries) {
+      if (state.entriesProblem && count.textContent !== state.entriesProblem) count.textContent = state.entriesProblem;
+      return;
+    }
     const found = [...state.entries.values()].filter(e => filter.every(w => e.key.toLowerCase().includes(w)));
     const text = plural(found.length, 'entry', 'entries');
     if (count.textContent !== text) count.textContent = text;

@@ -21,6 +21,7 @@ export const state = {
   changes: [],        // of members and services in the last hour, oldest first
   events: [],         // user events, newest first
   entries: null,      // of the key-value store by key, once loadEntries was called
+  entriesProblem: '', // why they cannot be read
   coordinates: new Map(),
   /** @type {import('./model.js').Store[]} */
   stores: [],         // of the live members, once refreshStores was called
@@ -308,8 +309,15 @@ export function loadEntries() {
       after = page.entries.at(-1)?.key ?? '';
     }
     if (!missed) state.entries = found;
-  })().catch(error => {
-    if (error instanceof Denied) state.entries = new Map(); // the scope of the token has no keys
+    state.entriesProblem = '';
+  })().catch(async error => {
+    if (error instanceof Denied) {
+      state.entries = new Map(); // the scope of the token has no keys
+      return;
+    }
+    state.entriesProblem = error.message;
+    notify();
+    await new Promise(resolve => setTimeout(resolve, 1000));
   }).finally(() => { // after other errors, the next update tries again
     listing = undefined;
     notify();
