@@ -126,6 +126,11 @@ func (d *drill) someSeeds() []*host {
 
 func restartSeeds(d *drill) {
 	seeds := d.someSeeds()
+	// An instance without a saved result gets no traffic until its first check. So, as the manual asks,
+	// the agent of one instance stays up.
+	if len(without(d.webs(), seeds...)) == 0 && (d.fleet.leaveOnTerminate || d.fleet.storage != persistent) {
+		seeds = without(seeds, d.webs()[0])
+	}
 	d.restart(seeds...)
 	d.worstMoment(seeds[0])
 	for _, h := range seeds {
