@@ -141,7 +141,7 @@ func (f *fleet) checkFiles(h *fleetHost) {
 func (f *fleet) checkScripts(h *fleetHost, p *process) {
 	for _, s := range p.takeScripts() {
 		if s.variable("ENTRY_KEY") == "" {
-			if e := f.events[must(strconv.Atoi(s.input))]; e.past[h.index] && h.since.After(e.at.Add(spreadBound)) {
+			if e := f.events[must(strconv.Atoi(s.input))]; e.past[h.index] && h.since.After(e.at.Add(spreadBound)) && !f.joinsWithOthers(h) {
 				f.fail(h, "events: from before the first join", "ran %v", e)
 			}
 			continue
@@ -161,6 +161,13 @@ func (f *fleet) checkScripts(h *fleetHost, p *process) {
 		}
 		h.installed[r] = !deletion
 	}
+}
+
+// joinsWithOthers reports whether h is new after a leave, and may meet another new host before its seeds.
+func (f *fleet) joinsWithOthers(h *fleetHost) bool {
+	return (h.ended == "leave" || h.ended == "terminate") && slices.ContainsFunc(f.among(f.seedAddrs(h)), func(g *fleetHost) bool {
+		return g.since.Sub(h.since).Abs() < spreadBound
+	})
 }
 
 // checkAgent checks what must hold for an agent at all times, apart from its entries.
