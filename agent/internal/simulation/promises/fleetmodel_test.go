@@ -392,7 +392,9 @@ func (f *fleet) updateCauses(h *fleetHost) {
 	if h.barred && (supported || !anchored) || !h.barred && time.Since(h.since) == 0 {
 		h.barred, h.knows, h.shuns = false, h.knows|h.shuns, 0
 	}
-	h.guided = h.guided && anchored
+	h.guided = h.guided && anchored && !slices.ContainsFunc(f.around(h), func(g *fleetHost) bool {
+		return len(g.held) == 0 && g.since.Before(h.since) // for a cluster without entries, those of the seed are a change
+	})
 	h.refused = h.refused && f.isRefused(h) && !slices.ContainsFunc(f.around(h), func(g *fleetHost) bool {
 		return g != h && !(g.refused && g.novice && h.novice)
 	})
