@@ -453,6 +453,30 @@ func TestMoveBetweenEqualSettings(t *testing.T) {
 	}
 }
 
+func TestMergeStopsAtFreezeAndRollout(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		prod, _ := f.twoClusters(place{})
+		_, err := f.nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
+		f.must(err)
+		_, err = f.nth(3).session().RolloutStart(t.Context(), api.RolloutStartRequest{
+			Key: "release", Value: []byte("2"), Options: api.RolloutOptions{Members: []string{nthName(4), nthName(5)}},
+		})
+		f.must(err)
+		f.down(3)
+		f.run(prod, 3)
+		_, err = f.nth(3).session().ClusterMerge(t.Context(), api.ClusterRequest{})
+		if text := fmt.Sprint(err); !strings.Contains(text, "is frozen") || !strings.Contains(text, `rollout of "release"`) {
+			t.Errorf("got %v", err)
+		}
+		time.Sleep(10 * time.Second)
+		if e := f.nth(0).kv.Get("db"); string(e.Value) != "production" {
+			t.Errorf("production has %s", e.Value)
+		}
+		_, err = f.nth(3).session().ClusterMerge(t.Context(), api.ClusterRequest{Force: true})
+		f.must(err)
+	})
+}
+
 func TestSeedAdoptsFromMemberInConflict(t *testing.T) {
 	withFleet(t, func(t *testing.T, f fleet) {
 		f.twoClusters(place{})

@@ -50,6 +50,8 @@ type ClusterRequest struct {
 	Store string `json:"store,omitempty"`
 	// Check returns the response without changing anything.
 	Check bool `json:"check,omitempty"`
+	// Force merges despite ClusterMergeResponse.Warnings.
+	Force bool `json:"force,omitempty"`
 }
 
 // ClusterAdoptResponse describes both stores before the adoption.
@@ -76,6 +78,8 @@ type ClusterMergeResponse struct {
 	Other Store       `json:"other"`
 	There []KeyChange `json:"there"` // in the other store
 	Here  []KeyChange `json:"here"`  // in the store of the agent
+	// Warnings name freezes and unfinished rollouts. With one, a merge requires ClusterRequest.Force.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // String reports the completed merge.

@@ -63,6 +63,7 @@ newer write or deletion of each key wins, and entry handlers run. A merge cannot
 both sides with 'gossip kv export -stale' first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, req := c.requestFlags(fs), clusterFlags(fs)
+			fs.BoolVar(&req.Force, "force", false, "merge even if a store is frozen, or has an unfinished rollout")
 			yes := fs.Bool("yes", false, "merge without asking")
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error merging the stores", func(cl *client.Client) (any, string, error) {
@@ -88,7 +89,7 @@ func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.Cluste
 	if !c.confirm(ctx, mergeText(plan)+"Merge? [y/N] ") {
 		return nil, "", errors.New("nothing was merged; answer y, or use -yes")
 	}
-	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: plan.Other.Member, Store: plan.Other.ID})
+	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: plan.Other.Member, Store: plan.Other.ID, Force: req.Force})
 	return resp, clean(resp.String()) + "\n", err
 }
 
@@ -127,6 +128,9 @@ func mergeText(r api.ClusterMergeResponse) string {
 		for _, change := range side.changes {
 			fmt.Fprintf(&text, "  %-8s  %s\n", clean(change.Change), clean(change.Key))
 		}
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(&text, "Warning: %s.\n", clean(warning))
 	}
 	return text.String()
 }

@@ -53,7 +53,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
 		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
-		l.Seeds = b.cfg.Cluster.ExamineSeeds(ctx)
+		l.Seeds, l.RefusedPeer = b.cfg.Cluster.ExamineSeeds(ctx), b.cfg.Cluster.RefusedPeer()
 		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {

@@ -103,10 +103,12 @@ func liveAddrs(snap *view.Snapshot) map[netip.AddrPort]bool {
 func (c *Cluster) seedState(text string, live map[netip.AddrPort]bool) heal.SeedState {
 	addrs := c.lastAddrs(text)
 	switch {
-	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !c.seeds.result(a).alias }):
-		return heal.SeedLost
-	case isLiteral(text) && live[addrs[0]]:
+	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !c.isOwn(a) }):
+		return heal.SeedLost // even if a member answers there: a virtual address can lead elsewhere at any time
+	case isLiteral(text):
 		return heal.SeedPresent
+	case len(live) == 1: // the list may have lacked the cluster for a moment
+		return heal.SeedLost
 	}
 	return heal.SeedListed
 }
@@ -114,7 +116,7 @@ func (c *Cluster) seedState(text string, live map[netip.AddrPort]bool) heal.Seed
 // missingAddrs returns some of the addresses that have no live member.
 func (c *Cluster) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
 	live := liveAddrs(c.view.Roster())
-	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] })
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] || c.isOwn(a) })
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	return addrs[:min(len(addrs), seedBatch)]
 }
@@ -174,9 +176,7 @@ func (c *Cluster) examineSeed(addr netip.AddrPort, dial time.Duration) (apart bo
 		m, ok := snap.Member(n.Name)
 		return !ok || !isLive(m) || m.Addr.Unmap() != n.Addr.Unmap() || m.Port != n.Port
 	})
-	// A seed that has just left still answers, too.
-	own := slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return m.AddrPort() == addr })
-	c.noteSeed(addr, err, err == nil && !apart && !own && len(peer.Nodes) > 0)
+	c.noteSeed(addr, err)
 	return apart, err
 }
 
@@ -205,16 +205,12 @@ func (c *Cluster) hasOtherStore(peer state.Contact) bool {
 }
 
 // noteSeed records the result of a contact with an address of a seed.
-func (c *Cluster) noteSeed(addr netip.AddrPort, err error, alias bool) {
+func (c *Cluster) noteSeed(addr netip.AddrPort, err error) {
 	if c.life.Err() != nil {
 		return
 	}
 	refused := errors.Is(err, gossip.ErrRefused)
-	was := c.seeds.note(addr, err, alias)
-	if was.alias != alias {
-		c.seeds.notify()
-	}
-	if refused && was.refusal == nil {
+	if was := c.seeds.note(addr, err); refused && was.refusal == nil {
 		c.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
 	}
 	c.reviewRefusals()
@@ -288,6 +284,9 @@ func (c *Cluster) ExamineSeeds(ctx context.Context) []doctor.Seed {
 	return seeds
 }
 
+// RefusedPeer returns the host of an agent that this one has recently refused for its name or key, or "".
+func (c *Cluster) RefusedPeer() string { return c.gossip.RefusedPeer() }
+
 // joinTried is gossip.Config.Tried.
 func (c *Cluster) joinTried(given, addr string, err error) {
 	if err == nil {
@@ -295,6 +294,6 @@ func (c *Cluster) joinTried(given, addr string, err error) {
 	}
 	s, _ := config.ParseSeed(addr, c.seedPort())
 	if to, ok := s.Literal(); ok && slices.Contains(c.seeds.all, given) {
-		c.noteSeed(to, err, false)
+		c.noteSeed(to, err)
 	}
 }

@@ -41,7 +41,6 @@ type seeds struct {
 // seedResult is what an agent knows of one address of a seed.
 type seedResult struct {
 	answered bool  // since the start
-	alias    bool  // a member answers there, whose own address is another one
 	refusal  error // of the last contact
 }
 
@@ -75,14 +74,14 @@ func (s *seeds) result(addr netip.AddrPort) seedResult {
 }
 
 // note records a contact with an address, and returns the result until then.
-func (s *seeds) note(addr netip.AddrPort, err error, alias bool) (was seedResult) {
+func (s *seeds) note(addr netip.AddrPort, err error) (was seedResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	was = s.results[addr]
 	if len(s.results) >= maxResults {
 		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return r.refusal == nil })
 	}
-	r := seedResult{answered: was.answered || err == nil, alias: alias}
+	r := seedResult{answered: was.answered || err == nil}
 	if errors.Is(err, gossip.ErrRefused) {
 		r.refusal = err
 	}
@@ -100,19 +99,9 @@ func (s *seeds) watch() (kept []string, changed <-chan struct{}) {
 	return s.kept, s.changed
 }
 
-func (s *seeds) notify() { s.membersChanged(false) }
-
-// membersChanged is notify after a member event. If members were lost, a second address may lead to them.
-func (s *seeds) membersChanged(lost bool) {
+func (s *seeds) notify() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for addr, r := range s.results {
-		if !lost {
-			break
-		}
-		r.alias = false
-		s.results[addr] = r
-	}
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil

@@ -247,7 +247,7 @@ func (c *Cluster) emit(e event.Event) {
 			}
 			c.replica.Wake()
 		}
-		c.seeds.membersChanged(e.Kind == event.TypeMemberFailed || e.Kind == event.TypeMemberLeave)
+		c.seeds.notify()
 	}
 	c.hooks.Emit(e)
 }

@@ -62,6 +62,8 @@ type Config struct {
 	HandlerGrace time.Duration
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
+	// Rollouts returns the keys whose rollouts in a store have not ended. It may be nil.
+	Rollouts func(kv.Reader) []string
 	// View has the members. Its assessor must call Store.Review.
 	View    *view.Store
 	Network Network

@@ -125,7 +125,7 @@ func (s *Store) claim() origin.Claim {
 
 // describe returns the part of a claim that the entries tell.
 func describe(store *kv.Store) origin.Claim {
-	c := origin.Claim{Blank: store.Blank(), Entries: store.Stats().Entries, LastWrite: uint64(store.LastWrite())}
+	c := origin.Claim{Blank: store.Blank(), Frozen: store.Frozen() != nil, Entries: store.Stats().Entries, LastWrite: uint64(store.LastWrite())}
 	for i, id := range store.IDs() {
 		if i == 0 {
 			c.Birth = id.Birth

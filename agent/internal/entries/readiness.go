@@ -134,7 +134,7 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 	}
 	switch {
 	case !c.Synced:
-	case refused && !r.founder && r.metStores(): // they may be new agents that are refused, too
+	case refused && !r.conflict && !r.founder && r.metStores(): // they may be new agents that are refused, too
 		c.Synced = false
 	case missing == 0 && peers == 0:
 		r.founder = true

@@ -181,11 +181,11 @@ func (s *Store) Merge(_ context.Context, req api.ClusterRequest) (api.ClusterMer
 	if err != nil {
 		return api.ClusterMergeResponse{}, err
 	}
-	return s.merge(e, req.Check)
+	return s.merge(e, req)
 }
 
 // merge is Merge. The caller holds changing.
-func (s *Store) merge(e encounter, check bool) (resp api.ClusterMergeResponse, err error) {
+func (s *Store) merge(e encounter, req api.ClusterRequest) (resp api.ClusterMergeResponse, err error) {
 	theirs, err := s.fetchWhole(e)
 	if err != nil {
 		return resp, err
@@ -198,8 +198,12 @@ func (s *Store) merge(e encounter, check bool) (resp api.ClusterMergeResponse, e
 	if stats := s.Stats(); stats.Size+growth(s.kv, incoming) > stats.Limit {
 		return resp, errors.New("the merged entries would exceed kv_limit; raise it on all agents first")
 	}
-	if check {
+	resp.Warnings = slices.Concat(s.obstacles(theirs, e.member), s.obstacles(s.kv, "this agent"))
+	if req.Check {
 		return resp, nil
+	}
+	if len(resp.Warnings) > 0 && !req.Force {
+		return resp, fmt.Errorf("nothing was merged: %s; end that first, or run 'gossip cluster merge -force'", strings.Join(resp.Warnings, "; "))
 	}
 	ids := theirs.IDs()
 	if len(ids) == 0 && len(e.theirs.IDs) > 0 {
@@ -211,6 +215,19 @@ func (s *Store) merge(e encounter, check bool) (resp api.ClusterMergeResponse, e
 		s.kv.AddID(ids...)
 		s.kv.Merge(s.cfg.Now(), incoming...)
 	})
+}
+
+// obstacles describes what a merge would extend from one store to all hosts.
+func (s *Store) obstacles(store *kv.Store, owner string) (texts []string) {
+	if store.Frozen() != nil {
+		texts = append(texts, "the store of "+owner+" is frozen")
+	}
+	if s.cfg.Rollouts != nil {
+		for _, key := range s.cfg.Rollouts(store) {
+			texts = append(texts, fmt.Sprintf("the store of %s has an unfinished rollout of %q, which would continue on all hosts", owner, key))
+		}
+	}
+	return texts
 }
 
 func growth(store *kv.Store, entries []*kv.Entry) (bytes int) {
@@ -273,7 +290,7 @@ func (s *Store) joined(e encounter) (notice string) {
 		}
 	case verdict == origin.Merge, verdict == origin.Give:
 		var merged api.ClusterMergeResponse
-		if merged, err = s.merge(e, false); err == nil {
+		if merged, err = s.merge(e, api.ClusterRequest{}); err == nil {
 			return merged.String()
 		}
 	case verdict != origin.Apart:

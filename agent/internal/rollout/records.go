@@ -172,6 +172,17 @@ func Candidates(self string, store kv.Reader) (list []*kv.Entry) {
 	return list
 }
 
+// Unfinished returns the keys whose rollouts in a store have not ended.
+func Unfinished(store kv.Reader) (keys []string) {
+	entries, _ := store.Watch(prefix).Poll()
+	for _, r := range (records{}).with(entries).all(store) {
+		if !r.Current().State.Ended() {
+			keys = append(keys, r.Plan.Key)
+		}
+	}
+	return keys
+}
+
 // obsolete returns the deletions that keep the past rollouts within their limits.
 func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
 	drop, dropValues := map[string]bool{}, map[string]bool{}

@@ -153,6 +153,7 @@ type Local struct {
 	FailedNames []string // of the failed members, if all members are tested
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Seeds       []Seed   // that answer, but are no members
+	RefusedPeer string   // a host that this agent has recently refused for its name or key
 	Stores      Stores
 	Datacenter  string
 	Sites       []api.Site
@@ -325,6 +326,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Check: "access", Level: api.LevelWarn, Text: "every user of this host can start handlers on all members",
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
+	}
+	if l.RefusedPeer != "" {
+		found = append(found, l.refusedPeer())
 	}
 	for _, s := range l.Seeds {
 		found = append(found, s.finding())

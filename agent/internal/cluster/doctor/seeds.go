@@ -31,3 +31,11 @@ func (s Seed) finding() api.Finding {
 	}
 	return f
 }
+
+func (l *Local) refusedPeer() api.Finding {
+	return api.Finding{
+		Check: checkSeeds, Level: api.LevelWarn,
+		Text:   fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ", l.RefusedPeer),
+		Remedy: "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed",
+	}
+}

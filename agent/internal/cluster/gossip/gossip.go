@@ -206,7 +206,8 @@ func New(cfg Config) (*Gossip, error) {
 	// compression.go.
 	ml.EnableCompression = cfg.Compression && cfg.Keyring != nil
 	ml.LogOutput = nil
-	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected}, "", 0)
+	noteRefusal := func(text string) { g.filter.refusals.noteMessage(text) }
+	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected, noteRefusal}, "", 0)
 	if cfg.Keyring != nil {
 		ml.Keyring = cfg.Keyring.ring
 		ml.GossipVerifyOutgoing, ml.GossipVerifyIncoming = !cfg.SendPlaintext, !cfg.AcceptPlaintext

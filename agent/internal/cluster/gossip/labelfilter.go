@@ -28,6 +28,7 @@ type labelFilter struct {
 	log             hclog.Logger
 	packets         chan *memberlist.Packet
 	streams         chan net.Conn
+	refusals        refusals
 	watchers        watchers
 	gate            *gate
 
@@ -137,6 +138,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	}
 	if cluster != b.cluster {
 		b.reject(conn.RemoteAddr(), cluster)
+		b.refusals.note(conn.RemoteAddr().String())
 		b.explainRejection(conn, r, cluster)
 		return
 	}

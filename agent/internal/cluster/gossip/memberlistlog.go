@@ -31,6 +31,8 @@ type memberlistLog struct {
 	// suspected is called when memberlist refutes a suspicion. The refutation must reach the member that
 	// suspects this agent before that member marks it as failed.
 	suspected func(by string)
+	// message receives each message without its level. It may be nil.
+	message func(text string)
 }
 
 // logMessage is a log message of memberlist 0.7 about a member. A test compares the texts with its source.
@@ -71,6 +73,9 @@ func (l memberlistLog) Write(line []byte) (int, error) {
 	}
 	if by, refuted := strings.CutPrefix(text, suspectRefuted); refuted {
 		l.suspected(strings.TrimSuffix(by, ")"))
+	}
+	if l.message != nil {
+		l.message(text)
 	}
 	if e, found := parseMessage(text); ok && found {
 		l.observe(e)

@@ -28,7 +28,7 @@ func TestMemberlistLog(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		var got, suspecting string
-		l := memberlistLog{&out, func(e Evidence) { got = e.Member + ": " + e.Kind + " " + e.Text }, func(by string) { suspecting = by }}
+		l := memberlistLog{&out, func(e Evidence) { got = e.Member + ": " + e.Kind + " " + e.Text }, func(by string) { suspecting = by }, nil}
 		if n, err := l.Write([]byte(line + "\n")); n != len(line)+1 || err != nil || out.String() != line+"\n" {
 			t.Errorf("%q: passed on %q, %d, %v", line, out.String(), n, err)
 		}

@@ -42,6 +42,8 @@ type Claim struct {
 	Seeks bool `json:",omitzero"`
 	// Renamed means that the store has come with another cluster name or key.
 	Renamed bool `json:",omitzero"`
+	// Frozen means that an operator has stopped all writes.
+	Frozen bool `json:",omitzero"`
 	// Inherited means that release 384c772 created the store, without an ID.
 	Inherited bool `json:",omitzero"`
 	// Origins are fingerprints of the name, keys and seeds with which the store was created, if the
@@ -145,7 +147,7 @@ func mayMerge(mine, theirs Claim, f Facts) bool {
 		return false
 	case f.Joined:
 		return true
-	case mine.unmatched() || theirs.unmatched():
+	case mine.unmatched() || theirs.unmatched(), mine.Frozen || theirs.Frozen:
 		return false
 	}
 	return mine.newcomer() || theirs.newcomer() || firstCommon(mine.Origins, theirs.Origins) != ""

@@ -12,7 +12,7 @@ import (
 func claim(text string) Claim {
 	words := strings.Fields(text)
 	has := func(word string) bool { return slices.Contains(words, word) }
-	c := Claim{Phase: Settled, Blank: has("blank"), Shared: !has("lone"), Seeks: !has("seedless"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
+	c := Claim{Phase: Settled, Blank: has("blank"), Shared: !has("lone"), Frozen: has("frozen"), Seeks: !has("seedless"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
 	for _, word := range words {
 		switch {
 		case len(word) == 1:
@@ -59,6 +59,9 @@ func TestDecide(t *testing.T) {
 		{"a starting", "b lone seedless", seed, Conflict},
 		{"a lone seedless", "b", Facts{}, Apart},
 		{"a lone", "b lone seedless", Facts{}, Take},
+		{"a lone starting", "b frozen", seed, Conflict},
+		{"a born1", "b born1 frozen", Facts{}, Apart},
+		{"a blank", "b frozen", Facts{}, Take},
 		{"a lone renamed", "b", Facts{}, Apart},
 		{"a lone", "b renamed", Facts{}, Apart},
 		{"a lone", "b conflict", Facts{}, Apart},

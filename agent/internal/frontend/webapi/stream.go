@@ -249,7 +249,7 @@ const maxChanges = 100
 // entries sends "entries" with those that have changed, except for those of the agents themselves.
 func (s *session) entries(ctx context.Context, send func(message) bool) {
 	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
-	for !access.Denied(err) && ctx.Err() == nil { // other errors end, as a conflict of two stores does
+	for !access.Denied(err) && ctx.Err() == nil {             // other errors end, as a conflict of two stores does
 		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
 		changes, all := last.Changes, last.Resync
 		if len(changes) == 0 && !all {
