@@ -159,6 +159,9 @@ func (w *world) stop(m *machine, s step) {
 	}
 	w.observe()
 	w.model.stopped(m.member)
+	if s.verb == "leave" { // after gossip leave, stores with equal settings need the operator
+		s.verb = "terminate"
+	}
 	crash := w.halt(m, s.verb)
 	if crash {
 		w.model.crashed(m.member)

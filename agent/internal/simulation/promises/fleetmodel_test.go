@@ -82,6 +82,7 @@ type disk struct {
 	identities []identity            // with which it has run
 	marked     bool                  // its store has come with another name or key, and no seed has had it since
 	hadPeer    bool                  // it may have shared its store
+	hasLeft    bool                  // the operator has run gossip leave
 	mayAdopt   bool                  // the operator ran gossip leave, and then changed the name or key
 	mergesWith *fleetHost            // an operator has merged the two stores
 	ended      string                // the verb of its last stop
@@ -304,6 +305,7 @@ func (f *fleet) stopping(h *fleetHost, verb string) {
 }
 
 func (f *fleet) stopped(h *fleetHost, verb string, crashed bool) {
+	h.hasLeft = h.hasLeft || verb == "leave"
 	h.stops = append(h.stops, stop{h.bit(), time.Now()})
 	h.agentRun, h.ended = agentRun{ordered: h.ordered, mayConflict: h.mayConflict, group: h.group}, verb
 	if crashed { // it can lose what it has just received
@@ -427,7 +429,8 @@ func mayMerge(h, g *fleetHost) bool {
 
 // mustMerge reports whether the stores of two members must merge without an operator.
 func (f *fleet) mustMerge(h, g *fleetHost) bool {
-	twins := h.identity != identity{} && h.sameCluster(g.profile)
+	moves := h.hasLeft || h.adopts || g.hasLeft || g.adopts // equal settings can then lead to another cluster
+	twins := h.identity != identity{} && h.sameCluster(g.profile) && !moves
 	for _, l := range stores(h, g) {
 		if l.renamed {
 			return false

@@ -40,7 +40,7 @@ var actions = map[string]func(*world, step){
 	"stop":     eachHost((*world).stop),      // HOSTS: SIGTERM
 	"kill":     eachHost((*world).stop),      // HOSTS: SIGKILL
 	"poweroff": eachHost((*world).stop),      // HOSTS: they do not even refuse connections
-	"leave":    eachHost((*world).stop),      // HOSTS
+	"leave":    eachHost((*world).stop),      // HOSTS: SIGTERM with leave_on_terminate
 	"clone":    eachHost((*world).clone),     // HOST for=D: a copy with its name and data runs, too
 	"pause":    eachHost((*world).pause),     // HOST for=D
 	"serf":     eachHost((*world).startSerf), // HOSTS: until the next start, they have no gossip agent
