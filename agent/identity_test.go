@@ -316,6 +316,21 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 	})
 }
 
+func TestConflictOutlastsRestartWithoutSeeds(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		prod, _ := f.twoClusters(guards["name"])
+		f.down(5)
+		f.run(prod, 5)
+		f.down(0, 1, 5)
+		time.Sleep(10 * time.Second)
+		f.run(prod, 5)
+		f.run(prod, 0, 1)
+		time.Sleep(10 * time.Second)
+		f.inConflict(staging, 5)
+		f.want(production, 0, 1, 2)
+	})
+}
+
 func TestConflictOutlastsPartition(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		prod, _ := f.twoClusters(place{})

@@ -173,11 +173,8 @@ func (s *Store) askSeeds() (source string) {
 	doubtful := s.identity.doubtful
 	s.identity.mu.Unlock()
 	p := s.poll(seeds, s.adopts())
-	if phase == origin.InConflict && !p.settled { // neither the restart of a seed nor a partition ends a conflict
-		others := s.poll(s.peers(), false)
-		if others.verdict == origin.Conflict || others.silent || s.cfg.View.Roster().Confidence.Isolated {
-			return ""
-		}
+	if (phase == origin.InConflict || doubtful && !pending) && !p.settled && s.conflictsWithMembers(phase) {
+		return ""
 	}
 	switch {
 	case p.verdict <= origin.Merge:
@@ -196,6 +193,17 @@ func (s *Store) askSeeds() (source string) {
 	}
 	s.settle()
 	return source
+}
+
+// conflictsWithMembers lets other members stand in for seeds that are down, and reports whether the agent
+// is in conflict with them. So no restart and no partition ends a conflict.
+func (s *Store) conflictsWithMembers(phase origin.Phase) bool {
+	p := s.poll(s.peers(), false)
+	if p.verdict == origin.Conflict {
+		s.enterConflict(p)
+		return true
+	}
+	return phase == origin.InConflict && (p.silent || s.cfg.View.Roster().Confidence.Isolated)
 }
 
 func (s *Store) enterConflict(p poll) {

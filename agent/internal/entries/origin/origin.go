@@ -138,8 +138,11 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 
 // mayMerge reports whether two stores with different IDs merge without an operator's command.
 func mayMerge(mine, theirs Claim, f Facts) bool {
-	kin := f.CommonVersion || mine.unmatched() && f.MineAddsNothing ||
-		(theirs.unmatched() || len(theirs.IDs) == 0) && f.TheirsAddsNothing
+	// A store without an ID that adds nothing is outdated, but only beside one that is at home here.
+	outdated := func(c, other Claim) bool {
+		return (c.unmatched() || len(c.IDs) == 0) && other.Phase == Settled && !other.Renamed
+	}
+	kin := f.CommonVersion || f.MineAddsNothing && outdated(mine, theirs) || f.TheirsAddsNothing && outdated(theirs, mine)
 	switch {
 	case kin && NeedsContent(mine, theirs):
 		return true

@@ -93,6 +93,9 @@ func TestDecide(t *testing.T) {
 		{"a inherited", "b inherited", Facts{MineAddsNothing: true}, Apart},
 		{"a inherited", "b", Facts{CommonVersion: true}, Apart},
 		{"a", "earlier", Facts{CommonVersion: true}, Merge},
+		{"a", "earlier", Facts{TheirsAddsNothing: true}, Merge},
+		{"a starting", "earlier", Facts{Seed: true, TheirsAddsNothing: true}, Conflict},
+		{"a inherited lone", "b renamed", Facts{MineAddsNothing: true}, Apart},
 		{"a", "earlier", Facts{}, Apart},
 	} {
 		if got := Decide(claim(tt.mine), claim(tt.theirs), tt.facts); got != tt.want {
