@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261226183043-667f88ea6ae8
+	github.com/gossip/gossip/agent v0.0.0-20261226184925-297ae6ea82e7
 	golang.org/x/sys v0.49.0
 )
 
