@@ -83,6 +83,7 @@ func (s *Store) openIdentity(saved []byte) {
 		s.kv.SetID(s.newID(origin.InheritedBirth))
 		d.record.Shared = false
 	}
+	d.record = d.record.Start(settings)
 	d.moved = d.record.Moved(settings)
 	d.doubtful = settings.HasSeeds() && (s.cfg.Adopt || d.record.Renamed(settings) || d.record.Reseeded(settings))
 }
@@ -249,7 +250,7 @@ func (s *Store) adopts() bool {
 func (s *Store) Leaving() {
 	d, settings := &s.identity, s.present()
 	d.mu.Lock()
-	d.record.Left = &settings.Credentials
+	d.record.Left, d.record.Returned = &settings.Credentials, false
 	d.mu.Unlock()
 	s.save()
 }

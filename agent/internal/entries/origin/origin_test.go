@@ -165,6 +165,9 @@ func TestRecord(t *testing.T) {
 		if r.Renamed(tt.now) != tt.renamed || r.Moved(tt.now) != tt.renamed || r.Reseeded(tt.now) != tt.reseeded || origin != tt.origin {
 			t.Errorf("%+v: renamed %t, moved %t, reseeded %t, origin %t", tt, r.Renamed(tt.now), r.Moved(tt.now), r.Reseeded(tt.now), origin)
 		}
+		if r.Start(old).Start(tt.now).Moved(tt.now) || r.Start(tt.now).Start(tt.now).Moved(tt.now) != tt.renamed {
+			t.Errorf("%+v: only the start after the leave must declare a move", tt)
+		}
 		if settled := r.Settle(tt.now); settled.Moved(tt.now) || settled.Reseeded(tt.now) || settled.Renamed(tt.now) != tt.renamed || settled.Home(tt.now).Renamed(tt.now) {
 			t.Errorf("%+v: got %+v after the start", tt, settled)
 		}

@@ -65,7 +65,7 @@ func (s Settings) Origins(births []string) []string {
 	return slices.DeleteFunc(strings.Fields(s.Birth()), func(one string) bool { return !slices.Contains(born, one) })
 }
 
-// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but Left.
+// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last two.
 type Record struct {
 	// Credentials are those with which the store was last in its cluster.
 	Credentials
@@ -78,6 +78,8 @@ type Record struct {
 	Marked bool `json:"renamed,omitempty"`
 	// Left has the credentials with which the operator ran `gossip leave`, until the agent has settled again.
 	Left *Credentials `json:"left,omitempty"`
+	// Returned means that the agent has started with these credentials since.
+	Returned bool `json:"returned,omitempty"`
 }
 
 // Renamed is Claim.Renamed.
@@ -87,11 +89,20 @@ func (r Record) Renamed(s Settings) bool { return r.Marked || r.differ(s.Credent
 func (r Record) Reseeded(s Settings) bool { return r.Seeds != fingerprint(strings.Join(s.seeds, "\n")) }
 
 // Moved reports whether the operator ran `gossip leave`, and then gave the host another name or key.
-func (r Record) Moved(s Settings) bool { return r.Left != nil && r.Left.differ(s.Credentials) }
+func (r Record) Moved(s Settings) bool {
+	return r.Left != nil && !r.Returned && r.Left.differ(s.Credentials)
+}
+
+// Start returns the Record of an agent that starts. Only the start after a leave can declare a move.
+func (r Record) Start(s Settings) Record {
+	r.Returned = r.Left != nil && !r.Moved(s)
+	return r
+}
 
 // Settle returns the Record of an agent whose seeds have no other store.
 func (r Record) Settle(s Settings) Record {
-	r.Seeds, r.EachSeed, r.Left = fingerprint(strings.Join(s.seeds, "\n")), nil, nil
+	r.Seeds, r.EachSeed = fingerprint(strings.Join(s.seeds, "\n")), nil
+	r.Left, r.Returned = nil, false
 	for _, seed := range s.seeds {
 		r.EachSeed = append(r.EachSeed, fingerprint(seed))
 	}

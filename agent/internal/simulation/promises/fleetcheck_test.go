@@ -180,7 +180,9 @@ func (f *fleet) checkAgent(h *fleetHost, revised bool) {
 	case h.ready && h.refused:
 		f.fail(h, "ready although a seed refuses", "is ready")
 	case h.barred && passed(h.joined):
-		if anchor := f.anchor(h); anchor != nil && passed(f.quiet.Add(spreadBound)) && f.model.connected() {
+		anchor := f.anchor(h)
+		movedAway := anchor != nil && h.identity == identity{} && !anchor.unchanged && anchor.since.After(h.since)
+		if anchor != nil && !movedAway && passed(f.quiet.Add(spreadBound)) && f.model.connected() {
 			f.checkService(h, anchor, "conflict")
 			f.checkService(anchor, h, "conflict")
 		}

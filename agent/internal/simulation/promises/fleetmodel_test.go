@@ -80,6 +80,7 @@ type disk struct {
 	held       map[*record]time.Time // entries that it must have, and since when
 	lineages   []*lineage            // of its store; without entries, all that it may have taken
 	identities []identity            // with which it has run
+	profiles   []profile             // with which it has run
 	marked     bool                  // its store has come with another name or key, and no seed has had it since
 	hadPeer    bool                  // it may have shared its store
 	hasLeft    bool                  // the operator has run gossip leave
@@ -260,6 +261,9 @@ func (f *fleet) started(h *fleetHost, addr netip.AddrPort, wiped bool) {
 		}
 	}
 	h.identities = append(h.identities, h.identity)
+	if !unchanged || len(h.profiles) == 0 {
+		h.profiles = append(h.profiles, h.profile)
+	}
 	if len(h.held) == 0 {
 		f.begin(h)
 	}
@@ -401,6 +405,9 @@ func (f *fleet) updateCauses(h *fleetHost) {
 		return g != h && !(g.refused && g.novice && h.novice)
 	})
 	if !h.wasReady && !(h.blank && len(h.held) == 0) {
+		if h.starts > 1 && (h.adopts || len(h.profiles) > 1) && !anchored { // other members stand in for its seeds
+			seeds = f.around(h)
+		}
 		h.mayConflict = h.mayConflict || slices.ContainsFunc(seeds, func(g *fleetHost) bool { return strangers(h, g) })
 	}
 }
