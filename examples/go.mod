@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261226184925-297ae6ea82e7
+	github.com/gossip/gossip/agent v0.0.0-20261226191447-aed735b3aafa
 	golang.org/x/sys v0.49.0
 )
 
