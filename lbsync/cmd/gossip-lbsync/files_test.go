@@ -28,7 +28,7 @@ func TestSavedFiles(t *testing.T) {
 	for variant, save := range saved {
 		dir := t.TempDir()
 		for name, text := range map[string]string{
-			"a.HCL":    "# a\ntarget \"template\" \"t\" {\nservices = [\"web\"]\nfile {\ntemplate = \"t.tmpl\"\ndest = \"out\"\n}\n}\n",
+			"a.HCL":    "# a\nstate_dir = \"state\"\ntarget \"template\" \"t\" {\nservices = [\"web\"]\nfile {\ntemplate = \"t.tmpl\"\ndest = \"out\"\n}\n}\n",
 			"b.Json":   "{\"service\": {\"web\": {}},\n\"source\": {\"gossip\": {}}}\n",
 			"._b.json": "not read",
 			"t.tmpl":   "{{file `head`}}{{range .Services.web.Servers}}{{.HostPort}}\n{{end}}",
