@@ -26,7 +26,7 @@ func testGuide(t *testing.T, dir string) {
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
-		{"documents", c.documents}, {"replace", c.replace}, {"purge", c.purge},
+		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"purge", c.purge},
 	} {
 		start := time.Now()
 		step.run()
@@ -228,6 +228,23 @@ func (c *cluster) replace() {
 	c.healthy()
 	c.follow("operations", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")
+}
+
+// stores starts a host with the store of another cluster, and ends the conflict in both ways.
+func (c *cluster) stores() {
+	const rpc = " -rpc-addr 127.0.0.1:17373"
+	c.run(web1, "gossip agent -node x -cluster other -data-dir other -bind 127.0.0.1:17946"+rpc+` >/dev/null 2>&1 & agent=$!
+		for _ in $(seq 300); do gossip kv put`+rpc+` foreign 1 && break; sleep 0.1; done; kill $agent; wait $agent`)
+	for _, remedy := range []string{"gossip cluster adopt", "echo y | gossip cluster merge"} {
+		c.run(web1, `sudo systemctl stop gossip
+			sudo install -m 600 -o gossip -g gossip other/x/kv.db /var/lib/gossip/web-1/kv.db; sudo systemctl start gossip`)
+		c.await(web1, "! gossip doctor", "conflict of two stores")
+		c.await(web2, "! gossip kv get foreign", "")
+		c.await(web1, remedy, "")
+		c.await(web1, "gossip kv get color", "blue")
+	}
+	c.await(web2, "gossip kv get foreign", "1")
+	c.healthy()
 }
 
 func (c *cluster) purge() {
