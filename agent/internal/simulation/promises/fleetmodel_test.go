@@ -394,7 +394,10 @@ func components(hosts []*fleetHost, edge func(h, g *fleetHost) bool) (groups [ma
 func (f *fleet) updateCauses(h *fleetHost) {
 	seeds, anchored := f.seeds(h), f.anchor(h) != nil && !h.ending
 	supported := slices.ContainsFunc(seeds, func(g *fleetHost) bool { return len(h.held) > 0 && g.mayHave(h.lineages[0]) && !g.barred })
-	h.marked = h.marked && !supported
+	onlySeed := f.seedAddrs(h) == 0 && slices.ContainsFunc(f.around(h), func(g *fleetHost) bool {
+		return g != h && len(h.held) > 0 && g.mayHave(h.lineages[0])
+	})
+	h.marked = h.marked && !supported && !onlySeed
 	if h.barred && (supported || !anchored) || !h.barred && time.Since(h.since) == 0 {
 		h.barred, h.knows, h.shuns = false, h.knows|h.shuns, 0
 	}
