@@ -8,6 +8,7 @@ const (
 	CommandRolloutStatus  = "x-gossip-rollout-status"  // read a rollout, or wait for its next change
 	CommandRolloutList    = "x-gossip-rollout-list"    // list running and past rollouts
 	CommandRolloutControl = "x-gossip-rollout-control" // pause, resume or abort
+	CommandRolloutUndo    = "x-gossip-rollout-undo"    // roll the previous value out
 )
 
 // Defaults of RolloutOptions.
@@ -49,9 +50,20 @@ type RolloutOptions struct {
 	Drain     *Duration `json:"drain_seconds,omitempty"`
 	NoDrain   bool      `json:"no_drain,omitempty"`
 	OnFailure string    `json:"on_failure,omitempty"`
+
+	// IgnoreChecks has the IDs or names of checks that are expected to change, such as a role.
+	IgnoreChecks []string `json:"ignore_checks,omitempty"`
+	// PauseAfter is the wave after whose watch the rollout waits for approval. Resuming gives it.
+	PauseAfter int `json:"pause_after,omitempty"`
+	// MaxErrors is the share of responses with 5xx, such as "5%", above which an updated member fails,
+	// if it also has twice the share of the others. It requires Service. HAProxy counts the responses.
+	MaxErrors string `json:"max_errors,omitempty"`
+	// Force continues where the rollout would pause to protect traffic.
+	Force bool `json:"force,omitempty"`
 }
 
-// RolloutStartRequest starts a rollout. The response is a Rollout.
+// RolloutStartRequest starts a rollout. The response is a Rollout. If one with the same value has not
+// ended, that is the response.
 type RolloutStartRequest struct {
 	Key     string         `json:"key"`
 	Value   []byte         `json:"value"` // the candidate; in JSON as base64
@@ -61,6 +73,14 @@ type RolloutStartRequest struct {
 	If *uint64 `json:"if,omitempty"`
 	// DryRun changes nothing. The response has the state RolloutPlanned, and no ID.
 	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// RolloutUndoRequest rolls out the value that a key had before its latest promotion, with the options
+// of that rollout. The response is a Rollout.
+type RolloutUndoRequest struct {
+	Key    string `json:"key"`
+	Force  bool   `json:"force,omitempty"` // replaces RolloutOptions.Force
+	DryRun bool   `json:"dry_run,omitempty"`
 }
 
 // RolloutStatusRequest reads the rollout with an ID, or else the present or latest one of a key. The
@@ -127,6 +147,12 @@ type Rollout struct {
 	Reason   string `json:"reason,omitempty"`
 	Revision string `json:"revision,omitempty"` // changes with the other fields
 	Driver   string `json:"driver"`             // node name
+	// NeedsApproval means that it is paused only because of RolloutOptions.PauseAfter.
+	NeedsApproval bool `json:"needs_approval,omitempty"`
+	// NoDriver means that it is paused because its driver is lost, and continues if that returns.
+	NoDriver bool `json:"no_driver,omitempty"`
+	// Existing means that a start has changed nothing, because this rollout has the same value.
+	Existing bool `json:"existing,omitempty"`
 
 	Version       uint64 `json:"version,omitempty"`        // of the candidate, also after its promotion
 	StableVersion uint64 `json:"stable_version,omitempty"` // at the start; 0 if the key did not exist
@@ -138,11 +164,14 @@ type Rollout struct {
 	Waves   int `json:"waves"`
 	Updated int `json:"updated"` // members that have the candidate and passed
 	Total   int `json:"total"`   // members in all waves
+	// Unchanged members have passed, but have no handler or template for the key.
+	Unchanged int `json:"unchanged,omitempty"`
 
 	Started time.Time `json:"started,omitzero"`
 	Ended   time.Time `json:"ended,omitzero"`
 
-	// Warnings are about the plan as a whole: members outside it use the key, or none in it does.
+	// Warnings are about the plan as a whole, the drains of members, and waves whose errors could not
+	// be judged. New ones are added while the rollout runs.
 	Warnings []string `json:"warnings,omitempty"`
 
 	Members []RolloutMember `json:"members,omitempty"` // skipped ones first, then in their order
@@ -167,12 +196,17 @@ const (
 	PhaseVerifying  RolloutPhase = "verifying"  // it waits for passing checks
 	PhaseUndraining RolloutPhase = "undraining" // it waits for the load balancers
 	PhaseUpdated    RolloutPhase = "updated"
-	PhaseFailed     RolloutPhase = "failed" // and it still has the candidate
+	PhaseFailed     RolloutPhase = "failed"    // and it still has the candidate
+	PhaseUnchanged  RolloutPhase = "unchanged" // it has passed, but nothing ran for the key
+	PhaseLeft       RolloutPhase = "left"      // it left or was taken out of traffic, which is no pass
 
 	PhaseReturnDraining RolloutPhase = "return-draining"
 	PhaseReturning      RolloutPhase = "returning" // its handlers and checks run with the stable value
 	PhaseReturned       RolloutPhase = "returned"
 	PhaseReturnFailed   RolloutPhase = "return-failed" // it has the stable value, but is not healthy
+	// PhaseWithdrawn replaces PhaseReturned if the key has no stable value. The handlers ran as for a
+	// deletion, so the member may still run the candidate.
+	PhaseWithdrawn RolloutPhase = "withdrawn"
 )
 
 // RolloutMember is one selected member.

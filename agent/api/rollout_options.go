@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,15 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 		return o, fmt.Errorf("invalid on-failure %q: use rollback or pause", o.OnFailure)
 	case o.NoDrain && drain != 0:
 		return o, errors.New("drain and no-drain exclude each other")
+	case o.PauseAfter < 0:
+		return o, fmt.Errorf("invalid pause-after %d: use the number of a wave, from 1", o.PauseAfter)
+	case o.MaxErrors != "" && o.Service == "":
+		return o, errors.New("max-errors requires the name of the service")
+	case slices.Contains(o.IgnoreChecks, ""):
+		return o, errors.New("a check to ignore needs an ID or a name")
+	}
+	if _, err := o.ErrorShare(); err != nil {
+		return o, err
 	}
 	for i, d := range []time.Duration{time.Duration(*o.Watch), time.Duration(drain), time.Duration(o.Timeout)} {
 		if d < 0 || d > maxRolloutDuration {
@@ -43,6 +53,19 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 	}
 	_, err := parseWaves(o.Waves)
 	return o, err
+}
+
+// ErrorShare returns MaxErrors as a number below 1; 0 if it is not set.
+func (o RolloutOptions) ErrorShare() (float64, error) {
+	if o.MaxErrors == "" {
+		return 0, nil
+	}
+	digits, percent := strings.CutSuffix(o.MaxErrors, "%")
+	share, err := strconv.ParseFloat(digits, 64)
+	if valid := share >= 0 && share < 100; err != nil || !percent || !valid {
+		return 0, fmt.Errorf("invalid max-errors %q: use a percentage below 100%%, such as 5%% or 0.5%%", o.MaxErrors)
+	}
+	return share / 100, nil
 }
 
 // Sizes applies complete options to a number of members. It returns how many are updated at the end

@@ -36,6 +36,8 @@ type ServiceUpdateRequest struct {
 	NoDrain bool // leave the service in traffic
 	// Force continues with a warning if load balancers do not confirm, or the agent appears isolated.
 	Force bool
+	// IgnoreChecks has the IDs or names of checks that may become worse.
+	IgnoreChecks []string
 	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
 	// checks. 0 means DefaultUpdateTimeout or DefaultStepTimeout.
 	Timeout, BalancerTimeout, CheckTimeout time.Duration

@@ -117,6 +117,7 @@ func TestForbidden(t *testing.T) {
 		{"internal/view/trust", []string{"net", "os", "sync"}, nil, "judgement is a pure function of what happened and when"},
 		{"api", nil, []string{"github.com/"}, "whoever speaks the protocol pulls in nothing else"},
 		{"guard", []string{"net", "os"}, []string{"github.com/"}, "the rule is pure, and everyone may afford it"},
+		{"gate", []string{"net", "os", "sync", "time"}, []string{"github.com/"}, "the rule is pure, and Terraform uses it too"},
 		{"service", []string{"net", "os"}, []string{"github.com/"}, "reading tags is pure, and everyone may afford it"},
 		{"client", nil, []string{"github.com/hashicorp/memberlist", "github.com/miekg/dns", "github.com/hashicorp/hcl", "github.com/hashicorp/go-sockaddr"},
 			"lbsync and the Terraform provider must not carry an agent"},

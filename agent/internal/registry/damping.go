@@ -30,7 +30,7 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	}
 	switch {
 	case failing:
-		f.failing, f.planned = true, f.planned || s.Leased || trust.Planned(s.Instance)
+		f.failing, f.planned = true, f.planned || s.Leases > 0 || trust.Planned(s.Instance)
 	case !pending:
 		if f.failing && f.passed && !f.planned {
 			f.penalty.Add(now, d)

@@ -22,9 +22,11 @@ const noResult = "no result yet"
 type Service struct {
 	definition.Service
 	Configured bool // in a file, and not at run time
-	Leased     bool // see Lease
-	Instance   service.Instance
-	Checks     []Check // of the service and of the node
+	Leases     int  // see Lease
+	// Withheld means that an operator has drained it, or put it into maintenance.
+	Withheld bool
+	Instance service.Instance
+	Checks   []Check // of the service and of the node
 }
 
 // Check is a check with its latest result.
@@ -58,7 +60,8 @@ func (r *Registry) servicesWith(checks []Check) []Service {
 	for _, id := range slices.Compact(ids) {
 		s, _ := r.service(id)
 		_, configured := r.configured[id]
-		one := Service{Service: s, Configured: configured, Leased: r.leases[id] != nil, Checks: of[id]}
+		one := Service{Service: s, Configured: configured, Leases: len(r.leases[id]), Checks: of[id]}
+		one.Withheld = r.states[id].withholds() || r.states[""].withholds()
 		if len(of[""]) > 0 {
 			one.Checks = slices.Concat(of[id], of[""])
 			slices.SortFunc(one.Checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
@@ -196,7 +199,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	known = known && last.Name == s.Name
 	i := service.Instance{
 		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
-		Drain:    r.states[s.ID].Drain || r.states[""].Drain || r.leases[s.ID].drains(),
+		Drain:    r.states[s.ID].Drain || r.states[""].Drain || r.leases[s.ID].drain(),
 		Flapping: last.Flapping, Resolved: r.hosts[s.Address],
 	}
 	for _, c := range checks {

@@ -4,40 +4,84 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
 // ErrLeased means that a service already has a lease.
 var ErrLeased = errors.New("another update of the service is running on this agent")
 
 // Lease marks services that are being updated. It exists only in memory, and is independent of the
-// orders of operators. Failures during a lease lead neither to damping nor to deregistration.
+// orders of operators. Failures during a lease lead neither to damping nor to deregistration. A
+// program may register with a new ID when it restarts, so new instances of the same names join it.
 type Lease struct {
-	r     *Registry
-	ids   []string
-	drain bool // guarded by Registry.mu
+	r *Registry
+
+	// The fields are guarded by Registry.mu.
+	ids, names    []string
+	drain, shared bool
 }
 
-func (l *Lease) drains() bool { return l != nil && l.drain }
+// leases are those of one service, oldest first.
+type leases []*Lease
+
+func (ls leases) drain() bool { return slices.ContainsFunc(ls, func(l *Lease) bool { return l.drain }) }
 
 // Lease returns a lease of the services with these IDs, or ErrLeased. Call Release.
 func (r *Registry) Lease(ids []string) (*Lease, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if slices.ContainsFunc(ids, func(id string) bool { return r.leases[id] != nil }) {
-		return nil, ErrLeased
-	}
-	l := &Lease{r: r, ids: ids}
 	for _, id := range ids {
-		r.leases[id] = l
+		if slices.ContainsFunc(r.leases[id], func(l *Lease) bool { return !l.shared }) {
+			return nil, ErrLeased
+		}
+	}
+	l := &Lease{r: r}
+	for _, id := range ids {
+		s, _ := r.service(id)
+		l.ids, l.names, r.leases[id] = append(l.ids, id), append(l.names, s.Name), append(r.leases[id], l)
 	}
 	return l, nil
+}
+
+// extendLeases adds the services that were not there before to the leases of their names. The caller holds mu.
+func (r *Registry) extendLeases(before settings) {
+	if len(r.leases) == 0 {
+		return
+	}
+	var all leases
+	for _, ls := range r.leases {
+		all = append(all, ls...)
+	}
+	for id, s := range r.all() {
+		_, configured := before.configured[id]
+		_, registered := before.registered[id]
+		for _, l := range all {
+			if !configured && !registered && slices.Contains(l.names, s.Name) && !slices.Contains(l.ids, id) {
+				l.ids, r.leases[id] = append(l.ids, id), append(r.leases[id], l)
+			}
+		}
+	}
 }
 
 func (r *Registry) drainedByLease(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.leases[id].drains()
+	return r.leases[id].drain()
+}
+
+// IDs returns the services of the lease. Some may be deregistered.
+func (l *Lease) IDs() []string {
+	l.r.mu.Lock()
+	defer l.r.mu.Unlock()
+	return slices.Clone(l.ids)
+}
+
+// Share allows one further lease of the services at a time, or ends that. They are drained while
+// any lease drains them.
+func (l *Lease) Share(on bool) {
+	l.r.mu.Lock()
+	defer l.r.mu.Unlock()
+	l.shared = on
 }
 
 // Drain starts or ends the drain of the lease, and publishes the result.
@@ -53,12 +97,13 @@ func (l *Lease) Release() {
 	l.r.Refresh() // damping must see the present failures while they are planned
 	l.r.mu.Lock()
 	for _, id := range l.ids {
-		if l.r.leases[id] == l {
+		if l.r.leases[id] = slices.DeleteFunc(l.r.leases[id], func(other *Lease) bool { return other == l }); len(l.r.leases[id]) == 0 {
 			delete(l.r.leases, id)
 		}
 	}
 	l.r.mu.Unlock()
 	l.r.Refresh()
+	l.r.checks.Wake()
 }
 
 // Undamp forgets how often the services have failed.
@@ -71,37 +116,37 @@ func (l *Lease) Undamp() {
 	l.r.Refresh()
 }
 
-// Recheck discards the raw results of the services' own checks, and runs these at once.
-func (l *Lease) Recheck() {
-	for _, c := range l.checks() {
-		l.r.checks.Recheck(c.ID)
-	}
-}
-
-// Retry runs the checks at once whose last run failed.
-func (l *Lease) Retry() {
-	for _, c := range l.checks() {
-		if c.Raw == service.Critical {
-			l.r.checks.RunNow(c.ID)
+// Invalidate makes the services' own checks critical until they have new results. It leaves out the
+// checks of the node, because other services depend on them.
+func (l *Lease) Invalidate() {
+	ids := l.IDs()
+	for _, c := range l.r.Checks() {
+		if slices.Contains(ids, c.ServiceID) {
+			l.r.checks.Invalidate(c.ID, "no result since the update")
 		}
 	}
 }
 
-// Invalidate makes the services' own checks critical until they have new results.
-func (l *Lease) Invalidate() {
-	for _, c := range l.checks() {
-		l.r.checks.Invalidate(c.ID, "no result since the update")
+// Recheck discards the raw result of a check, and runs it at once.
+func (r *Registry) Recheck(checkID string) { r.checks.Recheck(checkID) }
+
+// RunNow runs a check without waiting for its interval.
+func (r *Registry) RunNow(checkID string) { r.checks.RunNow(checkID) }
+
+// IsTTL reports whether a program reports the results of the check.
+func (c Check) IsTTL() bool { return c.Type == definition.TypeTTL }
+
+// Watch returns the services and the checks of the node. The channel is closed at the next result
+// of a check, change of the settings, or end of a lease.
+func (r *Registry) Watch() (services []Service, node []Check, next <-chan struct{}) {
+	next = r.checks.Next()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	checks := r.results()
+	for _, c := range checks {
+		if c.ServiceID == "" {
+			node = append(node, c)
+		}
 	}
-}
-
-// checks leaves out the checks of the node, because other services depend on them.
-func (l *Lease) checks() []Check {
-	return slices.DeleteFunc(l.r.Checks(), func(c Check) bool { return !slices.Contains(l.ids, c.ServiceID) })
-}
-
-// Watch returns the services, and a channel that is closed at the next result of a check or change
-// of the settings.
-func (r *Registry) Watch() ([]Service, <-chan struct{}) {
-	next := r.checks.Next()
-	return r.Services(), next
+	return r.servicesWith(checks), node, next
 }

@@ -35,6 +35,7 @@ type Checks interface {
 	Recheck(id string)
 	Invalidate(id, why string)
 	Next() <-chan struct{}
+	Wake()
 }
 
 // Config sets up a Registry.
@@ -74,7 +75,7 @@ type Registry struct {
 	last    map[string]service.Instance // as published, at first in the last run; by ID
 	flaps   map[string]flaps            // by ID of the service
 	hosts   map[string][]string         // IP addresses by host name
-	leases  map[string]*Lease           // by ID of the service
+	leases  map[string]leases           // by ID of the service
 
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
 	published       []service.Instance
@@ -105,6 +106,8 @@ type state struct {
 	Drain       bool   `json:"drain,omitempty"`
 }
 
+func (s state) withholds() bool { return s.Maintenance || s.Drain }
+
 // ErrUnknown means that there is no service or check with the ID.
 var ErrUnknown = errors.New("unknown ID")
 
@@ -116,7 +119,7 @@ func New(cfg Config) *Registry {
 			registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
 			states: map[string]state{},
 		},
-		last: map[string]service.Instance{}, leases: map[string]*Lease{},
+		last: map[string]service.Instance{}, leases: map[string]leases{},
 		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
@@ -189,6 +192,7 @@ func (r *Registry) commit(change func() error) error {
 	if err != nil {
 		r.settings, r.sortedChecks = before, sorted
 	} else if r.sortedChecks = r.allChecks(); r.checks != nil {
+		r.extendLeases(before)
 		r.checks.Set(r.sortedChecks)
 	}
 	r.mu.Unlock()

@@ -44,6 +44,7 @@ func (f *fakeChecks) RunNow(string)             {}
 func (f *fakeChecks) Recheck(string)            {}
 func (f *fakeChecks) Invalidate(string, string) {}
 func (f *fakeChecks) Next() <-chan struct{}     { return nil }
+func (f *fakeChecks) Wake()                     {}
 
 func (f *fakeChecks) Restore(id string, last check.Result) { f.results[id] = last }
 

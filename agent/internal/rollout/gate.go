@@ -19,7 +19,7 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) erro
 		grace = time.After(w.plan.Patience())
 	}
 	for names := w.names(); ; {
-		_, next := w.cfg.Registry.Watch()
+		_, _, next := w.cfg.Registry.Watch()
 		switch err := w.failure(names, r); {
 		case err == nil:
 			grace = nil
@@ -70,7 +70,7 @@ func (w *member) verify(ctx context.Context, r decide.Report) error {
 		return err
 	}
 	for names := w.names(); ; {
-		_, next := w.cfg.Registry.Watch()
+		_, _, next := w.cfg.Registry.Watch()
 		err := w.failure(names, r)
 		if err == nil {
 			return nil

@@ -10,9 +10,6 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// maxOutput is how many bytes of the output of a check an error has.
-const maxOutput = 512
-
 // CheckError is a check that does not pass.
 type CheckError struct {
 	Instance string // ID of the service
@@ -41,7 +38,7 @@ type Health struct {
 // Health returns the health of the instances with a name or ID, and a channel that is closed when
 // it may have changed.
 func (up *Updater) Health(nameOrID string) (Health, <-chan struct{}) {
-	all, next := up.cfg.Registry.Watch()
+	all, _, next := up.cfg.Registry.Watch()
 	var h Health
 	for _, s := range all {
 		if !matches(s, nameOrID) {

@@ -23,6 +23,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -173,12 +174,12 @@ func (u *Update) acquire(ctx context.Context, deadline time.Time) (err error) {
 // at once.
 func (u *Update) Verify(ctx context.Context) error {
 	u.verified = false
-	u.lease.Recheck()
+	u.updater.Recheck(u.has, gate.Changed)
 	start := time.Now()
 	retry := time.NewTimer(pause(start))
 	defer retry.Stop()
 	for {
-		all, next := u.updater.cfg.Registry.Watch()
+		all, _, next := u.updater.cfg.Registry.Watch()
 		err := unverified(all, u.ids)
 		if err == nil {
 			u.verified = true
@@ -187,7 +188,7 @@ func (u *Update) Verify(ctx context.Context) error {
 		select {
 		case <-next:
 		case <-retry.C:
-			u.lease.Retry()
+			u.updater.Retry(u.has)
 			retry.Reset(pause(start))
 		case <-ctx.Done():
 			return err
@@ -245,6 +246,8 @@ func (u *Update) Close() {
 	u.updater.unclaim(u.ids) // first, so that it cannot remove the claim of the next update
 	u.lease.Release()
 }
+
+func (u *Update) has(s registry.Service) bool { return slices.Contains(u.ids, s.ID) }
 
 // services returns the present state of the instances.
 func (u *Update) services() []registry.Service {

@@ -60,7 +60,14 @@ func (r *Runner) Next() <-chan struct{} {
 	return r.next
 }
 
-// wake closes the channel of Next. The caller holds mu.
+// Wake closes the channel of Next.
+func (r *Runner) Wake() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wake()
+}
+
+// wake is Wake for callers that hold mu.
 func (r *Runner) wake() {
 	if r.next != nil {
 		close(r.next)

@@ -44,6 +44,8 @@ type Change struct {
 type Result struct {
 	Confirmed int // load balancers
 	Warnings  []string
+	// Unconfirmed has a line for each load balancer that may still direct traffic, but cannot answer.
+	Unconfirmed []string
 }
 
 // Confirm waits until the load balancers that use the service have followed a change. If ctx ends

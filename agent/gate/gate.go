@@ -1,0 +1,274 @@
+// Package gate decides whether a host is healthy again after a change. Rollouts, updates of a
+// service and Terraform's gates all use it. It is pure.
+//
+// [Note] records the status of each check before the change. [Baseline.Judge] then requires each
+// check to be no worse than that. A check that was bad before excuses only itself.
+package gate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/service"
+)
+
+// Instance is an instance of a service with its own checks. The checks of the node form an Instance
+// without a Service and an ID.
+type Instance struct {
+	Service string  `json:"service,omitempty"`
+	ID      string  `json:"id,omitempty"`
+	Checks  []Check `json:"checks,omitempty"`
+	// Updating means that another update is changing the instance, so its results say nothing yet.
+	Updating bool `json:"updating,omitempty"`
+}
+
+// Check is the state of a health check.
+type Check struct {
+	ID     string         `json:"id"`
+	Name   string         `json:"name,omitempty"`
+	TTL    bool           `json:"ttl,omitempty"` // the agent cannot run it
+	Status service.Status `json:"status"`        // after thresholds
+	// Last is the result of the last run or report. It is "" if there was none since the agent was
+	// asked to run the check again.
+	Last   service.Status `json:"last,omitempty"`
+	Output string         `json:"output,omitempty"`
+}
+
+// Is reports whether one of the names is the ID or the name of the check.
+func (c Check) Is(names []string) bool {
+	return slices.Contains(names, c.ID) || c.Name != "" && slices.Contains(names, c.Name)
+}
+
+// Stage is the time of a verdict.
+type Stage int
+
+const (
+	// Changed is directly after the change. A ttl check of a service needs a new report.
+	Changed Stage = iota
+	// Watched is any later time. A report that has not expired counts.
+	Watched
+)
+
+// Renews reports whether a check of an instance needs a new result at this stage.
+func (s Stage) Renews(i Instance, c Check) bool { return !c.TTL || s == Changed && i.Service != "" }
+
+// Baseline is the state before a change. Rollouts store it as JSON.
+type Baseline struct {
+	Instances []Noted  `json:"instances,omitempty"`
+	Ignore    []string `json:"ignore,omitempty"` // IDs or names of checks
+	// Any, unless empty, excuses this status for every check. It is for members that run a release
+	// which has not noted single checks.
+	Any service.Status `json:"any,omitempty"`
+}
+
+// Noted is an instance before the change.
+type Noted struct {
+	Service string `json:"service,omitempty"`
+	ID      string `json:"id,omitempty"`
+	Checks  int    `json:"checks,omitempty"` // that are not ignored
+	// Bad has the checks that did not pass, by their ID without that of the instance.
+	Bad map[string]service.Status `json:"bad,omitempty"`
+}
+
+// key identifies a check, also after its instance has registered with another ID.
+func key(i Instance, c Check) string {
+	if i.ID == "" {
+		return c.ID
+	}
+	return strings.Replace(c.ID, i.ID, "*", 1)
+}
+
+// Note returns the baseline of instances. A check counts as bad only if both its status and its last
+// result are: a single failed run must not excuse a release.
+func Note(before []Instance, ignore []string) *Baseline {
+	b := &Baseline{Ignore: ignore}
+	for _, i := range before {
+		n := Noted{Service: i.Service, ID: i.ID}
+		for _, c := range i.Checks {
+			if c.Is(ignore) {
+				continue
+			}
+			n.Checks++
+			status := c.last(Watched, i)
+			if status.Worse(c.Status) {
+				status = c.Status
+			}
+			if status.Worse(service.Passing) {
+				if n.Bad == nil {
+					n.Bad = map[string]service.Status{}
+				}
+				n.Bad[key(i, c)] = status
+			}
+		}
+		b.Instances = append(b.Instances, n)
+	}
+	return b
+}
+
+// last returns the result that counts at a stage, or "" if there is none yet.
+func (c Check) last(s Stage, i Instance) service.Status {
+	if s.Renews(i, c) {
+		return c.Last
+	}
+	return cmp.Or(c.Last, c.Status)
+}
+
+// Fault is a check that does not pass.
+type Fault struct {
+	Instance string         // its ID; "" is the node
+	Check    string         // its name
+	Status   service.Status // "" if the check has no result
+	Output   string
+}
+
+func (f *Fault) Error() string {
+	output := cmp.Or(f.Output, "no output")
+	if f.Status == service.Warning {
+		output = "warning: " + output
+	}
+	return fmt.Sprintf("check %q of %s does not pass: %s", f.Check, cmp.Or(f.Instance, "the node"), output)
+}
+
+// Verdict compares the checks of a host with its baseline.
+type Verdict struct {
+	// Worse is a check whose last result is worse than before, or nil.
+	Worse *Fault
+	// Open is a check that lacks a result, or the successes that its thresholds require, or nil.
+	Open *Fault
+	// Excused are the checks that do not pass, and did not before.
+	Excused []*Fault
+	// Down is an excused check, if these keep all instances out of traffic. The host then cannot show
+	// that the change is good.
+	Down *Fault
+	// Replaced has the IDs of instances that have registered again with another ID.
+	Replaced []string
+}
+
+// Err returns nil if the host has passed.
+func (v Verdict) Err() error {
+	if f := cmp.Or(v.Worse, v.Open); f != nil {
+		return f
+	}
+	return nil
+}
+
+// Critical returns an excused check that keeps an instance out of traffic, or nil.
+func (v Verdict) Critical() *Fault {
+	if at := slices.IndexFunc(v.Excused, func(f *Fault) bool { return f.Status == service.Critical }); at >= 0 {
+		return v.Excused[at]
+	}
+	return nil
+}
+
+// Judge compares the present instances with the baseline. An instance with a new ID takes the place
+// of one of the same service that is gone or has become worse. Other new instances and checks must pass.
+func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
+	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool { return slices.ContainsFunc(b.Instances, i.is) })
+	var verdicts []Verdict
+	var node Verdict
+	for _, n := range b.Instances {
+		at := slices.IndexFunc(now, func(i Instance) bool { return i.is(n) })
+		v := n.gone()
+		if at >= 0 {
+			v = b.judge(n, now[at], s)
+		}
+		if next := slices.IndexFunc(added, func(i Instance) bool { return i.Service == n.Service }); next >= 0 && (at < 0 || v.Err() != nil) {
+			v, all.Replaced = b.judge(n, added[next], s), append(all.Replaced, n.ID)
+			added = slices.Delete(added, next, next+1)
+		} else if at < 0 {
+			all.add(v)
+			continue
+		}
+		if n.Service == "" {
+			node = v
+		} else {
+			verdicts = append(verdicts, v)
+		}
+	}
+	for _, i := range added {
+		if v := b.judge(b.sibling(i), i, s); i.Service == "" {
+			node = v
+		} else {
+			verdicts = append(verdicts, v)
+		}
+	}
+	for _, v := range append(verdicts, node) {
+		all.add(v)
+	}
+	if all.Down = node.Critical(); !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Critical() == nil }) {
+		all.Down = all.Critical()
+	}
+	return all
+}
+
+func (i Instance) is(n Noted) bool { return i.Service == n.Service && i.ID == n.ID }
+
+func (v *Verdict) add(other Verdict) {
+	v.Worse, v.Open = cmp.Or(v.Worse, other.Worse), cmp.Or(v.Open, other.Open)
+	v.Excused = append(v.Excused, other.Excused...)
+}
+
+// sibling returns the baseline for an additional instance: its program may have left its old
+// registration behind.
+func (b *Baseline) sibling(i Instance) Noted {
+	for _, n := range b.Instances {
+		if n.Service == i.Service {
+			return Noted{Bad: n.Bad}
+		}
+	}
+	return Noted{}
+}
+
+// gone is the verdict for an instance that is no longer registered.
+func (n Noted) gone() Verdict {
+	for _, status := range n.Bad {
+		if status == service.Critical {
+			return Verdict{}
+		}
+	}
+	if n.Service == "" && n.Checks == 0 {
+		return Verdict{}
+	}
+	return Verdict{Worse: &Fault{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}
+}
+
+func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
+	if i.Updating {
+		return Verdict{Open: &Fault{Instance: i.ID, Check: "update", Output: "another update is running"}}
+	}
+	missing := n.Checks
+	for _, c := range i.Checks {
+		fault := func(status service.Status, output string) *Fault {
+			return &Fault{i.ID, cmp.Or(c.Name, c.ID), status, output}
+		}
+		last, before := c.last(s, i), cmp.Or(n.Bad[key(i, c)], b.Any, service.Passing)
+		ignored := c.Is(b.Ignore)
+		if !ignored {
+			missing--
+		}
+		switch {
+		case ignored: // its old result must not give traffic to an instance that has lost its role
+			if last == "" && !c.TTL && c.Status != service.Critical {
+				v.Open = cmp.Or(v.Open, fault("", noResult))
+			}
+		case last.Worse(before):
+			v.Worse = cmp.Or(v.Worse, fault(last, c.Output))
+		case before == service.Critical && c.Status == service.Critical:
+			v.Excused = append(v.Excused, fault(c.Status, c.Output))
+		case last == "":
+			v.Open = cmp.Or(v.Open, fault("", noResult))
+		case c.Status.Worse(before):
+			v.Open = cmp.Or(v.Open, fault("", "it has fewer successes than success_before_passing"))
+		case last != service.Passing:
+			v.Excused = append(v.Excused, fault(last, c.Output))
+		}
+	}
+	if missing > 0 && n.gone().Worse != nil {
+		v.Worse = cmp.Or(v.Worse, &Fault{Instance: i.ID, Check: "registration", Output: "one of its checks was removed"})
+	}
+	return v
+}
+
+const noResult = "no result since the update"

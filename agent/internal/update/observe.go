@@ -1,0 +1,84 @@
+package update
+
+import (
+	"slices"
+
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// maxOutput is how many bytes of the output of a check an error has.
+const maxOutput = 512
+
+// Selection selects instances of this agent. The checks of the node always belong to it.
+type Selection func(registry.Service) bool
+
+// Select returns the instances with a service's name and tags. An empty name selects all.
+func Select(name string, tags []string) Selection {
+	selector := service.Selector{Name: name, Tags: tags}
+	return func(s registry.Service) bool { return selector.Matches(service.Node{}, s.Instance) }
+}
+
+// Services returns the selected instances.
+func (up *Updater) Services(selected Selection) []registry.Service {
+	return slices.DeleteFunc(up.cfg.Registry.Services(), func(s registry.Service) bool { return !selected(s) })
+}
+
+// Observe returns the checks for the gate, and a channel that is closed when they may have changed.
+func (up *Updater) Observe(selected Selection) ([]gate.Instance, <-chan struct{}) {
+	return up.observe(selected, 0)
+}
+
+// observe is Observe for a caller that has own leases of the instances.
+func (up *Updater) observe(selected Selection, own int) (list []gate.Instance, next <-chan struct{}) {
+	all, node, next := up.cfg.Registry.Watch()
+	for _, s := range all {
+		if selected(s) {
+			list = append(list, gate.Instance{Service: s.Name, ID: s.ID, Checks: gateChecks(s.Checks, s.ID), Updating: s.Leases > own})
+		}
+	}
+	if len(node) > 0 {
+		list = append(list, gate.Instance{Checks: gateChecks(node, "")})
+	}
+	return list, next
+}
+
+func gateChecks(checks []registry.Check, serviceID string) (list []gate.Check) {
+	for _, c := range checks {
+		if c.ServiceID == serviceID {
+			list = append(list, gate.Check{
+				ID: c.ID, Name: c.Name, TTL: c.IsTTL(), Status: c.Result.Status, Last: c.Raw, Output: check.Shorten(c.Output, maxOutput),
+			})
+		}
+	}
+	return list
+}
+
+// Recheck discards the last results of the checks that need new ones at a stage, and runs these at once.
+func (up *Updater) Recheck(selected Selection, stage gate.Stage) {
+	up.eachCheck(selected, func(i gate.Instance, c gate.Check) {
+		if stage.Renews(i, c) {
+			up.cfg.Registry.Recheck(c.ID)
+		}
+	})
+}
+
+// Retry runs the checks at once that do not pass.
+func (up *Updater) Retry(selected Selection) {
+	up.eachCheck(selected, func(_ gate.Instance, c gate.Check) {
+		if c.Last != "" && c.Last != service.Passing {
+			up.cfg.Registry.RunNow(c.ID)
+		}
+	})
+}
+
+func (up *Updater) eachCheck(selected Selection, do func(gate.Instance, gate.Check)) {
+	list, _ := up.Observe(selected)
+	for _, i := range list {
+		for _, c := range i.Checks {
+			do(i, c)
+		}
+	}
+}
