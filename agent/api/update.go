@@ -9,6 +9,7 @@ const (
 	CommandBalancer            = "x-gossip-balancer"              // announce a load balancer; a stream of BalancerQuestion
 	CommandServiceUpdateFinish = "x-gossip-service-update-finish" // verify a service and end its drain
 	CommandBalancerAnswer      = "x-gossip-balancer-answer"       // answer a BalancerQuestion
+	CommandBalancerForget      = "x-gossip-balancer-forget"       // forget the load balancers of a member
 )
 
 // UpdateAction is the purpose of a ServiceUpdateRequest.
@@ -82,6 +83,14 @@ type BalancerRequest struct {
 	Services []string // names
 	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
 	Entries []string
+}
+
+// BalancerForgetRequest names a member whose load balancers are gone for good.
+type BalancerForgetRequest struct{ Node string }
+
+// BalancerForgetResponse has the names of the load balancers that updates no longer wait for.
+type BalancerForgetResponse struct {
+	Names []string `json:"names"`
 }
 
 // BalancerQuestion asks whether a load balancer has followed a change of instances. The agent lists

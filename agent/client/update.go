@@ -122,3 +122,9 @@ func (c *Client) ServeBalancer(ctx context.Context, req api.BalancerRequest, ans
 		}
 	}
 }
+
+// BalancerForget makes updates no longer wait for the load balancers of a member. It is an error if
+// none is known. A load balancer that is connected to its agent is announced again.
+func (c *Client) BalancerForget(ctx context.Context, node string) (api.BalancerForgetResponse, error) {
+	return call[api.BalancerForgetResponse](ctx, c, api.CommandBalancerForget, api.BalancerForgetRequest{Node: node})
+}

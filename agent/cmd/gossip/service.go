@@ -34,6 +34,7 @@ Define services in configuration files, or register them with 'gossip service re
 			serviceCheckCommand(),
 			serviceDeregisterCommand(),
 			serviceDrainCommand(),
+			serviceForgetBalancerCommand(),
 			serviceListCommand(),
 			serviceMaintenanceCommand(),
 			serviceRegisterCommand(),

@@ -128,6 +128,8 @@ func (b *Backend) WithKeyring(settings []string) []string {
 
 func (b *Backend) leave(ctx context.Context) error {
 	b.cfg.Registry.Close()
+	b.recordBalancers()
+	defer b.recordBalancers() // gossip-lbsync may stop at the same time, as in a pod
 	return b.cfg.Cluster.Leave(ctx)
 }
 

@@ -146,7 +146,11 @@ func (s Session) ForceLeave(ctx context.Context, node string, prune bool) error 
 	if err := s.allow(access.Change, access.Members, node); err != nil {
 		return err
 	}
-	return s.changed("force-leave", s.b.cfg.Cluster.ForceLeave(ctx, node, prune), node)
+	err := s.b.cfg.Cluster.ForceLeave(ctx, node, prune)
+	if err == nil {
+		_, err = s.b.cfg.Balancers.Forget(node)
+	}
+	return s.changed("force-leave", err, node)
 }
 
 // UpdateTags changes the tags of this agent.

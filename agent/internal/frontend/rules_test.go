@@ -186,12 +186,13 @@ var rpcRules = map[string]rule{
 	api.CommandServiceUpdate: {access: named, logs: "service-resume", request: func(n string) any {
 		return api.ServiceUpdateRequest{Service: n + "-1", Action: api.UpdateResume, Force: true, BalancerTimeout: time.Millisecond}
 	}},
-	api.CommandBalancer:     {access: named, request: func(n string) any { return api.BalancerRequest{Name: "lb", Services: []string{n + "-tag"}} }},
-	api.CommandSites:        {access: open, request: always(api.SitesRequest{})},
-	api.CommandSiteIdentity: {access: open, request: always(api.SiteIdentityRequest{})},
-	api.CommandSiteForget:   {access: whole, request: always(api.SiteForgetRequest{Name: "us"})},
-	api.CommandFailoverList: {access: open, request: always(api.FailoverListRequest{})},
-	api.CommandFailoverSet:  {access: named, logs: "failover-set", request: func(n string) any { return api.FailoverRule{Service: n} }},
+	api.CommandBalancer:       {access: named, request: func(n string) any { return api.BalancerRequest{Name: "lb", Services: []string{n + "-tag"}} }},
+	api.CommandBalancerForget: {access: whole, fails: "no load balancer", request: always(api.BalancerForgetRequest{Node: "lb"})},
+	api.CommandSites:          {access: open, request: always(api.SitesRequest{})},
+	api.CommandSiteIdentity:   {access: open, request: always(api.SiteIdentityRequest{})},
+	api.CommandSiteForget:     {access: whole, request: always(api.SiteForgetRequest{Name: "us"})},
+	api.CommandFailoverList:   {access: open, request: always(api.FailoverListRequest{})},
+	api.CommandFailoverSet:    {access: named, logs: "failover-set", request: func(n string) any { return api.FailoverRule{Service: n} }},
 	api.CommandFailoverDelete: {access: named, logs: "failover-delete", fails: "no failover rule", request: func(n string) any {
 		return api.FailoverDeleteRequest{Service: n}
 	}},

@@ -75,6 +75,7 @@ type Backend interface {
 	ServiceUpdateFinish(context.Context, api.ServiceUpdateFinishRequest) (api.Done, error)
 	Balancer(api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error)
 	BalancerAnswer(context.Context, api.BalancerAnswer) (api.Done, error)
+	BalancerForget(context.Context, api.BalancerForgetRequest) (api.BalancerForgetResponse, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	SiteForget(context.Context, api.SiteForgetRequest) (api.Done, error)
 	SiteIdentity(context.Context, api.SiteIdentityRequest) (api.SiteIdentity, error)
@@ -141,6 +142,7 @@ var commands = map[string]command{
 	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),
 	api.CommandBalancer:            streamed(Backend.Balancer),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
+	api.CommandBalancerForget:      call(Backend.BalancerForget),
 
 	api.CommandSites:          call(Backend.Sites),
 	api.CommandSiteForget:     call(Backend.SiteForget),

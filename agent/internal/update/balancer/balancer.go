@@ -30,8 +30,9 @@ import (
 const (
 	prefix = kv.BalancerPrefix
 
-	// A load balancer whose process is gone stops updates for blockTime. Then it causes warnings
-	// until forgetTime.
+	// A load balancer whose process is gone is known until forgetTime. Updates wait returnTime for it,
+	// which covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
+	returnTime = 15 * time.Second
 	blockTime  = 10 * time.Minute
 	forgetTime = 24 * time.Hour
 
@@ -72,7 +73,7 @@ type Balancers struct {
 
 // local is a load balancer that has announced itself since the start of this agent.
 type local struct {
-	value     []byte                    // of its entry
+	announcement
 	questions chan api.BalancerQuestion // nil while its process is gone
 	gone      time.Time
 	answers   map[uint64]api.BalancerAnswer
@@ -82,6 +83,16 @@ type local struct {
 type announcement struct {
 	Services []string `json:"services"`
 	Entries  []string `json:"entries,omitempty"`
+	// Outlives means that the process still ran when its agent left the cluster.
+	Outlives bool `json:"outlives,omitempty"`
+}
+
+// announcementOf reads an entry. One that cannot be read uses nothing.
+func announcementOf(e *kv.Entry) (a announcement) {
+	if e != nil {
+		_ = json.Unmarshal(e.Value, &a)
+	}
+	return a
 }
 
 // concerns reports whether a question is for this load balancer. The zero question is for all.
@@ -92,14 +103,18 @@ func (a announcement) concerns(q api.BalancerQuestion) bool {
 	return q.Service == "" || slices.Contains(a.Services, q.Service)
 }
 
-// New returns Balancers. They restore the entries of this agent that another agent has buried.
+// New returns Balancers. They restore the entries of running processes that another agent has deleted.
 func New(cfg Config) *Balancers {
 	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}}
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for key, l := range b.local {
-			_ = b.write(key, l.value) // the entry has fitted before
+			if l.questions != nil {
+				_ = b.write(key, l.announcement) // the entry has fitted before
+			} else if e := cfg.Store.Get(key); e == nil || e.Deleted {
+				delete(b.local, key)
+			}
 		}
 	})
 	return b
@@ -113,7 +128,8 @@ func splitKey(key string) (node, name string) {
 	return node, name
 }
 
-func (b *Balancers) write(key string, value []byte) error {
+func (b *Balancers) write(key string, a announcement) error {
+	value, _ := json.Marshal(a)
 	if e := b.cfg.Store.Get(key); e != nil && slices.Equal(e.Value, value) {
 		return nil
 	}
@@ -123,8 +139,7 @@ func (b *Balancers) write(key string, value []byte) error {
 // keys returns the entries below a prefix that a question concerns.
 func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) {
 	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
-		var a announcement
-		if _ = json.Unmarshal(e.Value, &a); !e.Deleted && a.concerns(q) { // one that cannot be read uses nothing
+		if !e.Deleted && announcementOf(e).concerns(q) {
 			keys = append(keys, e.Key)
 		}
 		return true
@@ -134,8 +149,8 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
-	value, _ := json.Marshal(announcement{set(req.Services), set(req.Entries)})
-	if req.Name == "" || len(value) > maxEntry {
+	announced := announcement{Services: set(req.Services), Entries: set(req.Entries)}
+	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
 		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
 	b.buryOrphans()
@@ -148,10 +163,10 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	if known := b.remembered(api.BalancerQuestion{}); len(known) >= maxBalancers && !slices.Contains(known, own) {
 		return nil, nil, fmt.Errorf("an agent has at most %d load balancers", maxBalancers)
 	}
-	if err := b.write(own, value); err != nil {
+	if err := b.write(own, announced); err != nil {
 		return nil, nil, err
 	}
-	l := &local{value: value, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
+	l := &local{announcement: announced, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
 	b.local[own] = l
 	return l.questions, func() {
 		b.mu.Lock()
@@ -200,6 +215,37 @@ func (b *Balancers) buryOrphans() {
 	}
 }
 
+// Leaving records which load balancers outlive this agent in the cluster. They keep their servers, and
+// cannot confirm a drain. The others were stopped before their agent, as on a host that is removed.
+func (b *Balancers) Leaving() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var errs []error
+	for _, key := range b.remembered(api.BalancerQuestion{}) {
+		a := announcementOf(b.cfg.Store.Get(key))
+		_, gone := b.absence(key)
+		if l := b.local[key]; l != nil {
+			l.Outlives = !gone
+		}
+		a.Outlives = !gone
+		errs = append(errs, b.write(key, a))
+	}
+	return errors.Join(errs...)
+}
+
+// Forget deletes the load balancers of a member, and returns their names. A process that is connected
+// to its agent is announced again.
+func (b *Balancers) Forget(node string) (names []string, err error) {
+	for _, entry := range b.keys(key(node, ""), api.BalancerQuestion{}) {
+		if err := b.cfg.Store.WriteReserved(kv.Write{Key: entry, Delete: true}); err != nil {
+			return names, err
+		}
+		_, name := splitKey(entry)
+		names = append(names, name)
+	}
+	return names, nil
+}
+
 // Record stores the answer of a load balancer.
 func (b *Balancers) Record(a api.BalancerAnswer) error {
 	b.mu.Lock()
@@ -223,6 +269,8 @@ type question struct {
 	Service  string                `json:"service"`
 	Versions map[string]kv.Version `json:"versions"` // of the entries of the instances, by ID
 	Serving  bool                  `json:"serving,omitempty"`
+	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
+	Brief bool `json:"brief,omitempty"`
 	// Entries are sent to an agent that has missed their push.
 	Entries [][]byte `json:"entries,omitempty"`
 }
@@ -233,6 +281,7 @@ type answer struct {
 	Warning   string `json:"warning,omitempty"`
 	Behind    bool   `json:"behind,omitempty"` // the agent lacks a version
 	Gone      bool   `json:"gone,omitempty"`   // it only waits for processes that are gone
+	Lost      bool   `json:"lost,omitempty"`   // with Gone: there is no reason to wait for their return
 
 	remark string // of a load balancer that is done
 }
@@ -254,20 +303,22 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 		}
 		ask.Instances = append(ask.Instances, id)
 	}
-	return json.Marshal(b.askLocal(ask))
+	return json.Marshal(b.askLocal(ask, q.Brief))
 }
 
 // askLocal passes a question to the load balancers of this agent, and combines their latest answers.
-func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
+// See question.Brief.
+func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	blocked := ""
+	var blocked []string
+	lost := true
 	for _, key := range b.remembered(q) {
 		if d, gone := b.absence(key); gone {
 			_, name := splitKey(key)
 			text := fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
-			if d < blockTime {
-				blocked = text
+			if brief || d < blockTime {
+				blocked, lost = append(blocked, text), lost && d >= returnTime
 			} else {
 				a.Warning = text
 			}
@@ -289,8 +340,8 @@ func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
 		default:
 		}
 	}
-	if a.Waiting == "" && blocked != "" {
-		a.Waiting, a.Gone = blocked, true
+	if a.Waiting == "" && len(blocked) > 0 {
+		a.Waiting, a.Gone, a.Lost = printable(strings.Join(blocked, "; ")), true, brief && lost
 	}
 	return a
 }

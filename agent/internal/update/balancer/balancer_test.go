@@ -3,7 +3,7 @@ package balancer
 import (
 	"context"
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,43 +97,72 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
+// leave lets the agent lb leave, and copies its entry.
+func (r *rig) leave() {
+	_ = r.lb.Leaving()
+	r.web.cfg.Store.(store).Merge(time.Now(), r.lb.cfg.Store.Get(key("lb", "edge")))
+	r.setStatus(view.StatusLeft)
+}
+
 func TestConfirm(t *testing.T) {
-	goneFor := func(d time.Duration) func(*rig, *Change) {
-		return func(r *rig, _ *Change) {
-			r.detach()
-			time.Sleep(d)
-		}
-	}
+	type fault func(*rig, *Change)
+	var (
+		killed  fault = func(r *rig, _ *Change) { r.detach() }
+		failed  fault = func(r *rig, _ *Change) { r.setStatus(view.StatusFailed) }
+		removed fault = func(r *rig, _ *Change) { r.setStatus(view.StatusLeft) }
+		silent  fault = func(r *rig, _ *Change) { r.callErr = peer.ErrNoAnswer }
+		left    fault = func(r *rig, _ *Change) { r.leave() }
+		pruned  fault = func(r *rig, _ *Change) { r.view.Publish([]*view.Member{{Name: "web"}}) }
+		forced  fault = func(_ *rig, c *Change) { c.SkipGone = true }
+		forget  fault = func(r *rig, _ *Change) { _, _ = r.web.Forget("lb") }
+		serving fault = func(_ *rig, c *Change) { c.Serving = true }
+		other   fault = func(_ *rig, c *Change) { c.Service = "db" }
+		serf    fault = func(r *rig, _ *Change) { r.callErr = peer.ErrStock }
+		cut     fault = func(r *rig, _ *Change) { r.view.SetAssessor(synced{isolated: true}) }
+		returns fault = func(r *rig, _ *Change) { time.AfterFunc(10*time.Second, func() { r.setStatus(view.StatusAlive) }) }
+	)
+	after := func(d time.Duration) fault { return func(*rig, *Change) { time.Sleep(d) } }
+	const gone, nothing = `load balancer on lb: gossip-lbsync \(edge\) has not been connected .*forget-balancer lb.*`, `^0s 0 \[\] \[\] <nil>`
 	for name, c := range map[string]struct {
-		fault func(*rig, *Change)
-		limit time.Duration
-		want  string
+		faults []fault
+		limit  time.Duration
+		want   string // time, confirmed, warnings, unconfirmed, error
 	}{
-		"confirmed":       {func(*rig, *Change) {}, 1100 * time.Millisecond, "1 [] <nil>"},
-		"busy":            {func(*rig, *Change) {}, 500 * time.Millisecond, "0 [] lb: 3 sessions"},
-		"another service": {func(_ *rig, c *Change) { c.Service = "db" }, 0, "0 [] <nil>"},
-		"killed":          {goneFor(0), time.Minute, "0 [] lb: gossip-lbsync (edge) has not been connected"},
-		"gone for long":   {goneFor(blockTime), time.Second, "0 [load balancer on lb: gossip-lbsync (edge) has not been connected to its agent for 10m0s] <nil>"},
-		"forgotten":       {goneFor(forgetTime), time.Second, "0 [] <nil>"},
-		"killed, forced":  {func(r *rig, c *Change) { r.detach(); c.SkipGone = true }, time.Second, "0s] <nil>"},
-		"silent agent":    {func(r *rig, _ *Change) { r.callErr = peer.ErrNoAnswer }, time.Minute, "0 [] lb: cannot ask its agent"},
-		"isolated, forced": {func(r *rig, c *Change) {
-			r.view.SetAssessor(synced{isolated: true})
-			r.setStatus(view.StatusFailed)
-			r.callErr, c.SkipGone = peer.ErrNoAnswer, true
-		}, 0, "no answer] <nil>"},
-		"earlier release": {func(r *rig, _ *Change) { r.callErr = peer.ErrUnknownKind }, 0, "earlier release] <nil>"},
-		"failed member":   {func(r *rig, _ *Change) { r.setStatus(view.StatusFailed) }, 0, "has failed] <nil>"},
-		"member has left": {func(r *rig, _ *Change) { r.setStatus(view.StatusLeft) }, 0, "0 [] <nil>"},
+		"confirmed":           {nil, time.Minute, `^1s 1 \[\] \[\] <nil>`},
+		"busy":                {nil, 400 * time.Millisecond, `^0s 0 \[\] \[\] lb: 3 sessions`},
+		"another service":     {[]fault{other}, 0, nothing},
+		"killed":              {[]fault{killed}, time.Minute, `^15s 0 \[\] \[` + gone + `\] <nil>`},
+		"killed, short limit": {[]fault{killed}, 5 * time.Second, `^5s 0 \[\] \[` + gone + `\] <nil>`},
+		"gone for long":       {[]fault{killed, after(time.Hour)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
+		"gone for a day":      {[]fault{killed, after(forgetTime)}, time.Minute, nothing},
+		"killed, forced":      {[]fault{killed, forced}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
+		"killed, serving":     {[]fault{killed, serving}, time.Minute, `^15s 0 \[` + gone + `\] \[\] <nil>`},
+		"killed, forgotten":   {[]fault{killed, forget}, time.Minute, nothing},
+		"silent agent":        {[]fault{silent}, time.Minute, `^15s 0 \[\] \[.*cannot ask its agent.*\] <nil>`},
+		"silent, forced":      {[]fault{silent, forced}, time.Minute, `^15s 0 \[.*cannot ask its agent.*\] \[\] <nil>`},
+		"isolated, forced":    {[]fault{cut, failed, silent, forced}, time.Minute, `^0s 0 \[.*no answer.*\] \[\] <nil>`},
+		"rolled back to Serf": {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*earlier release.*\] <nil>`},
+		"failed member":       {[]fault{failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"agent restarts":      {[]fault{left, returns}, time.Minute, `^11s 1 \[\] \[\] <nil>`},
+		"force-leave":         {[]fault{removed}, time.Minute, nothing},
+		"only the agent left": {[]fault{left}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left, not listed":    {[]fault{left, pruned}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},
+		"left a day ago":      {[]fault{left, after(forgetTime + time.Second)}, time.Minute, nothing},
+		"removed in order":    {[]fault{killed, left}, time.Minute, nothing},
+		"stopped in a leave":  {[]fault{left, killed, left}, time.Minute, nothing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, change := newRig(t), Change{Service: "www", Instances: []string{"www"}, Waiting: func(string) {}}
-				c.fault(r, &change)
+				for _, fault := range c.faults {
+					fault(r, &change)
+				}
 				ctx, cancel := context.WithTimeout(t.Context(), c.limit)
 				defer cancel()
+				start := time.Now()
 				result, err := r.web.Confirm(ctx, change)
-				if got := fmt.Sprint(result.Confirmed, result.Warnings, err); !strings.Contains(got, c.want) {
+				got := fmt.Sprint(time.Since(start).Truncate(time.Second), result.Confirmed, result.Warnings, result.Unconfirmed, err)
+				if !regexp.MustCompile(c.want).MatchString(got) {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
 			})

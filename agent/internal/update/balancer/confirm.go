@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -33,8 +32,7 @@ type Change struct {
 	Service   string   // name
 	Instances []string // IDs
 	Serving   bool     // the instances must be in use; otherwise they must get no traffic
-	// SkipGone turns load balancers into warnings whose process is gone, or that an isolated agent
-	// cannot reach.
+	// SkipGone turns Result.Unconfirmed into warnings, and does not wait for their return.
 	SkipGone bool
 	// Waiting is called once for each member that takes long. Calls do not overlap.
 	Waiting func(text string)
@@ -44,19 +42,15 @@ type Change struct {
 type Result struct {
 	Confirmed int // load balancers
 	Warnings  []string
-	// Unconfirmed has a line for each load balancer that may still direct traffic, but cannot answer.
+	// Unconfirmed has a line with the remedy for each member whose load balancers may still send requests
+	// to the instances, but cannot answer. With Change.Serving, these lines are warnings.
 	Unconfirmed []string
 }
 
 // Confirm waits until the load balancers that use the service have followed a change. If ctx ends
-// before, the error names those that have not. Load balancers on failed members are warnings.
+// before, the error names those that have not. One that cannot answer has returnTime to come back.
 func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
-	members := map[string]bool{}
-	for _, key := range b.keys(prefix, api.BalancerQuestion{Service: c.Service}) {
-		node, _ := splitKey(key)
-		members[node] = true
-	}
-	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Versions: map[string]kv.Version{}}
+	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Brief: true, Versions: map[string]kv.Version{}}
 	var entries [][]byte
 	for _, id := range c.Instances {
 		e := b.cfg.Instance(b.cfg.Self, id)
@@ -65,7 +59,7 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 		}
 		q.Versions[id], entries = e.Version, append(entries, e.AppendMessage(nil, b.cfg.Self, entryRoom))
 	}
-	names := slices.Sorted(maps.Keys(members))
+	names := b.members(c.Service)
 	answers := make([]answer, len(names))
 	var reporting sync.Mutex
 	var asking sync.WaitGroup
@@ -79,16 +73,31 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 		})
 	}
 	asking.Wait()
-	return combine(names, answers)
+	return combine(names, answers, c)
 }
 
-func combine(members []string, answers []answer) (r Result, err error) {
+// members returns those with a load balancer that uses a service, sorted.
+func (b *Balancers) members(service string) []string {
+	var names []string
+	for _, key := range b.keys(prefix, api.BalancerQuestion{Service: service}) {
+		node, _ := splitKey(key)
+		names = append(names, node)
+	}
+	return set(names)
+}
+
+func combine(members []string, answers []answer, c Change) (r Result, err error) {
 	var missing []string
 	for i, a := range answers {
 		if r.Confirmed += a.Confirmed; a.Warning != "" {
 			r.Warnings = append(r.Warnings, "load balancer on "+members[i]+": "+printable(a.Warning))
 		}
-		if a.Waiting != "" {
+		switch {
+		case a.Lost && (c.SkipGone || c.Serving):
+			r.Warnings = append(r.Warnings, unconfirmed(members[i], a.Waiting))
+		case a.Lost:
+			r.Unconfirmed = append(r.Unconfirmed, unconfirmed(members[i], a.Waiting))
+		case a.Waiting != "":
 			missing = append(missing, members[i]+": "+printable(a.Waiting))
 		}
 	}
@@ -101,15 +110,25 @@ func combine(members []string, answers []answer) (r Result, err error) {
 	return r, err
 }
 
-// await asks a member until it is done or ctx ends, and returns its last answer.
+func unconfirmed(member, why string) string {
+	return fmt.Sprintf("load balancer on %s: %s; start its agent and gossip-lbsync, or run 'gossip service forget-balancer %[1]s' if it is gone for good",
+		member, printable(why))
+}
+
+// await asks a member until it is done, its load balancers are lost, or ctx ends. It returns the last
+// answer.
 func (b *Balancers) await(ctx context.Context, member string, q question, entries [][]byte, skipGone bool, report func(string)) (last answer) {
 	reported := false
-	for start := time.Now(); ; {
-		a := b.ask(ctx, member, q)
+	for start, present := time.Now(), time.Now(); ; {
+		a, silent := b.ask(ctx, member, q)
+		if !a.Gone {
+			present = time.Now()
+		}
+		// A member that is alive may only have missed a request.
+		skip := skipGone && (!silent || b.cfg.View.Load().Confidence.Isolated)
+		a.Lost = a.Gone && (a.Lost || skip || time.Since(present) >= returnTime)
 		switch {
-		case a.Gone && skipGone:
-			return answer{Confirmed: a.Confirmed, Warning: a.Waiting}
-		case a.Waiting == "":
+		case a.Waiting == "" || a.Lost:
 			return a
 		case ctx.Err() == nil || last.Waiting == "":
 			last = a
@@ -124,6 +143,7 @@ func (b *Balancers) await(ctx context.Context, member string, q question, entrie
 		select {
 		case <-pause(start):
 		case <-ctx.Done():
+			last.Lost = last.Gone && errors.Is(ctx.Err(), context.DeadlineExceeded)
 			return last
 		}
 	}
@@ -150,7 +170,7 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 		if q.Key == "" || q.Version != version {
 			q = api.BalancerQuestion{ID: rand.Uint64(), Key: key, Version: version}
 		}
-		a := b.askLocal(q)
+		a := b.askLocal(q, false)
 		switch {
 		case a.remark != "":
 			return errors.New("a template has failed: " + a.remark)
@@ -165,24 +185,36 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 	}
 }
 
-func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer) {
+// ask sends a question to a member. silent means that its agent may run, but has not answered.
+func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer, silent bool) {
 	snap := b.cfg.View.Load()
 	switch m, listed := snap.Member(member); {
 	case !listed || m.Status == view.StatusLeft:
-		return answer{}
+		if !b.outlived(member, q.Service) {
+			return answer{}, false
+		}
+		return answer{Waiting: "its agent has left the cluster while gossip-lbsync was running", Gone: true}, false
 	case m.Status == view.StatusFailed && snap.Confidence.Distrust() == "":
-		return answer{Warning: "not confirmed, because the member has failed"}
+		return answer{Waiting: "its member has failed", Gone: true}, false
 	}
 	body, _ := json.Marshal(q)
 	reply, err := b.cfg.Call(ctx, member, peer.KindBalancer, body, peer.Options{Wait: 100 * time.Millisecond})
 	if errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) {
-		return answer{Warning: "not confirmed, because the member runs Serf or an earlier release"}
+		return answer{Waiting: "its member now runs Serf or an earlier release", Gone: true, Lost: true}, false
 	}
 	if err == nil {
 		err = json.Unmarshal(reply.Body, &a)
 	}
 	if err != nil {
-		return answer{Waiting: "cannot ask its agent: " + err.Error(), Gone: snap.Confidence.Isolated}
+		return answer{Waiting: "cannot ask its agent: " + err.Error(), Gone: true}, true
 	}
-	return a
+	return a, false
+}
+
+// outlived reports whether a member has left a running load balancer of a service behind.
+func (b *Balancers) outlived(member, service string) bool {
+	return slices.ContainsFunc(b.keys(key(member, ""), api.BalancerQuestion{Service: service}), func(key string) bool {
+		e := b.cfg.Store.Get(key)
+		return announcementOf(e).Outlives && time.Since(e.Version.Time()) < forgetTime
+	})
 }
