@@ -83,6 +83,8 @@ type BalancerRequest struct {
 	Services []string // names
 	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
 	Entries []string
+	// Counts means that it answers questions with Count.
+	Counts bool
 }
 
 // BalancerForgetRequest names a member whose load balancers are gone for good.
@@ -106,6 +108,9 @@ type BalancerQuestion struct {
 	// entry. 0 means that the key does not exist.
 	Key     string
 	Version uint64
+
+	// With Count, the question is instead for the Responses of Service, read after its first arrival.
+	Count bool
 }
 
 // BalancerAnswer answers a BalancerQuestion.
@@ -114,6 +119,16 @@ type BalancerAnswer struct {
 	ID   uint64 // of the question
 	Done bool
 	// Text is what the load balancer still waits for. With Done, it is a warning or "". For a
-	// question with a Key, it is then why a template has failed.
+	// question with a Key, it is then why a template has failed. With Count, it is why counters are missing.
 	Text string
+	// Responses answer a question with Count.
+	Responses []BalancerResponses
+}
+
+// BalancerResponses counts the responses that clients got from the instances of a service on one
+// member. The counters only grow, or begin again at 0.
+type BalancerResponses struct {
+	Node   string `json:"node"`
+	Total  uint64 `json:"total"`
+	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
 }

@@ -98,6 +98,14 @@ func whileDrained(ctx context.Context, records *Stream[api.ServiceUpdateRecord],
 // ServeBalancer announces a load balancer, and answers the questions of updates until ctx or the
 // connection ends. answer returns the fields Done and Text of api.BalancerAnswer, and must not wait.
 func (c *Client) ServeBalancer(ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) (done bool, text string)) error {
+	return c.AnswerBalancer(ctx, req, func(q api.BalancerQuestion) (a api.BalancerAnswer) {
+		a.Done, a.Text = answer(q)
+		return a
+	})
+}
+
+// AnswerBalancer is ServeBalancer with whole answers. It sets their Name and ID.
+func (c *Client) AnswerBalancer(ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer) error {
 	questions, err := subscribe(ctx, c, api.CommandBalancer, req, eventQueue, func(body []byte) (q api.BalancerQuestion, ok, last bool) {
 		err := frame.Decode(body, &q)
 		return q, err == nil, false
@@ -114,8 +122,8 @@ func (c *Client) ServeBalancer(ctx context.Context, req api.BalancerRequest, ans
 			if !open {
 				return cmp.Or(questions.Err(), ErrClosed)
 			}
-			a := api.BalancerAnswer{Name: req.Name, ID: q.ID}
-			a.Done, a.Text = answer(q)
+			a := answer(q)
+			a.Name, a.ID = req.Name, q.ID
 			if _, err := call[api.Done](ctx, c, api.CommandBalancerAnswer, a); err != nil {
 				return err
 			}

@@ -165,6 +165,25 @@ type ActualServer struct {
 	InFlight int           // sessions and queued requests now, also if Sessions is unknown
 	Found    string        // result of the last check
 	For      time.Duration // since the last change of Health
+	Counters Counters
+}
+
+// Counters are the statistics of an HTTP server since the load balancer has added it. The zero value
+// means that it has none.
+type Counters struct {
+	// ID identifies them in a process. With Shared, they include servers that had the ID before.
+	ID     string
+	Shared bool
+
+	Attempts int64 // requests that were assigned to the server and have ended, with retries
+	Retried  int64 // attempts that were repeated, so that the client did not notice
+	Answered int64 // attempts with a response
+	Failed   int64 // responses with a status 5xx
+	Refused  int64 // requests that have failed because there was no connection
+	// Faults are errors while a response was awaited or read. One request may count twice.
+	Faults int64
+	// Aborts are transfers that the client or the server has broken off. Faults may include them.
+	Aborts int64
 }
 
 // Plan describes how to get from the actual to the desired state.

@@ -307,7 +307,7 @@ func addStat(servers map[string]plan.Server, reply string) error {
 	for _, st := range stats {
 		if s, ok := servers[st.Ref.Server]; ok {
 			s.Used, s.Backup, s.Cookie = max(s.Used, st.Sessions+st.Queued), st.Backup, st.Cookie
-			s.Found, s.Since = st.Check, st.Since
+			s.Found, s.Since, s.Requests, s.Open = st.Check, st.Since, st.Requests, st.Sessions
 			servers[st.Ref.Server] = s
 		}
 	}
@@ -343,6 +343,7 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 				Pool: be.Name, Service: be.Service, Name: name, Addr: s.Addr.Addr(), Port: s.Addr.Port(), Weight: s.Weight,
 				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, InFlight: s.Used,
 				Found: explain(s.Found), For: s.Since, Failing: health(s) == adapter.Down && failed(s.Found),
+				Counters: counters(s, members != nil),
 			})
 		}
 	}
@@ -350,6 +351,19 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 		return strings.Compare(a.Pool+"\x00"+a.Name, b.Pool+"\x00"+b.Name)
 	})
 	return out
+}
+
+// counters converts the statistics of a server. A retry on another server counts as a redispatch, and
+// with retry-on also as a retry.
+func counters(s plan.Server, slot bool) adapter.Counters {
+	r := s.Requests
+	if !r.HTTP {
+		return adapter.Counters{}
+	}
+	return adapter.Counters{
+		ID: s.Name, Shared: slot, Attempts: r.Sessions - int64(s.Open), Retried: max(r.Retries, r.Redispatches), Answered: r.Responses,
+		Failed: r.Status5xx, Refused: r.ConnectErrors, Faults: r.ResponseErrors, Aborts: r.Aborts,
+	}
 }
 
 // explain adds why a server is down although its last check passed.

@@ -44,7 +44,7 @@ func (v *verdict) add(other verdict) {
 
 // announcement returns the services and keys of the targets. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
-	req := api.BalancerRequest{Name: l.cfg.StateDir}
+	req := api.BalancerRequest{Name: l.cfg.StateDir, Counts: true}
 	for _, s := range l.cfg.Services {
 		if len(l.workersOf(s.Name)) > 0 {
 			req.Services = append(req.Services, source.Published(s))
@@ -60,18 +60,36 @@ func (l *Loop) workersOf(service string) []*worker {
 	return slices.DeleteFunc(slices.Clone(l.workers), func(w *worker) bool { return !slices.Contains(w.Config().Services, service) })
 }
 
-// Confirm answers the question of an update; see api.BalancerAnswer.
+// Answer answers the question of an update or a rollout.
+func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
+	if !q.Count {
+		a.Done, a.Text = l.Confirm(q)
+		return a
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.countResponses(q.Service, l.question(q.ID, time.Now()))
+}
+
+// question returns an open question, which may be new. The caller holds mu.
+func (l *Loop) question(id uint64, now time.Time) *question {
+	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
+	open := l.questions[id]
+	if open == nil {
+		open = &question{first: now, gens: map[string]uint64{}}
+		l.questions[id] = open
+	}
+	open.last = now
+	return open
+}
+
+// Confirm is Answer for a change of instances or of an entry; see api.BalancerAnswer.
 func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
-	open := l.questions[q.ID]
-	if open == nil {
-		open = &question{first: now, gens: map[string]uint64{}}
-		l.questions[q.ID] = open
-	}
-	if open.last = now; q.Key != "" {
+	open := l.question(q.ID, now)
+	if q.Key != "" {
 		return l.confirmEntry(q, open)
 	}
 	var all verdict

@@ -37,3 +37,24 @@ func TestVerdictsOfATarget(t *testing.T) {
 		t.Errorf("a postponed reload is confirmed: %+v", v)
 	}
 }
+
+// The counters are those of HAProxy 2.6 after four requests.
+func TestIncreaseOfCounters(t *testing.T) {
+	t.Parallel()
+	type counters = adapter.Counters
+	for name, c := range map[string]struct {
+		was, is       counters
+		total, errors uint64
+	}{
+		"clients give up":       {is: counters{Attempts: 4, Faults: 4, Aborts: 4}},
+		"bodies break off":      {is: counters{Attempts: 4, Answered: 4, Faults: 4, Aborts: 4}, total: 4},
+		"retries succeed":       {is: counters{Attempts: 4, Retried: 4}},
+		"retries fail":          {is: counters{Attempts: 16, Retried: 12, Refused: 4}, total: 4, errors: 4},
+		"resets after aborts":   {counters{Attempts: 9, Answered: 9, Aborts: 9}, counters{Attempts: 13, Answered: 9, Faults: 8, Aborts: 9}, 4, 4},
+		"server is added again": {counters{Attempts: 9, Answered: 9}, counters{Attempts: 4, Answered: 4, Failed: 1}, 4, 1},
+	} {
+		if total, errors := increase(c.was, c.is); total != c.total || errors != c.errors {
+			t.Errorf("%s: %d responses, %d errors", name, total, errors)
+		}
+	}
+}

@@ -68,6 +68,13 @@ func member(name, addr, status string) api.Member {
 // startLoop runs a loop with the configuration until the test ends.
 func startLoop(t testing.TB, src reconcile.Source, dir, text string) *config.Config {
 	t.Helper()
+	cfg, _ := runLoop(t, src, dir, text)
+	return cfg
+}
+
+// runLoop is startLoop that also returns the loop.
+func runLoop(t testing.TB, src reconcile.Source, dir, text string) (*config.Config, *reconcile.Loop) {
+	t.Helper()
 	path := lbtest.Write(t, dir, "lbsync.hcl", text)
 	cfg, err := config.Load(path)
 	if err != nil {
@@ -100,7 +107,7 @@ func startLoop(t testing.TB, src reconcile.Source, dir, text string) *config.Con
 			t.Error(err)
 		}
 	})
-	return cfg
+	return cfg, loop
 }
 
 const head = `

@@ -88,16 +88,17 @@ type Loop struct {
 	failures  source.Failures
 	view      client.View
 	turned    time.Time
-	took      time.Duration        // duration of the last decision
-	unsaved   map[string]bool      // services with changes since they were last saved
-	questions map[uint64]*question // of updates, by ID
+	took      time.Duration                // duration of the last decision
+	unsaved   map[string]bool              // services with changes since they were last saved
+	questions map[uint64]*question         // of updates, by ID
+	responses map[string]map[string]totals // by published service and member
 }
 
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
 		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
-		questions: map[uint64]*question{}}
+		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
@@ -145,7 +146,7 @@ func (l *Loop) Run(ctx context.Context) {
 	workers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
 	workers.Go(func() { l.hosts.Run(ctx, l.wake) })
 	if !l.dryRun {
-		workers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Confirm, l.log) })
+		workers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Answer, l.log) })
 	}
 	defer l.flush()
 	defer workers.Wait()

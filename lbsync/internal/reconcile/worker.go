@@ -62,6 +62,8 @@ type worker struct {
 	loop    *Loop
 	log     *slog.Logger
 	reloads rate.Bucket
+	count   chan struct{} // requests a read of the counters; capacity 1
+	sample  sample        // guarded by loop.mu
 
 	mu      sync.Mutex
 	status  TargetStatus
@@ -112,6 +114,7 @@ func (w *worker) main() string {
 func (l *Loop) newWorker(t Updater) *worker {
 	cfg := t.Config()
 	return &worker{Updater: t, loop: l, log: l.log.With("target", t.ID()), status: TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
+		count:   make(chan struct{}, 1),
 		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))}}
 }
 
@@ -167,6 +170,8 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 				w.loop.shared.updateActual(w.ID(), actual)
 			}
 			took = time.Since(start)
+		case <-w.count:
+			w.readCounters(ctx)
 		case <-changed:
 			return true
 		case <-timer.C:

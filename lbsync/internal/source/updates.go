@@ -16,13 +16,13 @@ const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 
 // ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
 // ends.
-func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) (bool, string), log *slog.Logger) {
+func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger) {
 	pause, logged := minAnnounce, false
 	for len(req.Services)+len(req.Entries) > 0 && ctx.Err() == nil {
 		start := time.Now()
 		c, err := client.Dial(ctx, clientConfig(cfg))
 		if err == nil {
-			if err = c.ServeBalancer(ctx, req, answer); errors.Is(err, client.ErrUnsupported) {
+			if err = c.AnswerBalancer(ctx, req, answer); errors.Is(err, client.ErrUnsupported) {
 				log.Info("the agent runs Serf or an earlier release, so updates of services do not wait for this load balancer")
 				_ = c.Close()
 				awaitRestart(ctx, cfg)

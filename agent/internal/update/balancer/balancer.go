@@ -28,7 +28,8 @@ import (
 )
 
 const (
-	prefix = kv.BalancerPrefix
+	prefix      = kv.BalancerPrefix
+	notAnswered = "gossip-lbsync has not answered"
 
 	// A load balancer whose process is gone is known until forgetTime. Updates wait returnTime for it,
 	// which covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
@@ -38,7 +39,7 @@ const (
 
 	maxBalancers = 32       // of one agent
 	maxEntry     = 64 << 10 // bytes
-	maxAnswers   = 4096     // in memory, for each load balancer
+	maxAnswers   = 16384    // with their counters, in memory for each load balancer
 	maxText      = 400      // bytes
 )
 
@@ -77,12 +78,22 @@ type local struct {
 	questions chan api.BalancerQuestion // nil while its process is gone
 	gone      time.Time
 	answers   map[uint64]api.BalancerAnswer
+	recorded  int // answers and counters since answers was empty
+}
+
+// pass sends a question to the process, unless its queue is full. The caller holds mu.
+func (l *local) pass(q api.BalancerQuestion) {
+	select {
+	case l.questions <- q:
+	default:
+	}
 }
 
 // announcement is the value of an entry.
 type announcement struct {
 	Services []string `json:"services"`
 	Entries  []string `json:"entries,omitempty"`
+	Counts   bool     `json:"counts,omitempty"` // see api.BalancerRequest
 	// Outlives means that the process still ran when its agent left the cluster.
 	Outlives bool `json:"outlives,omitempty"`
 }
@@ -149,7 +160,7 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
-	announced := announcement{Services: set(req.Services), Entries: set(req.Entries)}
+	announced := announcement{Services: set(req.Services), Entries: set(req.Entries), Counts: req.Counts}
 	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
 		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
@@ -254,10 +265,15 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	if l == nil || l.questions == nil {
 		return fmt.Errorf("no load balancer with the name %q is connected", a.Name)
 	}
-	if len(l.answers) >= maxAnswers {
+	if l.recorded >= maxAnswers {
 		clear(l.answers) // open questions are repeated
+		l.recorded = 0
 	}
-	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text)}
+	if _, repeated := l.answers[a.ID]; !repeated {
+		l.recorded++
+	}
+	l.recorded += len(a.Responses)
+	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text), Responses: a.Responses}
 	return nil
 }
 
@@ -269,6 +285,8 @@ type question struct {
 	Service  string                `json:"service"`
 	Versions map[string]kv.Version `json:"versions"` // of the entries of the instances, by ID
 	Serving  bool                  `json:"serving,omitempty"`
+	// Count asks for counters instead. Its answer is a list of counts.
+	Count bool `json:"count,omitempty"`
 	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
 	Brief bool `json:"brief,omitempty"`
 	// Entries are sent to an agent that has missed their push.
@@ -291,6 +309,9 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q question
 	if json.Unmarshal(body, &q) != nil || q.Service == "" {
 		return nil, errors.New("invalid question")
+	}
+	if q.Count {
+		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true}))
 	}
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)
@@ -333,12 +354,9 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 			continue
 		}
 		if a.Waiting = latest.Text; a.Waiting == "" {
-			a.Waiting = "gossip-lbsync has not answered"
+			a.Waiting = notAnswered
 		}
-		select {
-		case l.questions <- q:
-		default:
-		}
+		l.pass(q)
 	}
 	if a.Waiting == "" && len(blocked) > 0 {
 		a.Waiting, a.Gone, a.Lost = printable(strings.Join(blocked, "; ")), true, brief && lost

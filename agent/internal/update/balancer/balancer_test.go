@@ -44,6 +44,7 @@ type rig struct {
 	view    *view.Store
 	callErr error
 	detach  func()
+	reads   uint64 // of the counters
 }
 
 func (r *rig) setStatus(s view.Status) {
@@ -70,7 +71,7 @@ func newRig(t *testing.T) *rig {
 	var webStore, lbStore store
 	r.web, webStore = agent("web")
 	r.lb, lbStore = agent("lb")
-	questions, detach, err := r.lb.Attach(api.BalancerRequest{Name: "edge", Services: []string{"www"}})
+	questions, detach, err := r.lb.Attach(api.BalancerRequest{Name: "edge", Services: []string{"www"}, Counts: true})
 	if err != nil || webStore.WriteReserved(kv.Write{Key: "_www", Value: []byte("{}")}) != nil {
 		t.Fatal(err)
 	}
@@ -81,6 +82,12 @@ func newRig(t *testing.T) *rig {
 		for {
 			select {
 			case q := <-questions:
+				if q.Count {
+					r.reads++
+					_ = r.lb.Record(api.BalancerAnswer{Name: "edge", ID: q.ID, Done: true,
+						Responses: []api.BalancerResponses{{Node: "web", Total: 10 * r.reads, Errors: r.reads}}})
+					continue
+				}
 				if first.IsZero() {
 					first = time.Now()
 				}
@@ -188,4 +195,40 @@ func TestLimitsOfAttach(t *testing.T) {
 			t.Errorf("%d were accepted, or a known one cannot return", n)
 		}
 	})
+}
+
+func TestResponses(t *testing.T) {
+	const counted, on = "[{lb/edge web 20 2}] ", "load balancer on lb: "
+	attach := func(counts bool) func(*rig) {
+		return func(r *rig) {
+			_, _, _ = r.lb.Attach(api.BalancerRequest{Name: "other", Services: []string{"www"}, Counts: counts})
+		}
+	}
+	for name, c := range map[string]struct {
+		fault func(*rig)
+		want  string
+	}{
+		"read again":       {func(*rig) {}, counted},
+		"one is silent":    {attach(true), counted + on + notAnswered},
+		"one cannot count": {attach(false), counted + on + cannotCount},
+		"killed":           {func(r *rig) { r.detach() }, "[] " + on + "gossip-lbsync is not connected to its agent"},
+		"failed member":    {func(r *rig) { r.setStatus(view.StatusFailed) }, "[] " + on + "its member has failed"},
+		"silent agent":     {func(r *rig) { r.callErr = peer.ErrNoAnswer }, "[] " + on + "cannot ask its agent: " + peer.ErrNoAnswer.Error()},
+		"removed":          {func(r *rig) { r.setStatus(view.StatusLeft) }, "[] no load balancer counts the responses of www"},
+		"earlier release": {func(r *rig) { _ = r.web.write(key("lb", "edge"), announcement{Services: []string{"www"}}) },
+			"[] " + on + "its agent or " + cannotCount},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t)
+				r.web.Responses(t.Context(), "www")
+				c.fault(r)
+				start := time.Now()
+				list, problem := r.web.Responses(t.Context(), "www")
+				if got := fmt.Sprint(list, " ", problem); got != c.want || time.Since(start) > countTime {
+					t.Errorf("got %q after %v, want %q", got, time.Since(start), c.want)
+				}
+			})
+		})
+	}
 }

@@ -101,13 +101,18 @@ func combine(members []string, answers []answer, c Change) (r Result, err error)
 			missing = append(missing, members[i]+": "+printable(a.Waiting))
 		}
 	}
-	if more := len(missing) - maxNamed; more > 0 {
-		missing = append(missing[:maxNamed], fmt.Sprintf("%d more", more))
-	}
 	if len(missing) > 0 {
-		err = errors.New(strings.Join(missing, "; "))
+		err = errors.New(enumerate(missing))
 	}
 	return r, err
+}
+
+// enumerate joins the first clauses, and counts the others.
+func enumerate(clauses []string) string {
+	if more := len(clauses) - maxNamed; more > 0 {
+		clauses = append(clauses[:maxNamed:maxNamed], fmt.Sprintf("%d more", more))
+	}
+	return strings.Join(clauses, "; ")
 }
 
 func unconfirmed(member, why string) string {
@@ -187,28 +192,42 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 
 // ask sends a question to a member. silent means that its agent may run, but has not answered.
 func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer, silent bool) {
-	snap := b.cfg.View.Load()
-	switch m, listed := snap.Member(member); {
-	case !listed || m.Status == view.StatusLeft:
-		if !b.outlived(member, q.Service) {
-			return answer{}, false
-		}
-		return answer{Waiting: "its agent has left the cluster while gossip-lbsync was running", Gone: true}, false
-	case m.Status == view.StatusFailed && snap.Confidence.Distrust() == "":
-		return answer{Waiting: "its member has failed", Gone: true}, false
+	if why, down := b.down(member, q.Service); down {
+		return answer{Waiting: why, Gone: why != ""}, false
 	}
-	body, _ := json.Marshal(q)
-	reply, err := b.cfg.Call(ctx, member, peer.KindBalancer, body, peer.Options{Wait: 100 * time.Millisecond})
+	err := b.call(ctx, member, q, &a)
 	if errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) {
 		return answer{Waiting: "its member now runs Serf or an earlier release", Gone: true, Lost: true}, false
-	}
-	if err == nil {
-		err = json.Unmarshal(reply.Body, &a)
 	}
 	if err != nil {
 		return answer{Waiting: "cannot ask its agent: " + err.Error(), Gone: true}, true
 	}
 	return a, false
+}
+
+func (b *Balancers) call(ctx context.Context, member string, q question, result any) error {
+	body, _ := json.Marshal(q)
+	reply, err := b.cfg.Call(ctx, member, peer.KindBalancer, body, peer.Options{Wait: 100 * time.Millisecond})
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(reply.Body, result)
+}
+
+// down reports whether the agent of a member cannot be asked, and why. There is no reason if its load
+// balancers were removed with it.
+func (b *Balancers) down(member, service string) (why string, down bool) {
+	snap := b.cfg.View.Load()
+	switch m, listed := snap.Member(member); {
+	case !listed || m.Status == view.StatusLeft:
+		if b.outlived(member, service) {
+			return "its agent has left the cluster while gossip-lbsync was running", true
+		}
+		return "", true
+	case m.Status == view.StatusFailed && snap.Confidence.Distrust() == "":
+		return "its member has failed", true
+	}
+	return "", false
 }
 
 // outlived reports whether a member has left a running load balancer of a service behind.

@@ -1,17 +1,118 @@
 package balancer
 
-import "context"
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// countTime limits the wait for counters, and so their age.
+const countTime = time.Second
+
+const cannotCount = "gossip-lbsync is of an earlier release, which counts no responses"
 
 // Responses are the counters of one load balancer for the servers of one member. They begin again
-// at 0 when the load balancer reloads or adds the server again.
+// at 0 when gossip-lbsync starts or reloads its configuration.
 type Responses struct {
 	Balancer      string // identifies the counters, together with Member
 	Member        string
 	Total, Errors uint64 // all responses, and those with 5xx
 }
 
-// Responses returns the counters of all load balancers that count the responses of a service.
-// problem is why some or all are missing, or "".
+// counts is the answer of one load balancer.
+type counts struct {
+	Name    string                  `json:"name,omitempty"`
+	Members []api.BalancerResponses `json:"members,omitempty"`
+	Problem string                  `json:"problem,omitempty"`
+	Pending bool                    `json:"pending,omitempty"` // ask again
+}
+
+// Responses returns the counters of all load balancers that count the responses of a service. They
+// are read during the call. problem is why some or all are missing, or "".
 func (b *Balancers) Responses(ctx context.Context, service string) (list []Responses, problem string) {
-	return nil, "no load balancer counts the responses of " + service
+	ctx, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	members := b.members(service)
+	answers := make([][]counts, len(members))
+	var asking sync.WaitGroup
+	for i, member := range members {
+		asking.Go(func() { answers[i] = b.count(ctx, member, service) })
+	}
+	asking.Wait()
+	var problems []string
+	for i, member := range members {
+		for _, c := range answers[i] {
+			id := member + "/" + c.Name
+			for _, m := range c.Members {
+				list = append(list, Responses{Balancer: id, Member: m.Node, Total: m.Total, Errors: m.Errors})
+			}
+			if c.Problem != "" {
+				problems = append(problems, "load balancer on "+member+": "+printable(c.Problem))
+			}
+		}
+	}
+	if len(list) == 0 && len(problems) == 0 {
+		return nil, "no load balancer counts the responses of " + service
+	}
+	return list, enumerate(slices.Compact(problems))
+}
+
+// count asks a member until its load balancers have answered, or ctx ends.
+func (b *Balancers) count(ctx context.Context, member, service string) (last []counts) {
+	switch why, down := b.down(member, service); {
+	case why != "":
+		return []counts{{Problem: why}}
+	case down:
+		return nil
+	}
+	// An agent of an earlier release would take the question for that of a drain.
+	if !slices.ContainsFunc(b.keys(key(member, ""), api.BalancerQuestion{Service: service}), func(key string) bool {
+		return announcementOf(b.cfg.Store.Get(key)).Counts
+	}) {
+		return []counts{{Problem: "its agent or " + cannotCount}}
+	}
+	q := question{ID: rand.Uint64(), Service: service, Count: true}
+	for start := time.Now(); ; {
+		var next []counts
+		switch err := b.call(ctx, member, q, &next); {
+		case err == nil && !slices.ContainsFunc(next, func(c counts) bool { return c.Pending }):
+			return next
+		case err == nil:
+			last = next
+		case last == nil:
+			last = []counts{{Problem: "cannot ask its agent: " + err.Error()}}
+		}
+		select {
+		case <-pause(start):
+		case <-ctx.Done():
+			return last
+		}
+	}
+}
+
+// countLocal passes a question to the load balancers of this agent, and returns their latest answers.
+func (b *Balancers) countLocal(q api.BalancerQuestion) (list []counts) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, key := range b.remembered(q) {
+		var c counts
+		_, c.Name = splitKey(key)
+		switch l := b.local[key]; {
+		case l == nil || l.questions == nil:
+			c.Problem = "gossip-lbsync is not connected to its agent"
+		case !l.Counts:
+			c.Problem = cannotCount
+		case l.answers[q.ID].Done:
+			c.Members, c.Problem = l.answers[q.ID].Responses, l.answers[q.ID].Text
+		default:
+			c.Problem, c.Pending = notAnswered, true
+			l.pass(q)
+		}
+		list = append(list, c)
+	}
+	return list
 }

@@ -213,7 +213,7 @@ func TestParse(t *testing.T) {
 		t.Error(conn, err)
 	}
 	stat, err := ParseStat(statReply)
-	if err != nil || len(stat) != 2 || stat[0] != (ServerStat{Ref: Ref{"web", "a"}, Sessions: 2, Queued: 1, Status: "DOWN", Check: `L4CON (Connection, "refused)`, Since: time.Second, Connects: 7, Reused: 9}) || !stat[1].Backup {
+	if err != nil || len(stat) != 2 || stat[0] != (ServerStat{Ref: Ref{"web", "a"}, Sessions: 2, Queued: 1, Status: "DOWN", Check: `L4CON (Connection, "refused)`, Since: time.Second, Connects: 7, Reused: 9, Requests: Requests{HTTP: true}}) || !stat[1].Backup {
 		t.Errorf("%+v %v", stat, err)
 	}
 	proc, err := ParseProcesses(procReply)

@@ -184,6 +184,36 @@ type ServerStat struct {
 	Since    time.Duration // since the last change of the status
 	Connects int           // connections made since the server was added
 	Reused   int           // requests over idle connections
+	Requests Requests
+}
+
+// Requests are the counters of a server in mode http. In other modes, they are the zero value.
+type Requests struct {
+	HTTP                  bool
+	Sessions              int64 // stot: each attempt counts
+	Responses, Status5xx  int64 // final ones from the server: not those that HAProxy makes
+	ConnectErrors         int64 // econ: after the last retry
+	ResponseErrors        int64 // eresp
+	Retries, Redispatches int64
+	Aborts                int64 // by clients and by the server
+}
+
+func requests(r row) Requests {
+	if r.get("hrsp_5xx") == "" {
+		return Requests{}
+	}
+	sum := func(columns ...string) (total int64) {
+		for _, column := range columns {
+			n, _ := strconv.ParseInt(r.get(column), 10, 64)
+			total += n
+		}
+		return total
+	}
+	return Requests{
+		HTTP: true, Sessions: sum("stot"), Status5xx: sum("hrsp_5xx"), ConnectErrors: sum("econ"), ResponseErrors: sum("eresp"),
+		Responses: sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
+		Retries:   sum("wretr"), Redispatches: sum("wredis"), Aborts: sum("cli_abrt", "srv_abrt"),
+	}
 }
 
 // ParseStat parses `show stat`.
@@ -197,7 +227,7 @@ func ParseStat(reply string) ([]ServerStat, error) {
 		s := ServerStat{
 			Ref: Ref{r.get("pxname"), r.get("svname")}, Backup: r.get("bck") == "1", Sessions: r.number("scur"), Queued: r.number("qcur"),
 			Status: r.get("status"), Cookie: r.get("cookie"), Check: check(r), Since: time.Duration(r.number("lastchg")) * time.Second,
-			Connects: r.number("connect"), Reused: r.number("reuse"),
+			Connects: r.number("connect"), Reused: r.number("reuse"), Requests: requests(r),
 		}
 		if s.Ref.Server == "" || s.Status == "" {
 			return nil, fmt.Errorf("%w: show stat has the row %.80q", ErrFormat, r.fields)

@@ -96,6 +96,9 @@ type Server struct {
 	// Found is the result of the last check, and Since the time since the last change of status.
 	Found string
 	Since time.Duration
+	// Requests are the counters, and Open the sessions among them that have not ended.
+	Requests cli.Requests
+	Open     int
 }
 
 // Actual is what HAProxy reports, by backend and server. Backends that it does not have are missing.

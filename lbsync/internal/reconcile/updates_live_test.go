@@ -1,0 +1,150 @@
+package reconcile_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/reconcile"
+)
+
+var runtimeTarget = strings.Replace(haproxyTarget, "  reload {", "  runtime { socket = \"admin.sock\" }\n  reload {", 1)
+
+// registered returns a member with an instance of web.
+func registered(name string, web *httptest.Server, drain bool) api.Member {
+	addr := web.Listener.Addr().(*net.TCPAddr).AddrPort()
+	return api.Member{Name: name, Addr: addr.Addr().AsSlice(), Status: "alive",
+		Registered: []service.Instance{{ID: "web", Name: "web", Port: addr.Port(), Weight: 100, Status: service.Passing, Drain: drain}}}
+}
+
+// answered repeats a new question until it is done.
+func answered(t *testing.T, loop *reconcile.Loop, q api.BalancerQuestion) (a api.BalancerAnswer) {
+	t.Helper()
+	q.ID, q.Service = rand.Uint64(), "web"
+	lbtest.Eventually(t, func() error {
+		if a = loop.Answer(q); !a.Done {
+			return errors.New("not done: " + a.Text)
+		}
+		return nil
+	})
+	return a
+}
+
+func inUse(member string) api.BalancerQuestion {
+	return api.BalancerQuestion{Node: member, Instances: []string{"web"}, Serving: true}
+}
+
+// fetch returns the status and the body of a response. cookie names a server.
+func fetch(ctx context.Context, addr, path, cookie string) (int, string) {
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	req.Close = true
+	req.Header.Set("Cookie", "SRV="+cookie)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(body)
+}
+
+// misbehave answers as the path says.
+func misbehave(w http.ResponseWriter, r *http.Request) {
+	switch r.URL.Path {
+	case "/500":
+		w.WriteHeader(http.StatusInternalServerError)
+	case "/404":
+		w.WriteHeader(http.StatusNotFound)
+	case "/hints":
+		w.WriteHeader(http.StatusEarlyHints)
+	case "/hang":
+		<-r.Context().Done()
+	case "/close", "/reset", "/garbage":
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		if r.URL.Path == "/reset" {
+			_ = conn.(*net.TCPConn).SetLinger(0)
+		} else if r.URL.Path == "/garbage" {
+			_, _ = io.WriteString(conn, "no status\r\n\r\n")
+		}
+		_ = conn.Close()
+	}
+}
+
+func TestResponsesAreThoseOfClients(t *testing.T) {
+	t.Parallel()
+	for _, servers := range []string{"named", "slots"} {
+		t.Run(servers, func(t *testing.T) {
+			t.Parallel()
+			b := lbtest.HAProxyWith(t, func(*lbtest.Balancer) lbtest.HAProxyLines {
+				return lbtest.HAProxyLines{Defaults: "retries 1"}
+			})
+			web := httptest.NewServer(http.HandlerFunc(misbehave))
+			defer web.Close()
+			src := newSource()
+			_, loop := runLoop(t, src, b.Dir, head+strings.Replace(runtimeTarget, `options = "check inter 100ms rise 1 fall 2"`, `options = "maxconn 100"
+    servers = "`+servers+`"
+    lines = ["http-reuse never", "http-request set-timeout server 50ms if { path /hang }"]`, 1))
+			src.members(registered("a", web, false))
+			answered(t, loop, inUse("a"))
+			answered(t, loop, api.BalancerQuestion{Count: true})
+			want := api.BalancerResponses{Node: "a"}
+			request := func(paths string) {
+				t.Helper()
+				for path := range strings.FieldsSeq(paths) {
+					status, _ := fetch(t.Context(), b.Addr, path, "")
+					if want.Total++; status >= 500 {
+						want.Errors++
+					}
+				}
+				lbtest.Eventually(t, func() error { // HAProxy ends a session after its response
+					if stat, err := cli.New(b.Admin, 10*time.Second).Query(t.Context(), cli.ShowInfo()); err != nil || !strings.Contains(stat[0], "CurrConns: 0\n") {
+						return fmt.Errorf("HAProxy has connections: %w", err)
+					}
+					return nil
+				})
+				if a := answered(t, loop, api.BalancerQuestion{Count: true}); a.Text != "" || len(a.Responses) != 1 || a.Responses[0] != want {
+					t.Fatalf("after %s: %+v, want %+v", paths, a, want)
+				}
+			}
+			request("/ /404 /500 /hints")
+			request("/reset /reset /")
+			request("/close /garbage /hang /500 /")
+			web.Close()
+			if request("/"); want.Errors != 8 {
+				t.Errorf("the clients got %+v", want)
+			}
+		})
+	}
+}
+
+func TestWhyThereAreNoResponses(t *testing.T) {
+	t.Parallel()
+	for want, target := range map[string]string{
+		"requires HAProxy with a runtime block": haproxyTarget,
+		"requires mode http": strings.Replace(runtimeTarget, `backend "web" {`, `backend "tcp" {
+    service = "web"
+    mode = "tcp"
+  }
+  backend "web" {`, 1),
+	} {
+		b, src := lbtest.HAProxy(t), newSource()
+		_, loop := runLoop(t, src, b.Dir, head+target)
+		src.members(registered("a", lbtest.Web(t, "a"), false))
+		answered(t, loop, inUse("a"))
+		if a := answered(t, loop, api.BalancerQuestion{Count: true}); !strings.Contains(a.Text, want) {
+			t.Errorf("%+v, want %q", a, want)
+		}
+	}
+}
