@@ -40,7 +40,7 @@ type ServiceUpdateRequest struct {
 	// IgnoreChecks has the IDs or names of checks that may become worse.
 	IgnoreChecks []string
 	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
-	// checks. 0 means DefaultUpdateTimeout or DefaultStepTimeout.
+	// checks. 0 means DefaultUpdateTimeout, DefaultBalancerTimeout and DefaultStepTimeout.
 	Timeout, BalancerTimeout, CheckTimeout time.Duration
 }
 
@@ -48,6 +48,8 @@ type ServiceUpdateRequest struct {
 const (
 	DefaultUpdateTimeout = 10 * time.Minute
 	DefaultStepTimeout   = time.Minute
+	// With sticky sessions, gossip-lbsync needs up to twice its drain.timeout of 30 s.
+	DefaultBalancerTimeout = 2 * time.Minute
 )
 
 // UpdateGrace is how long after its Timeout an update stays drained, so that the client can stop

@@ -17,7 +17,7 @@ func drainFlags(fs *flag.FlagSet, req *api.ServiceUpdateRequest, note string) {
 	fs.IntVar(&req.MinHealthy, "min-healthy", 1, "`N`: "+note+"number of other instances that must serve (default 1)")
 	fs.DurationVar(&req.Wait, "min-healthy-timeout", time.Minute, "`TIME`: "+note+"maximum wait for these instances; 0 refuses at once (default 1m)")
 	fs.DurationVar(&req.Drain, "drain", time.Second, "`TIME`: "+note+"minimum time of the drain, for clients of DNS and HTTP (default 1s)")
-	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultStepTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 1m)")
+	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultBalancerTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 2m)")
 	fs.DurationVar(&req.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: "+note+"maximum time of all steps together (default 10m)")
 	fs.BoolVar(&req.Force, "force", false, note+"continue if load balancers do not confirm, or the agent appears isolated")
 }

@@ -33,7 +33,7 @@ import (
 )
 
 // DefaultBalancerTimeout is the default of Request.BalancerTimeout.
-const DefaultBalancerTimeout = api.DefaultStepTimeout
+const DefaultBalancerTimeout = api.DefaultBalancerTimeout
 
 // Errors of Begin. The service was not changed.
 var (

@@ -133,6 +133,8 @@ type Actual struct {
 	Version string
 	// Servers are the servers of managed pools, sorted by pool and name.
 	Servers []ActualServer
+	// Sticky are the services whose draining servers keep their clients, if Servers cannot show that.
+	Sticky []string
 	// Detail is the adapter's own, for Plan.
 	Detail any
 }

@@ -430,7 +430,7 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 
 // build returns the servers for the load balancers.
 func (s *service) build(holdReason string) pool.Service {
-	set := pool.Service{Name: s.cfg.Name, Force: s.cfg.Drain.Force, HoldReason: holdReason}
+	set := pool.Service{Name: s.cfg.Name, Force: s.cfg.Drain.Force, DrainTimeout: s.cfg.Drain.Timeout, HoldReason: holdReason}
 	for _, i := range s.list() {
 		if i.State.In() {
 			srv := i.Server

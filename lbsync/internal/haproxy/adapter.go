@@ -144,9 +144,13 @@ func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, use func(co
 				continue
 			}
 			s = s.Inherit(defaults)
+			var grace time.Duration
+			if sticky(s) {
+				grace = pools.Services[be.Service].DrainTimeout
+			}
 			all = append(all, plan.Backend{
 				Name: be.Name, Fixed: be.Servers == config.ServersSlots, Static: !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
-				Probation: be.Probation, Force: pools.Services[be.Service].Force, Manual: a.manual,
+				Probation: be.Probation, Force: pools.Services[be.Service].Force, Grace: grace, Manual: a.manual,
 				Ordered: !s.Has("option", "allbackups"), External: s.Has("option", "external-check"), DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"), Servers: conf.Servers(s),
 			})
 		}

@@ -108,6 +108,14 @@ func (l *learned) known(now time.Time) plan.Known {
 // master socket.
 func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	out, err := a.read(ctx)
+	if a.socket == nil {
+		a.main.read()
+		for _, be := range a.cfg.HAProxy.Backends {
+			if a.sticky(be.Name) {
+				out.Sticky = append(out.Sticky, be.Service)
+			}
+		}
+	}
 	if err == nil && a.cfg.Reload.Master != "" {
 		if p, err := processes(ctx, a.cfg.Reload.Master); err == nil { // ignore errors: the master may be busy
 			out.OldWorkers = len(p.Old)
@@ -387,12 +395,13 @@ func failed(found string) bool {
 func (a *Adapter) sticky(backend string) bool {
 	for _, s := range a.rendered.sections {
 		if s.IsBackend(backend) {
-			s = s.Inherit(a.main.defaults)
-			return s.Has("cookie") || s.Has("stick")
+			return sticky(s.Inherit(a.main.defaults))
 		}
 	}
 	return false
 }
+
+func sticky(backend conf.Section) bool { return backend.Has("cookie") || backend.Has("stick") }
 
 // Apply sends the commands, one line for each server. If HAProxy refuses a command for a known
 // reason, the next plan avoids it, and there is no error.

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 )
 
 // State is the state of a server.
@@ -118,6 +119,8 @@ type Service struct {
 	Servers []Server `json:"servers"` // sorted by name
 	// Force ends the remaining sessions of a removed server.
 	Force bool `json:"force,omitempty"`
+	// DrainTimeout is the time that a request in progress gets to finish.
+	DrainTimeout time.Duration `json:"-"`
 	// HoldReason is why removals are held; empty if they are not.
 	HoldReason string `json:"hold_reason,omitempty"`
 }

@@ -29,7 +29,9 @@ const (
 // question is an open question of an update.
 type question struct {
 	first, last time.Time
-	gens        map[string]uint64 // by service: the first generation with the change
+	gens        map[string]uint64       // by service: the first generation with the change
+	removed     map[string]uint64       // by service: the first generation in which no cookie leads to the servers
+	closed      map[[2]string]time.Time // by target and service: since when no new request reaches the servers
 }
 
 // verdict is the answer for a service or a target.
@@ -76,7 +78,7 @@ func (l *Loop) question(id uint64, now time.Time) *question {
 	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
 	open := l.questions[id]
 	if open == nil {
-		open = &question{first: now, gens: map[string]uint64{}}
+		open = &question{first: now, gens: map[string]uint64{}, removed: map[string]uint64{}, closed: map[[2]string]time.Time{}}
 		l.questions[id] = open
 	}
 	open.last = now
@@ -127,9 +129,14 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	}
 	if v.waits != "" || len(servers) == 0 {
 		delete(open.gens, s.Name)
+		delete(open.removed, s.Name)
+		maps.DeleteFunc(open.closed, func(key [2]string, _ time.Time) bool { return key[1] == s.Name })
 		return v
 	}
 	open.gens[s.Name] = cmp.Or(open.gens[s.Name], st.Gen)
+	if !slices.ContainsFunc(servers, func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }) {
+		open.removed[s.Name] = cmp.Or(open.removed[s.Name], st.Gen)
+	}
 	for _, w := range l.workersOf(s.Name) {
 		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
 		if one, final := target.applied(s.Name, open.gens[s.Name]); final {
@@ -137,10 +144,28 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 		} else if q.Serving {
 			v.add(target.uses(s.Name, servers))
 		} else {
-			v.add(target.idle(s.Name, servers, time.Since(open.first) >= s.Drain.Timeout))
+			v.add(open.drained(time.Now(), target, s, servers))
 		}
 	}
 	return v
+}
+
+// drained waits until no new request reaches the servers, and then up to drain.timeout for the requests
+// in progress. Clients with a cookie are moved only after drain.timeout, so both times can add up.
+func (q *question) drained(now time.Time, t targetState, s config.Service, servers []pool.Server) verdict {
+	key := [2]string{t.status.Target, s.Name}
+	if why := t.reaches(s.Name, servers, q.removed[s.Name]); why != "" {
+		delete(q.closed, key)
+		return verdict{waits: why}
+	}
+	if q.closed[key].IsZero() {
+		q.closed[key] = now
+	}
+	busy := t.busy(s.Name, servers)
+	if busy != "" && now.Sub(q.closed[key]) >= s.Drain.Timeout {
+		return verdict{warning: busy + " after drain.timeout"}
+	}
+	return verdict{waits: busy}
 }
 
 // shows reports whether the instances of a member have the drain that a question is about.
@@ -221,26 +246,36 @@ func (t targetState) actualOf(service string, servers []pool.Server) []adapter.A
 	})
 }
 
-// idle waits until drained servers have no requests. With overdue, remaining ones are a warning.
-func (t targetState) idle(service string, servers []pool.Server, overdue bool) verdict {
-	busy := ""
-	if n := t.actual.OldWorkers; n > 0 {
-		busy = fmt.Sprintf("%s: %d old workers have connections", t.status.Target, n)
+// reaches returns how new requests still reach drained servers, or "". removed is the generation that
+// has taken them out, or 0.
+func (t targetState) reaches(service string, servers []pool.Server, removed uint64) string {
+	const sticky = " gets the clients with a cookie or an entry in a stick table until drain.timeout"
+	if slices.Contains(t.actual.Sticky, service) && (removed == 0 || t.gens[service] < removed) {
+		return t.status.Target + ": " + servers[0].Name + sticky
 	}
 	for _, a := range t.actualOf(service, servers) {
 		switch where := t.status.Target + ": " + a.Pool + "/" + a.Name; {
-		case !a.Draining && !a.Out:
-			return verdict{waits: where + " gets new requests"}
-		case a.InFlight > 0:
-			busy = fmt.Sprintf("%s has %d sessions", where, a.InFlight)
-		case a.Sessions < 0 && !a.Out:
-			busy = where + " gets the clients with a cookie or an entry in a stick table"
+		case a.Out:
+		case !a.Draining:
+			return where + " gets new requests"
+		case a.Sessions < 0:
+			return where + sticky
 		}
 	}
-	if overdue && busy != "" {
-		return verdict{warning: busy + " after drain.timeout"}
+	return ""
+}
+
+// busy returns which requests to servers may be in progress, or "".
+func (t targetState) busy(service string, servers []pool.Server) string {
+	for _, a := range t.actualOf(service, servers) {
+		if a.InFlight > 0 {
+			return fmt.Sprintf("%s: %s/%s has %d sessions", t.status.Target, a.Pool, a.Name, a.InFlight)
+		}
 	}
-	return verdict{waits: busy}
+	if n := t.actual.OldWorkers; n > 0 {
+		return fmt.Sprintf("%s: %d old workers have connections", t.status.Target, n)
+	}
+	return ""
 }
 
 // uses waits until servers are enabled and pass the checks of the load balancer.

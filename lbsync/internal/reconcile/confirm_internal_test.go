@@ -2,8 +2,10 @@ package reconcile
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -19,14 +21,18 @@ func TestVerdictsOfATarget(t *testing.T) {
 		"on probation":      {server: adapter.ActualServer{Health: adapter.Down}},
 		"drained":           {server: adapter.ActualServer{Draining: true}, idle: true, overdue: true},
 		"request in flight": {server: adapter.ActualServer{Draining: true, Sessions: 1, InFlight: 1}, overdue: true},
-		"cookies":           {server: adapter.ActualServer{Draining: true, Sessions: -1}, overdue: true},
+		"cookies":           {server: adapter.ActualServer{Draining: true, Sessions: -1}},
 		"cookies, parked":   {server: adapter.ActualServer{Out: true, Sessions: -1}, idle: true, overdue: true},
+		"parked, in flight": {server: adapter.ActualServer{Out: true, Sessions: -1, InFlight: 1}, overdue: true},
 		"old worker":        {server: adapter.ActualServer{Draining: true}, oldWorkers: 1, overdue: true},
 	} {
 		c.server.Service, c.server.Name = "web", "a"
 		var target targetState
 		target.actual = adapter.Actual{OldWorkers: c.oldWorkers, Servers: []adapter.ActualServer{c.server, {Service: "web", Name: "b", InFlight: 9}}}
-		idle, overdue, used := target.idle("web", servers, false), target.idle("web", servers, true), target.uses("web", servers)
+		// The time for requests begins when the change is applied, however old the question is.
+		now, web := time.Now(), config.Service{Name: "web", Drain: config.Drain{Timeout: time.Minute}}
+		q := question{first: now.Add(-time.Hour), closed: map[[2]string]time.Time{}}
+		idle, overdue, used := q.drained(now, target, web, servers), q.drained(now.Add(time.Minute), target, web, servers), target.uses("web", servers)
 		if (idle.waits == "") != c.idle || (overdue.waits == "") != c.overdue || (used.waits == "") != c.used ||
 			(overdue.warning != "") != (c.overdue && !c.idle) {
 			t.Errorf("%s: idle %+v, overdue %+v, used %+v", name, idle, overdue, used)

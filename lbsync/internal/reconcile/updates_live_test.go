@@ -148,3 +148,74 @@ func TestWhyThereAreNoResponses(t *testing.T) {
 		}
 	}
 }
+
+// A client with a cookie can begin a request until drain.timeout. That request must be able to finish.
+func TestDrainMovesStickyClientsAndWaitsForTheirRequests(t *testing.T) {
+	t.Parallel()
+	backend := func(target, line string) string {
+		return strings.Replace(target, `service = "web"`, "service = \"web\"\n lines = [\"cookie SRV insert\"]\n"+line, 1)
+	}
+	for name, c := range map[string]struct{ target, drain string }{
+		"named":      {backend(runtimeTarget, ""), ""},
+		"force":      {backend(runtimeTarget, ""), "force = true"},
+		"slots":      {backend(runtimeTarget, `servers = "slots"`), ""},
+		"no runtime": {backend(haproxyTarget, ""), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			arrived, finish := make(chan struct{}), make(chan struct{})
+			a := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/slow" {
+					close(arrived)
+					select {
+					case <-finish:
+					case <-r.Context().Done():
+					}
+				}
+				_, _ = io.WriteString(w, "a")
+			}))
+			t.Cleanup(a.Close)
+			lb, b, src := lbtest.HAProxy(t), lbtest.Web(t, "b"), newSource()
+			_, loop := runLoop(t, src, lb.Dir, strings.Replace(head, `{ timeout = "0s" }`, "{\ntimeout = \"3s\"\n"+c.drain+"\n}", 1)+c.target)
+			src.members(registered("a", a, false), registered("b", b, false))
+			answered(t, loop, inUse("a"))
+			answered(t, loop, inUse("b"))
+			cookie, slow := "a", make(chan string, 1)
+			if name == "slots" {
+				cookie = "slot1"
+			}
+			go func() {
+				status, body := fetch(t.Context(), lb.Addr, "/slow", cookie)
+				slow <- fmt.Sprint(status, " ", body)
+			}()
+			select {
+			case <-arrived:
+			case got := <-slow:
+				t.Fatal(got)
+			}
+
+			src.members(registered("a", a, true), registered("b", b, false))
+			q := api.BalancerQuestion{ID: 1, Node: "a", Service: "web", Instances: []string{"web"}}
+			var moved time.Time
+			lbtest.Eventually(t, func() error {
+				if answer := loop.Answer(q); answer.Done {
+					t.Fatalf("confirmed during a request: %+v", answer)
+				}
+				if _, body := fetch(t.Context(), lb.Addr, "/", cookie); body == "b" && moved.IsZero() {
+					moved = time.Now()
+				}
+				if moved.IsZero() || time.Since(moved) < 300*time.Millisecond {
+					return errors.New("the clients with the cookie have not been moved")
+				}
+				return nil
+			})
+			close(finish)
+			if got := <-slow; got != "200 a" {
+				t.Errorf("the request got %s", got)
+			}
+			if answer := answered(t, loop, q); answer.Text != "" {
+				t.Errorf("warning: %s", answer.Text)
+			}
+		})
+	}
+}

@@ -33,6 +33,8 @@ type Backend struct {
 	Probation bool
 	// Force ends the sessions that a server still has when it is removed.
 	Force bool
+	// Grace delays Force, because requests could begin until the server was put into maintenance.
+	Grace time.Duration
 	// Ordered means that HAProxy uses only the first backup that is up.
 	Ordered bool
 	// External means that HAProxy runs a program for each check.
@@ -449,7 +451,8 @@ func (m *maker) remove(b Backend, ref cli.Ref, got Server) {
 
 // remains reports a server that still has sessions, and ends them if required.
 func (m *maker) remains(b Backend, ref cli.Ref, got Server) {
-	if b.Force && !m.known.Busy[ref] {
+	overdue := b.Grace == 0 || got.InMaint() && got.Since > b.Grace
+	if b.Force && overdue && !m.known.Busy[ref] {
 		m.step(Kill, ref, cli.On("shutdown sessions server", ref))
 	}
 	clause(&m.Remains, "%s: %d sessions", ref, got.Used)
