@@ -76,6 +76,14 @@ func (s *Store) Handled(key string) bool {
 	})
 }
 
+// AwaitHandlerTurn waits while a handler of a key is occupied with other keys, or with the key's splay.
+// Before a change of the key, it waits for the scripts that run or are queued at the call. After it, it
+// waits until each handler has begun with the key. The error is that of ctx.
+func (s *Store) AwaitHandlerTurn(ctx context.Context, key string) error {
+	isCandidate := !s.Get(key).Stamp().Matches(s.kv.Get(key).Stamp())
+	return s.handlers.AwaitTurn(ctx, key, isCandidate)
+}
+
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It
 // returns the first failure, or which handler has not finished when ctx ends. Handlers that have failed
 // before get another attempt at once.

@@ -22,7 +22,7 @@ func (c *changes) notify() {
 	}
 }
 
-// Changed returns a channel that is closed when a script may have ended. Call it before Status.
+// Changed returns a channel that is closed when a script may have begun or ended. Call it before Status.
 func (r *Runner) Changed() <-chan struct{} {
 	c := r.cfg.changes
 	c.mu.Lock()

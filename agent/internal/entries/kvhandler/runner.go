@@ -133,26 +133,28 @@ func (r *Runner) Stop(ctx context.Context) error {
 
 // Status returns the results of the handlers for a key, in the order of their commands.
 func (r *Runner) Status(key string) []Result {
-	r.mu.Lock()
-	workers := slices.Collect(maps.Values(r.running))
-	r.mu.Unlock()
 	var out []Result
-	for _, w := range workers {
-		if w.spec.matches(key) {
-			out = append(out, w.status(key))
-		}
+	for _, w := range r.workersOf(key) {
+		out = append(out, w.status(key))
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].Command < out[j].Command })
 	return out
 }
 
+func (r *Runner) all() []*worker {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Collect(maps.Values(r.running))
+}
+
+func (r *Runner) workersOf(key string) []*worker {
+	return slices.DeleteFunc(r.all(), func(w *worker) bool { return !w.spec.matches(key) })
+}
+
 // Failing returns the number of entries whose handlers have failed and have not succeeded since, and
 // the key of one. An entry counts once for each handler.
 func (r *Runner) Failing() (count int, key string) {
-	r.mu.Lock()
-	workers := slices.Collect(maps.Values(r.running))
-	r.mu.Unlock()
-	for _, w := range workers {
+	for _, w := range r.all() {
 		if n, k := w.failing(); n > 0 {
 			count, key = count+n, max(key, k)
 		}

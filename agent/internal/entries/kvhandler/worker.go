@@ -51,6 +51,7 @@ type task struct {
 	seen     bool // a script was started for the key
 	deleted  bool // Stamp is that of a tombstone, or zero
 	failures int
+	starts   int
 
 	queue *queue // nil unless Waiting or Failed
 	index int
@@ -75,6 +76,8 @@ type worker struct {
 	idle     context.Context         // ends when Retry has queued a task
 	wake     context.CancelFunc
 	retried  bool // the last run was a retry
+	// Changes of the store are queued only between scripts. So a script counts until the next call of add.
+	begun, ended int
 }
 
 func newWorker(cfg Config, spec Spec) *worker {
@@ -124,6 +127,7 @@ func (w *worker) restore() {
 func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.ended = w.begun
 	for _, e := range changes {
 		t := w.tasks[e.Key]
 		// A key that was deleted before this node had it needs no handling.
@@ -200,6 +204,7 @@ func (w *worker) handle(t *task) {
 	if !w.begin(t, e, ready && w.cfg.Ready() == nil, kill) {
 		return
 	}
+	w.cfg.changes.notify()
 	mark := e.Stamp()
 	if e == nil {
 		e = &kv.Entry{Key: t.key, Deleted: true}
@@ -241,6 +246,8 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 		return false
 	}
 	t.State, t.seen, w.running, w.kill = Running, true, t, kill
+	t.starts++
+	w.begun++
 	return true
 }
 
