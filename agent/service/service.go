@@ -71,6 +71,9 @@ type Instance struct {
 	Flapping bool `json:"flapping,omitempty"`
 	// KeepCritical means that it is critical, but passed within the time keep_critical of its service.
 	KeepCritical bool `json:"keep_critical,omitempty"`
+	// Updating means that only an update drains it, and that it could take requests before. Status is
+	// still the real result of its checks.
+	Updating bool `json:"updating,omitempty"`
 
 	// Detail and Results are known only to agents: RPC and JSON leave them out. Both may be nil.
 	Detail  *Detail  `json:"-"`
@@ -108,7 +111,7 @@ func (i Instance) Available() bool { return !i.Drain && (i.Status == Passing || 
 func (i Instance) Equal(o Instance) bool {
 	return i.ID == o.ID && i.Name == o.Name && i.Address == o.Address && i.Port == o.Port && i.Weight == o.Weight &&
 		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
-		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && slices.Equal(i.Resolved, o.Resolved) &&
+		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && i.Updating == o.Updating && slices.Equal(i.Resolved, o.Resolved) &&
 		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
 		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta) && i.Detail.Equal(o.Detail) && i.Results.Equal(o.Results)
 }

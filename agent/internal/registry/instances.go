@@ -225,9 +225,27 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
 	i.KeepCritical = known && keepCritical(s, last, i)
+	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	s.Weights.Apply(&i)
 	describe(&i, s, checks, last, i.Status == service.Maintenance && !r.states[s.ID].Maintenance)
 	return i
+}
+
+// updating reports whether only an update keeps a service out of traffic. last is its previous instance,
+// if that is known. The caller holds mu.
+func (r *Registry) updating(s definition.Service, last service.Instance, known bool) bool {
+	if !r.leases[s.ID].drain() || r.states[s.ID].Drain || r.states[""].Drain {
+		return false
+	}
+	if known {
+		return last.Updating || last.Available() && last.Weight > 0
+	}
+	for _, other := range r.last { // the program has registered with a new ID
+		if other.Name == s.Name && other.Updating {
+			return true
+		}
+	}
+	return false
 }
 
 // keepCritical reports whether an instance is critical, but passed within the time that its

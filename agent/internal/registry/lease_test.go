@@ -70,3 +70,38 @@ func TestLeaseUndampsOnlyItsServices(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDrainOfAnUpdateIsUpdating(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
+	expect := func(when string, want bool) {
+		t.Helper()
+		for _, s := range r.Services() {
+			if s.Instance.Updating != want {
+				t.Errorf("%s: %+v", when, s.Instance)
+			}
+		}
+	}
+	if err := r.Register(web("w", "c"), false); err != nil {
+		t.Fatal(err)
+	}
+	r.result("c", service.Critical)
+	l, _ := r.Lease([]string{"w"})
+	l.Drain(true)
+	expect("critical before", false)
+	l.Drain(false)
+	r.result("c", service.Passing)
+	expect("not drained", false)
+	l.Drain(true)
+	expect("drained", true)
+	r.result("c", service.Critical)
+	expect("during the restart", true)
+	if err := r.Register(web("new", "d"), false); err != nil {
+		t.Fatal(err)
+	}
+	expect("with a new ID", true)
+	if err := r.Drain("", true); err != nil {
+		t.Fatal(err)
+	}
+	expect("drained by an operator", false)
+}

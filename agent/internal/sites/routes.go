@@ -15,8 +15,20 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// tally counts the usable instances of each service, by its name in lower case.
-type tally map[string]int
+// tally counts the instances of each service, by its name in lower case.
+type tally map[string]count
+
+// count has the instances that can take requests, and those that an update has drained.
+type count struct{ usable, updating int }
+
+// healthy is the number that failover rules use. An update must not move the traffic to another site,
+// or a release would be watched without requests. But a site needs an instance that takes them.
+func (c count) healthy() int {
+	if c.usable == 0 {
+		return 0
+	}
+	return c.usable + c.updating
+}
 
 // update applies the changes between two snapshots. It returns the earlier counts of the services
 // whose count has changed.
@@ -27,12 +39,13 @@ func (t tally) update(old, next *view.Snapshot) (before tally) {
 		delta.add(is, next, 1)
 	}
 	before = tally{}
-	for name, n := range delta {
-		if n == 0 {
+	for name, d := range delta {
+		if d == (count{}) {
 			continue
 		}
-		before[name] = t[name]
-		if t[name] += n; t[name] == 0 {
+		was := t[name]
+		before[name], t[name] = was, count{was.usable + d.usable, was.updating + d.updating}
+		if t[name] == (count{}) {
 			delete(t, name)
 		}
 	}
@@ -47,9 +60,17 @@ func (t tally) add(m *view.Member, snap *view.Snapshot, n int) {
 	node := m.Node(snap.Marks.Of(m.Name))
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
-		if state, _ := service.Classify(node, i); state.Usable() {
-			t[strings.ToLower(i.Name)] += n
+		name := strings.ToLower(i.Name)
+		c := t[name]
+		switch state, _ := service.Classify(node, i); {
+		case state.Usable():
+			c.usable += n
+		case state == service.StateDraining && i.Updating:
+			c.updating += n
+		default:
+			continue
 		}
+		t[name] = c
 	}
 }
 
@@ -79,7 +100,7 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 	before := r.local.update(r.counted, next.Local)
 	r.counted = next.Local
 	for name := range r.affected(now, next, last, before, all) {
-		changed = r.track(now, next, name, before[name] > 0) || changed
+		changed = r.track(now, next, name, before[name].healthy() > 0) || changed
 	}
 	if next.Routes = last.Routes; changed {
 		next.Routes = make(map[string]failover.Route, len(r.trackers))
@@ -133,17 +154,17 @@ func (r *router) affected(now time.Time, next, last *State, local tally, all boo
 
 // track updates the route of a service, and reports whether it has changed.
 func (r *router) track(now time.Time, state *State, name string, hadLocal bool) bool {
-	was, next := r.trackers[name], failover.Tracker{}
+	was, next, local := r.trackers[name], failover.Tracker{}, r.local[name].healthy()
 	rule, ruled := r.rules.For(name)
 	if ruled {
-		next = was.Next(now, rule, state.candidates(name), r.local[name])
+		next = was.Next(now, rule, state.candidates(name), local)
 	}
 	if r.trackers[name] = next; next == (failover.Tracker{}) {
 		delete(r.trackers, name)
 	}
 	// The rule for all services also applies to those that only other sites run.
-	if next.Route.Site != was.Route.Site && (rule.Service == name || hadLocal || r.local[name] > 0) {
-		r.log.Info("failover", "service", name, "site", cmp.Or(next.Route.Site, "(local)"), "local_healthy", r.local[name])
+	if next.Route.Site != was.Route.Site && (rule.Service == name || hadLocal || local > 0) {
+		r.log.Info("failover", "service", name, "site", cmp.Or(next.Route.Site, "(local)"), "local_healthy", local)
 	}
 	return next.Route != was.Route
 }
@@ -162,7 +183,7 @@ func (s *State) candidates(name string) []failover.Site {
 	list := make([]failover.Site, len(s.Sites))
 	for i, site := range s.Sites {
 		list[i] = failover.Site{
-			Name: site.Name, Reachable: site.State == api.SiteUp, Unknown: site.State == api.SiteDown, RoundTrip: site.RoundTrip, Healthy: site.healthy[name],
+			Name: site.Name, Reachable: site.State == api.SiteUp, Unknown: site.State == api.SiteDown, RoundTrip: site.RoundTrip, Healthy: site.Healthy(name),
 		}
 	}
 	return list
@@ -176,7 +197,7 @@ func (s *State) Failovers() []api.Failover {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Routes)) {
 		if site := s.Site(s.Routes[name].Site); site != nil {
-			list = append(list, api.Failover{Service: name, Site: site.Name, Healthy: site.healthy[name], LocalHealthy: local[name]})
+			list = append(list, api.Failover{Service: name, Site: site.Name, Healthy: site.Healthy(name), LocalHealthy: local[name].healthy()})
 		}
 	}
 	return list

@@ -27,8 +27,8 @@ type Site struct {
 	healthy tally
 }
 
-// Healthy returns the number of usable instances of a service in lower case.
-func (s *Site) Healthy(service string) int { return s.healthy[service] }
+// Healthy returns the number of instances of a service in lower case that failover rules count.
+func (s *Site) Healthy(service string) int { return s.healthy[service].healthy() }
 
 // Status is what the links say about a site.
 type Status struct {

@@ -1,0 +1,88 @@
+package agent_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// offerWeb registers instances of web at 10.SITE.0.N. Each has a check with its ID.
+func offerWeb(t *testing.T, a *agent.Agent, site, n int) {
+	t.Helper()
+	for i := 1; i <= n; i++ {
+		offer(t, a, fmt.Sprintf(`{"id": "w%d", "name": "web", "address": "10.%d.0.%[1]d", "port": 80,
+			"check": {"id": "w%[1]d", "ttl": "1h", "status": "passing"}}`, i, site))
+	}
+}
+
+func setCheck(t *testing.T, a *agent.Agent, id string, status service.Status) {
+	t.Helper()
+	if _, err := a.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: id, Status: status}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// updateFirst updates the instance w1, which is critical while during runs. It returns the warnings.
+func updateFirst(t *testing.T, a *agent.Agent, during func()) (warnings []string) {
+	t.Helper()
+	err := agenttest.Dial(t, a).ServiceUpdate(t.Context(), api.ServiceUpdateRequest{Service: "w1"}, func(context.Context) error {
+		setCheck(t, a, "w1", service.Critical)
+		during()
+		return nil
+	}, func(r api.ServiceUpdateRecord) {
+		if r.Step == api.UpdateWarning {
+			warnings = append(warnings, r.Text)
+		}
+		if strings.Contains(r.Text, "waiting for the checks") {
+			go reportUntilServing(t.Context(), a)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return warnings
+}
+
+// reportUntilServing passes the check of w1 until its drain has ended.
+func reportUntilServing(ctx context.Context, a *agent.Agent) {
+	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
+		if m, ok := a.View().Load().Member("a"); !ok || !m.Registered[0].Drain {
+			return
+		}
+		_, _ = a.CheckUpdate(ctx, api.CheckUpdateRequest{ID: "w1", Status: service.Passing})
+	}
+}
+
+func TestUpdateCausesNoFailover(t *testing.T) {
+	t.Parallel()
+	us := startSite(t, "a", "us", nil)
+	eu := startSite(t, "a", "eu", nil, siteAt("us", us))
+	ap := startSite(t, "a", "ap", nil, siteAt("eu", eu), siteAt("us", us))
+	offerWeb(t, eu, 0, 2)
+	offerWeb(t, us, 1, 2)
+	const inEU, inUS = "NOERROR 10.0.0.1 10.0.0.2", "NOERROR 10.1.0.1 10.1.0.2"
+	for _, a := range []*agent.Agent{eu, ap} {
+		awaitDNS(t, a, "web.service.us.gossip", inUS)
+		setRule(t, a, api.FailoverRule{Service: "web", Sites: []string{"eu", "us"}, MinHealthy: 2, ReturnAfter: api.Duration(time.Hour)})
+	}
+	await := func(want string) {
+		t.Helper()
+		awaitDNS(t, eu, "web.query.gossip", want)
+		awaitDNS(t, ap, "web.query.gossip", want)
+	}
+	await(inEU)
+	updateFirst(t, eu, func() { await("NOERROR 10.0.0.2") })
+	await(inEU) // after a failover, that would take an hour
+
+	updateFirst(t, eu, func() {
+		setCheck(t, eu, "w2", service.Critical)
+		await(inUS)
+	})
+}
