@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
@@ -8,9 +9,10 @@ import (
 // startRollouts lets this agent drive rollouts and take part in them.
 func (a *Agent) startRollouts() {
 	a.rollouts = rollout.Start(a.life, rollout.Config{
-		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Registry: a.services, Updater: a.updates,
-		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate,
-		Call: a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
+		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Updater: a.updates,
+		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate, Responses: a.balancers.Responses,
+		Failovers: func() []api.Failover { return a.sites.Load().Failovers() },
+		Call:      a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
 	})
 	a.life.OnStop("rollouts", a.rollouts.Stop)
 	a.cluster.Handle(peer.KindEntry, a.rollouts.Answer)

@@ -59,8 +59,8 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 		}
 	}
 	a.startServices()
-	a.startRollouts()
 	a.openSites()
+	a.startRollouts()
 	a.openBackend()
 	if err := a.listen(); err != nil {
 		return err

@@ -10,9 +10,30 @@ import (
 )
 
 // RolloutStart starts a rollout, which the agent then drives. It does not wait for the result: see
-// FollowRollout.
+// FollowRollout. If the agent is too old for an option, the error wraps ErrUnsupported.
 func (c *Client) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+	if hasNewOptions(req.Options) {
+		dry := req
+		dry.DryRun = true
+		plan, err := call[api.Rollout](ctx, c, api.CommandRolloutStart, dry)
+		switch {
+		case err == nil && !plan.Existing && !hasNewOptions(plan.Options):
+			return api.Rollout{}, fmt.Errorf("%w: it would ignore ignore-check, pause-after, max-errors and force; upgrade it", ErrUnsupported)
+		case err != nil || req.DryRun:
+			return plan, err
+		}
+	}
 	return call[api.Rollout](ctx, c, api.CommandRolloutStart, req)
+}
+
+// hasNewOptions reports whether options are set that agents of release 478d30e4 do not know.
+func hasNewOptions(o api.RolloutOptions) bool {
+	return len(o.IgnoreChecks) > 0 || o.PauseAfter != 0 || o.MaxErrors != "" || o.Force
+}
+
+// RolloutUndo starts a rollout of the value that a key had before its latest promotion.
+func (c *Client) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (api.Rollout, error) {
+	return call[api.Rollout](ctx, c, api.CommandRolloutUndo, req)
 }
 
 // RolloutStatus returns a rollout with its members.
@@ -36,8 +57,8 @@ const rolloutPatience = 30 * time.Second
 
 // FollowRollout calls f, which may be nil, with each state of a rollout until it has ended or is
 // paused. It returns the last state. Only api.RolloutPromoted means success; the error is nil for
-// the other states too. If the agent cannot be reached, FollowRollout tries again for 30 seconds.
-// The rollout continues when ctx ends.
+// the other states too. If the agent cannot be reached, or the driver is lost, FollowRollout waits
+// for 30 seconds. The rollout continues when ctx ends.
 func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollout)) (last api.Rollout, err error) {
 	answered := time.Now()
 	for backoff := DefaultMinBackoff; ; backoff = min(2*backoff, time.Second) {
@@ -67,13 +88,16 @@ func followRollout(ctx context.Context, cfg Config, id string, f func(api.Rollou
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	driven := time.Now()
 	for req := (api.RolloutStatusRequest{ID: id, Wait: min(c.timeout, rolloutPatience/6)}); ; {
 		r, err := c.RolloutStatus(ctx, req)
 		if err != nil {
 			return err
 		}
-		f(r)
-		if r.State.Ended() || r.State == api.RolloutPaused {
+		if f(r); !r.NoDriver {
+			driven = time.Now()
+		}
+		if r.State.Ended() || r.State == api.RolloutPaused && (!r.NoDriver || time.Since(driven) > rolloutPatience) {
 			return nil
 		}
 		req.After = r.Revision

@@ -8,6 +8,7 @@ package gate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -107,6 +108,15 @@ func Note(before []Instance, ignore []string) *Baseline {
 	return b
 }
 
+// Has reports whether a check had a status other than passing.
+func (b *Baseline) Has(status service.Status) bool {
+	return slices.ContainsFunc(b.Instances, func(n Noted) bool { return n.has(status) })
+}
+
+func (n Noted) has(status service.Status) bool {
+	return slices.Contains(slices.Collect(maps.Values(n.Bad)), status)
+}
+
 // last returns the result that counts at a stage, or "" if there is none yet.
 func (c Check) last(s Stage, i Instance) service.Status {
 	if s.Renews(i, c) {
@@ -168,7 +178,8 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool { return slices.ContainsFunc(b.Instances, i.is) })
 	var verdicts []Verdict
 	var node Verdict
-	for _, n := range b.Instances {
+	// Instances that had to pass get their successors first.
+	for _, n := range slices.SortedStableFunc(slices.Values(b.Instances), func(a, b Noted) int { return len(a.Bad) - len(b.Bad) }) {
 		at := slices.IndexFunc(now, func(i Instance) bool { return i.is(n) })
 		v := n.gone()
 		if at >= 0 {
@@ -223,12 +234,7 @@ func (b *Baseline) sibling(i Instance) Noted {
 
 // gone is the verdict for an instance that is no longer registered.
 func (n Noted) gone() Verdict {
-	for _, status := range n.Bad {
-		if status == service.Critical {
-			return Verdict{}
-		}
-	}
-	if n.Service == "" && n.Checks == 0 {
+	if n.has(service.Critical) || n.Service == "" && n.Checks == 0 {
 		return Verdict{}
 	}
 	return Verdict{Worse: &Fault{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}

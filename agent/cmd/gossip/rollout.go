@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,13 +30,23 @@ lost, this agent takes over.`),
 				`Admit no further member until 'gossip rollout resume'. Members that have begun finish their update,
 and a failure still ends the rollout.`),
 			rolloutControlCommand(api.RolloutResume, "Continue a paused rollout",
-				`Continue a paused rollout, and show its progress. Failed members are tried again, and members that
-are down are left out. If the driver of the rollout is lost, this agent takes over.`),
+				`Continue a paused rollout, and show its progress. This approves a wave, or accepts the cause of the
+pause for the rest of the rollout. Failed members are tried again, and members that are down are left
+out. If the driver of the rollout is lost, this agent takes over.`),
 			rolloutStartCommand(),
 			rolloutStatusCommand(),
+			rolloutUndoCommand(),
 		},
 	}
 }
+
+const (
+	ignoreCheckUsage  = "`CHECK`: ID or name of a check that may become worse; may be repeated"
+	forceRolloutUsage = "continue where the rollout would pause to protect traffic"
+)
+
+// errNeedsApproval ends a command whose rollout has passed so far, and waits for a resume.
+const errNeedsApproval = codeError(2)
 
 // rolloutFlags defines the flags of api.RolloutOptions.
 func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
@@ -62,6 +73,15 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	fs.StringVar(&o.By, "by", "", "`TAG`: finish one value of this member tag at a time")
 	fs.StringVar(&o.OnFailure, "on-failure", "", "`rollback|pause`: what follows a failure (default rollback)")
 	fs.BoolVar(&o.NoDrain, "no-drain", false, "keep members in traffic, for changes without a restart")
+	fs.Var((*stringList)(&o.IgnoreChecks), "ignore-check", ignoreCheckUsage)
+	fs.Func("pause-after", "`N`: wait for 'gossip rollout resume' after wave N; the exit code is then 2", func(text string) (err error) {
+		if o.PauseAfter, err = strconv.Atoi(text); err != nil || o.PauseAfter < 1 {
+			return errors.New("want the number of a wave, from 1")
+		}
+		return nil
+	})
+	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of 5xx for an updated member")
+	fs.BoolVar(&o.Force, "force", false, forceRolloutUsage)
 	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) { o.Watch = &d })
 	duration("drain", "minimum time of each drain, for clients of DNS and HTTP (default 1s)", func(d api.Duration) { o.Drain = &d })
 	duration("timeout", "maximum time for the handlers and checks of one member (default 2m)", func(d api.Duration) { o.Timeout = d })
@@ -101,6 +121,32 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 				return r.rollout(ctx, rolloutCall{
 					fault: "Error starting the rollout", follow: !*detach && !*dryRun, goal: api.RolloutPromoted, intro: planText,
 					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
+				})
+			}
+		},
+	}
+}
+
+func rolloutUndoCommand() *command {
+	return &command{
+		name:     "rollout undo",
+		args:     "[options] key",
+		synopsis: "Roll the previous value out",
+		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout.
+A second undo brings the newer value back. To end a rollout that still runs, use 'gossip rollout abort'.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, detach := c.requestFlags(fs), detachFlag(fs)
+			var req api.RolloutUndoRequest
+			fs.BoolVar(&req.Force, "force", false, forceRolloutUsage)
+			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return usagef("name one key")
+				}
+				req.Key = args[0]
+				return r.rollout(ctx, rolloutCall{
+					fault: "Error starting the rollout", follow: !*detach && !req.DryRun, goal: api.RolloutPromoted, intro: planText,
+					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutUndo(ctx, req) },
 				})
 			}
 		},
@@ -210,7 +256,11 @@ func (r request) rollout(ctx context.Context, call rolloutCall) error {
 	case quiet:
 		return r.followRollout(ctx, first, call.goal, nil)
 	}
-	return r.followRollout(ctx, first, call.goal, newProgress(r.cli.stdout, r.cli.getenv))
+	display := newProgress(r.cli.stdout, r.cli.getenv)
+	if call.intro != nil {
+		display.warned = first.Warnings
+	}
+	return r.followRollout(ctx, first, call.goal, display)
 }
 
 // followRollout shows the progress, or without a display only the last state as JSON.
@@ -234,6 +284,9 @@ func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.
 	}
 	text, ok := rolloutResult(last, goal)
 	switch {
+	case last.NeedsApproval:
+		fmt.Fprint(r.cli.stderr, text)
+		return errNeedsApproval
 	case !ok:
 		fmt.Fprint(r.cli.stderr, text)
 		return errSilent

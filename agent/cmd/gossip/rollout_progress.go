@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -22,6 +23,7 @@ type progress struct {
 	size            func() (columns, rows int) // of the terminal; 0 if unknown
 
 	phases   map[string]api.RolloutPhase
+	warned   []string // that were printed
 	headline string
 	drawn    int // lines that the next call replaces
 }
@@ -62,7 +64,7 @@ func (p *progress) show(r api.Rollout) {
 	for _, m := range r.Members {
 		width = max(width, utf8.RuneCountInString(clean(m.Name)))
 	}
-	over := r.State.Ended() || r.State == api.RolloutPaused
+	over := r.State.Ended() || r.State == api.RolloutPaused && !r.NoDriver
 	clock := fmt.Sprintf("%6.1fs  ", time.Since(p.start).Seconds())
 	var live []string
 	var changes strings.Builder
@@ -77,6 +79,12 @@ func (p *progress) show(r api.Rollout) {
 		case m.Phase == old, m.Phase == api.PhaseWaiting, m.Phase == api.PhaseSkipped && (!known || over):
 		default:
 			changes.WriteString(clock + p.memberLine(m, width) + "\n")
+		}
+	}
+	for _, text := range r.Warnings {
+		if !slices.Contains(p.warned, text) {
+			p.warned = append(slices.Clip(p.warned), text)
+			changes.WriteString(clock + "Warning: " + clean(text) + "\n")
 		}
 	}
 	// A new wave or a rollback explains the changes of members, and a wait follows from them.

@@ -46,10 +46,42 @@ func planText(r api.Rollout) string {
 	if o.Watch != nil {
 		fmt.Fprintf(&b, "  %s, timeout %v, watch %v, on failure %s\n", drain, time.Duration(o.Timeout), time.Duration(*o.Watch), o.OnFailure)
 	}
+	if text := gateText(o); text != "" {
+		fmt.Fprintf(&b, "  %s\n", clean(text))
+	}
 	if r.State == api.RolloutPlanned {
 		return b.String() + "Dry run: nothing was changed\n"
 	}
+	if r.Existing {
+		return b.String() + fmt.Sprintf("Rollout %s already has this value, and is driven by %s\n", clean(r.ID), clean(r.Driver))
+	}
 	return b.String() + fmt.Sprintf("Started %s, driven by %s\n", clean(r.ID), clean(r.Driver))
+}
+
+// gateText lists the options that change the gate.
+func gateText(o api.RolloutOptions) string {
+	var parts []string
+	for _, name := range o.IgnoreChecks {
+		parts = append(parts, "ignore check "+name)
+	}
+	if o.MaxErrors != "" {
+		parts = append(parts, "max errors "+o.MaxErrors)
+	}
+	if o.PauseAfter > 0 {
+		parts = append(parts, fmt.Sprintf("pause after wave %d", o.PauseAfter))
+	}
+	if o.Force {
+		parts = append(parts, "force")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// unchangedText follows the number of updated members.
+func unchangedText(r api.Rollout) string {
+	if r.Unchanged == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d unchanged", r.Unchanged)
 }
 
 func counted(n int, noun string) string {
@@ -61,7 +93,7 @@ func counted(n int, noun string) string {
 
 // rolloutHeadline is the state of a rollout in one line.
 func rolloutHeadline(r api.Rollout) string {
-	text := fmt.Sprintf("%s, wave %d of %d, %d of %d updated", r.State, r.Wave, r.Waves, r.Updated, r.Total)
+	text := fmt.Sprintf("%s, wave %d of %d, %d of %d updated", r.State, r.Wave, r.Waves, r.Updated, r.Total) + unchangedText(r)
 	if r.Reason != "" {
 		text += ": " + clean(r.Reason)
 	}
@@ -88,8 +120,12 @@ func rolloutText(r api.Rollout) string {
 		}
 		rows = append(rows, row)
 	}
+	headline := rolloutHeadline(r)
+	for _, text := range r.Warnings {
+		headline += "\nWarning: " + clean(text)
+	}
 	return fmt.Sprintf("Rollout %s of %s, started %s, driven by %s\n%s\n\n%s\n",
-		clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), clean(r.Driver), rolloutHeadline(r), columns(rows))
+		clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), clean(r.Driver), headline, columns(rows))
 }
 
 func waveText(m api.RolloutMember) string {
@@ -120,9 +156,12 @@ func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) 
 	key := clean(r.Key)
 	switch r.State {
 	case api.RolloutPromoted:
-		text = fmt.Sprintf("Promoted: %s has the new value; %d of %s updated", key, r.Updated, counted(r.Total, "member"))
+		text = fmt.Sprintf("Promoted: %s has the new value; %d of %s updated", key, r.Updated, counted(r.Total, "member")) + unchangedText(r)
 	case api.RolloutRolledBack:
 		text = fmt.Sprintf("Rolled back: %s keeps its stable value\nCause: %s", key, clean(r.Reason))
+		if r.StableVersion == 0 {
+			text = fmt.Sprintf("Not promoted: %s has no stable value to return to; roll out one that works\nCause: %s", key, clean(r.Reason))
+		}
 	case api.RolloutPaused:
 		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'", clean(r.Reason), shellWord(r.Key))
 	default:

@@ -93,14 +93,15 @@ command, wait for passing checks, end the drain, and wait until the load balance
 
     gossip service update web -- systemctl restart web
 
-Exit code 0 means that the instances serve. If the command fails or is interrupted, the drain ends,
-and the instances get traffic as soon as their checks pass again. If the agent is lost, the drain ends
-and the command is stopped.`,
+Exit code 0 means that the instances serve, and that no check is worse than before. If the command
+fails or is interrupted, the drain ends, and the instances get traffic as soon as their checks pass
+again. If the agent is lost, the drain ends and the command is stopped.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			var req api.ServiceUpdateRequest
 			drainFlags(fs, &req, "")
 			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout, "`TIME`: maximum wait for passing checks after the command (default 1m)")
+			fs.Var((*stringList)(&req.IgnoreChecks), "ignore-check", ignoreCheckUsage)
 			fs.BoolVar(&req.NoDrain, "no-drain", false, "leave the instances in traffic, as for a graceful reload")
 			return func(ctx context.Context, args []string) error {
 				if len(args) < 2 || args[0] == "" {

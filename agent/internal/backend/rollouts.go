@@ -25,10 +25,22 @@ func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) 
 		return api.Rollout{}, err
 	}
 	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
-	if req.DryRun {
-		return r, err
+	if req.DryRun || r.Existing {
+		return s.visibleRollout(r), err
 	}
 	return r, s.changed("rollout-start", err, req.Key)
+}
+
+// RolloutUndo rolls the previous value of a key out.
+func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (api.Rollout, error) {
+	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
+		return api.Rollout{}, err
+	}
+	start, err := s.b.cfg.Rollouts.Undoing(req)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	return s.RolloutStart(ctx, start)
 }
 
 // RolloutStatus returns a rollout.

@@ -59,7 +59,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	defer cancel()
 	r := update.Request{
 		Service: req.Service, MinHealthy: req.MinHealthy, Wait: req.Wait, Drain: req.Drain, NoDrain: req.NoDrain,
-		BalancerTimeout: req.BalancerTimeout, Force: req.Force,
+		BalancerTimeout: req.BalancerTimeout, Force: req.Force, IgnoreChecks: req.IgnoreChecks,
 		Progress: func(text string, warning bool) {
 			if warning {
 				send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text})
@@ -77,12 +77,17 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
+	if name := b.cfg.Updates.UnknownCheck(req.IgnoreChecks); name != "" && !req.Force {
+		return fmt.Errorf("this agent has no check %q to ignore; nothing was changed", name)
+	}
 	u, err := b.cfg.Updates.Begin(limited, r)
-	if err != nil {
+	if errors.Is(err, update.ErrUnconfirmed) {
+		return fmt.Errorf("%w; nothing was changed, and -force continues without them", err)
+	} else if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer u.Close()
-	if health, _ := b.cfg.Updates.Health(req.Service); health.Checks == 0 {
+	if !u.HasChecks() {
 		r.Progress(req.Service+" has no check, so it gets traffic as soon as the change has ended", true)
 	}
 	id, changed := rand.Uint64(), make(chan struct{})
@@ -100,8 +105,12 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	r.Progress("waiting for the checks", false)
 	checking, cancel := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
 	defer cancel()
-	if err := u.Verify(checking); err != nil {
+	verdict, err := u.Verify(checking)
+	if err != nil {
 		return err
+	}
+	for _, fault := range verdict.Excused {
+		r.Progress("as before the change, "+fault.Error(), true)
 	}
 	if err := u.Finish(limited); err != nil {
 		return err

@@ -109,6 +109,7 @@ var httpRules = map[string]rule{
 	"GET /v1/gossip/rollouts/status":  {access: named, request: "?key=NAME/rolled"},
 	"GET /v1/gossip/rollouts/diff":    {access: named, request: "?key=NAME/rolled"},
 	"POST /v1/gossip/rollouts/start":  {access: named, body: `{"key": "mine/key", "options": {"service": "NAME"}, "dry_run": true}`},
+	"POST /v1/gossip/rollouts/undo":   {access: named, request: "?key=NAME/key", fails: "no such rollout"},
 	"POST /v1/gossip/rollouts/pause":  {access: named, request: "?key=NAME/key", logs: "rollout-pause", fails: "no such rollout"},
 	"POST /v1/gossip/rollouts/resume": {access: named, request: "?key=NAME/key", logs: "rollout-resume", fails: "no such rollout"},
 	"POST /v1/gossip/rollouts/abort":  {access: named, request: "?key=NAME/key", logs: "rollout-abort", fails: "no such rollout"},
@@ -166,6 +167,7 @@ var rpcRules = map[string]rule{
 	api.CommandRolloutStart: {access: named, request: func(n string) any {
 		return api.RolloutStartRequest{Key: n + "/key", Options: api.RolloutOptions{Service: "mine"}, DryRun: true}
 	}},
+	api.CommandRolloutUndo: {access: named, fails: "no such rollout", request: func(n string) any { return api.RolloutUndoRequest{Key: n + "/key"} }},
 	api.CommandRolloutControl: {access: named, logs: "rollout-pause", fails: "no such rollout", request: func(n string) any {
 		return api.RolloutControlRequest{Key: n + "/key", Action: api.RolloutPause}
 	}},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -27,14 +28,16 @@ type question struct {
 	Key     string `json:"key"`
 	ID      string `json:"id,omitempty"` // without it, the question is about a start
 	Service string `json:"service,omitempty"`
+	Watch   int64  `json:"watch,omitempty"` // see decide.Decision
 }
 
 type answer struct {
 	Supported bool `json:"rollouts"`
+	Gate      bool `json:"gate,omitempty"` // it uses package gate
 
 	Order uint64           `json:"order,omitempty"` // decide.Order.Seq
 	Phase api.RolloutPhase `json:"phase,omitempty"`
-	// Failing means that the member is updated, but its checks do not pass, as after a restart.
+	// Failing means that the member is updated, but its checks lack a result or do not pass.
 	Failing bool `json:"failing,omitempty"`
 
 	Stable    uint64 `json:"stable,omitempty"` // version of the key
@@ -60,15 +63,15 @@ func (m *Manager) Answer(from string, body []byte, room int) ([]byte, error) {
 
 func (m *Manager) answer(q question) answer {
 	m.mu.Lock()
-	a := answer{Supported: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
+	a := answer{Supported: true, Gate: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
 	m.mu.Unlock()
 	records, _ := m.loadOwn()
 	if q.ID != "" {
 		if plan := records.plans[q.ID]; plan != nil {
 			r := records.rollout(plan, m.store)
-			report, w := r.Report(m.cfg.Self), member{Manager: m, plan: plan}
+			report := r.Report(m.cfg.Self)
 			a.Order, a.Phase = r.Order.Seq, report.Phase
-			a.Failing = report.Phase == api.PhaseUpdated && !report.Unhealthy && w.failure(w.names(), report) != nil
+			a.Failing = report.Phase == api.PhaseUpdated && !m.confirmWatch(plan, report, q.Watch)
 		}
 		return a
 	}
@@ -78,8 +81,8 @@ func (m *Manager) answer(q question) answer {
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
-	a.Reads = m.cfg.Entries.HasHandler(q.Key) || m.cfg.HasTemplate(q.Key)
-	for _, s := range m.services(q.Service) {
+	a.Reads = m.reads(q.Key)
+	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++
 		a.Checks += len(s.Checks)
 	}

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,6 +20,10 @@ const (
 	sampleSize = 31
 	// retryPause is the time until a step that could not be confirmed or stored is tried again.
 	retryPause = 250 * time.Millisecond
+	// checkWait is how long the checks at the end of a watch may run before the rollout reports a wait.
+	checkWait = time.Second
+	// countPause is the time between two reads of the responses, for the option max-errors.
+	countPause = time.Second
 )
 
 // driver drives one rollout.
@@ -28,6 +33,31 @@ type driver struct {
 	timers   decide.Driver
 	silent   sync.Map      // names of members that are alive, but do not answer
 	answered chan struct{} // one of them does again
+	samples  chan sample   // nil without the option max-errors
+}
+
+// sample has the counters of the load balancers.
+type sample struct {
+	counters map[decide.Counter]decide.Responses
+	problem  string
+}
+
+// count reads the responses of a service until the driver ends.
+func (d *driver) count(service string) {
+	for {
+		list, problem := d.cfg.Responses(d.run, service)
+		s := sample{map[decide.Counter]decide.Responses{}, problem}
+		for _, r := range list {
+			s.counters[decide.Counter{Balancer: r.Balancer, Member: r.Member}] = decide.Responses{Total: r.Total, Errors: r.Errors}
+		}
+		select {
+		case d.samples <- s:
+		case <-d.run.Done():
+		}
+		if life.Sleep(d.run, countPause) != nil {
+			return
+		}
+	}
 }
 
 // drive returns when the rollout has ended, or when another agent has taken over.
@@ -45,6 +75,10 @@ func (m *Manager) drive(id string) {
 		r := records.rollout(plan, m.store)
 		if r.Driver() != m.cfg.Self || !r.Current().Ended.IsZero() {
 			return
+		}
+		if plan.Options.MaxErrors != "" && d.samples == nil {
+			d.samples = make(chan sample)
+			d.run.Go(func() { d.count(plan.Options.Service) })
 		}
 		var retry time.Time
 		var err error
@@ -68,6 +102,9 @@ func (m *Manager) drive(id string) {
 		case <-changed:
 		case <-next:
 		case <-d.answered:
+		case s := <-d.samples:
+			records, _ = m.load()
+			d.timers.Count(records.rollout(plan, m.store), s.counters, s.problem)
 		case <-after(time.Now(), decision.Wake, retry):
 		case <-m.life.Done():
 		}
@@ -76,12 +113,13 @@ func (m *Manager) drive(id string) {
 
 // covers reports whether the confirmation of one decision also holds for the next.
 func covers(confirmed *decide.Decision, next decide.Decision) bool {
-	return confirmed != nil && confirmed.Promote == next.Promote && confirmed.Progress.Seq == next.Progress.Seq &&
+	return confirmed != nil && confirmed.Promote == next.Promote && confirmed.Watch == next.Watch && confirmed.Progress.Seq == next.Progress.Seq &&
 		!slices.ContainsFunc(next.Confirm, func(name string) bool { return !slices.Contains(confirmed.Confirm, name) })
 }
 
 func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot) decide.Cluster {
 	c := decide.Cluster{Now: time.Now(), Members: members(r, snap), Distrust: snap.Confidence.Distrust()}
+	c.Frozen, c.Servers, c.Warnings = d.cfg.Entries.Frozen(), countServers(snap, r.Plan.Options), d.awayWarnings(r.Plan)
 	for i, m := range c.Members {
 		if _, silent := d.silent.Load(m.Name); silent {
 			c.Members[i].Up = false
@@ -94,7 +132,8 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 			c.Rival = other.Plan.ID
 		case other.Plan.Key == r.Plan.Key:
 			c.Blocked = "waiting for the rollback of rollout " + other.Plan.ID + " of the same key"
-		case other.Paused(d.lost(other, snap)) == "" && other.Precedes(r, earlier):
+		case other.Paused(d.lost(other, snap)) != "" && (!other.Begun() || r.Plan.Options.Force):
+		case other.Precedes(r, earlier):
 			c.Blocked = waitsBefore + other.Plan.Key + waitsAfter
 		}
 	}
@@ -103,7 +142,7 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 
 // confirm asks the members of a decision and a quorum. The error is what the rollout waits for.
 func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.Decision) error {
-	voters, q := newQuorum(snap, sampleSize), question{Key: r.Plan.Key, ID: r.Plan.ID}
+	voters, q := newQuorum(snap, sampleSize), question{Key: r.Plan.Key, ID: r.Plan.ID, Watch: decision.Watch}
 	answers := d.askAll(d.run, slices.Concat(voters.live, decision.Confirm), q, func(answers map[string]answer) bool {
 		return len(answers) >= len(decision.Confirm) && voters.check(answers) == nil &&
 			!slices.ContainsFunc(decision.Confirm, func(name string) bool { return !answers[name].Supported })
@@ -111,6 +150,9 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 	err := voters.check(answers)
 	if err != nil {
 		return err
+	}
+	if decision.Watch != 0 {
+		d.awaitChecks(answers, q)
 	}
 	for name, a := range answers {
 		if a.Order > r.Order.Seq {
@@ -131,6 +173,17 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 		}
 	}
 	return err
+}
+
+// awaitChecks repeats a question for a short time to the members whose checks are still running.
+func (d *driver) awaitChecks(answers map[string]answer, q question) {
+	for pause, until := time.Millisecond, time.Now().Add(checkWait); time.Now().Before(until); pause *= 2 {
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Failing })
+		if len(open) == 0 || life.Sleep(d.run, pause) != nil {
+			return
+		}
+		maps.Copy(answers, d.askAll(d.run, open, q, nil))
+	}
 }
 
 // awaitAnswer counts a member as down until it answers.
@@ -161,7 +214,7 @@ func (d *driver) record(r decide.Rollout, p decide.Progress) error {
 	if !p.Ended.IsZero() {
 		p.Ended = d.cfg.Now().UTC()
 	}
-	for _, list := range []*[]string{&p.Admit, &p.Return} {
+	for _, list := range []*[]string{&p.Admit, &p.Return, &p.Holds, &p.Retested, &p.Warnings} {
 		if len(*list) == 0 {
 			*list = nil // as in a decoded record
 		}

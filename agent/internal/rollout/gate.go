@@ -1,84 +1,101 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
-	"errors"
+	"slices"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/update"
-	"github.com/gossip/gossip/agent/service"
 )
 
-// watch returns the first failed run of a check. After a restart, the checks have time to pass first.
-func (w *member) watch(ctx context.Context, r decide.Report, restored bool) error {
+// selection returns the instances of this agent that a rollout concerns.
+func selection(o api.RolloutOptions, r decide.Report) update.Selection {
+	return update.Select(o.Service, o.ServiceTags).With(r.Before)
+}
+
+// judge returns the verdict for a member that is not changing.
+func (m *Manager) judge(plan *decide.Plan, r decide.Report) (gate.Verdict, <-chan struct{}) {
+	list, next := m.cfg.Updater.Observe(selection(plan.Options, r))
+	v := r.Baseline(plan).Judge(list, gate.Watched)
+	if r.Phase == api.PhaseUpdated && !r.Unhealthy && v.Worse == nil {
+		v.Worse = v.Down // the candidate has repaired this member, which must last
+	}
+	return v, next
+}
+
+// withheld reports whether an operator has taken all selected instances out of traffic.
+func (w *member) withheld(r decide.Report) bool {
+	list := w.cfg.Updater.Services(selection(w.plan.Options, r))
+	return len(list) > 0 && !slices.ContainsFunc(list, func(s registry.Service) bool { return !s.Withheld })
+}
+
+// watch returns when a check of an updated member is worse, or when a retired member passes again or
+// gets traffic. After a restart, the checks have time to pass first.
+func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outcome {
 	var grace <-chan time.Time
 	if restored {
 		grace = time.After(w.plan.Patience())
 	}
-	for names := w.names(); ; {
-		_, _, next := w.cfg.Registry.Watch()
-		switch err := w.failure(names, r); {
-		case err == nil:
+	for {
+		v, next := w.judge(w.plan, r)
+		switch withheld := w.withheld(r); {
+		case v.Err() == nil && r.Retired:
+			return outcome{}
+		case v.Err() == nil:
 			grace = nil
-		case grace == nil:
-			return err
+		case v.Worse != nil && grace == nil && !(r.Retired && withheld):
+			return outcome{err: v.Worse, Host: decide.Host{Withheld: withheld}}
 		}
 		select {
 		case <-next:
 		case <-grace:
 			grace = nil
 		case <-ctx.Done():
-			return nil
+			return outcome{}
 		}
 	}
 }
 
-func (w *member) failure(names []string, r decide.Report) error {
-	for _, name := range names {
-		switch health, _ := w.cfg.Updater.Health(name); {
-		case health.Instances == 0:
-			return errors.New("service " + name + " was deregistered")
-		case health.Failure != nil:
-			return health.Failure
-		}
+// watchFailed keeps the drain of a member that waits for its return. It returns when the member has
+// become broken, or has recovered.
+func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
+	judge := func(gate.Stage) (gate.Verdict, <-chan struct{}) { return w.judge(w.plan, r) }
+	if r.Drain && w.open(ctx, r) == nil { // another update has the instances otherwise, and drains them
+		w.update.Hold()
+		judge = w.update.Judge
 	}
-	if r.Warning || r.Critical {
-		return nil
-	}
-	return w.warning()
-}
-
-// warning returns a check with a warning. Such an instance gets traffic, but a candidate that causes
-// the warning is not good: it is also what exit code 1 of a script means.
-func (w *member) warning() error {
-	for _, s := range w.services(w.plan.Options.Service) {
-		for _, c := range s.Checks {
-			if cmp.Or(c.Raw, c.Result.Status) == service.Warning {
-				return &update.CheckError{Instance: s.ID, Check: c.Name, Output: "warning: " + check.Shorten(c.Output, maxError)}
-			}
-		}
-	}
-	return nil
-}
-
-// verify waits for passing checks with the candidate.
-func (w *member) verify(ctx context.Context, r decide.Report) error {
-	if err := w.each(ctx, (*update.Update).Verify); err != nil {
-		return err
-	}
-	for names := w.names(); ; {
-		_, _, next := w.cfg.Registry.Watch()
-		err := w.failure(names, r)
-		if err == nil {
-			return nil
+	for {
+		v, next := judge(gate.Watched)
+		if r.Broken && v.Err() == nil || !r.Broken && v.Worse != nil {
+			return outcome{Host: decide.Host{Broken: !r.Broken}}
 		}
 		select {
 		case <-next:
 		case <-ctx.Done():
-			return err
+			return outcome{}
 		}
 	}
+}
+
+// confirmWatch reports whether the checks of an updated member pass. At the end of a watch, they
+// first run again.
+func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64) bool {
+	m.watchMu.Lock()
+	if watch != 0 && m.watches[plan.Key] != watch {
+		m.watches[plan.Key] = watch
+		m.cfg.Updater.Recheck(selection(plan.Options, r), gate.Watched)
+	}
+	m.watchMu.Unlock()
+	v, _ := m.judge(plan, r)
+	return v.Err() == nil
+}
+
+func (m *Manager) forgetWatch(key string) {
+	m.watchMu.Lock()
+	defer m.watchMu.Unlock()
+	delete(m.watches, key)
 }

@@ -9,11 +9,9 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/view"
-	"github.com/gossip/gossip/agent/service"
 )
 
 const (
@@ -33,32 +31,38 @@ type member struct {
 	report    decide.Report
 	unsent    time.Time // when to write the report; zero if it is written
 	isolated  time.Time
+	failed    time.Time // see decide.Host
 	candidate *kv.Entry // that the readers see
 
-	updates []*update.Update // belong to the work while it runs
-	cancel  context.CancelFunc
-	result  chan error // of the work; nil if none runs
+	// update and warnings belong to the work while it runs.
+	update   *update.Update
+	warnings []string
+	cancel   context.CancelFunc
+	result   chan outcome // of the work; nil if none runs
 }
 
 // takePart returns when this member neither has the candidate nor is admitted.
 func (m *Manager) takePart(r decide.Rollout, restored bool) {
-	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self)}
-	defer w.closeUpdates()
+	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self), failed: m.cfg.Now()}
+	defer w.closeUpdate()
 	defer w.stopWork()
+	defer m.forgetWatch(r.Plan.Key)
 	w.resume(r, restored)
-	for outcome := (decide.Host{}); m.life.Err() == nil; {
+	for ended := (decide.Host{}); m.life.Err() == nil; {
 		records, changed := m.loadOwn()
-		if r = w.rollout(records); r.TakesTurns() {
+		if r = w.rollout(records); r.TakesTurns() || w.report.Phase == api.PhaseFailed || ended.Error != "" {
 			records, changed = m.load()
 			r = w.rollout(records)
 		}
 		snap, next := m.cfg.View.Watch()
-		report, wake := decide.Next(w.report, r, w.host(r, snap, outcome))
-		if outcome = (decide.Host{}); report != w.report {
+		report, wake := decide.Next(w.report, r, w.host(r, snap, ended))
+		if ended = (decide.Host{}); report != w.report {
 			w.enter(report, r)
 			continue
 		}
-		w.show(r)
+		if w.show(r); w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort {
+			w.killCandidate(errAborted)
+		}
 		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
 			w.unsent = m.cfg.Now().Add(resendPause) // a clone of this host has written it
 		}
@@ -70,8 +74,8 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			return
 		}
 		select {
-		case err := <-w.result:
-			outcome, w.result = w.outcome(err), nil
+		case o := <-w.result:
+			ended, w.result = w.ended(o), nil
 		case <-changed:
 		case <-next:
 		case <-after(m.cfg.Now(), wake, w.unsent):
@@ -102,22 +106,28 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 	}
 }
 
-func (w *member) outcome(err error) (h decide.Host) {
-	if h.Done = true; err != nil {
-		h.Error = err.Error()
+// ended returns the outcome of the work for package decide.
+func (w *member) ended(o outcome) decide.Host {
+	h := o.Host
+	if h.Done, h.Notice = true, shorten(h.Notice); o.err != nil {
+		h.Error = shorten(o.err.Error())
 	}
-	if len(h.Error) > maxError {
-		h.Error = strings.ToValidUTF8(h.Error[:maxError], "") + "..."
-	}
-	if errors.Is(err, errCutOff) {
+	if errors.Is(o.err, errCutOff) {
 		h.Isolated = w.cfg.Now()
 	}
 	return h
 }
 
+func shorten(text string) string {
+	if len(text) > maxError {
+		return strings.ToValidUTF8(text[:maxError], "") + "..."
+	}
+	return text
+}
+
 // host adds the state of this agent to the outcome of the work.
 func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) decide.Host {
-	h.Name, h.Now = w.cfg.Self, w.cfg.Now()
+	h.Name, h.Now, h.Failed = w.cfg.Self, w.cfg.Now(), w.failed
 	h.Up = func(name string) bool {
 		m, ok := snap.Member(name)
 		return ok && up(m)
@@ -131,11 +141,12 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 	if h.Isolated.IsZero() {
 		h.Isolated = w.isolated
 	}
-	if !w.report.Changing() {
-		h.Critical = slices.ContainsFunc(w.services(w.plan.Options.Service), func(s registry.Service) bool {
-			return s.Instance.Status == service.Critical
-		})
-		h.Warning = w.warning() != nil
+	h.Servers = func() map[string][]string {
+		others := map[string][]string{}
+		for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, w.report)) {
+			others[s.Name] = slices.DeleteFunc(servers(snap, s.Name, w.plan.Options), func(name string) bool { return name == w.cfg.Self })
+		}
+		return others
 	}
 	return h
 }
@@ -158,8 +169,13 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	w.stopWork()
 	old := w.report
 	w.report = next
-	if !next.Changing() || next.Phase == api.PhaseReturnDraining {
-		w.closeUpdates()
+	// A member that has failed keeps its drain until it has returned.
+	held := old.Phase == api.PhaseFailed && (next.Phase == api.PhaseReturnDraining || next.Phase == api.PhaseFailed && next.Drain)
+	if !held && (!next.Changing() || next.Phase == api.PhaseReturnDraining || old.Phase == api.PhaseFailed) {
+		w.closeUpdate()
+	}
+	if old.Phase != api.PhaseFailed {
+		w.failed = w.cfg.Now()
 	}
 	switch next.Phase {
 	case api.PhaseDraining, api.PhaseVerifying, api.PhaseUndraining:
@@ -172,7 +188,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
 		w.save(w.life)
 	}
-	if next.Error != "" && old.Error == "" {
+	if next.Error != "" && old.Error == "" && !next.Unconfirmed {
 		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
 	}
 	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)
@@ -203,12 +219,11 @@ func (w *member) show(r decide.Rollout) {
 }
 
 func (w *member) startWork(restored bool) {
-	watches := w.report.Phase == api.PhaseUpdated && !w.report.Unhealthy || w.report.Phase == api.PhaseReturnFailed
-	if !w.report.Changing() && !watches {
+	if !w.report.Busy() && w.report.Phase != api.PhaseReturnFailed {
 		return
 	}
 	ctx, cancel := context.WithCancel(w.life)
-	result, report := make(chan error, 1), w.report
+	result, report := make(chan outcome, 1), w.report
 	w.cancel, w.result = cancel, result
 	go func() {
 		defer cancel()
@@ -219,7 +234,7 @@ func (w *member) startWork(restored bool) {
 func (w *member) stopWork() {
 	if w.result != nil {
 		w.cancel()
-		<-w.result //nolint:errcheck // the work was cancelled
+		<-w.result
 		w.result = nil
 	}
 }

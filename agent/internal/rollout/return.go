@@ -8,7 +8,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
-	"github.com/gossip/gossip/agent/internal/update"
 )
 
 // After a failed return, a member looks for its recovery for a limited time.
@@ -17,12 +16,15 @@ const (
 	recoveryPoll = time.Second
 )
 
-var errOverdue = errors.New("exceeded the timeout of the rollout")
+var (
+	errOverdue = errors.New("exceeded the timeout of the rollout")
+	errAborted = errors.New("the rollout was aborted")
+)
 
 // killCandidate ends the scripts that still run with the candidate, unless it is promoted.
-func (w *member) killCandidate() {
+func (w *member) killCandidate(cause error) {
 	if version := kv.Version(w.plan.Version); w.store.Get(w.plan.Key).Stamp().Version != version {
-		w.cfg.Entries.KillHandlers(w.plan.Key, version, errOverdue)
+		w.cfg.Entries.KillHandlers(w.plan.Key, version, cause)
 	}
 }
 
@@ -30,23 +32,21 @@ func (w *member) killCandidate() {
 // deadline: without the drain, they would restart the service in traffic.
 func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	left := r.Deadline.Sub(w.cfg.Now())
-	defer time.AfterFunc(left-w.plan.Timeout(), w.killCandidate).Stop()
+	defer time.AfterFunc(left-w.plan.Timeout(), func() { w.killCandidate(errOverdue) }).Stop()
 	applying, cancel := context.WithTimeout(phase, max(left, 0)+w.plan.BalancerWait())
 	defer cancel()
 	if err := w.awaitApplied(applying); err != nil {
 		return err
 	}
-	limit := w.plan.Patience()
-	if !r.Critical {
-		limit = max(limit, r.Deadline.Sub(w.cfg.Now()))
-	}
-	ctx, cancel := context.WithTimeout(phase, limit)
+	ctx, cancel := context.WithTimeout(phase, max(w.plan.Patience(), r.Deadline.Sub(w.cfg.Now())))
 	defer cancel()
-	if err := w.each(ctx, (*update.Update).Verify); err != nil {
+	if _, err := w.update.Verify(ctx); err != nil {
 		return err
 	}
-	if err := w.each(ctx, (*update.Update).Finish); err != nil && w.life.Err() == nil {
-		w.cfg.Log.Warn("the stable value is healthy again, but not all load balancers confirm that", "key", w.plan.Key, "err", err)
+	ctx, cancel = context.WithTimeout(phase, w.plan.BalancerWait())
+	defer cancel()
+	if err := w.update.Finish(ctx); err != nil {
+		w.warnings = append(w.warnings, "with the stable value: "+err.Error())
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func (w *member) awaitRecovery(phase context.Context, r decide.Report) error {
 		if err := life.Sleep(ctx, recoveryPoll); err != nil {
 			return err
 		}
-		if w.cfg.Entries.Handled(w.plan.Key) && w.failure(w.names(), r) == nil && w.recovered(ctx, r) {
+		if v, _ := w.judge(w.plan, r); w.cfg.Entries.Handled(w.plan.Key) && v.Err() == nil && w.recovered(ctx, r) {
 			return nil
 		}
 	}
@@ -69,8 +69,12 @@ func (w *member) awaitRecovery(phase context.Context, r decide.Report) error {
 func (w *member) recovered(ctx context.Context, r decide.Report) bool {
 	ctx, cancel := context.WithTimeout(ctx, w.plan.Patience())
 	defer cancel()
-	defer w.closeUpdates()
-	return w.cfg.Templates(ctx, w.plan.Key) == nil && w.begin(ctx, r) == nil && w.each(ctx, (*update.Update).Verify) == nil
+	defer w.closeUpdate()
+	if w.cfg.Templates(ctx, w.plan.Key) != nil || w.open(ctx, r) != nil {
+		return false
+	}
+	_, err := w.update.Verify(ctx)
+	return err == nil
 }
 
 // outdated reports whether the key has changed or has a later rollout.

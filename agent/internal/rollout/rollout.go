@@ -16,27 +16,31 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // Config has the parts that rollouts use.
 type Config struct {
-	Self     string
-	Entries  *entries.Store // opened with Candidates
-	View     *view.Store
-	Registry *registry.Registry
-	Updater  *update.Updater
+	Self    string
+	Entries *entries.Store // opened with Candidates
+	View    *view.Store
+	Updater *update.Updater
 	// Templates waits until the templates of this host have applied what the agent sees of a key.
 	Templates func(ctx context.Context, key string) error
 	// HasTemplate reports whether a template of this host reads a key.
 	HasTemplate func(key string) bool
+	// Responses is balancer.Balancers.Responses.
+	Responses func(ctx context.Context, service string) (list []balancer.Responses, problem string)
+	// Failovers returns the services whose traffic is in another site.
+	Failovers func() []api.Failover
 	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindEntry.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 	Now  func() time.Time // the wall clock
@@ -59,6 +63,9 @@ type Manager struct {
 	driving map[string]bool      // by ID
 	taking  map[string]bool      // by key: this member takes part
 	claims  map[string]string    // by key: the ID of a rollout that this agent is about to start
+
+	watchMu sync.Mutex
+	watches map[string]int64 // by key: the last decide.Decision.Watch for which the checks have run
 }
 
 // Start continues the rollouts in the store, and follows new ones until ctx ends. Call it before the
@@ -68,9 +75,11 @@ func Start(ctx context.Context, cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""),
 		unread: map[string]*kv.Entry{}, changed: make(chan struct{}), ordered: make(chan struct{}),
-		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
+		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{}, watches: map[string]int64{},
 	}
-	m.watcher.Skip = func(key string) bool { return kv.Reserved(key) && !strings.HasPrefix(key, prefix) }
+	m.watcher.Skip = func(key string) bool {
+		return kv.Reserved(key) && !strings.HasPrefix(key, prefix) && key != kv.FreezeKey
+	}
 	m.mu.Lock()
 	m.read()
 	m.dispatch(true)
@@ -143,7 +152,7 @@ func (m *Manager) read() (own, others bool) {
 	var now []*kv.Entry
 	for _, e := range changes {
 		if !IsRecord(e.Key) {
-			own = own || !kv.Reserved(e.Key) && (m.taking[e.Key] || m.planned(e.Key))
+			own = own || e.Key == kv.FreezeKey || !kv.Reserved(e.Key) && (m.taking[e.Key] || m.planned(e.Key))
 		} else if id, _, member := splitKey(e.Key); id != reports || member == m.cfg.Self {
 			now = append(now, e)
 		} else if others = true; e.Deleted { // at once, so that unread does not grow with past rollouts

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -24,20 +24,79 @@ func instances(m *view.Member, o api.RolloutOptions) (list []service.Candidate, 
 // and its last report remains, but no other will follow.
 func up(m *view.Member) bool { return m.Status == view.StatusAlive && m.RunsGossip() }
 
-func serving(list []service.Candidate) bool {
-	return slices.ContainsFunc(list, func(c service.Candidate) bool {
-		state, _ := service.Classify(c.Node, c.Instance)
-		return state.Usable()
-	})
+func usable(c service.Candidate) bool {
+	state, _ := service.Classify(c.Node, c.Instance)
+	return state.Usable()
 }
 
-func critical(list []service.Candidate) bool {
-	return slices.ContainsFunc(list, func(c service.Candidate) bool { return c.Instance.Status == service.Critical })
+// serves returns the names of the services of which an instance can take requests.
+func serves(list []service.Candidate) (names []string) {
+	for _, c := range list {
+		if usable(c) && !slices.Contains(names, c.Instance.Name) {
+			names = append(names, c.Instance.Name)
+		}
+	}
+	return names
 }
 
-// services returns the registered services of this agent with a name, or all.
-func (m *Manager) services(name string) []registry.Service {
-	return slices.DeleteFunc(m.cfg.Registry.Services(), func(s registry.Service) bool { return name != "" && s.Name != name })
+// servers returns the nodes that serve a service, also those that a rollout does not select.
+func servers(snap *view.Snapshot, name string, o api.RolloutOptions) (nodes []string) {
+	for _, c := range snap.Candidates(service.Selector{Name: name, Tags: o.ServiceTags}) {
+		if usable(c) {
+			nodes = append(nodes, c.Node.Name)
+		}
+	}
+	return slices.Compact(nodes)
+}
+
+// countServers counts the result of servers for all services that a rollout may concern.
+func countServers(snap *view.Snapshot, o api.RolloutOptions) map[string]int {
+	counts, last := map[string]int{}, map[string]string{}
+	for _, c := range snap.Candidates(service.Selector{Name: o.Service, Tags: o.ServiceTags}) {
+		if name := c.Instance.Name; usable(c) && last[name] != c.Node.Name {
+			counts[name], last[name] = counts[name]+1, c.Node.Name
+		}
+	}
+	return counts
+}
+
+// selectedServers is countServers for the services of some members.
+func selectedServers(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions) map[string]int {
+	all, counts := countServers(snap, o), map[string]int{}
+	for _, m := range chosen {
+		own, _ := instances(m, o)
+		for _, c := range own {
+			counts[c.Instance.Name] = all[c.Instance.Name]
+		}
+	}
+	return counts
+}
+
+// critical returns the IDs of the critical instances, and whether there are no others.
+func critical(list []service.Candidate) (ids []string, all bool) {
+	for _, c := range list {
+		if c.Instance.Status == service.Critical {
+			ids = append(ids, c.Instance.ID)
+		}
+	}
+	return ids, len(ids) > 0 && len(ids) == len(list)
+}
+
+// unknownCheck returns a check to ignore that no selected member has, or "".
+func unknownCheck(chosen []*view.Member, o api.RolloutOptions) string {
+	unknown := slices.Clone(o.IgnoreChecks)
+	for _, m := range chosen {
+		own, _ := instances(m, o)
+		if m.Own != nil {
+			own = append(own, service.Candidate{Instance: *m.Own})
+		}
+		for _, i := range own {
+			for c := range i.Instance.EachCheck {
+				unknown = slices.DeleteFunc(unknown, func(name string) bool { return name == c.ID || name == c.Name })
+			}
+		}
+	}
+	return append(unknown, "")[0]
 }
 
 // choose returns the members that the options select, or why there are none.
@@ -67,15 +126,10 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 
 // describe adds what the members have answered.
 func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer) (list []decide.Selected) {
-	servers := map[string]bool{}
-	for _, c := range snap.Candidates(service.Selector{Name: o.Service}) {
-		if serving([]service.Candidate{c}) {
-			servers[c.Node.Name] = true
-		}
-	}
+	counts := countServers(snap, o)
 	for _, m := range chosen {
 		own, _ := instances(m, o)
-		s := decide.Selected{Name: m.Name, Serving: serving(own)}
+		s := decide.Selected{Name: m.Name, Serves: len(serves(own)), Idle: !answers[m.Name].Reads}
 		if o.By != "" {
 			s.Group = m.Tags[o.By]
 		}
@@ -93,37 +147,57 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 		case a.Checks == 0:
 			s.Notes = append(s.Notes, "has no check")
 		}
-		if critical(own) {
-			s.Notes = append(s.Notes, "was critical before")
+		if a := answers[m.Name]; a.Supported && !a.Gate {
+			s.Notes = append(s.Notes, earlierGate(o))
 		}
-		if o.Service != "" && len(servers) == 1 && servers[m.Name] {
+		if ids, all := critical(own); all {
+			s.Notes = append(s.Notes, "was critical before")
+		} else if len(ids) > 0 {
+			s.Notes = append(s.Notes, "had critical instances before: "+strings.Join(ids, ", "))
+		}
+		only := slices.DeleteFunc(serves(own), func(name string) bool { return counts[name] > 1 })
+		if len(only) > 0 && o.Service != "" {
 			s.Notes = append(s.Notes, "is the only member that serves: its update interrupts the service")
+		} else if len(only) > 0 && !o.NoDrain {
+			s.Notes = append(s.Notes, "is the only member that serves "+strings.Join(only, ", ")+": its update interrupts that")
 		}
 		list = append(list, s)
 	}
 	return list
 }
 
+// earlierGate is the note for a member whose release has rollouts, but not package gate.
+func earlierGate(o api.RolloutOptions) string {
+	note := "runs an earlier release, which does not judge single checks or pause for load balancers"
+	if len(o.IgnoreChecks) > 0 {
+		note += ", and cannot ignore a check"
+	}
+	if o.PauseAfter > 0 || o.MaxErrors != "" {
+		note += "; if it takes over as the driver, pause-after and max-errors have no effect"
+	}
+	return note
+}
+
 // members returns those of the plan, and after them those that have joined or returned since.
 func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 	plan, p := r.Plan, r.Current()
 	seen := map[string]bool{}
-	add := func(name string, wave int) {
+	add := func(name string, wave int, idle bool) {
 		if seen[name] {
 			return
 		}
 		seen[name] = true
-		member := decide.Member{Name: name, Wave: wave}
+		member := decide.Member{Name: name, Wave: wave, Idle: idle}
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
-			member.Up, member.Left, member.Serving = up(m), m.Status == view.StatusLeft, serving(own)
-			member.Critical = critical(own)
+			member.Up, member.Left, member.Serves = up(m), m.Status == view.StatusLeft, serves(own)
+			_, member.Critical = critical(own)
 		}
 		list = append(list, member)
 	}
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
-			add(m.Name, m.Wave)
+			add(m.Name, m.Wave, m.Idle)
 		} else if !m.Down {
 			seen[m.Name] = true
 		}
@@ -143,7 +217,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 	}
 	slices.Sort(late)
 	for _, name := range late {
-		add(name, plan.Waves)
+		add(name, plan.Waves, false)
 	}
 	return list
 }

@@ -1,14 +1,17 @@
 package rollout
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -21,15 +24,54 @@ import (
 // A start waits this long for a concurrent one to give up, and for a newer version of the key.
 const (
 	claimWait  = 10 * time.Second
+	planWait   = time.Second
 	claimPause = 50 * time.Millisecond
 )
 
-// Begin plans a rollout, and starts it unless the request is a dry run.
+// Begin plans a rollout, and starts it unless the request is a dry run. If a rollout with the same
+// value has not ended, Begin returns that one.
 func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
-	options, err := req.Options.Complete()
-	if err != nil {
+	var err error
+	if req.Options, err = req.Options.Complete(); err != nil {
 		return api.Rollout{}, err
 	}
+	if existing, found := m.existing(req); found {
+		return existing, nil
+	}
+	status, err := m.begin(ctx, req)
+	// The plan of a concurrent start follows its claim.
+	for until := time.Now().Add(planWait); err != nil; {
+		if existing, found := m.existing(req); found {
+			return existing, nil
+		}
+		if !errors.Is(err, errConcurrent) || time.Now().After(until) || life.Sleep(ctx, claimPause) != nil {
+			break
+		}
+	}
+	return status, err
+}
+
+// existing returns the rollout that already does what a request asks for.
+func (m *Manager) existing(req api.RolloutStartRequest) (api.Rollout, bool) {
+	records, _ := m.load()
+	r, err := m.find(records, req.Key, "")
+	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
+		return api.Rollout{}, false
+	}
+	e, s := candidate(r.Plan, m.store), m.status(r, m.cfg.View.Load())
+	if e == nil || !bytes.Equal(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
+		return api.Rollout{}, false
+	}
+	theirs, _ := json.Marshal(r.Plan.Options) // plain data
+	if own, _ := json.Marshal(req.Options); !bytes.Equal(own, theirs) {
+		s.Warnings = append(slices.Clip(s.Warnings), "the rollout keeps its own options, which differ; abort it to use others")
+	}
+	s.Existing = true
+	return s, true
+}
+
+func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+	options := req.Options
 	if err := m.cfg.Entries.Admits(req.Key, req.Value); err != nil {
 		return api.Rollout{}, err
 	}
@@ -40,6 +82,9 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 	chosen, err := choose(snap, options)
 	if err != nil {
 		return api.Rollout{}, err
+	}
+	if name := unknownCheck(chosen, options); name != "" && !options.Force {
+		return api.Rollout{}, fmt.Errorf("no selected instance or node has a check %q to ignore; if the candidate adds it, use force", name)
 	}
 	id := ""
 	if !req.DryRun {
@@ -58,10 +103,12 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 	}
 	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
 	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
+	plan.Servers = selectedServers(snap, chosen, options)
+	plan.Warnings = append(plan.Warnings, m.awayWarnings(plan)...)
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {
 		if plan.Base = uint64(e.Version); !e.Deleted {
-			plan.Created, stable = uint64(e.Created), e.Value
+			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
 		}
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
@@ -76,6 +123,18 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 		return api.Rollout{}, err
 	}
 	return m.status(decide.Rollout{Plan: plan}, snap), nil
+}
+
+// awayWarnings names the selected services whose requests go to another site.
+func (m *Manager) awayWarnings(plan *decide.Plan) (list []string) {
+	for _, f := range m.cfg.Failovers() {
+		for name := range plan.Servers {
+			if strings.EqualFold(name, f.Service) {
+				list = append(list, fmt.Sprintf("the traffic of %s is in the site %s, so only checks test the candidate", f.Service, f.Site))
+			}
+		}
+	}
+	return list
 }
 
 func (m *Manager) trustedView() (*view.Snapshot, error) {
@@ -132,8 +191,10 @@ func (m *Manager) unclaim(key string) {
 	delete(m.claims, key)
 }
 
+var errConcurrent = errors.New("is being started")
+
 func concurrent(key, member string) error {
-	return fmt.Errorf("another rollout of %q is being started on %s", key, member)
+	return fmt.Errorf("another rollout of %q %w on %s", key, errConcurrent, member)
 }
 
 // survey asks all gossip agents, and fails if one has a rollout of the key or is starting one. Each

@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -24,41 +25,94 @@ const (
 
 var errCutOff = errors.New("it cannot reach the cluster after the change")
 
+// outcome is the result of the work of a phase.
+type outcome struct {
+	decide.Host
+	err error
+}
+
 // work does what a phase requires. restored means that the agent was restarted in this phase.
-func (w *member) work(phase context.Context, r decide.Report, restored bool) error {
-	if r.Phase == api.PhaseUpdated {
+func (w *member) work(phase context.Context, r decide.Report, restored bool) (o outcome) {
+	switch r.Phase {
+	case api.PhaseUpdated:
 		return w.watch(phase, r, restored)
+	case api.PhaseFailed:
+		return w.watchFailed(phase, r)
+	case api.PhaseReturnFailed:
+		return outcome{err: w.awaitRecovery(phase, r)}
+	case api.PhaseDraining:
+		o = w.drain(phase, r)
+	default:
+		o = w.change(phase, r)
 	}
-	if r.Phase == api.PhaseReturnFailed {
-		return w.awaitRecovery(phase, r)
+	o.Notice, w.warnings = strings.Join(w.warnings, "; "), nil
+	return o
+}
+
+// drain notes the checks, and takes the member out of traffic. Each of its steps has its own limit.
+func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
+	if o.err = w.awaitCandidate(phase); o.err != nil {
+		return o
+	}
+	w.awaitTurn(phase)
+	if o.err = w.open(phase, r); o.err != nil {
+		return o
+	}
+	v, _ := w.update.Judge(gate.Watched)
+	o.Before, o.Down, o.Withheld, o.Idle = w.update.Before(), v.Down != nil, w.withheld(r), !w.reads(w.plan.Key)
+	o.err = w.update.Drain(phase)
+	o.Unconfirmed = errors.Is(o.err, update.ErrUnconfirmed)
+	return o
+}
+
+// change is the work of the phases that follow a drain.
+func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
+	if w.update == nil || r.Phase == api.PhaseReturnDraining {
+		if o.err = w.open(phase, r); o.err == nil {
+			o.err = w.update.Drain(phase)
+		}
+		if o.err != nil {
+			return o
+		}
+	}
+	if r.Phase == api.PhaseApplying || r.Phase == api.PhaseReturning {
+		w.update.Share()
+		o.Waited = w.awaitTurn(phase)
+		r.Deadline = r.Deadline.Add(o.Waited)
 	}
 	ctx, cancel := context.WithTimeout(phase, r.Deadline.Sub(w.cfg.Now()))
 	defer cancel()
-	if r.Phase == api.PhaseDraining {
-		if err := w.awaitCandidate(ctx); err != nil {
-			return err
-		}
-	}
-	if err := w.begin(ctx, r); err != nil {
-		return err
-	}
 	switch r.Phase {
 	case api.PhaseApplying:
-		err := w.awaitApplied(ctx)
-		if ctx.Err() != nil && phase.Err() == nil {
-			w.killCandidate()
+		if o.err = w.awaitApplied(ctx); ctx.Err() != nil && phase.Err() == nil {
+			w.killCandidate(errOverdue)
 		}
-		return err
 	case api.PhaseVerifying:
-		err := w.verify(ctx, r)
-		return cmp.Or(w.contact(phase, r.Deadline), err)
+		v, err := w.update.Verify(ctx)
+		o.Down, o.err = v.Down != nil, cmp.Or(w.contact(phase, r.Deadline), err)
 	case api.PhaseUndraining:
-		return w.each(ctx, (*update.Update).Finish)
+		o.err = w.update.Finish(ctx)
 	case api.PhaseReturning:
-		return w.verifyReturn(phase, r)
+		o.err = w.verifyReturn(phase, r)
+		v, _ := w.update.Judge(gate.Watched)
+		o.Broken = o.err != nil && v.Worse != nil
 	default:
-		return nil
 	}
+	return o
+}
+
+// awaitTurn waits while the handlers of the key are busy with other keys, and returns that time.
+func (w *member) awaitTurn(phase context.Context) time.Duration {
+	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
+	defer cancel()
+	start := time.Now()
+	_ = w.cfg.Entries.AwaitHandlerTurn(ctx, w.plan.Key) // after that, the timeout of the rollout runs
+	return time.Since(start)
+}
+
+// reads reports whether this agent has a handler or template for a key.
+func (m *Manager) reads(key string) bool {
+	return m.cfg.Entries.HasHandler(key) || m.cfg.HasTemplate(key)
 }
 
 // awaitApplied waits for the handlers and templates of the key.
@@ -70,7 +124,9 @@ func (w *member) awaitApplied(ctx context.Context) error {
 }
 
 // awaitCandidate waits for a large value, which may arrive after the admission.
-func (w *member) awaitCandidate(ctx context.Context) error {
+func (w *member) awaitCandidate(phase context.Context) error {
+	ctx, cancel := context.WithTimeout(phase, w.plan.BalancerWait())
+	defer cancel()
 	for {
 		_, changed := w.loadOwn()
 		if candidate(w.plan, w.store) != nil {
@@ -84,64 +140,41 @@ func (w *member) awaitCandidate(ctx context.Context) error {
 	}
 }
 
-// names returns the names of the services of this agent that the rollout concerns.
-func (w *member) names() (names []string) {
-	for _, s := range w.services(w.plan.Options.Service) {
-		names = append(names, s.Name)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// begin starts the updates of the services, unless an earlier phase has. Only the drain before the
+// open starts the update of the services, unless an earlier phase has. Only the drain before the
 // change may fail because of the load balancers: later, the member has to go on.
-func (w *member) begin(ctx context.Context, r decide.Report) error {
-	if w.updates != nil {
+func (w *member) open(ctx context.Context, r decide.Report) (err error) {
+	if w.update != nil {
 		return nil
 	}
-	req := update.Request{NoDrain: !r.Drain, Wait: w.plan.Timeout(), BalancerTimeout: w.plan.BalancerWait()}
-	req.Force = r.Phase != api.PhaseDraining
-	if r.Phase != api.PhaseDraining && r.Phase != api.PhaseReturnDraining {
+	o := w.plan.Options
+	records, _ := w.loadOwn()
+	req := update.Request{
+		Service: o.Service, Select: update.Select(o.Service, o.ServiceTags), IgnoreChecks: o.IgnoreChecks, Patience: w.plan.Patience(),
+		NoDrain: !r.Drain, Wait: w.plan.Timeout(), BalancerTimeout: w.plan.BalancerWait(),
+		Force: r.Phase != api.PhaseDraining, Unconfirmed: w.rollout(records).AcceptsUnconfirmed(),
+		Progress: func(text string, warning bool) {
+			if warning && !slices.Contains(w.warnings, text) {
+				w.warnings = append(w.warnings, text)
+			}
+		},
+	}
+	if r.Touched {
+		req.Before = r.Baseline(w.plan)
+	}
+	if !slices.Contains([]api.RolloutPhase{api.PhaseDraining, api.PhaseFailed, api.PhaseReturnDraining}, r.Phase) {
 		req.BalancerTimeout = min(w.plan.Timeout()/4, forcedWait)
-	} else if drain := w.plan.Options.Drain; drain != nil {
-		req.Drain = time.Duration(*drain)
+	} else if o.Drain != nil {
+		req.Drain = time.Duration(*o.Drain)
 	}
-	names := w.names()
-	w.updates = make([]*update.Update, len(names))
-	err := concurrently(len(names), func(i int) (err error) {
-		req := req
-		req.Service = names[i]
-		w.updates[i], err = w.cfg.Updater.Begin(ctx, req)
-		return err
-	})
-	if err != nil {
-		w.closeUpdates()
-	}
+	w.update, err = w.cfg.Updater.Open(ctx, req)
 	return err
 }
 
-func (w *member) each(ctx context.Context, step func(*update.Update, context.Context) error) error {
-	return concurrently(len(w.updates), func(i int) error { return step(w.updates[i], ctx) })
-}
-
-// concurrently returns the first error of n calls.
-func concurrently(n int, f func(int) error) error {
-	errs := make([]error, n)
-	var running sync.WaitGroup
-	for i := range n {
-		running.Go(func() { errs[i] = f(i) })
+func (w *member) closeUpdate() {
+	if w.update != nil {
+		w.update.Close()
 	}
-	running.Wait()
-	return cmp.Or(errs...)
-}
-
-func (w *member) closeUpdates() {
-	for _, u := range w.updates {
-		if u != nil {
-			u.Close()
-		}
-	}
-	w.updates = nil
+	w.update = nil
 }
 
 // contact waits until another agent answers. Checks of the host itself pass without a network.

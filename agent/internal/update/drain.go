@@ -2,23 +2,60 @@ package update
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
+	"github.com/gossip/gossip/agent/service"
 )
 
-// drain takes the instances out of traffic, and waits until none arrives.
-func (u *Update) drain(ctx context.Context) error {
+// Drain takes the instances out of traffic, and returns when none arrives.
+func (u *Update) Drain(ctx context.Context) error {
+	if err := u.takeOut(ctx); err != nil {
+		return err
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.suspect = !u.req.NoDrain
+	u.updater.cfg.Log.Info("an update of a service begins", "service", u.req.Service)
+	return nil
+}
+
+// Hold drains the instances without waiting, and without a change.
+func (u *Update) Hold() { u.lease.Drain(true) }
+
+func (u *Update) takeOut(ctx context.Context) error {
+	services := u.services()
+	if len(services) == 0 {
+		return nil
+	}
+	if !slices.ContainsFunc(services, func(s registry.Service) bool { return s.Leases < 2 || !s.Instance.Drain }) {
+		u.report("a rollout has drained the instances, and ends that drain")
+		u.Hold()
+		return nil
+	}
+	if why := u.updater.cfg.View.Load().Confidence.Distrust(); why != "" && !u.req.NoDrain {
+		if err := u.tolerate(fmt.Errorf("other members may not learn of the drain: %s", why)); err != nil {
+			return err
+		}
+	}
+	if err := u.awaitTurn(ctx); err != nil || u.req.NoDrain {
+		return err
+	}
 	until := time.Now()
-	if slices.ContainsFunc(u.services(), func(s registry.Service) bool { return s.Instance.KeepCritical || healthy(s.Instance.Status) }) {
+	if slices.ContainsFunc(u.services(), func(s registry.Service) bool {
+		return s.Instance.KeepCritical || service.Critical.Worse(s.Instance.Status)
+	}) {
 		until = until.Add(u.req.Drain)
 	}
-	u.lease.Drain(true)
+	u.Hold()
 	u.report("draining")
 	if err := u.confirm(ctx, false); err != nil {
 		return err
@@ -40,26 +77,54 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	if serving {
 		state = "is in use"
 	}
-	limited, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
-	defer cancel()
-	for _, name := range slices.Sorted(maps.Keys(instances)) {
-		result, err := u.updater.cfg.Confirm(limited, balancer.Change{
-			Service: name, Instances: instances[name], Serving: serving, SkipGone: u.req.Force,
-			Waiting: func(text string) { u.report("waiting for the load balancer on %s", text) },
-		})
-		for _, text := range result.Warnings {
+	lenient := u.req.Force || u.req.Unconfirmed
+	names := slices.Sorted(maps.Keys(instances))
+	results, errs := u.ask(ctx, names, func(name string) balancer.Change {
+		return balancer.Change{Service: name, Instances: instances[name], Serving: serving, SkipGone: lenient}
+	})
+	for i, name := range names {
+		result, err := results[i], errs[i]
+		// A load balancer that cannot answer loses requests only if the instance changes.
+		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient && u.before != nil {
+			err, result.Unconfirmed = errors.New(strings.Join(result.Unconfirmed, "; ")), nil
+		}
+		for _, text := range slices.Concat(result.Warnings, result.Unconfirmed) {
 			u.warn(text)
 		}
 		if err == nil {
 			u.report("%s", confirmation(result.Confirmed, name, state))
 			continue
 		}
-		err = fmt.Errorf("load balancers have not confirmed that %s %s: %w", name, state, err)
-		if ctx.Err() != nil || u.tolerate(err) != nil {
+		err = fmt.Errorf("%w that %s %s: %w", ErrUnconfirmed, name, state, err)
+		if ctx.Err() != nil || !u.req.Force && (!u.req.Unconfirmed || serving) {
 			return err
 		}
+		u.req.Force = true // the same load balancers will not confirm the end of the drain
+		u.warn(err.Error())
 	}
 	return nil
+}
+
+// ask asks the load balancers about all services at once.
+func (u *Update) ask(ctx context.Context, names []string, change func(name string) balancer.Change) ([]balancer.Result, []error) {
+	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
+	defer cancel()
+	results, errs := make([]balancer.Result, len(names)), make([]error, len(names))
+	var asking sync.WaitGroup
+	waiting := make(chan string)
+	for i, name := range names {
+		c := change(name)
+		c.Waiting = func(text string) { waiting <- text }
+		asking.Go(func() { results[i], errs[i] = u.updater.cfg.Confirm(ctx, c) })
+	}
+	go func() {
+		asking.Wait()
+		close(waiting)
+	}()
+	for text := range waiting {
+		u.report("waiting for the load balancer on %s", text)
+	}
+	return results, errs
 }
 
 func confirmation(n int, name, state string) string {
@@ -79,10 +144,13 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 	if err != nil {
 		return err
 	}
-	if err := u.begin(ctx); err != nil {
+	if err := u.acquire(ctx); err != nil {
 		return err
 	}
 	defer u.Close()
+	if err := u.takeOut(ctx); err != nil {
+		return err
+	}
 	return up.cfg.Registry.Drain(req.Service, true)
 }
 
@@ -101,6 +169,6 @@ func (up *Updater) Resume(ctx context.Context, req Request) error {
 	return u.Serving()
 }
 
-func byID(id string) func(registry.Service) bool {
+func byID(id string) Selection {
 	return func(s registry.Service) bool { return id == "" || s.ID == id }
 }

@@ -21,6 +21,13 @@ func Select(name string, tags []string) Selection {
 	return func(s registry.Service) bool { return selector.Matches(service.Node{}, s.Instance) }
 }
 
+// With adds the instances of a baseline, which may be nil: a change may have replaced their tags.
+func (selected Selection) With(before *gate.Baseline) Selection {
+	return func(s registry.Service) bool {
+		return selected(s) || before != nil && slices.ContainsFunc(before.Instances, func(n gate.Noted) bool { return n.ID == s.ID })
+	}
+}
+
 // Services returns the selected instances.
 func (up *Updater) Services(selected Selection) []registry.Service {
 	return slices.DeleteFunc(up.cfg.Registry.Services(), func(s registry.Service) bool { return !selected(s) })
@@ -72,6 +79,17 @@ func (up *Updater) Retry(selected Selection) {
 			up.cfg.Registry.RunNow(c.ID)
 		}
 	})
+}
+
+// UnknownCheck returns the first of some IDs or names that no check of this agent has, or "".
+func (up *Updater) UnknownCheck(names []string) string {
+	checks := up.cfg.Registry.Checks()
+	for _, name := range names {
+		if !slices.ContainsFunc(checks, func(c registry.Check) bool { return c.ID == name || c.Name == name }) {
+			return name
+		}
+	}
+	return ""
 }
 
 func (up *Updater) eachCheck(selected Selection, do func(gate.Instance, gate.Check)) {

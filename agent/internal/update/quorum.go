@@ -91,8 +91,8 @@ func usable(s registry.Service) bool {
 }
 
 // awaitTurn waits until enough other instances serve.
-func (u *Update) awaitTurn(ctx context.Context, deadline time.Time) error {
-	ticket := u.updater.claim(u.ids)
+func (u *Update) awaitTurn(ctx context.Context) error {
+	ticket, deadline := u.updater.claim(u.ids), u.waitEnd
 	for start, first := time.Now(), true; ; first = false {
 		possible, err := u.enough(ctx, ticket)
 		if err == nil {

@@ -3,7 +3,7 @@
 //	u, err := updater.Begin(ctx, request) // drains, and waits until no traffic arrives
 //	defer u.Close()
 //	change()
-//	err = u.Verify(ctx) // waits for passing checks
+//	_, err = u.Verify(ctx) // waits until the checks pass the gate
 //	err = u.Finish(ctx) // ends the drain, and waits until the load balancers use the instances
 //
 // After a failed Verify the instances are still drained, so the caller can undo its change and call
@@ -40,6 +40,7 @@ var (
 	ErrUnknownService = errors.New("unknown service")
 	ErrBusy           = registry.ErrLeased
 	ErrTooFew         = errors.New("too few instances would serve")
+	ErrUnconfirmed    = errors.New("load balancers have not confirmed")
 )
 
 // Config sets up an Updater.
@@ -70,6 +71,15 @@ func New(cfg Config) *Updater { return &Updater{cfg: cfg, claims: map[string]uin
 type Request struct {
 	// Service is a name or an ID. All instances of this agent that match are updated together.
 	Service string
+	// Select, if set, selects the instances in place of Service. There may be none.
+	Select Selection
+	// IgnoreChecks has the IDs or names of checks that may become worse.
+	IgnoreChecks []string
+	// Before, if set, has the checks as an earlier update has noted them.
+	Before *gate.Baseline
+	// Patience is how long Verify waits for checks that were critical before, if they keep all instances
+	// out of traffic. With 0, no check may stay critical.
+	Patience time.Duration
 	// MinHealthy is how many other instances of the service must serve. It also holds if several
 	// agents begin at the same instant. It does not apply to instances that do not serve anyway.
 	MinHealthy int
@@ -85,6 +95,9 @@ type Request struct {
 	// Force turns missing confirmations of load balancers, and an unreliable view of the cluster,
 	// into warnings. Use it to undo a change on an agent that may be isolated.
 	Force bool
+	// Unconfirmed is Force only for load balancers that do not confirm the drain. The others must
+	// still use the instances afterwards.
+	Unconfirmed bool
 	// Progress receives a line for the user about each step, and warnings. Calls do not overlap.
 	// Optional.
 	Progress func(text string, warning bool)
@@ -93,142 +106,84 @@ type Request struct {
 // Update is an update in progress. Close may be called from any goroutine, the other methods from
 // one at a time.
 type Update struct {
-	updater *Updater
-	req     Request
-	ids     []string
-	lease   *registry.Lease
+	updater  *Updater
+	req      Request
+	selected Selection
+	ids      []string  // at the start
+	waitEnd  time.Time // of Request.Wait
+	lease    *registry.Lease
+	before   *gate.Baseline // nil for the drain of an operator
 
-	verified bool // the last Verify succeeded
+	verified bool     // the last Verify succeeded
+	replaced []string // see gate.Verdict
 
 	mu      sync.Mutex
 	closed  bool
 	suspect bool // the instances are drained, and may have changed since their checks ran
 }
 
-// Begin drains the instances, and returns when they get no traffic. ctx limits only this call: the
-// caller must call Close. After an error, the drain has ended.
+// Begin is Open and Drain. After an error, the update is closed.
 func (up *Updater) Begin(ctx context.Context, req Request) (*Update, error) {
-	u, err := up.prepare(req, func(s registry.Service) bool { return matches(s, req.Service) })
+	u, err := up.Open(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := u.begin(ctx); err != nil {
+	if err := u.Drain(ctx); err != nil {
+		u.Close()
 		return nil, err
 	}
-	u.suspect = !req.NoDrain
-	up.cfg.Log.Info("an update of a service begins", "service", req.Service)
+	return u, nil
+}
+
+// Open waits until no other update has the instances, and notes their checks. ctx limits only this
+// call: the caller must call Close.
+func (up *Updater) Open(ctx context.Context, req Request) (*Update, error) {
+	selected := req.Select
+	if selected == nil {
+		selected = func(s registry.Service) bool { return s.Name == req.Service || s.ID == req.Service }
+	}
+	u, err := up.prepare(req, selected)
+	if err != nil {
+		return nil, err
+	}
+	if err := u.acquire(ctx); err != nil {
+		return nil, err
+	}
+	if err := u.note(ctx); err != nil {
+		u.Close()
+		return nil, err
+	}
 	return u, nil
 }
 
 // prepare checks a request and selects its instances.
-func (up *Updater) prepare(req Request, selected func(registry.Service) bool) (*Update, error) {
+func (up *Updater) prepare(req Request, selected Selection) (*Update, error) {
 	if req.MinHealthy < 0 || req.Wait < 0 || req.Drain < 0 || req.BalancerTimeout < 0 {
 		return nil, errors.New("the minimum of healthy instances and the times of an update must not be negative")
 	}
 	req.BalancerTimeout = cmp.Or(req.BalancerTimeout, DefaultBalancerTimeout)
-	u := &Update{updater: up, req: req}
-	for _, s := range up.cfg.Registry.Services() {
-		if selected(s) {
-			u.ids = append(u.ids, s.ID)
-		}
+	u := &Update{updater: up, req: req, selected: selected, waitEnd: time.Now().Add(req.Wait)}
+	for _, s := range up.Services(selected) {
+		u.ids = append(u.ids, s.ID)
 	}
-	if len(u.ids) == 0 {
+	if len(u.ids) == 0 && req.Select == nil {
 		return nil, fmt.Errorf("%w: %q is not defined on this agent (services of tags cannot be updated)", ErrUnknownService, req.Service)
 	}
 	return u, nil
 }
 
-func (u *Update) begin(ctx context.Context) error {
-	if why := u.updater.cfg.View.Load().Confidence.Distrust(); why != "" && !u.req.NoDrain {
-		if err := u.tolerate(fmt.Errorf("other members may not learn of the drain: %s", why)); err != nil {
-			return err
-		}
-	}
-	deadline := time.Now().Add(u.req.Wait)
-	if err := u.acquire(ctx, deadline); err != nil {
-		return err
-	}
-	err := u.awaitTurn(ctx, deadline)
-	if err == nil && !u.req.NoDrain {
-		err = u.drain(ctx)
-	}
-	if err != nil {
-		u.Close()
-	}
-	return err
-}
+// Share lets a second update of the instances begin until Verify is called, as a handler of a
+// rollout may do. Verify waits for its end.
+func (u *Update) Share() { u.lease.Share(true) }
 
 // acquire waits until no other update has the instances.
-func (u *Update) acquire(ctx context.Context, deadline time.Time) (err error) {
+func (u *Update) acquire(ctx context.Context) (err error) {
 	for start := time.Now(); ; {
 		u.lease, err = u.updater.cfg.Registry.Lease(u.ids)
-		if err == nil || !time.Now().Before(deadline) || life.Sleep(ctx, min(pause(start), time.Until(deadline))) != nil {
+		if err == nil || !time.Now().Before(u.waitEnd) || life.Sleep(ctx, min(pause(start), time.Until(u.waitEnd))) != nil {
 			return err
 		}
 	}
-}
-
-// Verify runs the checks of the instances at once, and repeats failed ones quickly. It returns nil
-// when each has a passing or warning result from a run that started after the call, and its
-// thresholds are met. If ctx ends before, the error is a *CheckError. Without checks it succeeds
-// at once.
-func (u *Update) Verify(ctx context.Context) error {
-	u.verified = false
-	u.updater.Recheck(u.has, gate.Changed)
-	start := time.Now()
-	retry := time.NewTimer(pause(start))
-	defer retry.Stop()
-	for {
-		all, _, next := u.updater.cfg.Registry.Watch()
-		err := unverified(all, u.ids)
-		if err == nil {
-			u.verified = true
-			return nil
-		}
-		select {
-		case <-next:
-		case <-retry.C:
-			u.updater.Retry(u.has)
-			retry.Reset(pause(start))
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// Finish ends the drain and any damping, and waits until the load balancers use the instances. It
-// calls Verify unless that has just succeeded. Instances that an operator has taken out of traffic
-// stay out; see Serving. Finish closes the update, also after an error.
-func (u *Update) Finish(ctx context.Context) error {
-	defer u.Close()
-	if !u.verified || unverified(u.services(), u.ids) != nil {
-		if err := u.Verify(ctx); err != nil {
-			return err
-		}
-	}
-	u.mu.Lock()
-	closed := u.closed
-	u.suspect = false
-	u.mu.Unlock()
-	if closed {
-		return errors.New("the update has already ended")
-	}
-	u.lease.Undamp() // the failures were those of the version before
-	u.lease.Drain(false)
-	if u.req.NoDrain {
-		return nil
-	}
-	return u.confirm(ctx, true)
-}
-
-// Serving returns why an instance of the update cannot take requests now, or nil.
-func (u *Update) Serving() error {
-	for _, s := range u.services() {
-		if state, why := classify(s); !state.Usable() {
-			return fmt.Errorf("%s gets no traffic: %s", s.ID, why)
-		}
-	}
-	return nil
 }
 
 // Close ends the drain without waiting. Unless Finish has ended it before, the instances are
@@ -247,11 +202,13 @@ func (u *Update) Close() {
 	u.lease.Release()
 }
 
-func (u *Update) has(s registry.Service) bool { return slices.Contains(u.ids, s.ID) }
-
 // services returns the present state of the instances.
 func (u *Update) services() []registry.Service {
-	return slices.DeleteFunc(u.updater.cfg.Registry.Services(), func(s registry.Service) bool { return !slices.Contains(u.ids, s.ID) })
+	ids := u.ids
+	if u.lease != nil {
+		ids = u.lease.IDs()
+	}
+	return u.updater.Services(func(s registry.Service) bool { return slices.Contains(ids, s.ID) })
 }
 
 func (u *Update) report(format string, args ...any) {

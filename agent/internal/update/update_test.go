@@ -13,10 +13,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/gate"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -84,10 +86,7 @@ func newHosts(t *testing.T, n int) []*host {
 			}})
 		t.Cleanup(func() { _ = checks.Stop(context.Background()) })
 		h.registry.Start(checks)
-		web := definition.Service{ID: "web", Name: "web", Port: 80, Weights: definition.Weights{Passing: 1, Warning: 1},
-			Checks: []definition.Check{{ID: "up", Name: "up", ServiceID: "web", AliasService: "app"}}}
-		web.Complete()
-		must(t, h.registry.Register(web, false))
+		must(t, h.registry.Register(web("web"), false))
 		h.Updater = New(Config{Self: name, Registry: h.registry, View: members, Log: log,
 			Call: func(_ context.Context, to string, _ uint8, body []byte, _ peer.Options) (peer.Reply, error) {
 				time.Sleep(rand.N(5 * time.Millisecond))
@@ -104,6 +103,13 @@ func newHosts(t *testing.T, n int) []*host {
 		h.history()
 	}
 	return hosts
+}
+
+func web(id string) definition.Service {
+	s := definition.Service{ID: id, Name: "web", Port: 80, Weights: definition.Weights{Passing: 1, Warning: 1},
+		Checks: []definition.Check{{ID: id + ":up", Name: "up", ServiceID: id, AliasService: "app"}}}
+	s.Complete()
+	return s
 }
 
 func must(t *testing.T, err error) {
@@ -137,7 +143,8 @@ func TestUpdate(t *testing.T) {
 			u := h.begin(t, Request{Drain: 3 * time.Second})
 			h.set(service.Critical)
 			time.AfterFunc(1100*time.Millisecond, func() { h.set(service.Passing) })
-			must(t, u.Verify(t.Context()))
+			_, err := u.Verify(t.Context())
+			must(t, err)
 			must(t, u.Finish(t.Context()))
 			if took := time.Since(start) - 4100*time.Millisecond; took < 0 || took > 60*time.Millisecond {
 				t.Errorf("the update added %v", took)
@@ -146,13 +153,63 @@ func TestUpdate(t *testing.T) {
 		"a broken service": {func(t *testing.T, h *host) {
 			u := h.begin(t, Request{})
 			h.set(service.Critical)
-			if failure, ok := errors.AsType[*CheckError](u.Finish(within(t, time.Second))); !ok || failure.Check != "up" {
+			if failure, ok := errors.AsType[*gate.Fault](u.Finish(within(t, time.Second))); !ok || failure.Check != "up" {
 				t.Errorf("got %v", failure)
 			}
-			if health, _ := h.Health("web"); health.Failure == nil || health.Checks != 1 {
-				t.Errorf("got %+v", health)
-			}
 		}, "draining critical"},
+		"a new warning is a failure": {func(t *testing.T, h *host) {
+			u := h.begin(t, Request{})
+			h.set(service.Warning)
+			if err := u.Finish(within(t, time.Second)); err == nil || !strings.Contains(err.Error(), "warning") {
+				t.Errorf("got %v", err)
+			}
+		}, "draining critical warning"},
+		"an old result excuses nothing": {func(t *testing.T, h *host) {
+			h.set(service.Warning)
+			time.Sleep(2 * time.Second)
+			h.set(service.Passing)
+			if u := h.begin(t, Request{NoDrain: true}); u.Before().Has(service.Warning) {
+				t.Errorf("noted %+v", u.Before())
+			}
+		}, "warning serving"},
+		"a new ID stays drained until it passes": {func(t *testing.T, h *host) {
+			u := h.begin(t, Request{})
+			must(t, h.registry.Deregister("web"))
+			must(t, h.registry.Register(web("web-2"), false))
+			time.Sleep(2 * time.Second)
+			if got := h.history(); got != "draining" {
+				t.Errorf("published %q", got)
+			}
+			must(t, u.Finish(t.Context()))
+			must(t, u.Serving())
+		}, "serving"},
+		"a handler shares the drain of its rollout": {func(t *testing.T, h *host) {
+			outer := h.begin(t, Request{Select: Select("web", nil), Patience: time.Second})
+			outer.Share()
+			inner := h.begin(t, Request{MinHealthy: 1})
+			if _, err := outer.Verify(within(t, time.Second)); err == nil {
+				t.Error("verified during the inner update")
+			}
+			must(t, inner.Finish(t.Context()))
+			must(t, inner.Serving())
+			if got := h.history(); got != "draining" {
+				t.Errorf("published %q", got)
+			}
+			must(t, outer.Finish(t.Context()))
+		}, "serving"},
+		"a load balancer that cannot confirm": {func(t *testing.T, h *host) {
+			h.cfg.Confirm = func(context.Context, balancer.Change) (balancer.Result, error) {
+				return balancer.Result{Unconfirmed: []string{"lb has failed"}}, nil
+			}
+			if _, err := h.Begin(t.Context(), Request{Service: "web"}); !errors.Is(err, ErrUnconfirmed) {
+				t.Errorf("got %v", err)
+			}
+			warned := false
+			u := h.begin(t, Request{Unconfirmed: true, Progress: func(text string, warning bool) { warned = warned || warning && text == "lb has failed" }})
+			if must(t, u.Finish(t.Context())); !warned {
+				t.Error("no warning")
+			}
+		}, "draining serving draining serving"},
 		"results from before the change do not count": {func(t *testing.T, h *host) {
 			u := h.begin(t, Request{})
 			h.set(service.Critical)

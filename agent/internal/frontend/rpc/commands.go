@@ -60,6 +60,7 @@ type Backend interface {
 	ClusterAdopt(context.Context, api.ClusterRequest) (api.ClusterAdoptResponse, error)
 	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
+	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
@@ -124,6 +125,7 @@ var commands = map[string]command{
 	api.CommandClusterMerge:  call(Backend.ClusterMerge),
 
 	api.CommandRolloutStart:   call(Backend.RolloutStart),
+	api.CommandRolloutUndo:    call(Backend.RolloutUndo),
 	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
 	api.CommandRolloutList:    call(Backend.RolloutList),
 	api.CommandRolloutControl: call(Backend.RolloutControl),

@@ -89,6 +89,11 @@ func (s *session) startRollout(r *http.Request) (any, error) {
 	return s.backend.RolloutStart(r.Context(), req)
 }
 
+func (s *session) undoRollout(r *http.Request) (any, error) {
+	query := r.URL.Query()
+	return s.backend.RolloutUndo(r.Context(), api.RolloutUndoRequest{Key: r.FormValue("key"), Force: query.Has("force"), DryRun: query.Has("dry_run")})
+}
+
 func controlRollout(action string) func(*session, *http.Request) (any, error) {
 	return func(s *session, r *http.Request) (any, error) {
 		return s.backend.RolloutControl(r.Context(), api.RolloutControlRequest{Key: r.FormValue("key"), ID: r.FormValue("id"), Action: action})

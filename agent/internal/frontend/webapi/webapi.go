@@ -37,6 +37,7 @@ type Backend interface {
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
+	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
@@ -120,6 +121,7 @@ var endpoints = map[string]endpoint{
 	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
 	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
 	"rollouts/start":  {http.MethodPost, (*session).startRollout},
+	"rollouts/undo":   {http.MethodPost, (*session).undoRollout},
 	"rollouts/pause":  {http.MethodPost, controlRollout(api.RolloutPause)},
 	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
 	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},

@@ -11,13 +11,15 @@ import (
 
 // Member is a member of a rollout as the deciding agent sees it now.
 type Member struct {
-	Name    string
-	Wave    int
-	Up      bool // alive, runs gossip, and answers
-	Left    bool // on purpose
-	Serving bool
-	// Critical means that the checks keep an instance out of traffic.
+	Name string
+	Wave int
+	Up   bool // alive, runs gossip, and answers
+	Left bool // on purpose
+	// Serves has the names of its selected services that get traffic.
+	Serves []string
+	// Critical means that the checks keep all its selected instances out of traffic.
 	Critical bool
+	Idle     bool // see Planned
 }
 
 // Cluster is what the driver knows besides the records.
@@ -31,6 +33,11 @@ type Cluster struct {
 	Rival string
 	// Blocked is why no member may be admitted now.
 	Blocked string
+	Frozen  bool
+	// Servers is like Plan.Servers, for now.
+	Servers map[string]int
+	// Warnings are added to the rollout at the end of each watch.
+	Warnings []string
 }
 
 // Decision is the next step of a driver.
@@ -41,6 +48,9 @@ type Decision struct {
 	// Confirm, unless empty, must answer before the decision takes effect, and so must most agents.
 	// The view shows a partition only after seconds.
 	Confirm []string
+	// Watch, unless 0, identifies a watch that ends with the decision. Each updated member must
+	// confirm that with a new run of its checks.
+	Watch int64
 	// Wake is when to decide again if nothing changes; zero means never.
 	Wake time.Time
 }
@@ -51,6 +61,8 @@ type Driver struct {
 	changing map[string]time.Time // since when a member is out
 	watching time.Time            // since when the wave is complete
 	wave     int                  // that is watched
+	starved  time.Time            // since when the next member is the last that serves
+	errors   errorCount
 }
 
 // step is one call of Decide.
@@ -58,7 +70,8 @@ type step struct {
 	Rollout
 	Cluster
 	Decision
-	timers *Driver
+	timers  *Driver
+	starved time.Time // see Driver
 }
 
 // Decide returns the next step. It changes only the timers.
@@ -76,9 +89,9 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		if p.Attempt != r.Order.Attempt || r.Order.Action == api.RolloutAbort {
 			p.Back = nil
 		}
-		p.Seq, p.Halt, p.Attempt = r.Order.Seq, "", r.Order.Attempt
+		p.Seq, p.Halt, p.Holds, p.Attempt = r.Order.Seq, "", nil, r.Order.Attempt
 	}
-	p.Waits = ""
+	p.Waits, s.starved, d.starved = "", d.starved, time.Time{}
 	s.track()
 	if p.State == api.RolloutRunning {
 		s.judge()
@@ -95,21 +108,25 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 // track removes members that have finished from the lists, and updates the timers.
 func (s *step) track() {
 	p, d := &s.Decision.Progress, s.timers
-	p.Admit = slices.DeleteFunc(slices.Clone(p.Admit), func(name string) bool {
-		r := s.Report(name)
-		return !r.updating() && s.reported(r) || s.excused(s.member(name))
-	})
-	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
 	silent, changing := map[string]time.Time{}, map[string]time.Time{}
 	for _, m := range s.Members {
 		if !m.Up {
 			silent[m.Name] = cmp.Or(d.silent[m.Name], s.Now)
 		}
+	}
+	d.silent = silent
+	p.Admit = slices.DeleteFunc(slices.Clone(p.Admit), func(name string) bool {
+		r := s.Report(name)
+		return !r.updating() && s.reported(r) || s.excused(s.member(name))
+	})
+	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
+	for _, m := range s.Members {
 		if s.out(m) {
 			changing[m.Name] = cmp.Or(d.changing[m.Name], s.Now)
 		}
 	}
-	d.silent, d.changing = silent, changing
+	d.changing = changing
+	d.errors.begin(p.Wave, p.Attempt)
 }
 
 func (s *step) member(name string) Member {
@@ -127,7 +144,13 @@ func (s *step) reported(r Report) bool {
 // excused reports whether the rollout continues without a member that is not up.
 func (s *step) excused(m Member) bool {
 	ordered := slices.Contains(s.Order.Excused, m.Name) && !slices.Contains(s.Decision.Progress.Back, m.Name)
-	return !m.Up && (ordered || m.Left && s.Report(m.Name).Phase == api.PhaseUpdated)
+	return !m.Up && (ordered || s.gone(m))
+}
+
+// gone reports whether a member has left for good. In the middle of a step it has time to return,
+// because its handler may restart the agent.
+func (s *step) gone(m Member) bool {
+	return m.Left && (s.Report(m.Name).Phase == api.PhaseUpdated || s.passed(s.timers.silent[m.Name], s.Plan.Patience()))
 }
 
 // out reports whether a member is changing, or may be.
@@ -151,7 +174,7 @@ func (s *step) passed(start time.Time, d time.Duration) bool {
 // lost returns why the driver no longer waits for a member, or "".
 func (s *step) lost(m Member) string {
 	// A member ends each of its steps by itself. This limit is for one that does not.
-	limit := 2*duration(s.Plan.Options.Drain) + 2*s.Plan.Timeout() + 3*s.Plan.BalancerWait() + maxPatience
+	limit := 2*duration(s.Plan.Options.Drain) + 2*s.Plan.Timeout() + 4*s.Plan.BalancerWait() + maxPatience + 3*MaxQueueTime
 	switch {
 	case s.passed(s.timers.silent[m.Name], s.Plan.Patience()):
 		return fmt.Sprintf("no answer for %v", s.Plan.Patience())
@@ -161,7 +184,7 @@ func (s *step) lost(m Member) string {
 	return ""
 }
 
-// judge is the gate.
+// judge ends or pauses a rollout that must not go on.
 func (s *step) judge() {
 	p := &s.Decision.Progress
 	failure := s.failure()
@@ -175,21 +198,27 @@ func (s *step) judge() {
 		p.State, p.Cause = api.RolloutRollingBack, "rollout "+s.Rival+" of the same key was started earlier"
 	case failure != "":
 		s.fail(failure)
+	case s.failErrors(earlyErrors):
+	case s.Frozen:
+		s.halt("the entries are frozen; 'gossip kv thaw' allows a resume")
+	default:
+		s.holdForBalancers()
 	}
 }
 
 func (s *step) fail(cause string) {
-	if p := &s.Decision.Progress; s.Plan.pauses() {
-		p.Halt = cmp.Or(p.Halt, cause)
-	} else {
+	switch p := &s.Decision.Progress; {
+	case !s.Plan.pauses():
 		p.State, p.Cause = api.RolloutRollingBack, cause
+	case p.Halt == "" || p.Holds != nil:
+		p.Halt, p.Holds = cause, nil
 	}
 }
 
 func (s *step) failure() string {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if r.Error != "" && s.reported(r) {
+		if r.Error != "" && !r.Unconfirmed && s.reported(r) {
 			return m.Name + " failed: " + r.Error
 		}
 		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {
@@ -201,130 +230,30 @@ func (s *step) failure() string {
 	return ""
 }
 
-// census sorts the members for advance.
-type census struct {
-	due             []Member // in this wave or an earlier one, and not yet admitted
-	updated, silent []string
-	out, serving    int
-	proven          bool // the candidate has passed the checks of a member
-}
-
-func (s *step) census() (c census) {
-	for _, m := range s.Members {
-		// A member may still be drained by the rollout before, which a write of the key has ended.
-		r, out := s.Report(m.Name), s.out(m) || m.Up && s.Reports[m.Name].Changing()
-		c.out += count(out)
-		c.proven = c.proven || r.Phase == api.PhaseUpdated && !r.Unhealthy
-		c.serving += count(m.Up && m.Serving && !out)
-		switch {
-		case s.excused(m):
-		case !m.Up && (out || r.Phase == api.PhaseUpdated):
-			c.silent = append(c.silent, m.Name)
-		case out || !m.Up:
-		case r.Phase == api.PhaseUpdated:
-			c.updated = append(c.updated, m.Name)
-		case m.Wave <= s.Decision.Progress.Wave:
-			c.due = append(c.due, m)
-		}
-	}
-	return c
-}
-
-// advance admits members, begins the next wave, or promotes. It reports whether a wave is under watch.
-func (s *step) advance() (watching bool) {
-	p, d, c := &s.Decision.Progress, s.timers, s.census()
-	switch {
-	case len(c.silent) > 0:
-		p.Waits = "waiting for " + some(c.silent) + ": no answer"
-		return false
-	case s.Blocked != "":
-		p.Waits = s.Blocked
-		return false
-	case len(c.due) > 0 || c.out > 0:
-		s.admit(c)
-		return false
-	case len(c.updated) == 0 && p.Wave >= s.Plan.Waves:
-		p.Halt = "no selected member is up, so none has tested the candidate"
-		return false
-	case !c.proven && p.Wave >= s.Plan.Waves:
-		s.fail("the candidate has passed on no member: " + some(c.updated) + " stayed critical")
-		return false
-	}
-	if d.watching.IsZero() || d.wave != p.Wave {
-		d.watching, d.wave = s.Now, p.Wave
-	}
-	switch {
-	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
-		if i := slices.IndexFunc(s.Members, func(m Member) bool { return m.Up }); i >= 0 {
-			c.due = s.Members[i : i+1]
-			s.admit(c)
-		} else {
-			p.Wave = s.Plan.Waves
-		}
-	case !s.passed(d.watching, s.Plan.Watch()):
-		p.Waits = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch())
-	case p.Wave < s.Plan.Waves:
-		s.Confirm = c.updated
-		if c.due = s.untilHealthy(p.Wave + 1); c.proven || c.due == nil {
-			p.Wave++
-			c = s.census()
-		}
-		s.admit(c)
-	default:
-		s.Promote, s.Confirm = true, c.updated
-	}
-	return true
-}
-
-// untilHealthy returns the remaining members of a wave up to the first that is not critical, or nil if
-// all are. While the candidate has passed nowhere, they go ahead, and are watched as the first wave is.
-func (s *step) untilHealthy(wave int) (list []Member) {
-	for _, m := range s.Members {
-		if m.Up && m.Wave <= wave && s.Report(m.Name).Phase != api.PhaseUpdated {
-			if list = append(list, m); !m.Critical {
-				return list
-			}
-		}
-	}
-	return nil
-}
-
-// admit fills the free places. The last serving member waits for the others, unless all may be out at once.
-func (s *step) admit(c census) {
-	p := &s.Decision.Progress
-	for _, m := range c.due {
-		if c.out >= s.Plan.Limit || m.Serving && c.serving == 1 && c.out > 0 && s.Plan.Limit < len(s.Members) {
-			return
-		}
-		c.out, c.serving = c.out+1, c.serving-count(m.Serving)
-		p.Admit, s.Confirm = append(p.Admit, m.Name), append(s.Confirm, m.Name)
-		if slices.Contains(s.Order.Excused, m.Name) {
-			p.Back = union(p.Back, []string{m.Name})
-		}
-	}
-}
-
 // rollBack returns the members within the limit. Members that do not come back healthy keep their
 // places, so that a stable value that no longer works does not take the rest down.
 func (s *step) rollBack() {
 	p := &s.Decision.Progress
-	var due, broken []string
+	var worse, failed, due, broken []string
 	out := 0
 	for _, m := range s.Members {
 		switch r := s.Report(m.Name); {
 		case s.out(m):
 			out += count(s.lost(m) == "")
-		case r.Phase == api.PhaseReturnFailed && !m.Serving && !slices.Contains(s.Order.Excused, m.Name):
+		case r.Phase == api.PhaseReturnFailed && (r.Broken || len(m.Serves) == 0) && !r.Down && !slices.Contains(s.Order.Excused, m.Name):
 			broken = append(broken, m.Name)
 		case !m.Up:
+		case r.Phase == api.PhaseFailed && r.Broken, r.Phase == api.PhaseUpdated && m.Name == p.Blamed:
+			worse = append(worse, m.Name)
 		case r.Phase == api.PhaseFailed:
-			due = slices.Insert(due, 0, m.Name)
+			failed = append(failed, m.Name)
 		case r.Phase == api.PhaseUpdated:
 			due = append(due, m.Name)
 		}
 	}
+	due = slices.Concat(worse, failed, due)
 	free := min(len(due), s.Plan.Limit-out-len(broken))
-	switch p.Halt = ""; {
+	switch p.Halt, p.Holds = "", nil; {
 	case free > 0:
 		p.Return, s.Confirm = append(p.Return, due[:free]...), due[:free]
 	case out > 0:
@@ -341,11 +270,11 @@ const maxErrors = 20
 func (s *step) end(state api.RolloutState) {
 	p := &s.Decision.Progress
 	if p.Ended.IsZero() {
+		p.Warnings = extend(p.Warnings, s.notices(s.Members)...)
 		p.Ended, p.Results = s.Now.UTC(), map[string]Result{}
 		errs := 0
 		for _, m := range s.Members {
-			if r := s.Report(m.Name); r.Phase != api.PhaseWaiting {
-				result := r.result(state)
+			if result := s.result(s.Report(m.Name), m, state); result.Phase != api.PhaseWaiting {
 				if errs += count(result.Error != ""); errs > maxErrors {
 					result.Error = ""
 				}
@@ -353,5 +282,5 @@ func (s *step) end(state api.RolloutState) {
 			}
 		}
 	}
-	p.State, p.Admit, p.Return, p.Halt, p.Waits, s.Wake = state, nil, nil, "", "", time.Time{}
+	p.State, p.Admit, p.Return, p.Holds, p.Halt, p.Waits, s.Wake = state, nil, nil, nil, "", "", time.Time{}
 }

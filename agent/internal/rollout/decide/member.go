@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Host is what a member knows about itself.
@@ -13,12 +15,21 @@ type Host struct {
 	Name string
 	Now  time.Time
 	// Done means that the work of the present phase has ended, and Error is why it has failed. The
-	// work of the phase updated is to watch the checks, and that of return-failed to wait for a recovery.
+	// work of the phases updated and failed is to watch the checks, and that of return-failed to wait
+	// for a recovery.
 	Done  bool
 	Error string
-	// Critical means that the checks keep an instance out of traffic.
-	Critical bool
-	Warning  bool // of a check
+	// The other results of the work have the meaning of the fields of Report.
+	Before                                    *gate.Baseline
+	Down, Broken, Idle, Withheld, Unconfirmed bool
+	Notice                                    string
+	// Waited is how long the work has waited for handlers that were busy with other keys.
+	Waited time.Duration
+
+	// Failed is since when the member has the phase failed.
+	Failed time.Time
+	// Servers returns, for each selected service of this member, the other nodes that get its traffic.
+	Servers func() map[string][]string
 	// Isolated is since when the agent has not reached its cluster; zero if it does.
 	Isolated time.Time
 	// Up reports whether another member is alive and runs gossip.
@@ -29,11 +40,14 @@ type Host struct {
 // changes. old must belong to the rollout.
 func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	m := &member{Report: old, rollout: r, plan: r.Plan, progress: r.Current(), host: h}
+	if m.Notice = cmp.Or(m.Notice, h.Notice); h.Waited > 0 {
+		m.Deadline = m.Deadline.Add(h.Waited)
+	}
 	switch {
 	case m.returning():
 		m.stepBack()
 	case m.Phase == api.PhaseReturnFailed && h.Done && h.Error == "":
-		m.Phase, m.ReturnError = api.PhaseReturned, ""
+		m.Phase, m.ReturnError, m.Broken = api.PhaseReturned, "", false
 	case r.Overwritten():
 		m.release()
 	case m.updating():
@@ -104,26 +118,31 @@ func (m *member) timeOf(phase api.RolloutPhase) time.Duration {
 	}
 }
 
+// begin starts an attempt. A member that still has the candidate keeps what it noted before the first.
 func (m *member) begin() {
-	retry := m.HasCandidate()
-	if !retry {
-		m.Critical, m.Warning = m.host.Critical, m.host.Warning
+	if !m.HasCandidate() {
+		m.Report = Report{ID: m.ID}
 	}
-	m.Report = Report{
-		ID: m.ID, Attempt: m.progress.Attempt, Drain: !m.plan.Options.NoDrain, Touched: retry,
-		Critical: m.Critical, Warning: m.Warning,
-	}
+	m.Attempt, m.Drain = m.progress.Attempt, !m.plan.Options.NoDrain
+	m.Error, m.Unconfirmed, m.Broken, m.Unhealthy = "", false, false, false
 	m.enter(api.PhaseDraining)
+}
+
+// note keeps the state of the member before its first change.
+func (m *member) note() {
+	h := m.host
+	m.Touched, m.Before, m.Down, m.Idle, m.Withheld = true, h.Before, h.Down, h.Idle, h.Withheld
+	if h.Before != nil {
+		m.Critical, m.Warning = h.Before.Has(service.Critical), h.Before.Has(service.Warning)
+	}
 }
 
 func (m *member) stepForward() {
 	h := m.host
 	switch {
-	case h.Done && h.Error != "" && m.Phase == api.PhaseVerifying && m.Critical && h.Isolated.IsZero():
-		m.Unhealthy = true
-		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
 		m.Error, m.Attempt = h.Error, m.progress.Attempt
+		m.Unconfirmed = h.Unconfirmed && m.Phase == api.PhaseDraining
 		if m.Touched && m.plan.pauses() && !m.undone() && h.Isolated.IsZero() {
 			m.rest(api.PhaseFailed)
 		} else {
@@ -133,13 +152,14 @@ func (m *member) stepForward() {
 		m.giveUp()
 	case !h.Done:
 	case m.Phase == api.PhaseDraining:
-		m.Touched = true
+		if !m.Touched {
+			m.note()
+		}
 		m.enter(api.PhaseApplying)
 	case m.Phase == api.PhaseApplying:
-		if m.Phase = api.PhaseVerifying; m.Critical {
-			m.enterFor(api.PhaseVerifying, min(m.plan.Patience(), m.Deadline.Sub(h.Now)))
-		}
+		m.Phase = api.PhaseVerifying
 	case m.Phase == api.PhaseVerifying:
+		m.Unhealthy = h.Down
 		m.enter(api.PhaseUndraining)
 	default:
 		m.enter(api.PhaseUpdated)
@@ -168,25 +188,55 @@ func (m *member) beginReturn() {
 	m.enterFor(api.PhaseReturning, rest+m.plan.Timeout())
 }
 
-// hold is the step of a member that has the candidate and is not drained.
+// hold is the step of a member that has the candidate and is not changing.
 func (m *member) hold() {
-	h := m.host
-	if m.Phase == api.PhaseUpdated && h.Done && h.Error != "" {
-		m.Phase, m.Error, m.Attempt = api.PhaseFailed, h.Error, m.progress.Attempt
+	switch h := m.host; {
+	case !h.Done:
+	case m.Phase == api.PhaseFailed:
+		m.Broken = h.Broken
+	case h.Error == "" || h.Withheld && !m.Withheld:
+		m.Retired = h.Error != ""
+	default:
+		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, true, false
+		m.host.Failed = h.Now
 	}
-	broken := m.Phase == api.PhaseFailed && h.Critical && (!m.plan.pauses() || m.undone())
+	returns := m.Phase == api.PhaseFailed && (!m.plan.pauses() || m.undone())
+	m.Drain = returns && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
 	switch {
 	case m.cutOff():
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
 		m.enter(api.PhaseReturning)
-	case m.undone() && m.turn():
+	case m.undone() && m.turn(), returns && m.orphanTurn():
 		m.Drain = !m.plan.Options.NoDrain
 		m.enter(api.PhaseReturnDraining)
-	case broken:
-		m.enter(api.PhaseReturning)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
 		m.begin()
 	}
+}
+
+// replaceable reports whether each service of the member has another server that has not failed.
+func (m *member) replaceable() bool {
+	for _, servers := range m.host.Servers() {
+		if !slices.ContainsFunc(servers, func(name string) bool { return !m.rollout.Report(name).Broken }) {
+			return false
+		}
+	}
+	return true
+}
+
+// settleTime is how long members that fail together need to learn of each other.
+const settleTime = 2 * time.Second
+
+// orphanTurn reports whether a failed member may return although its driver is lost. They take turns by name.
+func (m *member) orphanTurn() bool {
+	if m.rollout.TakesTurns() || m.host.Up(m.rollout.Driver()) {
+		return false
+	}
+	if due := m.host.Failed.Add(settleTime); m.host.Now.Before(due) {
+		m.wake = due
+		return false
+	}
+	return m.ahead(func(r Report) bool { return r.Phase == api.PhaseFailed }) < m.plan.Limit
 }
 
 // cutOff reports whether the member has been isolated for too long, from a time when the change may
@@ -203,8 +253,8 @@ func (m *member) cutOff() bool {
 	return true
 }
 
-// TakesTurns reports whether Next needs the reports of other members. Those that missed the rollback
-// have no driver any more, and take turns by name.
+// TakesTurns reports whether the rollback has ended. Members that missed it have no driver any more,
+// and take turns by name.
 func (r Rollout) TakesTurns() bool { return r.Current().State == api.RolloutRolledBack }
 
 // turn reports whether the member may drain to return.
@@ -212,11 +262,15 @@ func (m *member) turn() bool {
 	if !m.rollout.TakesTurns() {
 		return slices.Contains(m.progress.Return, m.host.Name)
 	}
-	ahead := 0
+	return m.ahead(Report.Busy) < m.plan.Limit
+}
+
+// ahead counts the members that are changing, and those with a smaller name that wait for their turn.
+func (m *member) ahead(waits func(Report) bool) (n int) {
 	for name, r := range m.rollout.Reports {
-		ahead += count(name != m.host.Name && r.ID == m.ID && (r.Changing() || r.Busy() && name < m.host.Name) && m.host.Up(name))
+		n += count(name != m.host.Name && r.ID == m.ID && (r.Changing() || waits(r) && name < m.host.Name) && m.host.Up(name))
 	}
-	return ahead < m.plan.Limit
+	return n
 }
 
 func (m *member) stepBack() {
@@ -224,10 +278,11 @@ func (m *member) stepBack() {
 	case !m.host.Done:
 	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
 		m.enter(api.PhaseReturning)
-	case m.host.Error != "" && !m.Critical:
-		m.ReturnError = m.host.Error
+	case m.host.Error != "":
+		m.ReturnError, m.Broken = m.host.Error, m.host.Broken
 		m.rest(api.PhaseReturnFailed)
 	default:
+		m.Broken = false
 		m.rest(api.PhaseReturned)
 	}
 }

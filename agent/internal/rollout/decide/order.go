@@ -28,6 +28,9 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	if action == api.RolloutPause {
 		return o
 	}
+	if p := r.Current(); o.Action == api.RolloutResume && p.Seq == o.Seq {
+		o.Overrides = extend(o.Overrides, p.Holds...)
+	}
 	o.Attempt += count(o.Action == api.RolloutResume && r.Current().State == api.RolloutRunning)
 	o.Excused = nil
 	for _, m := range members {
@@ -52,13 +55,14 @@ func (r Rollout) Precedes(other Rollout, earlier bool) bool {
 	if !slices.ContainsFunc(other.Plan.Members, func(m Planned) bool { return m.Wave > 0 && own[m.Name] }) {
 		return false
 	}
-	if r.begun() != other.begun() {
-		return r.begun()
+	if r.Begun() != other.Begun() {
+		return r.Begun()
 	}
 	return earlier
 }
 
-func (r Rollout) begun() bool {
+// Begun reports whether a member was admitted.
+func (r Rollout) Begun() bool {
 	for _, report := range r.Reports {
 		if report.ID == r.Plan.ID {
 			return true

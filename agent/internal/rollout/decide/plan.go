@@ -11,17 +11,18 @@ import (
 
 // Selected is a member that the options select.
 type Selected struct {
-	Name    string
-	Group   string // its value of the tag By
-	Skip    string // why it cannot take part
-	Down    bool   // see Planned
-	Serving bool
-	Notes   []string
+	Name   string
+	Group  string // its value of the tag By
+	Skip   string // why it cannot take part
+	Down   bool   // see Planned
+	Serves int    // number of its selected services that get traffic
+	Idle   bool   // see Report
+	Notes  []string
 }
 
 // Arrange puts the members, sorted by name, into waves. The options must be complete.
 func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
-	p := &Plan{Options: o}
+	p := &Plan{Options: o, Holds: true}
 	var members []Selected
 	for _, m := range selected {
 		if m.Skip != "" {
@@ -44,13 +45,19 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Limit = limit
+	p.Limit, p.Handled = limit, slices.ContainsFunc(members, func(m Selected) bool { return !m.Idle })
+	for i := range members {
+		members[i].Idle = members[i].Idle && p.Handled
+	}
 	sortMembers(members)
 	for i, m := range members {
 		if i == 0 || slices.Contains(ends, i) || m.Group != members[i-1].Group {
 			p.Waves++
 		}
-		p.Members = append(p.Members, Planned{Name: m.Name, Wave: p.Waves, Note: strings.Join(m.Notes, "; ")})
+		p.Members = append(p.Members, Planned{Name: m.Name, Wave: p.Waves, Idle: m.Idle, Note: strings.Join(m.Notes, "; ")})
+	}
+	if o.PauseAfter > p.Waves {
+		return nil, fmt.Errorf("cannot pause after wave %d: the last one is %d", o.PauseAfter, p.Waves)
 	}
 	return p, nil
 }
@@ -58,8 +65,14 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 // Warn sets the warnings. readers are the members with a handler or template for the key.
 func (p *Plan) Warn(readers []string) {
 	selected := map[string]bool{}
+	var idle []string
 	for _, m := range p.Members {
-		selected[m.Name] = true
+		if selected[m.Name] = true; m.Idle {
+			idle = append(idle, m.Name)
+		}
+	}
+	if len(idle) > 0 {
+		p.Warnings = append(p.Warnings, "selected members have no handler or template for the key, so nothing runs there: "+some(idle))
 	}
 	others := slices.DeleteFunc(slices.Sorted(slices.Values(readers)), func(name string) bool { return selected[name] })
 	if len(others) > 0 {
@@ -71,20 +84,22 @@ func (p *Plan) Warn(readers []string) {
 	}
 }
 
-// sortMembers puts a serving member first, because only that can show that a candidate is bad. Members
-// that do not serve follow: a fix then reaches them before further capacity is taken away. The only
-// member that serves comes last.
+// sortMembers puts the member first that serves the most, because only that can show that a candidate
+// is bad. Members that do not serve follow: a fix then reaches them before further capacity is taken
+// away. The only member that serves comes last, before those on which nothing runs.
 func sortMembers(members []Selected) {
-	serving := 0
-	for _, m := range members {
-		serving += count(m.Serving)
-	}
 	slices.SortStableFunc(members, func(a, b Selected) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), count(a.Serving)-count(b.Serving))
+		return cmp.Or(cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), min(a.Serves, 1)-min(b.Serves, 1))
 	})
-	if i := slices.IndexFunc(members, func(m Selected) bool { return m.Serving }); serving > 1 && members[i].Group == members[0].Group {
-		canary := members[i]
-		copy(members[1:], members[:i])
+	serving, best := 0, 0
+	for i, m := range members {
+		if serving += min(m.Serves, 1); !m.Idle && m.Group == members[0].Group && m.Serves > members[best].Serves {
+			best = i
+		}
+	}
+	if serving > 1 {
+		canary := members[best]
+		copy(members[1:], members[:best])
 		members[0] = canary
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// A member is written as NAME, with "!" if it does not serve, "?" if it is skipped, and ":GROUP".
+// A member is written as NAME, with "!" if it does not serve, "+" for a further service, "-" if it has
+// no handler, "?" if it is skipped, and ":GROUP".
 func TestArrange(t *testing.T) {
 	t.Parallel()
 	const twelve = "a b c d e f g h i j k l"
@@ -24,6 +25,9 @@ func TestArrange(t *testing.T) {
 		{api.RolloutOptions{}, "a b? c", "b|a|c, limit 1"},
 		{api.RolloutOptions{}, "a! b c d!", "b|adc, limit 1"},
 		{api.RolloutOptions{}, "a b! c!", "b|ca, limit 1"},
+		{api.RolloutOptions{}, "a- b c", "b|ca, limit 1"},
+		{api.RolloutOptions{}, "a- b- c-", "a|bc, limit 1"},
+		{api.RolloutOptions{}, "a b+ c", "b|ac, limit 1"},
 		{api.RolloutOptions{By: "zone"}, "a:y b:x c:y d:x e:x f", "f|b|de|ac, limit 1"},
 
 		{api.RolloutOptions{Waves: "5,25%"}, twelve, "wave 1 has 5 and wave 2 has 3"},
@@ -33,6 +37,9 @@ func TestArrange(t *testing.T) {
 		{api.RolloutOptions{Waves: "101%"}, twelve, "invalid waves"},
 		{api.RolloutOptions{MaxUnavailable: "0"}, twelve, "invalid max-unavailable"},
 		{api.RolloutOptions{OnFailure: "ignore"}, twelve, "invalid on-failure"},
+		{api.RolloutOptions{PauseAfter: 4}, twelve, "the last one is 3"},
+		{api.RolloutOptions{MaxErrors: "5"}, twelve, "invalid max-errors"},
+		{api.RolloutOptions{MaxErrors: "NaN%"}, twelve, "invalid max-errors"},
 		{api.RolloutOptions{Timeout: -1}, twelve, "invalid timeout"},
 		{api.RolloutOptions{NoDrain: true, Drain: new(api.Duration(1))}, twelve, "exclude each other"},
 		{api.RolloutOptions{By: "zone"}, twelve, `no selected member has the tag "zone"`},
@@ -41,7 +48,7 @@ func TestArrange(t *testing.T) {
 		var selected []Selected
 		for text := range strings.FieldsSeq(c.members) {
 			_, group, _ := strings.Cut(text, ":")
-			m := Selected{Name: text[:1], Group: group, Serving: !strings.Contains(text, "!")}
+			m := Selected{Name: text[:1], Group: group, Serves: count(!strings.Contains(text, "!")) + strings.Count(text, "+"), Idle: strings.Contains(text, "-")}
 			if strings.Contains(text, "?") {
 				m.Skip = "is down"
 			}

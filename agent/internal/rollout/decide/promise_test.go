@@ -14,7 +14,7 @@ import (
 
 // TestPromise runs drivers and members with their own copies of the records, under random delays,
 // kills, partitions, failures and orders. A candidate runs only where it was admitted. No more members
-// are drained than the limit, apart from those that were lost in the middle of their step. When the
+// are changing than the limit, apart from those that were lost in the middle of their step. When the
 // faults end, all members have one value and no drain, or the rollout is paused.
 func TestPromise(t *testing.T) {
 	t.Parallel()
@@ -44,6 +44,7 @@ type node struct {
 	store   map[string]record
 	driver  Driver
 	report  Report
+	failed  time.Time
 	down    bool
 	apart   bool      // in the smaller part of a partition
 	since   time.Time // of that
@@ -67,7 +68,7 @@ func newWorld(seed uint64) *world {
 	var selected []Selected
 	for i := range 3 + w.IntN(6) {
 		n := &node{name: string(rune('a' + i)), store: map[string]record{"key": {10, nil}}, report: Report{ID: "id", Phase: api.PhaseWaiting}}
-		w.nodes, selected = append(w.nodes, n), append(selected, Selected{Name: n.name, Serving: true})
+		w.nodes, selected = append(w.nodes, n), append(selected, Selected{Name: n.name, Serves: 1})
 	}
 	options, _ := api.RolloutOptions{
 		Service: "web", MaxUnavailable: fmt.Sprint(1 + w.IntN(3)), Watch: new(api.Duration(3 * time.Second)),
@@ -108,7 +109,7 @@ func (w *world) isolated(n *node) bool { return n.apart && w.now.Sub(n.since) > 
 func (w *world) members(n *node) (list []Member) {
 	for i, other := range w.nodes {
 		up := n.reaches(other) || w.now.Sub(other.since) < 3*time.Second
-		list = append(list, Member{Name: other.name, Wave: w.plan.Members[i].Wave, Up: up, Serving: true})
+		list = append(list, Member{Name: other.name, Wave: w.plan.Members[i].Wave, Up: up, Serves: []string{"web"}})
 	}
 	return list
 }
@@ -124,7 +125,7 @@ func (w *world) confirms(n *node, names []string) bool {
 }
 
 func (w *world) drive(n *node, r Rollout) {
-	c := Cluster{Now: w.now, Members: w.members(n)}
+	c := Cluster{Now: w.now, Members: w.members(n), Servers: map[string]int{"web": len(w.nodes)}}
 	if w.isolated(n) {
 		c.Distrust = "isolated"
 	}
@@ -142,15 +143,19 @@ func (w *world) drive(n *node, r Rollout) {
 
 func (w *world) work(n *node, r Rollout) {
 	h := Host{Name: n.name, Now: w.now, Up: func(name string) bool { return n.reaches(w.nodes[name[0]-'a']) }}
+	h.Failed, h.Servers = n.failed, func() map[string][]string { return map[string][]string{"web": {"other"}} }
 	if w.isolated(n) {
 		h.Isolated = n.since
 	}
 	if h.Done = n.report.Changing() && w.IntN(2) == 0; w.faults && n.report.Busy() && w.IntN(w.failure) == 0 {
-		h.Done, h.Error, h.Critical = true, "500", w.IntN(2) == 0
+		h.Done, h.Error, h.Broken = true, "500", w.IntN(2) == 0
 	}
 	if next, _ := Next(n.report, r, h); next != n.report {
 		if n.report.Changing() && !next.Changing() {
 			n.lost = n.apart
+		}
+		if n.report.Phase != api.PhaseFailed {
+			n.failed = w.now
 		}
 		n.report = next
 		w.write(n, "r"+n.name, next)
@@ -216,10 +221,10 @@ func (w *world) step() error {
 		}
 	}
 	for _, n := range w.nodes {
-		drained += count(n.report.Drain && !n.lost)
+		drained += count(n.report.Changing() && !n.lost)
 	}
 	if drained > w.plan.Limit {
-		return fmt.Errorf("%d members are drained, and the limit is %d: %+v", drained, w.plan.Limit, w.rollout(w.nodes[0]))
+		return fmt.Errorf("%d members are changing, and the limit is %d: %+v", drained, w.plan.Limit, w.rollout(w.nodes[0]))
 	}
 	return nil
 }

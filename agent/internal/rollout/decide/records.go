@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Plan is the part of a rollout that never changes.
@@ -33,6 +35,15 @@ type Plan struct {
 	Alone    bool               `json:"alone,omitempty"` // the starter was the only gossip agent
 	Members  []Planned          `json:"members"`
 	Warnings []string           `json:"warnings,omitempty"`
+
+	// Holds means that the starter can pause for load balancers. Those of earlier releases cannot.
+	Holds bool `json:"holds,omitempty"`
+	// Servers has the selected services, and how many nodes served each at the start.
+	Servers map[string]int `json:"servers,omitempty"`
+	// Handled means that a selected member has a handler or template for the key. Otherwise programs
+	// are taken to read the key by themselves.
+	Handled     bool   `json:"handled,omitempty"`
+	StableFlags uint64 `json:"stable_flags,omitempty"`
 }
 
 // Planned is a selected member.
@@ -42,6 +53,8 @@ type Planned struct {
 	Note string `json:"note,omitempty"`
 	// Down means that it is skipped only until it returns.
 	Down bool `json:"down,omitempty"`
+	// Idle means that it has no handler or template for the key, although others have.
+	Idle bool `json:"idle,omitempty"`
 }
 
 // Timeout is how long one step of a member may take.
@@ -58,6 +71,9 @@ func (p *Plan) Watch() time.Duration { return duration(p.Options.Watch) }
 func (p *Plan) Patience() time.Duration { return min(p.Timeout(), maxPatience) }
 
 const maxPatience = 30 * time.Second
+
+// MaxQueueTime is how long a step may wait for handlers that are busy with other keys.
+const MaxQueueTime = 15 * time.Minute
 
 func (p *Plan) pauses() bool { return p.Options.OnFailure == api.OnFailurePause }
 
@@ -78,6 +94,8 @@ type Order struct {
 	Attempt int `json:"attempt,omitempty"`
 	// Excused members were down or had failed to return. The rollout continues without them.
 	Excused []string `json:"excused,omitempty"`
+	// Overrides has the Holds of all pauses that an operator has resumed.
+	Overrides []string `json:"overrides,omitempty"`
 }
 
 // Progress is what a driver has decided.
@@ -96,6 +114,15 @@ type Progress struct {
 	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
 	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order
 	Waits string `json:"waits,omitempty"`
+	// Holds name the causes of Halt that a resume overrides.
+	Holds []string `json:"holds,omitempty"`
+
+	// Canary was admitted alone, because members have left with the candidate. Retested has these
+	// members once the watch of a canary has ended.
+	Canary   string   `json:"canary,omitempty"`
+	Retested []string `json:"retested,omitempty"`
+	Blamed   string   `json:"blamed,omitempty"` // the member with too many errors
+	Warnings []string `json:"warnings,omitempty"`
 
 	// Ended and Results are set at the end, because the next rollout of the key replaces the reports.
 	Ended   time.Time         `json:"ended,omitzero"`
@@ -119,14 +146,42 @@ type Report struct {
 	Drain bool `json:"drain,omitempty"`
 	// Touched means that the member got the candidate.
 	Touched bool `json:"touched,omitempty"`
-	// Critical means that the member was critical before, and Unhealthy that it still is.
-	Critical  bool `json:"critical,omitempty"`
+	// Before has the checks before the change. Members of earlier releases have only Critical and
+	// Warning, which mean that any check had that status.
+	Before   *gate.Baseline `json:"before,omitempty"`
+	Critical bool           `json:"critical,omitempty"`
+	Warning  bool           `json:"warning,omitempty"`
+	// Down means that the checks kept all instances out of traffic before, and Unhealthy that they still do.
+	Down      bool `json:"down,omitempty"`
 	Unhealthy bool `json:"unhealthy,omitempty"`
-	// Warning means that a check had a warning before. Otherwise a warning is a failure.
-	Warning bool `json:"warning,omitempty"`
+	// Broken means that a check of a member that has failed is still worse than before.
+	Broken bool `json:"broken,omitempty"`
+	// Idle means that the member has no handler or template for the key.
+	Idle bool `json:"idle,omitempty"`
+	// Withheld means that an operator had taken the instances out of traffic before. Retired means that
+	// this happened afterwards, and that they were then stopped, as before a host is removed.
+	Withheld bool `json:"withheld,omitempty"`
+	Retired  bool `json:"retired,omitempty"`
+	// Unconfirmed means that Error is about load balancers that have not confirmed the drain.
+	Unconfirmed bool   `json:"unconfirmed,omitempty"`
+	Notice      string `json:"notice,omitempty"` // the warnings of its drains
 
 	Error       string `json:"error,omitempty"`
 	ReturnError string `json:"return_error,omitempty"`
+}
+
+// Baseline returns the checks before the change.
+func (r Report) Baseline(plan *Plan) *gate.Baseline {
+	if r.Before != nil {
+		return r.Before
+	}
+	b := &gate.Baseline{Ignore: plan.Options.IgnoreChecks}
+	if r.Critical {
+		b.Any = service.Critical
+	} else if r.Warning {
+		b.Any = service.Warning
+	}
+	return b
 }
 
 // HasCandidate reports whether the readers of the member see the candidate.
@@ -197,7 +252,7 @@ func (r Rollout) Current() Progress {
 	}
 	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
 		other := r.Progress[driver]
-		p.Wave = max(p.Wave, other.Wave)
+		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
 			p.State, p.Cause, p.Ended, p.Results = other.State, other.Cause, other.Ended, other.Results
 		}
@@ -212,6 +267,16 @@ func (r Rollout) Current() Progress {
 		p.State, p.Cause = api.RolloutSuperseded, "a write of the key on "+r.Writer+" has ended the rollout; all members get that value"
 	}
 	return p
+}
+
+// extend appends the items that a list lacks, without modifying it.
+func extend(list []string, items ...string) []string {
+	for _, item := range items {
+		if !slices.Contains(list, item) {
+			list = append(slices.Clip(list), item)
+		}
+	}
+	return list
 }
 
 func union(a, b []string) []string {

@@ -7,6 +7,25 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
+// result returns what users see of a report. Its own phases stay those that earlier releases know.
+func (r Rollout) result(report Report, m Member, state api.RolloutState) Result {
+	result := report.result(state)
+	switch {
+	case report.Unconfirmed && !report.Touched:
+		return Result{Phase: api.PhaseWaiting}
+	case state == api.RolloutPromoted && !report.Touched:
+		return Result{Phase: api.PhaseWaiting}
+	case report.Touched && report.Busy() && report.Error == "" && (m.Left && !report.updating() || report.Retired),
+		report.Touched && m.Left && state == api.RolloutPromoted:
+		result.Phase = api.PhaseLeft
+	case result.Phase == api.PhaseUpdated && report.Idle:
+		result.Phase = api.PhaseUnchanged
+	case result.Phase == api.PhaseReturned && report.Touched && r.Plan.Created == 0 && !r.Overwritten():
+		result.Phase = api.PhaseWithdrawn
+	}
+	return result
+}
+
 func (r Report) result(state api.RolloutState) Result {
 	if state == api.RolloutPromoted && r.Touched && r.Error == "" {
 		return Result{Phase: api.PhaseUpdated} // it has returned to the stable value, which is the candidate
@@ -27,14 +46,36 @@ func (r Rollout) Paused(lost string) string {
 	switch p := r.Current(); {
 	case p.State.Ended():
 		return ""
+	case p.halted(r.Order) && lost != "":
+		return p.Halt + "; " + lost
 	case lost != "":
 		return lost
-	case p.Halt != "" && p.Seq == r.Order.Seq:
+	case p.halted(r.Order):
 		return p.Halt
 	case r.Order.Action == api.RolloutPause && p.State == api.RolloutRunning:
 		return "paused on " + r.Order.By
 	}
 	return ""
+}
+
+func (p Progress) halted(o Order) bool { return p.Halt != "" && p.Seq == o.Seq }
+
+// notices returns the warnings of the drains of members.
+func (r Rollout) notices(members []Member) (list []string) {
+	more := 0
+	for _, m := range members {
+		switch text := r.Report(m.Name).Notice; {
+		case text == "":
+		case len(list) == maxErrors:
+			more++
+		default:
+			list = append(list, m.Name+": "+text)
+		}
+	}
+	if more > 0 {
+		list = append(list, "the drains of further members have warnings, too; see their logs")
+	}
+	return list
 }
 
 // Status describes a rollout. members are as in Cluster, and lost is as for Paused.
@@ -43,14 +84,17 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	s := api.Rollout{
 		ID: plan.ID, Key: plan.Key, State: p.State, Reason: cmp.Or(p.Cause, p.Waits), Driver: r.Driver(),
 		Version: plan.Version, Options: plan.Options, MaxUnavailable: plan.Limit,
-		Wave: p.Wave, Waves: plan.Waves, Started: plan.Started, Ended: p.Ended, Warnings: plan.Warnings,
+		Wave: p.Wave, Waves: plan.Waves, Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
 	}
+	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base
 	}
 	switch paused := r.Paused(lost); {
 	case paused != "":
 		s.State, s.Reason = api.RolloutPaused, paused
+		s.NeedsApproval = p.halted(r.Order) && slices.Contains(p.Holds, holdApproval)
+		s.NoDriver = r.Paused("") == ""
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:
@@ -70,6 +114,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		listed[m.Name] = true
 		s.Members = append(s.Members, status)
 		s.Updated += count(status.Phase == api.PhaseUpdated)
+		s.Unchanged += count(status.Phase == api.PhaseUnchanged)
 	}
 	s.Total = len(s.Members)
 	var skipped []api.RolloutMember
@@ -84,12 +129,12 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 
 func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMember {
 	report := r.Report(m.Name)
-	result := report.result(p.State)
+	result := r.result(report, m, p.State)
 	last, recorded := p.Results[m.Name]
 	switch {
 	case recorded && (report.Phase == api.PhaseWaiting || p.State == api.RolloutPromoted):
 		result = last
-	case report.Phase != api.PhaseWaiting:
+	case result.Phase != api.PhaseWaiting:
 	case slices.Contains(p.Admit, m.Name) && !p.State.Ended():
 		result.Phase = api.PhaseDraining
 	case !m.Up || p.State.Ended():
@@ -101,6 +146,12 @@ func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMemb
 		s.Note = "does not answer, and may still have the candidate"
 	case !m.Up && !p.State.Ended():
 		s.Note = "is down"
+	case result.Phase == api.PhaseLeft:
+		s.Note = "has left or was stopped after its change, so it has not tested the candidate"
+	case result.Phase == api.PhaseWithdrawn:
+		s.Note = "its handlers ran as for a deletion, so it may still run the candidate"
+	case result.Phase == api.PhaseUnchanged:
+		s.Note = "has no handler or template for the key"
 	case report.Unhealthy:
 		s.Note = "was critical before, and still is"
 	}

@@ -14,14 +14,14 @@ var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // testPlan has the waves a, b c, and d e, with two members at once.
 func testPlan() *Plan {
 	return &Plan{
-		ID: "id", Key: "key", Starter: "a", Base: 10, Version: 20, Limit: 2, Waves: 3,
+		ID: "id", Key: "key", Starter: "a", Base: 10, Version: 20, Limit: 2, Waves: 3, Handled: true, Holds: true,
 		Options: api.RolloutOptions{Watch: new(api.Duration(10 * time.Second)), Timeout: api.Duration(time.Minute)},
 		Members: []Planned{{Name: "a", Wave: 1}, {Name: "b", Wave: 2}, {Name: "c", Wave: 2}, {Name: "d", Wave: 3}, {Name: "e", Wave: 3}},
 	}
 }
 
 // situation reads members as "NAME=PHASE", followed by any of ",down", ",left", ",critical",
-// ",unhealthy" and ",error".
+// ",unhealthy", ",idle", ",retired", ",broken", ",unconfirmed" and ",error".
 func situation(p Progress, text string) (Rollout, Cluster) {
 	r := Rollout{Plan: testPlan(), Stable: 10, Progress: map[string]Progress{"a": p}, Reports: map[string]Report{}}
 	states := map[string]string{}
@@ -29,15 +29,22 @@ func situation(p Progress, text string) (Rollout, Cluster) {
 		name, state, _ := strings.Cut(field, "=")
 		phase, _, _ := strings.Cut(state, ",")
 		report := Report{ID: "id", Phase: api.RolloutPhase(phase), Touched: true, Unhealthy: strings.Contains(state, ",unhealthy")}
-		if strings.Contains(state, ",error") {
+		report.Touched = report.Phase != api.PhaseWaiting
+		report.Idle, report.Retired, report.Broken = strings.Contains(state, ",idle"), strings.Contains(state, ",retired"), strings.Contains(state, ",broken")
+		if report.Unconfirmed = strings.Contains(state, ",unconfirmed"); strings.Contains(state, ",error") {
 			report.Error = "500"
 		}
 		states[name], r.Reports[name] = state, report
 	}
-	c := Cluster{Now: start}
+	c := Cluster{Now: start, Servers: map[string]int{}}
 	for _, m := range r.Plan.Members {
 		has := func(word string) bool { return strings.Contains(states[m.Name], word) }
-		c.Members = append(c.Members, Member{m.Name, m.Wave, !has(",down") && !has(",left"), has(",left"), !has(",critical"), has(",critical")})
+		member := Member{Name: m.Name, Wave: m.Wave, Up: !has(",down") && !has(",left"), Left: has(",left"), Critical: has(",critical"), Idle: has(",idle")}
+		if member.Up && !member.Critical {
+			member.Serves = []string{"web"}
+			c.Servers["web"]++
+		}
+		c.Members = append(c.Members, member)
 	}
 	return r, c
 }
@@ -71,6 +78,7 @@ func TestDriver(t *testing.T) {
 	order := func(action string, excused ...string) func(*Rollout, *Cluster) {
 		return func(r *Rollout, _ *Cluster) { r.Order = Order{Seq: 1, Action: action, By: "b", Excused: excused} }
 	}
+	frozen := func(_ *Rollout, c *Cluster) { c.Frozen = true }
 	for name, c := range map[string]struct {
 		progress Progress
 		members  string
@@ -88,8 +96,7 @@ func TestDriver(t *testing.T) {
 		"earlier wave fails":    {running(3), all + " a=returning,error", nil, 0, "rolling-back 3, return b, cause a failed: 500"},
 		"silence holds":         {running(2), "a=updated,down", nil, 29 * time.Second, "running 2, waits waiting for a: no answer"},
 		"silence is failure":    {running(2), "a=updated,down", nil, 30 * time.Second, "rolled-back 2, cause a failed: no answer for 30s"},
-		"member leaves":         {running(2), "a=updated,left", nil, time.Minute, "running 2, admit bc"},
-		"member never finishes": {running(1, "a"), "a=applying", nil, time.Hour, "rolled-back 1, cause a failed: no result after 5m30s"},
+		"member never finishes": {running(1, "a"), "a=applying", nil, time.Hour, "rolled-back 1, cause a failed: no result after 51m30s"},
 		"excused member":        {running(2), "a=applying,down", order(api.RolloutResume, "a"), time.Minute, "running 2, admit bc"},
 		"excused member is back": {Progress{State: api.RolloutRunning, Wave: 1, Seq: 1, Admit: []string{"a"}, Back: []string{"a"}}, "a=applying,down",
 			order(api.RolloutResume, "a"), time.Minute, "rolled-back 1, cause a failed: no answer for 30s"},
@@ -113,6 +120,19 @@ func TestDriver(t *testing.T) {
 		"pause on failure": {running(1), "a=failed,error", func(r *Rollout, _ *Cluster) {
 			r.Plan.Options.OnFailure = api.OnFailurePause
 		}, 0, "running 1, halt a failed: 500"},
+		"a leave is no pass":                        {running(2), "a=updated,left", nil, time.Minute, "running 2, admit b"},
+		"the next canary is watched":                {Progress{State: api.RolloutRunning, Wave: 2, Canary: "b"}, "a=updated,left b=updated", nil, time.Second, "running 2, waits watching wave 2 for 10s"},
+		"the next canary has passed":                {Progress{State: api.RolloutRunning, Wave: 3, Retested: []string{"a"}}, "a=updated,left b=updated", nil, 0, "running 3, admit cd"},
+		"a later leave needs a canary too":          {running(3), "a=updated b=updated c=updated,retired,critical", nil, 0, "running 3, admit d"},
+		"a leave in a step may be a restart":        {running(1, "a"), "a=applying,left", nil, 29 * time.Second, "running 1, admit a, waits waiting for a: no answer"},
+		"a leave before the handler":                {running(2, "b"), "a=updated b=waiting,left", nil, 30 * time.Second, "running 2, admit c"},
+		"second leave may return":                   {running(2), "a=updated,left b=applying,left", nil, time.Second, "running 2, waits waiting for b: no answer"},
+		"the only prover has left":                  {running(3), none + "e=updated,left", nil, time.Minute, "rolling-back 3, return ab, cause the candidate has passed on no member: a, b, c, d stayed critical"},
+		"a member without a handler proves nothing": {running(1), "a=updated,idle", nil, time.Minute, "running 1, admit b"},
+		"broken members return first":               {back, all + " d=failed e=failed,broken", nil, 0, "rolling-back 3, return ed"},
+		"a warning with the stable value":           {back, all + " a=return-failed,broken b=return-failed,broken", nil, 0, "rolling-back 3, halt the rollback has stopped, because the stable value fails on a, b; the cause was: "},
+		"freeze":                                    {running(1), "a=updated", frozen, time.Hour, "running 1, halt the entries are frozen; 'gossip kv thaw' allows a resume"},
+		"rollback in a freeze":                      {running(3), all + " a=failed,error", frozen, 0, "rolling-back 3, return ab, cause a failed: 500"},
 		"takeover counts earlier admissions": {running(3, "b", "c"), "a=updated", func(r *Rollout, _ *Cluster) {
 			r.Order = Order{Seq: 1, Action: api.RolloutResume, Driver: "e"}
 		}, 0, "running 3, admit bc"},
@@ -139,38 +159,52 @@ func TestMember(t *testing.T) {
 		r.Drain = r.Changing()
 		return r
 	}
-	critical := in(api.PhaseVerifying)
-	critical.Critical = true
+	servers := func(names ...string) func() map[string][]string {
+		return func() map[string][]string { return map[string][]string{"web": names} }
+	}
+	broken, withheld := in(api.PhaseFailed), in(api.PhaseUpdated)
+	broken.Broken, withheld.Withheld = true, true
+	stopped, lost := Host{Done: true, Error: "500", Withheld: true}, func(string) bool { return false }
 	for name, c := range map[string]struct {
 		report   Report
 		progress Progress
 		host     Host
 		want     string
 	}{
-		"not admitted":            {in(api.PhaseWaiting), running, Host{}, "waiting"},
-		"admitted":                {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{}, "draining drained"},
-		"admitted, but isolated":  {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{Isolated: start}, "waiting"},
-		"admitted too late":       {in(api.PhaseWaiting), Progress{State: api.RolloutRollingBack, Admit: []string{"c"}}, Host{}, "returned"},
-		"drained":                 {in(api.PhaseDraining), running, done, "applying drained candidate"},
-		"drain fails":             {in(api.PhaseDraining), running, failed, "returned"},
-		"handler fails":           {in(api.PhaseApplying), running, failed, "returning drained"},
-		"check fails":             {in(api.PhaseVerifying), running, failed, "returning drained"},
-		"still critical":          {critical, running, failed, "updated candidate"},
-		"critical and cut off":    {critical, running, Host{Done: true, Error: "x", Isolated: start}, "returning drained"},
-		"rollback in the middle":  {in(api.PhaseVerifying), back, Host{}, "returning drained"},
-		"rollback with traffic":   {in(api.PhaseUndraining), back, Host{}, "return-draining drained candidate"},
-		"serves again":            {in(api.PhaseUndraining), running, done, "updated candidate"},
-		"breaks":                  {in(api.PhaseUpdated), running, Host{Done: true, Error: "500", Critical: true}, "returning"},
-		"fails, but serves":       {in(api.PhaseUpdated), running, failed, "failed candidate"},
-		"waits for its turn":      {in(api.PhaseUpdated), back, Host{}, "updated candidate"},
-		"its turn":                {in(api.PhaseUpdated), Progress{State: api.RolloutRollingBack, Return: []string{"c"}}, Host{}, "return-draining drained candidate"},
-		"missed the rollback":     {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(name string) bool { return name == "a" }}, "return-draining drained candidate"},
-		"missed it with others":   {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(string) bool { return true }}, "updated candidate"},
-		"cut off after the start": {in(api.PhaseUpdated), running, Host{Isolated: start}, "returning"},
-		"partition much later":    {in(api.PhaseUpdated), running, Host{Isolated: start.Add(time.Minute)}, "updated candidate"},
-		"return fails":            {in(api.PhaseReturning), back, failed, "return-failed"},
+		"not admitted":                 {in(api.PhaseWaiting), running, Host{}, "waiting"},
+		"admitted":                     {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{}, "draining drained"},
+		"admitted, but isolated":       {in(api.PhaseWaiting), Progress{State: api.RolloutRunning, Admit: []string{"c"}}, Host{Isolated: start}, "waiting"},
+		"admitted too late":            {in(api.PhaseWaiting), Progress{State: api.RolloutRollingBack, Admit: []string{"c"}}, Host{}, "returned"},
+		"drained":                      {in(api.PhaseDraining), running, done, "applying drained candidate"},
+		"drain fails":                  {in(api.PhaseDraining), running, failed, "returned"},
+		"handler fails":                {in(api.PhaseApplying), running, failed, "returning drained"},
+		"check fails":                  {in(api.PhaseVerifying), running, failed, "returning drained"},
+		"still critical":               {in(api.PhaseVerifying), running, Host{Done: true, Down: true}, "undraining drained candidate"},
+		"rollback in the middle":       {in(api.PhaseVerifying), back, Host{}, "returning drained"},
+		"rollback with traffic":        {in(api.PhaseUndraining), back, Host{}, "return-draining drained candidate"},
+		"serves again":                 {in(api.PhaseUndraining), running, done, "updated candidate"},
+		"breaks":                       {in(api.PhaseUpdated), running, Host{Done: true, Error: "500", Servers: servers("a")}, "failed drained candidate"},
+		"breaks as the last server":    {in(api.PhaseUpdated), running, failed, "failed candidate"},
+		"breaks with the others":       {broken, back, Host{Servers: servers("d")}, "failed candidate"},
+		"recovers before its turn":     {broken, back, Host{Done: true, Servers: servers("a")}, "failed candidate"},
+		"breaks without a driver":      {broken, running, Host{Up: lost}, "return-draining drained candidate"},
+		"stopped by an operator":       {in(api.PhaseUpdated), running, stopped, "updated candidate"},
+		"breaks in an old maintenance": {withheld, running, stopped, "failed candidate"},
+		"waits for its turn":           {in(api.PhaseUpdated), back, Host{}, "updated candidate"},
+		"its turn":                     {in(api.PhaseUpdated), Progress{State: api.RolloutRollingBack, Return: []string{"c"}}, Host{}, "return-draining drained candidate"},
+		"missed the rollback":          {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(name string) bool { return name == "a" }}, "return-draining drained candidate"},
+		"missed it with others":        {in(api.PhaseUpdated), Progress{State: api.RolloutRolledBack}, Host{Up: func(string) bool { return true }}, "updated candidate"},
+		"cut off after the start":      {in(api.PhaseUpdated), running, Host{Isolated: start}, "returning"},
+		"partition much later":         {in(api.PhaseUpdated), running, Host{Isolated: start.Add(time.Minute)}, "updated candidate"},
+		"return fails":                 {in(api.PhaseReturning), back, failed, "return-failed"},
 	} {
-		r, _ := situation(c.progress, "a=updated b=updated")
+		r, _ := situation(c.progress, "a=updated b=updated d=waiting,broken")
+		if c.host.Up == nil {
+			c.host.Up = func(string) bool { return true }
+		}
+		if c.host.Servers == nil {
+			c.host.Servers = servers()
+		}
 		c.report.ID, c.host.Name, c.host.Now = "id", "c", start.Add(time.Hour)
 		next, _ := Next(c.report, r, c.host)
 		got := string(next.Phase)

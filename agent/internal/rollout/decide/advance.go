@@ -1,0 +1,183 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// census sorts the members for advance.
+type census struct {
+	due             []Member // in this wave or an earlier one, and not yet admitted
+	remaining       []Member // in any wave
+	updated, silent []string
+	left            []string // after their handlers began
+	out             int
+	drained         map[string]int // by service: members that are out, but still listed as serving
+	proven          bool           // the candidate has passed the checks of a member
+}
+
+func (s *step) census() census {
+	c := census{drained: map[string]int{}}
+	for _, m := range s.Members {
+		// A member may still be drained by the rollout before, which a write of the key has ended.
+		r, out := s.Report(m.Name), s.out(m) || m.Up && s.Reports[m.Name].Changing()
+		if out {
+			c.takeOut(m)
+		}
+		switch {
+		case r.Touched && r.Busy() && (s.gone(m) || m.Up && r.Retired):
+			c.left = append(c.left, m.Name)
+		case s.excused(m):
+			c.proven = c.proven || s.proves(r)
+		case !m.Up && (out || r.Phase == api.PhaseUpdated):
+			c.silent = append(c.silent, m.Name)
+		case out || !m.Up:
+		case r.Phase == api.PhaseUpdated:
+			c.updated, c.proven = append(c.updated, m.Name), c.proven || s.proves(r)
+		default:
+			if c.remaining = append(c.remaining, m); m.Wave <= s.Decision.Progress.Wave {
+				c.due = append(c.due, m)
+			}
+		}
+	}
+	return c
+}
+
+func (c *census) takeOut(m Member) {
+	c.out++
+	for _, name := range m.Serves {
+		c.drained[name]++
+	}
+}
+
+func (s *step) proves(r Report) bool {
+	return r.Phase == api.PhaseUpdated && !r.Unhealthy && (!r.Idle || !s.Plan.Handled)
+}
+
+// canProve reports whether a member that passes would show that the candidate is good.
+func canProve(m Member) bool { return !m.Critical && !m.Idle }
+
+// advance admits members, begins the next wave, or promotes. It reports whether a wave is under watch.
+func (s *step) advance() (watching bool) {
+	p, d, c := &s.Decision.Progress, s.timers, s.census()
+	retest := len(c.remaining) > 0 && len(extend(p.Retested, c.left...)) > len(p.Retested)
+	if !retest {
+		p.Canary = ""
+	}
+	switch {
+	case len(c.silent) > 0:
+		p.Waits = "waiting for " + some(c.silent) + ": no answer"
+		return false
+	case s.Blocked != "":
+		p.Waits = s.Blocked
+		return false
+	case s.holdForLeaves(c.left), retest && c.out > 0:
+		return false
+	case retest && !slices.Contains(c.updated, p.Canary):
+		next := max(slices.IndexFunc(c.remaining, canProve), 0)
+		p.Canary, c.due = c.remaining[next].Name, c.remaining[next:next+1]
+		s.admit(c)
+		return false
+	case retest:
+	case len(c.due) > 0 || c.out > 0:
+		s.admit(c)
+		return false
+	case len(c.updated) == 0 && p.Wave >= s.Plan.Waves:
+		p.Halt = "no selected member is up, so none has tested the candidate"
+		return false
+	case !c.proven && p.Wave >= s.Plan.Waves:
+		s.fail(s.unproven(c.updated))
+		return false
+	}
+	if d.watching.IsZero() || d.wave != p.Wave {
+		d.watching, d.wave = s.Now, p.Wave
+	}
+	switch {
+	case len(c.updated) == 0 && len(c.remaining) == 0:
+		p.Wave = s.Plan.Waves
+	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
+		c.due = c.remaining[:1]
+		s.admit(c)
+	case !s.passed(d.watching, s.Plan.Watch()):
+		p.Waits = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch())
+	case s.failErrors(0):
+	default:
+		s.endWatch(c, retest)
+	}
+	return true
+}
+
+func (s *step) unproven(updated []string) string {
+	updated = slices.DeleteFunc(updated, func(name string) bool { return !s.Report(name).Unhealthy })
+	if len(updated) == 0 {
+		return "the candidate has passed on no member that has a handler or template for the key"
+	}
+	return "the candidate has passed on no member: " + some(updated) + " stayed critical"
+}
+
+// endWatch takes the step that follows a watch.
+func (s *step) endWatch(c census, retest bool) {
+	p := &s.Decision.Progress
+	s.Confirm, s.Watch = c.updated, s.timers.watching.UnixNano()
+	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Warnings, s.unjudged(c.updated))...)
+	if retest {
+		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
+		return
+	}
+	if c.due = untilProven(c.remaining, p.Wave+1); !c.proven && c.due != nil {
+		s.admit(c)
+		return
+	}
+	switch {
+	case s.holdForApproval():
+	case p.Wave < s.Plan.Waves:
+		p.Wave++
+		s.admit(s.census())
+	default:
+		s.Promote = true
+	}
+}
+
+// untilProven returns the remaining members of a wave up to the first that can prove the candidate,
+// or nil if none can. While it has passed nowhere, they go ahead, and are watched as the first wave is.
+func untilProven(remaining []Member, wave int) (list []Member) {
+	for _, m := range remaining {
+		if m.Wave <= wave {
+			if list = append(list, m); canProve(m) {
+				return list
+			}
+		}
+	}
+	return nil
+}
+
+// admit fills the free places. The last server of a service waits for the others, unless all may be
+// out at once.
+func (s *step) admit(c census) {
+	p := &s.Decision.Progress
+	var last []string // services
+	for _, m := range c.due {
+		if c.out >= s.Plan.Limit {
+			return
+		}
+		alone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool { return s.Servers[name]-c.drained[name] > 1 })
+		if len(alone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
+			return
+		}
+		// Other members go first: their update may bring servers back.
+		if guarded := s.guarded(alone, c); len(guarded) > 0 {
+			last = extend(last, guarded...)
+			continue
+		}
+		c.takeOut(m)
+		p.Admit, s.Confirm = append(p.Admit, m.Name), append(s.Confirm, m.Name)
+		if slices.Contains(s.Order.Excused, m.Name) {
+			p.Back = union(p.Back, []string{m.Name})
+		}
+	}
+	if len(last) > 0 && c.out == 0 {
+		s.holdForCapacity(last)
+	}
+}

@@ -1,0 +1,93 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// A hold is a pause whose cause an operator can accept. Resuming overrides only the holds that the
+// operator has seen, for the rest of the rollout. The option force overrides all but the approval.
+const (
+	holdApproval  = "approval"
+	holdBalancers = "balancers"
+	holdLast      = "last:" // and the service
+	holdLeft      = "left:" // and the member
+)
+
+// capacityWait is how long the last server waits for others before the rollout pauses. The report of a
+// member can arrive before the end of its drain does.
+const capacityWait = 10 * time.Second
+
+func (r Rollout) overrides(hold string) bool {
+	return slices.Contains(r.Order.Overrides, hold) || r.Plan.Options.Force && hold != holdApproval
+}
+
+// AcceptsUnconfirmed reports whether members go on if load balancers do not confirm their drain.
+func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides(holdBalancers) }
+
+// halt pauses a rollout that is not paused yet.
+func (s *step) halt(reason string, holds ...string) {
+	if p := &s.Decision.Progress; p.Halt == "" {
+		p.Halt, p.Holds = reason, holds
+	}
+}
+
+func (s *step) holdForApproval() bool {
+	wave := s.Plan.Options.PauseAfter
+	if wave == 0 || s.Decision.Progress.Wave < wave || s.overrides(holdApproval) {
+		return false
+	}
+	s.halt(fmt.Sprintf("wave %d has passed, and waits for approval", s.Decision.Progress.Wave), holdApproval)
+	return true
+}
+
+func (s *step) holdForBalancers() {
+	for _, m := range s.Members {
+		if r := s.Report(m.Name); r.Unconfirmed && s.reported(r) {
+			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues without them, and may lose requests", holdBalancers)
+		}
+	}
+}
+
+// guarded returns those of some services that have lost their other servers since the start.
+func (s *step) guarded(alone []string, c census) []string {
+	return slices.DeleteFunc(alone, func(name string) bool {
+		return s.Plan.Servers[name] < 2 || c.drained[name] > 0 || s.Plan.Options.NoDrain || s.overrides(holdLast+name)
+	})
+}
+
+func (s *step) holdForCapacity(services []string) {
+	reason := fmt.Sprintf("the next member is the last that serves %s; at the start there were %d", some(services), s.Plan.Servers[services[0]])
+	if s.timers.starved = cmp.Or(s.starved, s.Now); !s.passed(s.timers.starved, capacityWait) {
+		s.Decision.Progress.Waits = "waiting, because " + reason
+		return
+	}
+	s.halt(reason+"; a resume without another server interrupts the service", prefixed(holdLast, services)...)
+}
+
+// holdForLeaves reports whether two members have left with the candidate, which may be the cause.
+// They first have time to return.
+func (s *step) holdForLeaves(left []string) bool {
+	left = slices.DeleteFunc(slices.Clone(left), func(name string) bool { return s.overrides(holdLeft + name) })
+	if len(left) < 2 {
+		return false
+	}
+	reason := some(left) + " have left or were stopped after their change"
+	if slices.ContainsFunc(left, func(name string) bool {
+		return !s.member(name).Up && !s.passed(s.timers.silent[name], s.Plan.Patience())
+	}) {
+		s.Decision.Progress.Waits = "waiting, because " + reason
+	} else {
+		s.halt(reason+"; resume if the candidate is not the cause", prefixed(holdLeft, left)...)
+	}
+	return true
+}
+
+func prefixed(prefix string, names []string) (list []string) {
+	for _, name := range names {
+		list = append(list, prefix+name)
+	}
+	return list
+}

@@ -1,0 +1,106 @@
+package decide
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// settle decides as a driver does in a quiet minute, and records its progress.
+func settle(d *Driver, r *Rollout, c *Cluster) (last Decision) {
+	for range 3 {
+		last = d.Decide(*r, *c)
+		r.Progress["a"], c.Now = last.Progress, c.Now.Add(20*time.Second)
+	}
+	return last
+}
+
+func TestHolds(t *testing.T) {
+	t.Parallel()
+	const others = " c=waiting,down d=waiting,down e=waiting,down"
+	for name, c := range map[string]struct {
+		wave                    int
+		members                 string
+		servers, pauseAfter     int
+		halt, resumed, ifForced string
+	}{
+		"last server":          {2, "a=updated,critical" + others, 2, 0, "last that serves web", "admit b", "admit b"},
+		"only server":          {2, "a=updated,critical" + others, 1, 0, "", "admit b", "admit b"},
+		"others go first":      {2, "a=updated,critical c=waiting,critical d=waiting,down e=waiting,down", 2, 0, "", "admit c", "admit bc"},
+		"load balancer":        {1, "a=returned,unconfirmed,error", 5, 0, "a was not changed, because 500", "admit a", ""},
+		"second leave":         {2, "a=updated,left b=applying,left", 5, 0, "a, b have left", "admit c", "admit c"},
+		"approval":             {1, "a=updated", 5, 1, "wave 1 has passed", "admit bc", "wave 1 has passed"},
+		"last wave's approval": {3, "a=updated b=updated" + others, 5, 3, "wave 3 has passed", "promote", "wave 3 has passed"},
+	} {
+		for _, force := range []bool{false, true} {
+			r, cluster := situation(Progress{State: api.RolloutRunning, Wave: c.wave}, c.members)
+			r.Plan.Servers, r.Plan.Options.PauseAfter, r.Plan.Options.Force = map[string]int{"web": c.servers}, c.pauseAfter, force
+			var d Driver
+			got := settle(&d, &r, &cluster)
+			if force {
+				if !strings.Contains(got.String(), c.ifForced) || !r.AcceptsUnconfirmed() {
+					t.Errorf("%s with force: got %q, want %q", name, got, c.ifForced)
+				}
+				continue
+			}
+			status := r.Status(cluster.Members, "")
+			if c.halt != "" && (!strings.Contains(status.Reason, c.halt) || len(got.Progress.Admit) > 0 || got.Promote) ||
+				status.NeedsApproval != (c.pauseAfter > 0) || (status.State == api.RolloutPaused) != (c.halt != "") {
+				t.Errorf("%s: got %q and %+v, want a pause with %q", name, got, status, c.halt)
+			}
+			r.Order = r.NextOrder(api.RolloutResume, "b", cluster.Members)
+			r.Order.Seq = 1
+			if got := settle(&d, &r, &cluster).String(); !strings.Contains(got, c.resumed) || r.AcceptsUnconfirmed() != (name == "load balancer") {
+				t.Errorf("%s after a resume: got %q, want %q", name, got, c.resumed)
+			}
+		}
+	}
+}
+
+func TestResumeOverridesOnlyThePauseThatItFollows(t *testing.T) {
+	t.Parallel()
+	r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "a=updated")
+	r.Plan.Options.PauseAfter = 1
+	r.Order = r.NextOrder(api.RolloutResume, "b", cluster.Members)
+	r.Order.Seq = 1
+	if got := settle(new(Driver), &r, &cluster); got.Progress.Halt == "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestMaxErrors(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		canary, other Responses // in each of ten seconds
+		problem       string
+		early, want   string
+	}{
+		"good":                {Responses{100, 5}, Responses{100, 0}, "", "watching", "admit bc"},
+		"half fail":           {Responses{10, 5}, Responses{10, 0}, "", "a failed: 45 of its 90 responses were 5xx", ""},
+		"few errors":          {Responses{4, 1}, Responses{4, 0}, "", "watching", "a failed: 9 of its 36"},
+		"the others fail too": {Responses{100, 19}, Responses{100, 10}, "", "watching", "admit bc"},
+		"twice the others":    {Responses{100, 20}, Responses{100, 10}, "", "the others had 10.0%", ""},
+		"too few requests":    {Responses{2, 2}, Responses{2, 0}, "", "watching", "could not judge wave 1: a had fewer than 20 requests"},
+		"no HAProxy":          {Responses{}, Responses{}, "none counts", "watching", "could not judge wave 1: none counts"},
+	} {
+		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "a=undraining")
+		r.Plan.Options.MaxErrors = "5%"
+		var d Driver
+		d.Decide(r, cluster)
+		d.Count(r, map[Counter]Responses{{"lb", "a"}: {}}, "")
+		r.Reports["a"] = Report{ID: "id", Phase: api.PhaseUpdated, Touched: true}
+		for n := range uint64(10) { // the first 1,000 errors are those of the release before
+			d.Count(r, map[Counter]Responses{
+				{"lb", "a"}: {1000 + n*c.canary.Total, 1000 + n*c.canary.Errors}, {"lb", "b"}: {n * c.other.Total, n * c.other.Errors},
+			}, c.problem)
+		}
+		early := d.Decide(r, cluster).String()
+		cluster.Now = start.Add(time.Minute)
+		late := d.Decide(r, cluster)
+		if got := late.String() + strings.Join(late.Progress.Warnings, ""); !strings.Contains(early, c.early) || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, then %q", name, early, got)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package update
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// has is the Selection of the update. Selected by ID, an instance is also followed to a new one.
+func (u *Update) has(s registry.Service) bool {
+	return u.selected.With(u.before)(s) || u.req.Select == nil && slices.Contains(u.lease.IDs(), s.ID)
+}
+
+func (u *Update) observe() ([]gate.Instance, <-chan struct{}) {
+	if u.req.Select == nil { // its lease may be the second one
+		return u.updater.observe(u.has, math.MaxInt)
+	}
+	return u.updater.observe(u.has, 1)
+}
+
+// note records the checks before the change. Those that do not pass run again first, because an old
+// or missing result would excuse the change.
+func (u *Update) note(ctx context.Context) error {
+	if u.before = u.req.Before; u.before != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
+	defer cancel()
+	doubtful := func(c gate.Check) bool {
+		return !c.TTL && c.Status != service.Passing && !c.Is(u.req.IgnoreChecks)
+	}
+	u.updater.eachCheck(u.has, func(_ gate.Instance, c gate.Check) {
+		if doubtful(c) {
+			u.updater.cfg.Registry.Recheck(c.ID)
+		}
+	})
+	for {
+		list, next := u.observe()
+		var open error
+		for _, i := range list {
+			if at := slices.IndexFunc(i.Checks, func(c gate.Check) bool { return doubtful(c) && c.Last == "" }); at >= 0 {
+				open = fmt.Errorf("check %q has no result", i.Checks[at].Name)
+			}
+		}
+		if open == nil {
+			u.before = gate.Note(list, u.req.IgnoreChecks)
+			return nil
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return open
+		}
+	}
+}
+
+// Before returns the checks as they were before the change.
+func (u *Update) Before() *gate.Baseline { return u.before }
+
+// HasChecks reports whether the instances had checks of their own before the change.
+func (u *Update) HasChecks() bool {
+	return slices.ContainsFunc(u.before.Instances, func(n gate.Noted) bool { return n.Service != "" && n.Checks > 0 })
+}
+
+// Judge returns the present verdict of the gate, and a channel that is closed when it may have changed.
+func (u *Update) Judge(stage gate.Stage) (gate.Verdict, <-chan struct{}) {
+	list, next := u.observe()
+	return u.before.Judge(list, stage), next
+}
+
+// Verify runs the checks at once, and repeats failed ones quickly, until they pass the gate. If ctx
+// ends before, the error is a *gate.Fault. Without checks it succeeds at once.
+func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
+	u.verified = false
+	u.lease.Share(false)
+	u.updater.Recheck(u.has, gate.Changed)
+	start := time.Now()
+	retry := time.NewTimer(pause(start))
+	defer retry.Stop()
+	for {
+		v, next := u.Judge(gate.Changed)
+		err := u.unmet(v)
+		hopes := v.Down != nil && time.Since(start) < u.req.Patience
+		if ended := ctx.Err() != nil; ended || err == nil && !hopes {
+			u.verified, u.replaced = err == nil, v.Replaced
+			return v, err
+		}
+		select {
+		case <-next:
+		case <-retry.C:
+			u.retry(v, hopes || u.req.Patience == 0)
+			retry.Reset(pause(start))
+		case <-ctx.Done():
+		}
+	}
+}
+
+// unmet adds Request.Patience to a verdict.
+func (u *Update) unmet(v gate.Verdict) error {
+	if critical := v.Critical(); v.Err() == nil && critical != nil && u.req.Patience == 0 {
+		return critical
+	}
+	return v.Err()
+}
+
+// retry runs the checks that the update waits for. Others keep their interval: quick runs would
+// exhaust their thresholds.
+func (u *Update) retry(v gate.Verdict, critical bool) {
+	u.updater.eachCheck(u.has, func(i gate.Instance, c gate.Check) {
+		excused := slices.ContainsFunc(v.Excused, func(f *gate.Fault) bool {
+			return f.Instance == i.ID && f.Check == c.Name && !(critical && f.Status == service.Critical)
+		})
+		if c.Last.Worse(service.Passing) && !excused && !c.Is(u.before.Ignore) {
+			u.updater.cfg.Registry.RunNow(c.ID)
+		}
+	})
+}
+
+// Finish ends the drain and any damping, and waits until the load balancers use the instances. It
+// calls Verify unless that has just succeeded. Instances that an operator has taken out of traffic
+// stay out; see Serving. Finish closes the update, also after an error.
+func (u *Update) Finish(ctx context.Context) error {
+	defer u.Close()
+	if v, _ := u.Judge(gate.Changed); !u.verified || u.unmet(v) != nil {
+		if _, err := u.Verify(ctx); err != nil {
+			return err
+		}
+	}
+	u.mu.Lock()
+	closed := u.closed
+	u.suspect = false
+	u.mu.Unlock()
+	if closed {
+		return errors.New("the update has already ended")
+	}
+	u.lease.Undamp() // the failures were those of the version before
+	u.lease.Drain(false)
+	if u.req.NoDrain {
+		return nil
+	}
+	return u.confirm(ctx, true)
+}
+
+// Serving returns why an instance of a finished update cannot take requests now, or nil. The drain
+// of a rollout whose handler has made the update does not count.
+func (u *Update) Serving() error {
+	for _, s := range u.services() {
+		s.Instance.Drain = s.Instance.Drain && (s.Withheld || s.Leases == 0)
+		if state, why := classify(s); !state.Usable() && !slices.Contains(u.replaced, s.ID) {
+			return fmt.Errorf("%s gets no traffic: %s", s.ID, why)
+		}
+	}
+	return nil
+}
