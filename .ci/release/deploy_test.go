@@ -21,6 +21,9 @@ func (c *cluster) deploy() {
 		n=$((n + 1)); curl -fsS http://10.0.0.13/ >/dev/null; sleep 0.02
 	done; echo $n >rounds) >errors 2>&1 </dev/null &`)
 
+	c.run(edge, "gossip rollout start release/web v2 -service web -watch 1s")
+	c.follow(page, "rollout undo", edge)
+	c.await(edge, "curl -fsS http://web-1:8080/; curl -fsS http://web-2:8080/", "v1 v1")
 	c.run(edge, "gossip rollout start release/web v2 -service web")
 	c.shows(page, "no release v9", edge)
 	c.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "404")
