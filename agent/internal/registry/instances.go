@@ -234,7 +234,8 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 // updating reports whether only an update keeps a service out of traffic. last is its previous instance,
 // if that is known. The caller holds mu.
 func (r *Registry) updating(s definition.Service, last service.Instance, known bool) bool {
-	if !r.leases[s.ID].drain() || r.states[s.ID].Drain || r.states[""].Drain {
+	ls := r.leases[s.ID]
+	if !ls.drain() || slices.ContainsFunc(ls, func(l *Lease) bool { return l.ordered }) || r.states[s.ID].Drain || r.states[""].Drain {
 		return false
 	}
 	if known {

@@ -19,6 +19,7 @@ type Lease struct {
 	// The fields are guarded by Registry.mu.
 	ids, names    []string
 	drain, shared bool
+	ordered       bool // see ForOperator
 }
 
 // leases are those of one service, oldest first.
@@ -82,6 +83,13 @@ func (l *Lease) Share(on bool) {
 	l.r.mu.Lock()
 	defer l.r.mu.Unlock()
 	l.shared = on
+}
+
+// ForOperator makes the drain of the lease count as that of an operator, which it precedes.
+func (l *Lease) ForOperator() {
+	l.r.mu.Lock()
+	defer l.r.mu.Unlock()
+	l.ordered = true
 }
 
 // Drain starts or ends the drain of the lease, and publishes the result.

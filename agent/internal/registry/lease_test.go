@@ -104,4 +104,14 @@ func TestOnlyTheDrainOfAnUpdateIsUpdating(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("drained by an operator", false)
+
+	l.Release()
+	r.result("c", service.Passing)
+	if err := r.Drain("", false); err != nil {
+		t.Fatal(err)
+	}
+	l, _ = r.Lease([]string{"w"})
+	l.ForOperator()
+	l.Drain(true)
+	expect("while an operator waits for a drain", false)
 }

@@ -148,6 +148,7 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 		return err
 	}
 	defer u.Close()
+	u.lease.ForOperator()
 	if err := u.takeOut(ctx); err != nil {
 		return err
 	}

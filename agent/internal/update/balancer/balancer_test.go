@@ -143,7 +143,7 @@ func TestConfirm(t *testing.T) {
 		"gone for long":       {[]fault{killed, after(time.Hour)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
 		"gone for a day":      {[]fault{killed, after(forgetTime)}, time.Minute, nothing},
 		"killed, forced":      {[]fault{killed, forced}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
-		"killed, serving":     {[]fault{killed, serving}, time.Minute, `^15s 0 \[` + gone + `\] \[\] <nil>`},
+		"killed, serving":     {[]fault{killed, serving}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
 		"killed, forgotten":   {[]fault{killed, forget}, time.Minute, nothing},
 		"silent agent":        {[]fault{silent}, time.Minute, `^15s 0 \[\] \[.*cannot ask its agent.*\] <nil>`},
 		"silent, forced":      {[]fault{silent, forced}, time.Minute, `^15s 0 \[.*cannot ask its agent.*\] \[\] <nil>`},

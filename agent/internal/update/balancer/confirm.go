@@ -48,7 +48,8 @@ type Result struct {
 }
 
 // Confirm waits until the load balancers that use the service have followed a change. If ctx ends
-// before, the error names those that have not. One that cannot answer has returnTime to come back.
+// before, the error names those that have not. In a drain, one that cannot answer has returnTime
+// to come back.
 func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Brief: true, Versions: map[string]kv.Version{}}
 	var entries [][]byte
@@ -65,7 +66,7 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 	var asking sync.WaitGroup
 	for i, name := range names {
 		asking.Go(func() {
-			answers[i] = b.await(ctx, name, q, entries, c.SkipGone, func(text string) {
+			answers[i] = b.await(ctx, name, q, entries, c.SkipGone || c.Serving, func(text string) {
 				reporting.Lock()
 				defer reporting.Unlock()
 				c.Waiting(name + ": " + text)
