@@ -12,6 +12,6 @@ func (a *Agent) openSites() {
 		Store: a.kv, View: a.View(), Zones: append([]string{a.cfg.DNSZone}, a.cfg.DNS.AltZones...), Now: a.host.Now, Log: log,
 	})
 	a.gateway = gateway.New(a.life, gateway.Config{
-		Self: a.cfg.NodeName, Store: a.kv, Directory: a.sites, Dial: a.host.Dial, Now: a.host.Now, Log: log,
+		Self: a.cfg.NodeName, Datacenter: a.cfg.Datacenter, Store: a.kv, Directory: a.sites, Dial: a.host.Dial, Now: a.host.Now, Log: log,
 	})
 }

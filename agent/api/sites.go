@@ -63,8 +63,16 @@ type SiteGateway struct {
 // SiteForgetRequest names a site.
 type SiteForgetRequest struct{ Name string }
 
-// SiteIdentityRequest is empty.
-type SiteIdentityRequest struct{}
+// SiteIdentityRequest may be empty. Gateways report with it which traffic their site sends.
+type SiteIdentityRequest struct {
+	Datacenter string // of the gateway
+	// Failovers are the services that its failover rules send to the site of the agent now. AnyService
+	// stands for more than MaxReportedFailovers.
+	Failovers []string
+}
+
+// MaxReportedFailovers limits SiteIdentityRequest.Failovers.
+const MaxReportedFailovers = 256
 
 // SiteIdentity tells sites apart.
 type SiteIdentity struct {

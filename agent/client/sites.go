@@ -21,7 +21,12 @@ func (c *Client) SiteForget(ctx context.Context, name string) error {
 
 // SiteIdentity identifies the site of the agent.
 func (c *Client) SiteIdentity(ctx context.Context) (api.SiteIdentity, error) {
-	return call[api.SiteIdentity](ctx, c, api.CommandSiteIdentity, api.SiteIdentityRequest{})
+	return c.SiteReport(ctx, api.SiteIdentityRequest{})
+}
+
+// SiteReport is SiteIdentity for a gateway. Agents of earlier releases ignore the request.
+func (c *Client) SiteReport(ctx context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
+	return call[api.SiteIdentity](ctx, c, api.CommandSiteIdentity, req)
 }
 
 // FailoverList lists the failover rules, and the services that are in another site now.

@@ -130,10 +130,13 @@ type siteSample struct {
 	hashes []uint32
 }
 
-// SiteIdentity identifies this site.
-func (s Session) SiteIdentity(context.Context, api.SiteIdentityRequest) (api.SiteIdentity, error) {
+// SiteIdentity identifies this site, and records the failovers of the caller.
+func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.SiteIdentity{}, err
+	}
+	if req.Datacenter != "" && req.Datacenter != s.b.cfg.Datacenter {
+		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, req.Failovers)
 	}
 	cache := &s.b.sample
 	cache.mu.Lock()

@@ -178,6 +178,16 @@ func (s *State) Route(name string) failover.Route {
 	return route
 }
 
+// RoutedTo returns the services whose clients go to a site, in any order.
+func (s *State) RoutedTo(site string) (services []string) {
+	for name, route := range s.Routes {
+		if route.Site == site {
+			services = append(services, name)
+		}
+	}
+	return services
+}
+
 // candidates returns the other sites for a service in lower case.
 func (s *State) candidates(name string) []failover.Site {
 	list := make([]failover.Site, len(s.Sites))

@@ -144,8 +144,12 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 }
 
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
+	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: l.cfg.Directory.Load().RoutedTo(l.name)}
+	if len(req.Failovers) > api.MaxReportedFailovers {
+		req.Failovers = []string{api.AnyService}
+	}
 	sent := time.Now()
-	identity, err := c.SiteIdentity(ctx)
+	identity, err := c.SiteReport(ctx, req)
 	if err != nil {
 		return err
 	}

@@ -68,8 +68,9 @@ type Balancers struct {
 	cfg     Config
 	started time.Time
 
-	mu    sync.Mutex
-	local map[string]*local // by key
+	mu        sync.Mutex
+	local     map[string]*local      // by key
+	failovers map[failover]time.Time // with their last report
 }
 
 // local is a load balancer that has announced itself since the start of this agent.
@@ -96,6 +97,8 @@ type announcement struct {
 	Counts   bool     `json:"counts,omitempty"` // see api.BalancerRequest
 	// Outlives means that the process still ran when its agent left the cluster.
 	Outlives bool `json:"outlives,omitempty"`
+	// Failovers are services by site. Only the entry without a name has them, and nothing else.
+	Failovers map[string][]string `json:"failovers,omitempty"`
 }
 
 // announcementOf reads an entry. One that cannot be read uses nothing.
@@ -116,7 +119,7 @@ func (a announcement) concerns(q api.BalancerQuestion) bool {
 
 // New returns Balancers. They restore the entries of running processes that another agent has deleted.
 func New(cfg Config) *Balancers {
-	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}}
+	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}, failovers: map[failover]time.Time{}}
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -199,10 +202,13 @@ func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 	return 0, false
 }
 
-// remembered is keys for this agent. It deletes the entries that are older than forgetTime. The
-// caller holds mu.
+// remembered is keys for the load balancers of this agent. It deletes the entries that are older than
+// forgetTime. The caller holds mu.
 func (b *Balancers) remembered(q api.BalancerQuestion) []string {
 	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), q), func(key string) bool {
+		if _, name := splitKey(key); name == "" {
+			return true
+		}
 		if d, _ := b.absence(key); d < forgetTime {
 			return false
 		}
@@ -251,8 +257,9 @@ func (b *Balancers) Forget(node string) (names []string, err error) {
 		if err := b.cfg.Store.WriteReserved(kv.Write{Key: entry, Delete: true}); err != nil {
 			return names, err
 		}
-		_, name := splitKey(entry)
-		names = append(names, name)
+		if _, name := splitKey(entry); name != "" {
+			names = append(names, name)
+		}
 	}
 	return names, nil
 }

@@ -74,7 +74,11 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 		})
 	}
 	asking.Wait()
-	return combine(names, answers, c)
+	result, err := combine(names, answers, c)
+	if !c.Serving {
+		result.Warnings = append(result.Warnings, b.failoverWarnings(c.Service)...)
+	}
+	return result, err
 }
 
 // members returns those with a load balancer that uses a service, sorted.

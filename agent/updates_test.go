@@ -86,3 +86,49 @@ func TestUpdateCausesNoFailover(t *testing.T) {
 		await(inUS)
 	})
 }
+
+func TestUpdateWarnsOfAFailoverToItsSite(t *testing.T) {
+	t.Parallel()
+	followed, site := exporting(t)
+	us := startSite(t, "a", "us", joining(followed))
+	eu := startSite(t, "a", "eu", nil, site)
+	offerWeb(t, eu, 0, 1)
+	offerWeb(t, us, 1, 2)
+	setRule(t, eu, api.FailoverRule{Service: "web"})
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1 10.1.0.2")
+	if warnings := updateFirst(t, us, func() {}); len(warnings) > 0 {
+		t.Errorf("without a failover: %q", warnings)
+	}
+	setCheck(t, eu, "w1", service.Critical)
+	awaitText(t, func() string { return fmt.Sprint(updateFirst(t, us, func() {})) }, "the site eu has failed over to web", "-drain")
+}
+
+func TestLoadBalancerOutlivesItsAgent(t *testing.T) {
+	t.Parallel()
+	web := startSite(t, "a", "eu", nil)
+	lb := startSite(t, "lb", "eu", joining(web))
+	offerWeb(t, web, 0, 1)
+	process := agenttest.Dial(t, lb)
+	go func() {
+		_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web"}},
+			func(api.BalancerQuestion) (bool, string) { return true, "" })
+	}()
+	c := agenttest.Dial(t, web)
+	drain := func() string {
+		var lines []string
+		req := api.ServiceUpdateRequest{Action: api.UpdateDrain, Force: true}
+		err := c.ServiceUpdate(t.Context(), req, nil, func(r api.ServiceUpdateRecord) { lines = append(lines, r.Text) })
+		return fmt.Sprint(lines, err)
+	}
+	awaitText(t, drain, "1 load balancer confirms")
+	if err := lb.Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, drain, "has left the cluster while gossip-lbsync was running")
+	if got, err := c.BalancerForget(t.Context(), "lb"); err != nil || fmt.Sprint(got.Names) != "[edge]" {
+		t.Fatal(got, err)
+	}
+	if got := drain(); strings.Contains(got, "load balancer on") {
+		t.Error(got)
+	}
+}

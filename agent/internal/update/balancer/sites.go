@@ -1,0 +1,99 @@
+package balancer
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+)
+
+// The load balancers of another site cannot be asked, because a link has one direction. Its gateways
+// report which services have failed over to this site. The agent that they follow writes these to its
+// entry without a name, so that updates on all members can warn.
+
+const (
+	// failoverTail is how long a failover counts after its last report. Requests may still be in progress.
+	failoverTail = 30 * time.Second
+	// An entry is written again after failoverRenewal, and ignored after failoverLife. So it needs no
+	// timer, and ends if the link or the agent is lost.
+	failoverRenewal, failoverLife = time.Minute, 5 * time.Minute
+	maxSites                      = 64
+)
+
+// failover is a service that another site sends to this one.
+type failover struct{ site, service string }
+
+// RecordFailovers publishes the services that another site sends here now. Invalid names are ignored.
+func (b *Balancers) RecordFailovers(site string, services []string) {
+	if config.CheckDatacenter(site) != nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(b.failovers, func(_ failover, last time.Time) bool { return now.Sub(last) > failoverTail })
+	for _, name := range services[:min(len(services), api.MaxReportedFailovers)] {
+		f := failover{site, name}
+		if _, known := b.failovers[f]; !known && len(b.failovers) >= api.MaxReportedFailovers {
+			f.service = api.AnyService
+		}
+		if _, known := b.failovers[f]; known || len(b.failovers) < api.MaxReportedFailovers+maxSites && validService(f.service) {
+			b.failovers[f] = now
+		}
+	}
+	b.publishFailovers()
+}
+
+func validService(name string) bool {
+	return name == api.AnyService || definition.Service{ID: "id", Name: name, Weights: definition.Weights{Passing: 1}}.Validate() == nil
+}
+
+// publishFailovers writes the entry if it is outdated. The next report repeats a write that has failed.
+// The caller holds mu.
+func (b *Balancers) publishFailovers() {
+	w := kv.Write{Key: key(b.cfg.Self, ""), Delete: len(b.failovers) == 0}
+	e := b.cfg.Store.Get(w.Key)
+	exists := e != nil && !e.Deleted
+	if !w.Delete {
+		a := announcement{Failovers: map[string][]string{}}
+		for f := range b.failovers {
+			a.Failovers[f.site] = append(a.Failovers[f.site], f.service)
+		}
+		for _, services := range a.Failovers {
+			slices.Sort(services)
+		}
+		w.Value, _ = json.Marshal(a)
+	}
+	if w.Delete && !exists || exists && slices.Equal(e.Value, w.Value) && time.Since(e.Version.Time()) < failoverRenewal {
+		return
+	}
+	_ = b.cfg.Store.WriteReserved(w)
+}
+
+// failoverWarnings has a line for each other site that sends the requests of a service here.
+func (b *Balancers) failoverWarnings(service string) (warnings []string) {
+	var sites []string
+	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
+		if _, name := splitKey(e.Key); name != "" || time.Since(e.Version.Time()) > failoverLife {
+			return true
+		}
+		for site, services := range announcementOf(e).Failovers {
+			if slices.Contains(services, strings.ToLower(service)) || slices.Contains(services, api.AnyService) {
+				sites = append(sites, site)
+			}
+		}
+		return true
+	})
+	for _, site := range set(sites) {
+		warnings = append(warnings, fmt.Sprintf("the site %s has failed over to %s in this site, and its load balancers cannot confirm "+
+			"a drain; set -drain to at least 5s plus the longest request", printable(site), service))
+	}
+	return warnings
+}
