@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -82,18 +83,29 @@ func critical(list []service.Candidate) (ids []string, all bool) {
 	return ids, len(ids) > 0 && len(ids) == len(list)
 }
 
-// unknownCheck returns a check to ignore that no selected member has, or "".
-func unknownCheck(chosen []*view.Member, o api.RolloutOptions) string {
-	unknown := slices.Clone(o.IgnoreChecks)
-	for _, m := range chosen {
+// checks yields the checks of a member's selected instances and of its node.
+func checks(m *view.Member, o api.RolloutOptions) iter.Seq2[service.Check, service.Result] {
+	return func(yield func(service.Check, service.Result) bool) {
 		own, _ := instances(m, o)
 		if m.Own != nil {
 			own = append(own, service.Candidate{Instance: *m.Own})
 		}
 		for _, i := range own {
-			for c := range i.Instance.EachCheck {
-				unknown = slices.DeleteFunc(unknown, func(name string) bool { return name == c.ID || name == c.Name })
+			for c, result := range i.Instance.EachCheck {
+				if !yield(c, result) {
+					return
+				}
 			}
+		}
+	}
+}
+
+// unknownCheck returns a check to ignore that no selected member has, or "".
+func unknownCheck(chosen []*view.Member, o api.RolloutOptions) string {
+	unknown := slices.Clone(o.IgnoreChecks)
+	for _, m := range chosen {
+		for c := range checks(m, o) {
+			unknown = slices.DeleteFunc(unknown, func(name string) bool { return name == c.ID || name == c.Name })
 		}
 	}
 	return append(unknown, "")[0]
@@ -130,6 +142,11 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 	for _, m := range chosen {
 		own, _ := instances(m, o)
 		s := decide.Selected{Name: m.Name, Serves: len(serves(own)), Idle: !answers[m.Name].Reads}
+		for _, result := range checks(m, o) {
+			if result.Status == service.Passing {
+				s.Passing++
+			}
+		}
 		if o.By != "" {
 			s.Group = m.Tags[o.By]
 		}

@@ -11,13 +11,14 @@ import (
 
 // Selected is a member that the options select.
 type Selected struct {
-	Name   string
-	Group  string // its value of the tag By
-	Skip   string // why it cannot take part
-	Down   bool   // see Planned
-	Serves int    // number of its selected services that get traffic
-	Idle   bool   // see Report
-	Notes  []string
+	Name    string
+	Group   string // its value of the tag By
+	Skip    string // why it cannot take part
+	Down    bool   // see Planned
+	Serves  int    // number of its selected services that get traffic
+	Passing int    // number of its checks that pass
+	Idle    bool   // see Report
+	Notes   []string
 }
 
 // Arrange puts the members, sorted by name, into waves. The options must be complete.
@@ -84,16 +85,18 @@ func (p *Plan) Warn(readers []string) {
 	}
 }
 
-// sortMembers puts the member first that serves the most, because only that can show that a candidate
-// is bad. Members that do not serve follow: a fix then reaches them before further capacity is taken
-// away. The only member that serves comes last, before those on which nothing runs.
+// sortMembers puts a serving member first, with the most services and passing checks, because only
+// these can show that a candidate is bad. Members that do not serve follow: a fix then reaches them
+// before further capacity is taken away. The only member that serves comes last, before those on
+// which nothing runs.
 func sortMembers(members []Selected) {
 	slices.SortStableFunc(members, func(a, b Selected) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), min(a.Serves, 1)-min(b.Serves, 1))
 	})
 	serving, best := 0, 0
 	for i, m := range members {
-		if serving += min(m.Serves, 1); !m.Idle && m.Group == members[0].Group && m.Serves > members[best].Serves {
+		better := m.Serves > 0 && cmp.Or(m.Serves-members[best].Serves, m.Passing-members[best].Passing) > 0
+		if serving += min(m.Serves, 1); better && !m.Idle && m.Group == members[0].Group {
 			best = i
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// A member is written as NAME, with "!" if it does not serve, "+" for a further service, "-" if it has
-// no handler, "?" if it is skipped, and ":GROUP".
+// A member is written as NAME, with "!" if it does not serve, "+" for a further service, "*" for a
+// passing check, "-" if it has no handler, "?" if it is skipped, and ":GROUP".
 func TestArrange(t *testing.T) {
 	t.Parallel()
 	const twelve = "a b c d e f g h i j k l"
@@ -27,6 +27,7 @@ func TestArrange(t *testing.T) {
 		{api.RolloutOptions{}, "a b! c!", "b|ca, limit 1"},
 		{api.RolloutOptions{}, "a- b c", "b|ca, limit 1"},
 		{api.RolloutOptions{}, "a- b- c-", "a|bc, limit 1"},
+		{api.RolloutOptions{}, "a* b!*** c** d**", "c|bad, limit 1"},
 		{api.RolloutOptions{}, "a b+ c", "b|ac, limit 1"},
 		{api.RolloutOptions{By: "zone"}, "a:y b:x c:y d:x e:x f", "f|b|de|ac, limit 1"},
 
@@ -48,7 +49,7 @@ func TestArrange(t *testing.T) {
 		var selected []Selected
 		for text := range strings.FieldsSeq(c.members) {
 			_, group, _ := strings.Cut(text, ":")
-			m := Selected{Name: text[:1], Group: group, Serves: count(!strings.Contains(text, "!")) + strings.Count(text, "+"), Idle: strings.Contains(text, "-")}
+			m := Selected{Name: text[:1], Group: group, Serves: count(!strings.Contains(text, "!")) + strings.Count(text, "+"), Passing: strings.Count(text, "*"), Idle: strings.Contains(text, "-")}
 			if strings.Contains(text, "?") {
 				m.Skip = "is down"
 			}
