@@ -43,6 +43,11 @@ func (a *Agent) startServices() {
 	a.life.OnStop("checks", checks.Stop)
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
+	if a.cfg.AwaitEntryHandlers {
+		published := len(cfg.Before) > 0
+		catchUp := a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
+		defer a.life.Go(func() { catchUp.Run(a.life) })
+	}
 	a.services.Start(checks)
 	a.life.OnStop("services", func(context.Context) error {
 		a.services.Stop()

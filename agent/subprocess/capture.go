@@ -26,7 +26,7 @@ const (
 )
 
 // Capture runs argv in a process group of its own, and returns its standard output. If the command
-// prints more than limit bytes, or ctx ends, it is killed with its child processes. The error of a
+// prints more than limit bytes, or ctx ends, it is stopped like a command of Start. The error of a
 // failed command has the last line of its standard error.
 func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -34,12 +34,12 @@ func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	stdout, stderr := &head{limit: limit, exceeded: cancel}, &tail{keep: captureErrors}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, captureGrace
-	ownGroup(cmd)
-	if err := start(cmd); err != nil {
+	g, err := startGroup(ctx, cmd)
+	if err != nil {
 		return nil, err
 	}
-	err := cmd.Wait()
-	killGroup(cmd)
+	err = cmd.Wait()
+	g.stopRest()
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)

@@ -14,15 +14,17 @@ import (
 // Process is a running command. Call Wait, then Follow.
 type Process struct {
 	cmd     *exec.Cmd
+	group   *group
 	in, out *os.File // this side of the pipes
 	pipes   sync.WaitGroup
 	ended   chan struct{} // closed when the output has ended
 	output  tail
 }
 
-// Start runs argv in a process group of its own. When ctx ends before the command exits, the command is killed
-// with its child processes. env is its whole environment, input its standard input. The last keep bytes of
-// standard output and standard error together are kept for Output.
+// Start runs argv in a process group of its own. When ctx ends before the command exits, the command and its
+// child processes get SIGTERM, which sudo passes on, and SIGKILL 2 s later. Windows kills them at once.
+// env is its whole environment, input its standard input. The last keep bytes of standard
+// output and standard error together are kept for Output.
 func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Process, error) {
 	p := &Process{cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), ended: make(chan struct{}), output: tail{keep: keep}}
 	stdin, in, err := os.Pipe()
@@ -40,8 +42,7 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 	// With files in place of readers and writers, Wait returns as soon as the command exits, and the pipes stay
 	// open for programs that it leaves behind.
 	p.cmd.Env, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = env, stdin, stdout, stdout
-	ownGroup(p.cmd)
-	if err := start(p.cmd); err != nil {
+	if p.group, err = startGroup(ctx, p.cmd); err != nil {
 		p.close()
 		return nil, err
 	}
@@ -58,7 +59,8 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 	return p, nil
 }
 
-// Wait returns when the command has exited, even if programs that it started still run.
+// Wait returns when the command has exited, even if programs that it started still run. If the context
+// has ended before, it fails, and also waits until these have ended or got SIGKILL.
 func (p *Process) Wait() error {
 	defer running.Delete(p)
 	return p.cmd.Wait()
@@ -68,8 +70,10 @@ func (p *Process) Wait() error {
 var running sync.Map
 
 // Abandon lets the commands from Start that still run outlive this program, and discards their
-// output. Call it before the program exits; otherwise SIGPIPE kills them when they next print.
+// output. Call it before the program exits; otherwise SIGPIPE kills them when they next print. Commands
+// that are being stopped get the rest of their time, and then SIGKILL.
 func Abandon() {
+	awaitStops()
 	running.Range(func(p, _ any) bool {
 		p.(*Process).abandon()
 		return true
@@ -93,9 +97,9 @@ func (p *Process) Printed() int64 {
 	return p.output.total
 }
 
-// KillRest kills the programs that the command has left behind in its process group. Call it after
-// Wait. It does nothing on Windows.
-func (p *Process) KillRest() { killGroup(p.cmd) }
+// KillRest begins to stop the programs that the command has left behind in its process group, like
+// the end of the context. Call it after Wait. It does nothing on Windows.
+func (p *Process) KillRest() { p.group.stopRest() }
 
 // Follow discards output until the last writer has closed it: a program that the command left behind in the
 // background would be killed by SIGPIPE, or block, if nothing read its output. It stops when ctx ends.

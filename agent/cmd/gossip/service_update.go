@@ -135,7 +135,9 @@ func (c *cli) runChange(ctx context.Context, argv []string, f format) error {
 		cmd.Stdout = c.stderr
 	}
 	fmt.Fprintf(c.stderr, "running %s\n", clean(argv[0]))
-	switch err := runAttached(ctx, cmd); {
+	switch survivors, err := runAttached(ctx, cmd); {
+	case len(survivors) > 0:
+		return fmt.Errorf("%s was stopped, but the processes %v still run; end them as root: %w", argv[0], survivors, context.Cause(ctx))
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s was stopped: %w", argv[0], context.Cause(ctx))
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // programs in the background may keep its output open

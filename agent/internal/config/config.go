@@ -94,6 +94,8 @@ type Config struct {
 
 	EventHandlers  []string // see package handler
 	HandlerTimeout time.Duration
+	// AwaitEntryHandlers keeps the services out of traffic after a start, until the entry handlers have caught up.
+	AwaitEntryHandlers bool
 
 	StartJoin        []string
 	RetryJoin        []string

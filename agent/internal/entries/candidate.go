@@ -60,7 +60,8 @@ func (s *Store) Save(ctx context.Context) error {
 	return s.file.Flush(ctx)
 }
 
-// KillHandlers ends the scripts that run for a version of a key, as handler_timeout does.
+// KillHandlers stops the scripts that run for a version of a key, as handler_timeout does. Their
+// handlers count as running until all their processes have ended.
 func (s *Store) KillHandlers(key string, version kv.Version, cause error) {
 	s.handlers.Kill(key, version, cause)
 }
@@ -95,6 +96,8 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 		stamp := s.Get(key).Stamp()
 		for _, r := range s.handlers.Status(key) {
 			switch command := shorten(r.Command, maxHandlerCommand); {
+			case r.Blocked != "":
+				open = fmt.Errorf("handler %q has not finished in time: %s", command, r.Blocked)
 			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
 				open = fmt.Errorf("handler %q has not finished in time", command)
 			case r.State == kvhandler.Failed:

@@ -60,6 +60,10 @@ type Config struct {
 	// Run runs the command of a handler. Stop waits for it up to HandlerGrace.
 	Run          func(ctx context.Context, command string, env []string, input []byte) (output string, err error)
 	HandlerGrace time.Duration
+	// HandlerTimeout limits the scripts that an earlier run of the agent has left running.
+	HandlerTimeout time.Duration
+	// Direction tells handlers what a rollout does with an entry. It may be nil.
+	Direction func(self string, stable kv.Reader, e *kv.Entry) string
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
 	// Rollouts returns the keys whose rollouts in a store have not ended. It may be nil.
@@ -128,7 +132,10 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	})
 	s.Reader = s.kv.Local()
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
-	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Log: cfg.Log}
+	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Dir: cfg.Dir, Timeout: cfg.HandlerTimeout, Log: cfg.Log}
+	if cfg.Direction != nil {
+		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
+	}
 	handlers.Paused = func() bool { return s.usable() != nil }
 	if cfg.Dir != "" {
 		if err := s.openFile(); err != nil {

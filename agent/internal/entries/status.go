@@ -49,7 +49,7 @@ func (s *Store) Status(key string) Status {
 	status := Status{Entries: stats.Entries, Digest: stats.Digest}
 	if key == "" {
 		status.Failing, status.FailingKey = s.handlers.Failing()
-		status.Problems = s.Problems()
+		status.Problems = append(s.handlers.Stuck(), s.Problems()...)
 		if err := s.Conflict(); err != nil {
 			status.Conflict = err.Error()
 		}
@@ -65,6 +65,8 @@ func (s *Store) Status(key string) Status {
 	status.Version, status.Sum, status.Deleted = stamp.Version, stamp.Sum, e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
 		switch {
+		case r.Blocked != "":
+			r.Output = r.Blocked
 		case !r.Stamp.Matches(stamp):
 			r.State, r.Output = kvhandler.Waiting, ""
 		case r.Again:

@@ -88,7 +88,7 @@ func (r *Registry) nodeRecord(all []Check) (service.Instance, bool) {
 			checks = append(checks, c)
 		}
 	}
-	if len(checks) == 0 && !r.states[""].Maintenance && !r.states[""].Drain {
+	if len(checks) == 0 && !r.states[""].Maintenance && !r.states[""].Drain && !r.hold.Maintenance {
 		return service.Instance{}, false
 	}
 	return r.instance(definition.Service{Name: "node", Weights: definition.Weights{Passing: 1, Warning: 1}}, checks), true

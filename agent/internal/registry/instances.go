@@ -216,7 +216,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 			i.Status, i.Output = status, output
 		}
 	}
-	for _, order := range []state{r.states[""], r.states[s.ID]} {
+	for _, order := range []state{r.hold, r.states[""], r.states[s.ID]} {
 		if order.Maintenance {
 			i.Status, i.Output = service.Maintenance, check.Shorten(order.Reason, maxOutput)
 		}

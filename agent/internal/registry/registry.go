@@ -76,6 +76,7 @@ type Registry struct {
 	flaps   map[string]flaps            // by ID of the service
 	hosts   map[string][]string         // IP addresses by host name
 	leases  map[string]leases           // by ID of the service
+	hold    state                       // see Hold
 
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
 	published       []service.Instance

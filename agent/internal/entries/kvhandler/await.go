@@ -51,7 +51,7 @@ func (w *worker) retry(key string) {
 	}
 }
 
-// Kill ends the scripts that run for a version of a key. They count as failed.
+// Kill stops the scripts that run for a version of a key. They count as failed.
 func (r *Runner) Kill(key string, version kv.Version, cause error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

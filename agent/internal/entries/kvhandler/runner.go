@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -51,9 +52,15 @@ type Config struct {
 	// may be nil.
 	Paused func() bool
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
-	// When ctx ends, it kills the command.
+	// When ctx ends, it stops the command. It passes ctx on to package subprocess.
 	Run func(ctx context.Context, command string, env []string, input []byte) (output string, err error)
-	Log hclog.Logger
+	// Dir keeps which scripts run, for the next start of the agent. It may be "".
+	Dir string
+	// Timeout limits the scripts that this start finds; 0 means no limit. Run limits its own.
+	Timeout time.Duration
+	// Direction returns the value of GOSSIP_ROLLOUT. It may be nil.
+	Direction func(*kv.Entry) string
+	Log       hclog.Logger
 
 	changes *changes
 }
@@ -139,6 +146,19 @@ func (r *Runner) Status(key string) []Result {
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].Command < out[j].Command })
 	return out
+}
+
+// Stuck describes the handlers that wait for processes which have survived a stop.
+func (r *Runner) Stuck() (list []string) {
+	for _, w := range r.all() {
+		w.mu.Lock()
+		if w.stuck {
+			list = append(list, "an entry handler runs nothing: "+w.blocked+"; end them as root")
+		}
+		w.mu.Unlock()
+	}
+	slices.Sort(list)
+	return list
 }
 
 func (r *Runner) all() []*worker {

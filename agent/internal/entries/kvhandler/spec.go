@@ -62,6 +62,14 @@ func Split(texts []string) (specs []Spec, others []string, err error) {
 	return specs, others, nil
 }
 
+// prefix returns one that all its keys have.
+func (s Spec) prefix() string {
+	if len(s.Prefixes) == 1 {
+		return s.Prefixes[0]
+	}
+	return ""
+}
+
 // matches reports whether the handler runs for a key. The agents' own keys need a prefix of their own.
 func (s Spec) matches(key string) bool {
 	for _, prefix := range s.Prefixes {

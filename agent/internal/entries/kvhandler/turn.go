@@ -55,6 +55,8 @@ func (u *turn) come() bool {
 	defer u.mu.Unlock()
 	t, e := u.tasks[u.key], u.cfg.Store.Get(u.key)
 	switch {
+	case u.stuck:
+		return true
 	case t == nil && e != nil && !e.Deleted:
 		return false
 	case t == nil:

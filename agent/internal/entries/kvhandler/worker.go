@@ -6,9 +6,11 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/proctree"
 )
 
 const (
@@ -42,6 +44,9 @@ type Result struct {
 	Again   bool          // it is Running, after a failure with this version
 	Took    time.Duration // of the last run since the start of the agent
 	Output  string        // the last line of that run, if it failed
+	// Blocked says which processes of an earlier script the handler waits for. It then counts as Running.
+	Blocked string
+	Stuck   bool // they have survived a stop
 }
 
 // A task is a key that a handler has seen or will see. It ends when its deletion is handled.
@@ -64,6 +69,7 @@ type worker struct {
 	spec Spec
 	life context.Context
 	stop context.CancelFunc
+	tree atomic.Pointer[proctree.Tree] // of the script that runs
 
 	mu       sync.Mutex
 	restored bool
@@ -73,7 +79,9 @@ type worker struct {
 	absent   queue // Waiting until the store is ready
 	running  *task
 	kill     context.CancelCauseFunc // of the running task
-	idle     context.Context         // ends when Retry has queued a task
+	blocked  string                  // see Result
+	stuck    bool
+	idle     context.Context // ends when Retry has queued a task
 	wake     context.CancelFunc
 	retried  bool // the last run was a retry
 	// Changes of the store are queued only between scripts. So a script counts until the next call of add.
@@ -88,11 +96,8 @@ func newWorker(cfg Config, spec Spec) *worker {
 
 func (w *worker) loop() {
 	w.restore()
-	prefix := ""
-	if len(w.spec.Prefixes) == 1 {
-		prefix = w.spec.Prefixes[0]
-	}
-	watcher := w.cfg.Store.Watch(prefix)
+	w.adopt()
+	watcher := w.cfg.Store.Watch(w.spec.prefix())
 	for w.life.Err() == nil {
 		w.unmark(w.add(watcher.Poll())...)
 		w.cfg.changes.notify()
@@ -209,12 +214,14 @@ func (w *worker) handle(t *task) {
 	if e == nil {
 		e = &kv.Entry{Key: t.key, Deleted: true}
 	}
+	env := w.environ(e)
 	w.saveStart(t.key)
 	if w.life.Err() != nil {
 		return
 	}
 	start := time.Now()
-	output, err := w.cfg.Run(ctx, w.spec.Command, environ(e), e.Value)
+	output, err := w.cfg.Run(w.watch(ctx, t.key, mark), w.spec.Command, env, e.Value)
+	w.outlast(t.key)
 	took := time.Since(start)
 	switch {
 	case err != nil:
@@ -301,6 +308,9 @@ func (w *worker) status(key string) Result {
 	} else if e := w.cfg.Store.Get(key); w.restored && (e == nil || e.Deleted) {
 		r = Result{Stamp: e.Stamp(), State: Done}
 	}
+	if w.blocked != "" && (r.State != Done || !r.Stamp.Matches(w.cfg.Store.Get(key).Stamp())) {
+		r.State, r.Blocked, r.Stuck = Running, w.blocked, w.stuck
+	}
 	r.Command = w.spec.Command
 	return r
 }
@@ -312,16 +322,21 @@ func (w *worker) failing() (count int, key string) {
 	if len(w.retries) > 0 {
 		count, key = len(w.retries), w.retries[0].key
 	}
-	if t := w.running; t != nil && t.failures > 0 {
+	if t := w.running; t != nil && (t.failures > 0 || w.stuck) {
 		count, key = count+1, t.key
 	}
 	return count, key
 }
 
-func environ(e *kv.Entry) []string {
+func (w *worker) environ(e *kv.Entry) []string {
+	direction := ""
+	if w.cfg.Direction != nil {
+		direction = w.cfg.Direction(e)
+	}
 	return []string{
 		"GOSSIP_ENTRY_KEY=" + e.Key,
 		"GOSSIP_ENTRY_VERSION=" + strconv.FormatUint(uint64(e.Version), 10),
 		"GOSSIP_ENTRY_DELETED=" + strconv.FormatBool(e.Deleted),
+		"GOSSIP_ROLLOUT=" + direction,
 	}
 }

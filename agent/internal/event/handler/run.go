@@ -19,12 +19,12 @@ type Script struct {
 	Self    Self
 	Env     []string // further variables
 	Input   []byte
-	Timeout time.Duration // after which it is killed with its children; 0 means no limit
+	Timeout time.Duration // after which it is stopped with its children; 0 means no limit
 	Shell   Shell
 }
 
 // Run runs the script in a shell. If it fails, said is the last line that it printed. Programs that it leaves in the background
-// keep running, and their output is discarded until life ends. If ctx ends before the script, it is killed with its children.
+// keep running, and their output is discarded until life ends. If ctx ends before the script, it is stopped with its children.
 func (s Script) Run(ctx, life context.Context) (said string, err error) {
 	p, err := s.Shell.run(ctx, s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
 	if p == nil {

@@ -262,7 +262,7 @@ func TestTimeLimitKillsTheGroup(t *testing.T) {
 	if ran == nil || !strings.Contains(ran.Error(), "exceeded handler_timeout of 300ms") {
 		t.Errorf("Ran was told %v", ran)
 	}
-	r.logged("signal: killed: exceeded handler_timeout")
+	r.logged("signal: terminated: exceeded handler_timeout")
 	if s := r.runner.Stats(); s.Failed != 1 {
 		t.Errorf("Stats = %+v", s)
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // runScript runs the command of a script check. When it ends or its time is up, its child processes
-// are killed: otherwise a script that leaves a program behind would fill the host with them.
+// are stopped: otherwise a script that leaves a program behind would fill the host with them.
 func (r *Runner) runScript(ctx context.Context, c definition.Check) outcome {
 	out, err := r.execScript(ctx, c)
 	if !terminated(err) {
@@ -65,6 +65,14 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 		select {
 		case err = <-exited:
 			running = false
+		case <-ctx.Done(): // the result does not wait for the end of the script
+			output, _ := p.Output(ctx)
+			go func() {
+				<-exited
+				p.KillRest()
+				p.Follow(ctx)
+			}()
+			return outcome{service.Critical, context.Cause(ctx).Error() + "\n" + string(output)}, ctx.Err()
 		case <-ticker.C:
 			if p.Printed() > maxPrinted {
 				cancel(errors.New("killed: it printed more than 1 MiB"))

@@ -1,0 +1,191 @@
+package entries
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+const (
+	// The time of catchUpFile is when the host last took traffic. While it is behind, the content is the
+	// oldest version that it has missed.
+	catchUpFile = "catch-up"
+	heartbeat   = time.Second
+	// After restartTime without an agent, the other members have taken the host out of traffic.
+	restartTime = 3 * time.Second
+	// attemptWait limits the wait for handlers of entries that the host had before its start.
+	attemptWait = 2 * time.Minute
+	// catchUpPause is the minimum time between two looks at all handlers.
+	catchUpPause = 20 * time.Millisecond
+
+	holdReason = "waits for its entry handlers"
+)
+
+// Traffic takes the services of this agent out of traffic, and back. See package registry.
+type Traffic interface {
+	Hold(reason string)
+	EndHold(recheck bool)
+}
+
+// CatchUp keeps a host out of traffic from the start of its agent until its handlers have succeeded
+// with the entries that it has missed. A failure with an entry that it had before does not count:
+// otherwise one broken handler and a restart of all agents would take all hosts out.
+type CatchUp struct {
+	store   *Store
+	traffic Traffic
+	path    string              // "" without a directory
+	had     map[string]kv.Stamp // at the start
+	behind  bool
+	oldest  kv.Version // that was missed, if behind
+	reason  string     // of the present hold
+	// patience ends the wait for the first attempts with entries that the host had.
+	patience time.Time
+}
+
+// NewCatchUp begins the hold, unless the agent has merely restarted. Call it before the agent meets other
+// members, and then call Run. published means that the last run has left instances in the store, and
+// withdrawn that it has not, although the agent has services.
+func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp {
+	c := &CatchUp{store: s, traffic: traffic, had: map[string]kv.Stamp{}}
+	all, _ := s.Watch("").Poll()
+	for _, e := range all {
+		c.had[e.Key] = e.Stamp()
+	}
+	restarted := published // if the last run did not have the setting
+	if s.cfg.Dir != "" {
+		c.path = filepath.Join(s.cfg.Dir, catchUpFile)
+		if info, err := os.Stat(c.path); err == nil {
+			content, _ := os.ReadFile(c.path)
+			oldest, _ := strconv.ParseUint(string(content), 10, 64) // if it is damaged, all entries count
+			c.behind, c.oldest = info.Size() > 0, kv.Version(oldest)
+			restarted = !c.behind && !withdrawn && time.Since(info.ModTime()).Abs() <= restartTime
+		}
+	}
+	if !restarted {
+		c.patience = time.Now().Add(attemptWait)
+		c.save()
+		c.hold(holdReason)
+	}
+	return c
+}
+
+// Run ends the hold when the handlers have caught up. It returns when ctx ends.
+func (c *CatchUp) Run(ctx context.Context) {
+	if !c.await(ctx) {
+		return
+	}
+	c.behind = false
+	c.save()
+	if c.reason != "" {
+		c.store.log.Info("the entry handlers have caught up; the services take traffic")
+		c.traffic.EndHold(c.store.handlers.Ran())
+	}
+	for c.path != "" {
+		c.touch(time.Now())
+		if ctx.Err() != nil {
+			return
+		}
+		_ = life.Sleep(ctx, heartbeat)
+	}
+}
+
+// await reports whether the handlers have caught up before ctx has ended.
+func (c *CatchUp) await(ctx context.Context) bool {
+	for {
+		_, members := c.store.cfg.View.Watch()
+		results := c.store.handlers.Changed()
+		unready := c.store.Ready() // first: entries may arrive during the next step
+		switch open := c.awaited(); {
+		case len(open) > 0:
+			c.hold(explain(open))
+		case unready == nil:
+			return true
+		case c.reason != "":
+			c.hold(holdReason + ": " + shorten(unready.Error(), maxHandlerOutput))
+		default:
+			c.touch(time.Now())
+		}
+		select {
+		case <-members:
+		case <-results:
+		case <-time.After(heartbeat):
+		case <-ctx.Done():
+		}
+		if life.Sleep(ctx, catchUpPause) != nil {
+			return false
+		}
+	}
+}
+
+// awaited returns the entries that keep the host out of traffic.
+func (c *CatchUp) awaited() (list []kvhandler.Open) {
+	behind, oldest := c.behind, c.oldest
+	for _, o := range c.store.handlers.Open() {
+		stamp := c.store.Get(o.Key).Stamp()
+		missed := !stamp.Matches(c.had[o.Key]) || behind && stamp.Version >= oldest
+		if missed && (!c.behind || stamp.Version < c.oldest) {
+			c.behind, c.oldest = true, stamp.Version
+		}
+		if missed || !o.Failed && time.Now().Before(c.patience) {
+			list = append(list, o)
+		}
+	}
+	if c.behind != behind || c.oldest != oldest {
+		c.save()
+	}
+	return list
+}
+
+// explain returns the reason of a hold. All readers see it, so it lacks the output of handlers.
+func explain(open []kvhandler.Open) string {
+	key := ""
+	for _, o := range open {
+		if o.Failed {
+			key = max(key, o.Key)
+		}
+	}
+	switch {
+	case key != "":
+		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why", holdReason, shorten(key, maxHandlerCommand))
+	case !slices.ContainsFunc(open, func(o kvhandler.Open) bool { return o.Key != open[0].Key }):
+		return fmt.Sprintf("%s: that of %q has not finished", holdReason, shorten(open[0].Key, maxHandlerCommand))
+	}
+	return holdReason
+}
+
+func (c *CatchUp) hold(reason string) {
+	if c.reason == "" {
+		c.store.log.Info("the services take no traffic until the entry handlers have caught up")
+	}
+	if reason != c.reason {
+		c.reason = reason
+		c.traffic.Hold(reason)
+	}
+}
+
+// save writes the file of a host that takes no traffic.
+func (c *CatchUp) save() {
+	if c.path == "" {
+		return
+	}
+	var content []byte
+	if c.behind {
+		content = strconv.AppendUint(nil, uint64(c.oldest), 10)
+	}
+	if err := atomicfile.Write(c.path, content, 0o600); err != nil {
+		c.store.log.Warn("cannot save whether the entry handlers have caught up", "err", err)
+	}
+	c.touch(time.Unix(0, 0))
+}
+
+// touch ignores errors: the next start then holds the services for a moment.
+func (c *CatchUp) touch(at time.Time) { _ = os.Chtimes(c.path, at, at) }

@@ -1,0 +1,50 @@
+package kvhandler
+
+import (
+	"maps"
+	"slices"
+)
+
+// Open is an entry with whose present version a handler has not succeeded.
+type Open struct {
+	Key string
+	// Failed means that a script has failed with this version, or that the handler is stuck.
+	Failed bool
+}
+
+// Open returns all such entries, once for each handler. Its cost is that of a listing of their prefixes.
+func (r *Runner) Open() (list []Open) {
+	for _, w := range r.all() {
+		for _, key := range w.keys() {
+			result := w.status(key)
+			present := result.Stamp.Matches(r.cfg.Store.Get(key).Stamp())
+			if !present || result.State != Done {
+				list = append(list, Open{key, result.Stuck || present && (result.State == Failed || result.Again)})
+			}
+		}
+	}
+	return list
+}
+
+// Ran reports whether any script has begun.
+func (r *Runner) Ran() bool {
+	return slices.ContainsFunc(r.all(), func(w *worker) bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.begun > 0
+	})
+}
+
+// keys returns those of the tasks, and those that the worker has yet to learn of.
+func (w *worker) keys() []string {
+	entries, _ := w.cfg.Store.Watch(w.spec.prefix()).Poll()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	keys := slices.Collect(maps.Keys(w.tasks))
+	for _, e := range entries {
+		if w.tasks[e.Key] == nil && w.spec.matches(e.Key) {
+			keys = append(keys, e.Key)
+		}
+	}
+	return keys
+}

@@ -1,0 +1,136 @@
+package kvhandler
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/proctree"
+)
+
+const (
+	// Processes that got SIGKILL have dyingTime to end before they are reported.
+	dyingTime = 250 * time.Millisecond
+	// survivorPoll is the time between two updates of that report.
+	survivorPoll = 5 * time.Second
+	maxSurvivors = 5 // in the report
+)
+
+// scriptFile exists while a script runs, so that the next run of the agent does not start another
+// beside it. It need not survive a crash of the host.
+type scriptFile struct {
+	Key   string          `json:"key"`
+	Stamp kv.Stamp        `json:"stamp"`
+	Tree  proctree.Record `json:"tree"`
+}
+
+// scriptPath returns "" without a directory.
+func (w *worker) scriptPath() string {
+	if w.cfg.Dir == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(w.spec.Text))
+	return filepath.Join(w.cfg.Dir, fmt.Sprintf("handler-%x.json", sum[:8]))
+}
+
+// watch returns a context whose script is noted in the worker and its file.
+func (w *worker) watch(ctx context.Context, key string, stamp kv.Stamp) context.Context {
+	return proctree.WithWatcher(ctx, func(tree *proctree.Tree) {
+		w.tree.Store(tree)
+		path := w.scriptPath()
+		if path == "" {
+			return
+		}
+		data, err := json.Marshal(scriptFile{key, stamp, tree.Record()})
+		if err == nil {
+			err = os.WriteFile(path, data, 0o600)
+		}
+		if err != nil {
+			w.cfg.Log.Warn("after a restart, the agent would not wait for this script", "script", w.spec.Command, "err", err)
+		}
+	})
+}
+
+// outlast returns when no process of a stopped script runs, or the worker is stopped. They could undo
+// the work of the next script.
+func (w *worker) outlast(key string) {
+	tree := w.tree.Swap(nil)
+	if tree == nil {
+		return
+	}
+	defer w.block("", false)
+	for wait := dyingTime; tree.Stopped(); wait = survivorPoll {
+		ctx, cancel := context.WithTimeout(w.life, wait)
+		ended := tree.Await(ctx)
+		if cancel(); ended {
+			break
+		}
+		if w.life.Err() != nil {
+			return
+		}
+		text := "its script was stopped, but these processes still run: " + some(tree.Survivors())
+		if w.block(text, true); wait == dyingTime {
+			w.cfg.Log.Error("the handler of an entry waits; "+text, "key", key, "script", w.spec.Command)
+		}
+	}
+	w.tree.Store(nil)
+	_ = os.Remove(w.scriptPath()) // a file that remains names no running process
+}
+
+func some(pids []int) string {
+	text := strings.Trim(fmt.Sprint(pids[:min(len(pids), maxSurvivors)]), "[]")
+	if len(pids) > maxSurvivors {
+		text += " ..."
+	}
+	return text
+}
+
+// block sets why the worker starts no script, and whether that is a fault.
+func (w *worker) block(why string, stuck bool) {
+	w.mu.Lock()
+	w.blocked, w.stuck = why, stuck
+	w.mu.Unlock()
+	w.cfg.changes.notify()
+}
+
+// adopt waits for a script that an earlier run of the agent has left running, and stops it like one
+// of its own. Its result is unknown, so its entry is handled again.
+func (w *worker) adopt() {
+	var file scriptFile
+	if data, err := os.ReadFile(w.scriptPath()); err != nil || json.Unmarshal(data, &file) != nil {
+		return
+	}
+	ctx, kill := context.WithCancelCause(w.life)
+	defer kill(nil)
+	tree := proctree.Find(w.watch(ctx, file.Key, file.Stamp), file.Tree)
+	if tree == nil {
+		_ = os.Remove(w.scriptPath())
+		return
+	}
+	t := &task{key: file.Key, seen: true, Result: Result{Stamp: file.Stamp, State: Running}}
+	w.mu.Lock()
+	w.tasks[t.key], w.running, w.kill = t, t, kill
+	w.begun++
+	w.mu.Unlock()
+	w.block(fmt.Sprintf("its script from before the restart of the agent still runs, as process %d", file.Tree.Leader.PID), false)
+	if w.cfg.Timeout > 0 {
+		defer time.AfterFunc(w.cfg.Timeout, func() { kill(nil) }).Stop()
+	}
+	if tree.Stopped() || !tree.Await(ctx) {
+		if w.life.Err() != nil {
+			return
+		}
+		tree.Stop(proctree.Grace)
+	}
+	w.tree.Store(tree)
+	w.outlast(t.key)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t.Result, w.running = Result{State: Done}, nil // as its mark says
+}

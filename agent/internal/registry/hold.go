@@ -1,0 +1,34 @@
+package registry
+
+// Hold puts the node into a maintenance that no operator has ordered, and that is not saved. It may
+// be called before Start.
+func (r *Registry) Hold(reason string) {
+	r.mu.Lock()
+	r.hold = state{Maintenance: reason != "", Reason: reason}
+	started := r.checks != nil
+	r.mu.Unlock()
+	if started {
+		r.Refresh()
+	}
+}
+
+// EndHold ends a Hold. With recheck, the checks are critical until they have new results. That
+// spares the ttl checks of the node, whose reports say nothing about a service.
+func (r *Registry) EndHold(recheck bool) {
+	if recheck {
+		for _, c := range r.Checks() {
+			if c.ServiceID != "" || !c.IsTTL() {
+				r.checks.Invalidate(c.ID, "no result since the entry handlers have run")
+			}
+		}
+		r.Refresh() // damping must see these failures while they are planned
+	}
+	r.Hold("")
+}
+
+// HasServices reports whether any service is defined. It may be called before Start.
+func (r *Registry) HasServices() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.configured)+len(r.registered) > 0
+}

@@ -1,0 +1,9 @@
+//go:build !linux
+
+package proctree
+
+func bootID() string { return "" }
+
+func table() []status { return nil }
+
+func inspect(int) (status, bool) { return status{}, false }

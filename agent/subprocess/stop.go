@@ -1,0 +1,70 @@
+package subprocess
+
+import (
+	"context"
+	"os/exec"
+	"runtime"
+	"sync"
+
+	"github.com/gossip/gossip/agent/internal/system/proctree"
+)
+
+// A group is a command with the programs that it starts.
+type group struct {
+	ctx   context.Context
+	ready chan struct{} // closed when tree is set
+	tree  *proctree.Tree
+}
+
+// startGroup starts a command that was made with ctx. When ctx ends, cmd.Wait returns only after stop.
+func startGroup(ctx context.Context, cmd *exec.Cmd) (*group, error) {
+	g := &group{ctx: ctx, ready: make(chan struct{})}
+	proctree.Detach(cmd)
+	cmd.Cancel = func() error {
+		<-g.ready
+		g.stop()()
+		return nil
+	}
+	if err := start(cmd); err != nil {
+		return nil, err
+	}
+	g.tree = proctree.New(ctx, cmd.Process.Pid)
+	close(g.ready)
+	return g, nil
+}
+
+// stopping has a channel as a key for each group that may yet need SIGKILL.
+var stopping sync.Map
+
+// stop begins to stop the processes. wait returns when they have ended, or got SIGKILL.
+func (g *group) stop() (wait func()) {
+	done := make(chan struct{})
+	stopping.Store(done, nil)
+	go func() {
+		g.tree.Stop(proctree.Grace)
+		stopping.Delete(done)
+		close(done)
+	}()
+	return func() { <-done }
+}
+
+// stopRest begins to stop what a command that has exited has left behind.
+func (g *group) stopRest() {
+	if runtime.GOOS != "windows" && !g.tree.Stopped() { // there, its ID may already be that of another process
+		g.stop()
+	}
+}
+
+// awaitStops returns when no group waits for SIGKILL.
+func awaitStops() {
+	running.Range(func(key, _ any) bool {
+		if g := key.(*Process).group; g.ctx.Err() != nil && !g.tree.Stopped() {
+			g.stop() // os/exec is about to call Cancel
+		}
+		return true
+	})
+	stopping.Range(func(done, _ any) bool {
+		<-done.(chan struct{})
+		return true
+	})
+}
