@@ -97,3 +97,24 @@ func TestNoSuchProgram(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestGrace: all processes get SIGTERM and time to end. Those that ignore it are killed.
+func TestGrace(t *testing.T) {
+	t.Parallel()
+	ready := filepath.Join(t.TempDir(), "ready")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	p := start(ctx, t, `trap 'exit 0' TERM
+		(trap 'echo TERM' TERM; touch `+ready+`; while :; do sleep 0.01; done) & wait`, nil)
+	agenttest.Poll(t, "the script runs", exists(ready), nothing)
+	cancel()
+	if err := p.Wait(); !errors.Is(err, context.Canceled) {
+		t.Errorf("Wait = %v", err)
+	}
+	limit, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	if out, _ := p.Output(limit); !bytes.Contains(out, []byte("TERM\n")) || limit.Err() != nil {
+		t.Errorf("got %q, %v", out, limit.Err())
+	}
+	p.Follow(t.Context())
+}

@@ -1,0 +1,202 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/simnet"
+	"github.com/gossip/gossip/agent/internal/system/host"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// awaiting is a cluster whose host 0 watches host 1, which has await_entry_handlers. A handler
+// takes 4.5 s, and fails with the value "bad".
+type awaiting struct {
+	*bubble
+	dir string
+
+	mu   sync.Mutex
+	runs []string // that have ended, as VALUE:GOSSIP_ROLLOUT
+	seen []string // the statuses that host 1 had for host 0
+}
+
+func withAwaiting(t *testing.T, test func(*awaiting)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &awaiting{bubble: newBubble(t), dir: t.TempDir()}
+		defer f.end()
+		f.startNth(0, nil)
+		eachRevision(f.nth(0), func(snap *view.Snapshot) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			if m, ok := snap.Member(nthName(1)); ok && m.Status == view.StatusAlive && len(m.Registered) > 0 {
+				f.seen = slices.Compact(append(f.seen, webStatus(snap, 1)))
+			}
+		})
+		f.write(nthName(0), "release/web", "v1")
+		test(f)
+	})
+}
+
+func (f *awaiting) boot() {
+	f.t.Helper()
+	cfg := DefaultConfig()
+	cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = nthName(1), nthAddr(1).String(), f.dir, "ERR"
+	cfg.RetryJoin, cfg.RetryInterval = []string{nthAddr(0).String()}, time.Second
+	cfg.AwaitEntryHandlers, cfg.EventHandlers = true, []string{"entry:release/=./deploy", "entry:other/=./apply"}
+	a, err := New(cfg, Options{})
+	f.must(err)
+	endpoint, err := f.net.Listen(nthAddr(1))
+	f.must(err)
+	f.must(a.Start(host.With(f.t.Context(), host.Host{Transport: endpoint, Sockets: new(simnet.Loopback), Shell: f.handle})))
+	f.agents[cfg.NodeName] = a
+	if !a.services.HasServices() {
+		f.must(f.register(1, `{"name": "web", "check": {"ttl": "1000h", "status": "passing"}}`))
+	}
+	go func() {
+		for tick := time.Tick(time.Second); ; {
+			select {
+			case <-tick:
+				_, _ = a.CheckUpdate(f.t.Context(), api.CheckUpdateRequest{ID: "service:web", Status: service.Passing}) // fails during a stop
+			case <-a.Done():
+				return
+			}
+		}
+	}()
+}
+
+func (f *awaiting) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *awaiting) handle(_ string, env []string, value []byte) error {
+	time.Sleep(4500 * time.Millisecond)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.runs = slices.Compact(append(f.runs, fmt.Sprintf("%s:%s", value, strings.TrimPrefix(env[len(env)-1], "GOSSIP_ROLLOUT="))))
+	if string(value) == "bad" {
+		return errors.New("no such package")
+	}
+	return nil
+}
+
+// expect checks the statuses of host 1 from the last call until some time from now.
+func (f *awaiting) expect(when string, wait time.Duration, want string) {
+	f.t.Helper()
+	time.Sleep(wait)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if got := strings.Join(f.seen, " "); got != want {
+		f.t.Fatalf("%s: got %q, want %q", when, got, want)
+	}
+	f.seen = f.seen[len(f.seen)-1:]
+}
+
+func (f *awaiting) restart(down time.Duration, meanwhile func()) {
+	f.stop(nthName(1))
+	if meanwhile != nil {
+		meanwhile()
+	}
+	time.Sleep(down)
+	f.boot()
+}
+
+func (f *awaiting) rollOut(value string, want api.RolloutState) {
+	f.t.Helper()
+	session := f.nth(0).session()
+	r, err := session.RolloutStart(f.t.Context(), api.RolloutStartRequest{Key: "release/web", Value: []byte(value), Options: api.RolloutOptions{Service: "web"}})
+	for until := time.Now().Add(10 * time.Minute); err == nil && !r.State.Ended() && time.Now().Before(until); {
+		time.Sleep(time.Second)
+		r, err = session.RolloutStatus(f.t.Context(), api.RolloutStatusRequest{Key: "release/web"})
+	}
+	if err != nil || r.State != want {
+		f.t.Fatalf("got %+v, %v; want %s", r, err, want)
+	}
+}
+
+func TestAwaitEntryHandlers(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		const caughtUp = "maintenance critical passing"
+		f.boot()
+		f.expect("a new host", 4*time.Second, "maintenance")
+		f.expect("after its handler", 3*time.Second, caughtUp)
+		f.write(nthName(0), "release/web", "v2")
+		f.expect("a later change", time.Minute, "passing")
+		f.restart(500*time.Millisecond, nil)
+		f.expect("a restart", time.Minute, "passing")
+		for _, down := range []time.Duration{500 * time.Millisecond, time.Minute} {
+			f.restart(down, func() { f.write(nthName(0), "release/web", down.String()) })
+			f.expect("after a missed deploy", 4*time.Second, "passing maintenance")
+			f.expect("after its handler", time.Minute, caughtUp)
+		}
+	})
+}
+
+func TestAwaitEntryHandlersBesideAFailure(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		f.boot()
+		time.Sleep(time.Minute)
+		f.write(nthName(0), "other/motd", "bad")
+		f.expect("an unrelated failure", time.Minute, "maintenance critical passing")
+		f.restart(500*time.Millisecond, nil)
+		f.expect("a restart", time.Minute, "passing")
+		f.restart(time.Minute, nil)
+		f.expect("a reboot", 10*time.Second, "passing maintenance critical passing")
+		f.restart(time.Minute, func() { f.write(nthName(0), "release/web", "v2") })
+		time.Sleep(time.Second)
+		f.restart(500*time.Millisecond, nil)
+		f.expect("a restart while it catches up", 3*time.Second, "passing maintenance")
+		f.expect("after its handler", 10*time.Second, "maintenance critical passing")
+	})
+}
+
+func TestRolloutRepairsHostThatAwaitsItsHandlers(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		f.write(nthName(0), "release/web", "bad")
+		f.boot()
+		time.Sleep(time.Minute)
+		f.restart(500*time.Millisecond, nil)
+		f.expect("a failing handler", 5*time.Minute, "maintenance")
+		if m, _ := f.nth(0).View().Load().Member(nthName(1)); !strings.Contains(m.Registered[0].Output, `that of "release/web" fails`) {
+			t.Errorf("the reason is %q", m.Registered[0].Output)
+		}
+		f.rollOut("v2", api.RolloutPromoted)
+		f.expect("after the fix", 0, "maintenance critical passing")
+	})
+}
+
+func TestHandlersLearnOfRollouts(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		f.boot()
+		time.Sleep(time.Minute)
+		f.rollOut("v2", api.RolloutPromoted)
+		restarted := make(chan struct{})
+		go func() {
+			defer close(restarted)
+			for range 2 { // during the handlers of the candidate and of the return
+				time.Sleep(4 * time.Second)
+				f.restart(time.Second, nil)
+				time.Sleep(2 * time.Second)
+			}
+		}()
+		f.rollOut("bad", api.RolloutRolledBack)
+		<-restarted
+		f.write(nthName(0), "release/web", "v3")
+		time.Sleep(time.Minute)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if got, want := strings.Join(f.runs, " "), "v1: v2:candidate bad:candidate v2:rollback v3:"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
