@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,9 +24,10 @@ type awaiting struct {
 	*bubble
 	dir string
 
-	mu   sync.Mutex
-	runs []string // that have ended, as VALUE:GOSSIP_ROLLOUT
-	seen []string // the statuses that host 1 had for host 0
+	mu       sync.Mutex
+	runs     []string // that have ended, as VALUE:GOSSIP_ROLLOUT
+	seen     []string // the statuses that host 1 had for host 0
+	failures int
 }
 
 func withAwaiting(t *testing.T, test func(*awaiting)) {
@@ -85,6 +87,7 @@ func (f *awaiting) handle(_ string, env []string, value []byte) error {
 	defer f.mu.Unlock()
 	f.runs = slices.Compact(append(f.runs, fmt.Sprintf("%s:%s", value, strings.TrimPrefix(env[len(env)-1], "GOSSIP_ROLLOUT="))))
 	if string(value) == "bad" {
+		f.failures++
 		return errors.New("no such package")
 	}
 	return nil
@@ -173,6 +176,45 @@ func TestRolloutRepairsHostThatAwaitsItsHandlers(t *testing.T) {
 		f.rollOut("v2", api.RolloutPromoted)
 		f.expect("after the fix", 0, "maintenance critical passing")
 	})
+}
+
+func TestFailedCandidateIsNotRepeated(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		f.boot()
+		time.Sleep(time.Minute)
+		session := f.nth(0).session()
+		expect := func(want int) {
+			f.t.Helper()
+			time.Sleep(5 * time.Minute)
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			if f.failures != want {
+				f.t.Errorf("the handler has failed %d times, want %d", f.failures, want)
+			}
+		}
+		_, err := session.RolloutStart(f.t.Context(), api.RolloutStartRequest{
+			Key: "release/web", Value: []byte("bad"), Options: api.RolloutOptions{Service: "web", OnFailure: "pause"},
+		})
+		f.must(err)
+		expect(1)
+		_, err = session.RolloutControl(f.t.Context(), api.RolloutControlRequest{Key: "release/web", Action: "resume"})
+		f.must(err)
+		expect(2)
+	})
+}
+
+func TestAwaitEntryHandlersNeedsDataDir(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.Bind, cfg.AwaitEntryHandlers = "127.0.0.1:0", true
+	for _, step := range []func(*Agent, context.Context) error{(*Agent).Check, (*Agent).Start} {
+		a, err := New(cfg, Options{})
+		if err == nil {
+			err = step(a, t.Context())
+		}
+		if err == nil || !strings.Contains(err.Error(), "needs a data_dir") {
+			t.Errorf("got %v", err)
+		}
+	}
 }
 
 func TestHandlersLearnOfRollouts(t *testing.T) {

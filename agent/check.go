@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -24,6 +25,7 @@ func (a *Agent) Check(ctx context.Context) error {
 	a.addrs, err = a.cfg.Addresses(ctx)
 	add(err)
 	add(a.cluster.Check())
+	add(a.checkDataDir())
 	add(gateway.CheckFiles(a.cfg.Sites))
 	for _, file := range []struct{ setting, path string }{{"snapshot_path", a.cfg.SnapshotPath}, {"tags_file", a.cfg.TagsFile}} {
 		if file.path == "" {
@@ -39,6 +41,13 @@ func (a *Agent) Check(ctx context.Context) error {
 	}
 	if len(errs) > 0 {
 		return errs
+	}
+	return nil
+}
+
+func (a *Agent) checkDataDir() error {
+	if a.cfg.AwaitEntryHandlers && a.cfg.DataDir == "" {
+		return errors.New("await_entry_handlers needs a data_dir: otherwise each restart of the agent takes its services out of traffic")
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (a *Agent) owner() string {
 // agent runs without it.
 func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
-		return nil
+		return a.checkDataDir()
 	}
 	dir, err := nodedir.Open(nodedir.Config{
 		Path: a.cfg.NodeDir(), Node: a.cfg.NodeName, NamedAfterHost: config.NamedAfterHost(a.cfg), Owner: a.owner(), Log: a.log,

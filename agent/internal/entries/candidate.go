@@ -18,6 +18,11 @@ func (s *Store) Stable() kv.Reader { return s.kv }
 // key; nil ends that. Config.Candidates restores it after a restart.
 func (s *Store) SetCandidate(key string, e *kv.Entry) { s.kv.Override(key, e) }
 
+// hasCandidate reports whether this agent sees another entry than the stable one.
+func (s *Store) hasCandidate(key string) bool {
+	return !s.Get(key).Stamp().Matches(s.kv.Get(key).Stamp())
+}
+
 func (s *Store) restoreCandidates() {
 	if s.cfg.Candidates != nil {
 		for _, e := range s.cfg.Candidates(s.cfg.Self, s.kv) {
@@ -81,8 +86,7 @@ func (s *Store) Handled(key string) bool {
 // Before a change of the key, it waits for the scripts that run or are queued at the call. After it, it
 // waits until each handler has begun with the key. The error is that of ctx.
 func (s *Store) AwaitHandlerTurn(ctx context.Context, key string) error {
-	isCandidate := !s.Get(key).Stamp().Matches(s.kv.Get(key).Stamp())
-	return s.handlers.AwaitTurn(ctx, key, isCandidate)
+	return s.handlers.AwaitTurn(ctx, key, s.hasCandidate(key))
 }
 
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It

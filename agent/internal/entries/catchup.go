@@ -26,9 +26,10 @@ const (
 	attemptWait = 2 * time.Minute
 	// catchUpPause is the minimum time between two looks at all handlers.
 	catchUpPause = 20 * time.Millisecond
-
-	holdReason = "waits for its entry handlers"
 )
+
+// HoldReason is how each reason of a CatchUp begins.
+const HoldReason = "waits for its entry handlers"
 
 // Traffic takes the services of this agent out of traffic, and back. See package registry.
 type Traffic interface {
@@ -73,7 +74,7 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 	if !restarted {
 		c.patience = time.Now().Add(attemptWait)
 		c.save()
-		c.hold(holdReason)
+		c.hold(HoldReason)
 	}
 	return c
 }
@@ -110,7 +111,7 @@ func (c *CatchUp) await(ctx context.Context) bool {
 		case unready == nil:
 			return true
 		case c.reason != "":
-			c.hold(holdReason + ": " + shorten(unready.Error(), maxHandlerOutput))
+			c.hold(HoldReason + ": " + shorten(unready.Error(), maxHandlerOutput))
 		default:
 			c.touch(time.Now())
 		}
@@ -155,11 +156,11 @@ func explain(open []kvhandler.Open) string {
 	}
 	switch {
 	case key != "":
-		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why", holdReason, shorten(key, maxHandlerCommand))
+		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why", HoldReason, shorten(key, maxHandlerCommand))
 	case !slices.ContainsFunc(open, func(o kvhandler.Open) bool { return o.Key != open[0].Key }):
-		return fmt.Sprintf("%s: that of %q has not finished", holdReason, shorten(open[0].Key, maxHandlerCommand))
+		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, shorten(open[0].Key, maxHandlerCommand))
 	}
-	return holdReason
+	return HoldReason
 }
 
 func (c *CatchUp) hold(reason string) {

@@ -137,6 +137,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
 	handlers.Paused = func() bool { return s.usable() != nil }
+	handlers.OnTrial = s.hasCandidate // a repetition would restart the service without a drain
 	if cfg.Dir != "" {
 		if err := s.openFile(); err != nil {
 			return nil, errors.Join(err, s.Stop(ctx))

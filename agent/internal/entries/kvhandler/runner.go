@@ -51,6 +51,8 @@ type Config struct {
 	// Paused reports whether the entries may be those of another cluster. No script starts then. It
 	// may be nil.
 	Paused func() bool
+	// OnTrial reports whether a failed script of a key is repeated only by Retry. It may be nil.
+	OnTrial func(key string) bool
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
 	// When ctx ends, it stops the command. It passes ctx on to package subprocess.
 	Run func(ctx context.Context, command string, env []string, input []byte) (output string, err error)

@@ -189,6 +189,9 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 	fresh, retry := w.fresh.wait(now), w.retries.wait(now)
 	w.retried = retry <= 0 && fresh > 0 || retry < -lastRetry && !w.retried
 	switch {
+	case w.retried && w.cfg.OnTrial != nil && w.cfg.OnTrial(w.retries[0].key):
+		w.retries.put(w.retries[0], now.Add(firstRetry))
+		return nil, 0
 	case w.retried:
 		return w.retries[0], 0
 	case fresh <= 0:
