@@ -80,6 +80,7 @@ type Agent struct {
 	handlers  *handler.Runner
 	receipts  *receipt.Store // results of recent user events
 	kv        *entries.Store
+	catchUp   *entries.CatchUp // nil without await_entry_handlers
 	catalog   *catalog.Catalog
 	externals *catalog.Externals
 	sites     *sites.Directory

@@ -38,7 +38,10 @@ func withAwaiting(t *testing.T, test func(*awaiting)) {
 		eachRevision(f.nth(0), func(snap *view.Snapshot) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if m, ok := snap.Member(nthName(1)); ok && m.Status == view.StatusAlive && len(m.Registered) > 0 {
+			switch m, ok := snap.Member(nthName(1)); {
+			case ok && m.Status != view.StatusAlive:
+				f.seen = slices.Compact(append(f.seen, "down"))
+			case ok && len(m.Registered) > 0:
 				f.seen = slices.Compact(append(f.seen, webStatus(snap, 1)))
 			}
 		})
@@ -137,11 +140,11 @@ func TestAwaitEntryHandlers(t *testing.T) {
 		f.expect("a later change", time.Minute, "passing")
 		f.restart(500*time.Millisecond, nil)
 		f.expect("a restart", time.Minute, "passing")
-		for _, down := range []time.Duration{500 * time.Millisecond, time.Minute} {
-			f.restart(down, func() { f.write(nthName(0), "release/web", down.String()) })
-			f.expect("after a missed deploy", 4*time.Second, "passing maintenance")
-			f.expect("after its handler", time.Minute, caughtUp)
-		}
+		f.restart(500*time.Millisecond, func() { f.write(nthName(0), "release/web", "v3") })
+		f.expect("a deploy during a restart", time.Minute, "passing "+caughtUp)
+		f.restart(time.Minute, func() { f.write(nthName(0), "release/web", "v4") })
+		f.expect("a missed deploy", 4*time.Second, "passing down maintenance")
+		f.expect("after its handler", time.Minute, caughtUp)
 	})
 }
 
@@ -154,11 +157,11 @@ func TestAwaitEntryHandlersBesideAFailure(t *testing.T) {
 		f.restart(500*time.Millisecond, nil)
 		f.expect("a restart", time.Minute, "passing")
 		f.restart(time.Minute, nil)
-		f.expect("a reboot", 10*time.Second, "passing maintenance critical passing")
+		f.expect("a reboot", 10*time.Second, "passing down maintenance critical passing")
 		f.restart(time.Minute, func() { f.write(nthName(0), "release/web", "v2") })
 		time.Sleep(time.Second)
 		f.restart(500*time.Millisecond, nil)
-		f.expect("a restart while it catches up", 3*time.Second, "passing maintenance")
+		f.expect("a restart while it catches up", 3*time.Second, "passing down maintenance")
 		f.expect("after its handler", 10*time.Second, "maintenance critical passing")
 	})
 }

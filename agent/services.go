@@ -45,8 +45,8 @@ func (a *Agent) startServices() {
 	a.checkRuns = checks.Runs
 	if a.cfg.AwaitEntryHandlers {
 		published := len(cfg.Before) > 0
-		catchUp := a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
-		defer a.life.Go(func() { catchUp.Run(a.life) })
+		a.catchUp = a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
+		defer a.life.Go(func() { a.catchUp.Run(a.life) })
 	}
 	a.services.Start(checks)
 	a.life.OnStop("services", func(context.Context) error {
@@ -55,6 +55,14 @@ func (a *Agent) startServices() {
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
 	a.startUpdates()
+}
+
+// prelude is cluster.Hooks.Prelude.
+func (a *Agent) prelude() [][]byte {
+	if a.catchUp == nil {
+		return nil
+	}
+	return a.catchUp.Prelude(a.catalog.Newest())
 }
 
 // startUpdates lets clients and rollouts update the services of this agent.

@@ -167,7 +167,7 @@ func (a *Agent) openCluster() error {
 	return a.cluster.Open(
 		cluster.Place{Addrs: a.addrs, Dir: a.dataDir, Transport: a.host.Transport, DNS: a.host.DNS, FormerNames: a.formerNames()},
 		cluster.Hooks{
-			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
+			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames, Prelude: a.prelude,
 			Forget:   func(member string) { a.catalog.Forget(member) },
 			Compared: func(member string, knowsDigests bool) { a.rollbacks.Compared(member, knowsDigests) },
 		},

@@ -161,17 +161,21 @@ func (c *Catalog) Announce(ctx context.Context) {
 // maxResent limits the burst of packets. Comparisons bring the other entries.
 const maxResent = 64
 
-// resendOwn pushes the newest entries of this agent. It does not need mu.
 func (c *Catalog) resendOwn() {
+	for _, e := range c.Newest() {
+		c.cfg.Store.Resend(e)
+	}
+}
+
+// Newest returns the newest entries of this agent, as many as may be sent at once. It does not need mu.
+func (c *Catalog) Newest() []*kv.Entry {
 	var own []*kv.Entry
 	c.cfg.Store.Each(serviceKey(c.cfg.Self, ""), "", func(e *kv.Entry) bool {
 		own = append(own, e)
 		return true
 	})
 	slices.SortFunc(own, func(a, b *kv.Entry) int { return cmp.Compare(b.Version, a.Version) })
-	for _, e := range own[:min(len(own), maxResent)] {
-		c.cfg.Store.Resend(e)
-	}
+	return own[:min(len(own), maxResent)]
 }
 
 // writeOwn makes the entries of this agent equal to its instances.

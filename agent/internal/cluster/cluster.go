@@ -47,6 +47,8 @@ type Place struct {
 
 // Hooks connect a cluster to its owner. They must not block.
 type Hooks struct {
+	// Prelude returns messages of PushEntry that the members should have before they learn of this start. Optional.
+	Prelude func() [][]byte
 	// Emit receives the events, in order.
 	Emit func(event.Event)
 	// Forget is called when a member is removed from the list.

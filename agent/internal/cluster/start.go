@@ -151,6 +151,9 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.startPeers()
 	c.core.Start(c.gossip)
 	c.life.Go(c.watchTrust)
+	if !withheld {
+		c.sendPrelude()
+	}
 	c.life.Go(c.repairEvents)
 	if c.cfg.HealInterval > 0 {
 		c.life.Go(c.reseed)

@@ -68,6 +68,13 @@ func (g *Gossip) Send(to netip.AddrPort, node string, msg []byte) error {
 	return g.sendPacket(to.String(), node, msg)
 }
 
+// SendEntries sends messages of PushEntry to an agent, which need not be a member yet. They may get lost.
+func (g *Gossip) SendEntries(to netip.AddrPort, node string, msgs [][]byte) {
+	for _, msg := range msgs {
+		_ = g.Send(to, node, append([]byte{byte(wire.TypeEntry)}, msg...))
+	}
+}
+
 // SendReliable sends one message to a member by TCP. It returns when the message is written, or with
 // an error. Stop ends it.
 func (g *Gossip) SendReliable(to netip.AddrPort, node string, msg []byte) error {
