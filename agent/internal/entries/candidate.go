@@ -18,6 +18,11 @@ func (s *Store) Stable() kv.Reader { return s.kv }
 // key; nil ends that. Config.Candidates restores it after a restart.
 func (s *Store) SetCandidate(key string, e *kv.Entry) { s.kv.Override(key, e) }
 
+// hasCandidate reports whether this agent sees another entry than the stable one.
+func (s *Store) hasCandidate(key string) bool {
+	return !s.Get(key).Stamp().Matches(s.kv.Get(key).Stamp())
+}
+
 func (s *Store) restoreCandidates() {
 	if s.cfg.Candidates != nil {
 		for _, e := range s.cfg.Candidates(s.cfg.Self, s.kv) {
@@ -60,7 +65,8 @@ func (s *Store) Save(ctx context.Context) error {
 	return s.file.Flush(ctx)
 }
 
-// KillHandlers ends the scripts that run for a version of a key, as handler_timeout does.
+// KillHandlers stops the scripts that run for a version of a key, as handler_timeout does. Their
+// handlers count as running until all their processes have ended.
 func (s *Store) KillHandlers(key string, version kv.Version, cause error) {
 	s.handlers.Kill(key, version, cause)
 }
@@ -80,8 +86,7 @@ func (s *Store) Handled(key string) bool {
 // Before a change of the key, it waits for the scripts that run or are queued at the call. After it, it
 // waits until each handler has begun with the key. The error is that of ctx.
 func (s *Store) AwaitHandlerTurn(ctx context.Context, key string) error {
-	isCandidate := !s.Get(key).Stamp().Matches(s.kv.Get(key).Stamp())
-	return s.handlers.AwaitTurn(ctx, key, isCandidate)
+	return s.handlers.AwaitTurn(ctx, key, s.hasCandidate(key))
 }
 
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It
@@ -95,6 +100,8 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 		stamp := s.Get(key).Stamp()
 		for _, r := range s.handlers.Status(key) {
 			switch command := shorten(r.Command, maxHandlerCommand); {
+			case r.Blocked != "":
+				open = fmt.Errorf("handler %q has not finished in time: %s", command, r.Blocked)
 			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
 				open = fmt.Errorf("handler %q has not finished in time", command)
 			case r.State == kvhandler.Failed:
