@@ -92,6 +92,10 @@ func (r ClusterMergeResponse) String() string {
 type KeyChange struct {
 	Key    string `json:"key"`
 	Change string `json:"change"`
+	// Protected means that only rollouts may change the key.
+	Protected bool `json:"protected,omitempty"`
+	// Rollout is the ID of a rollout of the key that has not ended. Only KVRoomResponse has it.
+	Rollout string `json:"rollout,omitempty"`
 }
 
 // The values of KeyChange.Change.

@@ -23,4 +23,6 @@ const (
 	ErrReservedQuery      ProtocolError = "Queries cannot contain the '_serf_' prefix"
 	// ErrWriteRate rejects writes to the key-value store above kv_write_rate.
 	ErrWriteRate ProtocolError = "too many writes; wait and try again, write less often, or raise kv_write_rate"
+	// ErrProtected begins the error of a write that would change a protected key.
+	ErrProtected ProtocolError = "only rollouts may change a protected key"
 )

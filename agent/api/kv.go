@@ -11,6 +11,9 @@ const (
 	CommandKVStatus  = "x-gossip-kv-status"  // compare the members
 	CommandKVFreeze  = "x-gossip-kv-freeze"  // stop and allow writes in the whole cluster
 	CommandKVRoom    = "x-gossip-kv-room"    // check whether writes would fit
+
+	CommandKVProtect   = "x-gossip-kv-protect"   // set or remove the mark of a key that only rollouts may change
+	CommandKVProtected = "x-gossip-kv-protected" // list these keys
 )
 
 // Entry is a key with its value.
@@ -25,12 +28,17 @@ type Entry struct {
 	Writer   string    `json:"written_by"`                 // node name
 	Flags    uint64    `json:"flags,omitempty"`            // any number that the writer chose
 	Deleted  bool      `json:"deleted,omitempty"`
+
+	// The other fields describe the key at present. Watches leave them out.
+
+	Protected bool   `json:"protected,omitempty"` // only rollouts may change it
+	Rollout   string `json:"rollout,omitempty"`   // ID of its rollout that has not ended
 }
 
 // KVWriteRequest changes entries: all or none.
 type KVWriteRequest struct {
 	Writes []KVWrite
-	// Force also writes to a frozen store. It needs the same permission as a freeze.
+	// Force also writes to a frozen store and to protected keys. It needs the same permission as a freeze.
 	Force bool
 }
 
@@ -43,6 +51,8 @@ type KVWrite struct {
 	Prefix bool
 	// If is the version that the entry must have on this agent; 0 means that the key must not exist. nil allows any.
 	If *uint64
+	// Protect also marks the key as KVProtectRequest does. If the key has the value, only the mark is set.
+	Protect bool
 }
 
 // KVWriteResponse has the new versions, without values. Deleting what does not exist makes none.
@@ -53,6 +63,35 @@ type KVWriteResponse struct {
 	Unsaved string `json:"unsaved,omitempty"`
 	// Superseded has the keys whose rollouts this write has ended.
 	Superseded []string `json:"superseded_rollouts,omitempty"`
+	// Unchanged has the protected keys that had the value already. Entries has their present versions.
+	Unchanged []string `json:"unchanged,omitempty"`
+	// Warnings name keys of rollouts that were changed at once, and members that do not enforce a mark.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// KVProtectRequest marks a key that only rollouts may change, or removes the mark. The mark does not
+// depend on the value: the key need not exist, and the mark stays after a forced deletion.
+type KVProtectRequest struct {
+	Key    string
+	Remove bool
+}
+
+// KVProtectResponse is the result of a KVProtectRequest.
+type KVProtectResponse struct {
+	Changed bool `json:"changed"` // false if the mark was as requested
+	// Warnings name members that do not enforce the mark, and a key that does not exist.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// KVProtectedRequest lists the protected keys that begin with Prefix.
+type KVProtectedRequest struct {
+	Prefix string
+	Stale  bool // as in KVListRequest
+}
+
+// KVProtectedResponse has sorted keys, including those without a value.
+type KVProtectedResponse struct {
+	Keys []string `json:"keys"`
 }
 
 // KVRoomRequest asks how much room writes would take. It changes nothing, and fails like these writes
@@ -66,6 +105,9 @@ type KVRoomRequest struct {
 type KVSize struct {
 	Key  string
 	Size int
+	// Sum is the SHA-256 of the value. With it and Flags, the agent recognises an equal entry.
+	Sum   []byte
+	Flags uint64
 }
 
 // KVRoomResponse has sizes in bytes. Writes fit if the sum of their Growth is at most Free.
@@ -74,6 +116,9 @@ type KVRoomResponse struct {
 	Free   int64 // only for a request without Sizes
 	// Incomplete is why the agent may lack entries of its cluster, or "".
 	Incomplete string
+	// Changes has an element for each of Sizes. Its Change is empty for an equal entry. Earlier agents
+	// return none.
+	Changes []KeyChange
 }
 
 // KVListRequest reads entries. An answer has a few MiB at most.
@@ -142,6 +187,7 @@ type KVStatusRequest struct {
 // KVStatusResponse has the state of all members that are not failed or gone, sorted by name.
 type KVStatusResponse struct {
 	// OK: all members that run gossip have the same, and no handler has failed. With Handled, all handlers have succeeded.
+	// It is false while the key has a rollout.
 	OK      bool       `json:"ok"`
 	Entry   *Entry     `json:"entry,omitempty"` // on this agent, without its value
 	Members []KVMember `json:"members"`
@@ -151,6 +197,10 @@ type KVStatusResponse struct {
 	Isolated string `json:"isolated,omitempty"`
 	// Store is that of this agent, if a member has another one.
 	Store *Store `json:"store,omitempty"`
+	// Protected means that only rollouts may change the key.
+	Protected bool `json:"protected,omitempty"`
+	// Rollout is the rollout of the key that has not ended, if there is one.
+	Rollout *Rollout `json:"rollout,omitempty"`
 }
 
 // The values of KVMember.Status.
@@ -170,6 +220,10 @@ type KVMember struct {
 	Entries  int         `json:"entries"`           // number of entries in its store
 	Digest   string      `json:"digest"`            // of its store; equal digests mean equal stores
 	Handlers []KVHandler `json:"handlers,omitempty"`
+
+	// Candidate means that its readers and handlers see the candidate of a rollout. The other fields
+	// are about the stable value.
+	Candidate bool `json:"candidate,omitempty"`
 
 	// OtherStore is set if the member differs because its store has another ID.
 	OtherStore *Store `json:"other_store,omitempty"`

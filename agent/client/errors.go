@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -33,6 +34,8 @@ func (e *RemoteError) Is(target error) bool {
 		return e.Message == string(api.ErrAuthRequired) || e.Message == string(api.ErrInvalidToken)
 	case ErrUnsupported:
 		return e.Message == string(api.ErrUnsupportedCommand)
+	case api.ErrProtected:
+		return strings.HasPrefix(e.Message, string(api.ErrProtected))
 	}
 	text, ok := target.(api.ProtocolError)
 	return ok && e.Message == string(text)

@@ -16,9 +16,27 @@ func (c *Client) KVWrite(ctx context.Context, writes ...api.KVWrite) (api.KVWrit
 	return c.KVChange(ctx, api.KVWriteRequest{Writes: writes})
 }
 
-// KVChange is KVWrite with the options of the request.
+// KVChange is KVWrite with the options of the request. If the agent would ignore KVWrite.Protect,
+// nothing is written, and the error is that of KVProtect.
 func (c *Client) KVChange(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	if i := slices.IndexFunc(req.Writes, func(w api.KVWrite) bool { return w.Protect }); i >= 0 {
+		if _, err := c.KVProtected(ctx, api.KVProtectedRequest{Prefix: req.Writes[i].Key, Stale: true}); err != nil {
+			return api.KVWriteResponse{}, err
+		}
+	}
 	return call[api.KVWriteResponse](ctx, c, api.CommandKVWrite, req)
+}
+
+// KVProtect marks a key that only rollouts may change, or removes the mark. Other changes of such a
+// key fail with api.ErrProtected. Earlier agents return ErrUnsupported and close the connection.
+func (c *Client) KVProtect(ctx context.Context, req api.KVProtectRequest) (api.KVProtectResponse, error) {
+	return call[api.KVProtectResponse](ctx, c, api.CommandKVProtect, req)
+}
+
+// KVProtected lists protected keys. Earlier agents return ErrUnsupported and close the connection.
+func (c *Client) KVProtected(ctx context.Context, req api.KVProtectedRequest) ([]string, error) {
+	resp, err := call[api.KVProtectedResponse](ctx, c, api.CommandKVProtected, req)
+	return resp.Keys, err
 }
 
 // KVRoom checks whether writes would fit into the store. Earlier agents return ErrUnsupported and close the connection.
