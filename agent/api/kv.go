@@ -29,7 +29,8 @@ type Entry struct {
 	Flags    uint64    `json:"flags,omitempty"`            // any number that the writer chose
 	Deleted  bool      `json:"deleted,omitempty"`
 
-	// The other fields describe the key at present. Watches leave them out.
+	// The other fields describe the key at present. Responses to writes, and earlier versions in a
+	// history, leave them out.
 
 	Protected bool   `json:"protected,omitempty"` // only rollouts may change it
 	Rollout   string `json:"rollout,omitempty"`   // ID of its rollout that has not ended

@@ -63,7 +63,7 @@ newer write or deletion of each key wins, and entry handlers run. A merge cannot
 both sides with 'gossip kv export -stale' first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, req := c.requestFlags(fs), clusterFlags(fs)
-			fs.BoolVar(&req.Force, "force", false, "merge even if a store is frozen, or has an unfinished rollout")
+			fs.BoolVar(&req.Force, "force", false, "merge even if a store is frozen or has an unfinished rollout, or a protected key would change")
 			yes := fs.Bool("yes", false, "merge without asking")
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error merging the stores", func(cl *client.Client) (any, string, error) {

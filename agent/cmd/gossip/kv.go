@@ -35,11 +35,13 @@ change a key at the same time, the newer value wins on all agents.`,
 			kvHistoryCommand(),
 			kvImportCommand(),
 			kvListCommand(),
+			kvProtectCommand(),
 			kvPutCommand(),
 			kvRemoveCommand(),
 			kvRollbackCommand(),
 			kvStatusCommand(),
 			kvThawCommand(),
+			kvUnprotectCommand(),
 			kvVerifyCommand(),
 			kvWatchCommand(),
 		},
@@ -51,7 +53,8 @@ func kvGetCommand() *command {
 		name:     "kv get",
 		args:     "[options] key",
 		synopsis: "Print a value",
-		help:     "Print the value of a key, without a newline at the end. The exit code is 1 if the key does not exist.",
+		help: `Print the value of a key, without a newline at the end. The exit code is 1 if the key does not exist.
+A running rollout of the key is named on standard error.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -60,6 +63,12 @@ func kvGetCommand() *command {
 				}
 				return r.run(ctx, "Error reading entry", func(cl *client.Client) (any, string, error) {
 					e, ok, err := cl.KVGet(ctx, args[0])
+					if e.Protected && c.terminal {
+						fmt.Fprint(c.stderr, "note: "+protectedText(e.Key))
+					}
+					if err == nil && (e.Rollout != "" || !ok) {
+						c.noteRollouts(ctx, cl, args[0], false, e.Version)
+					}
 					if err == nil && !ok {
 						err = fmt.Errorf("there is no key %q ('gossip kv ls' lists all)", args[0])
 					}
@@ -85,6 +94,7 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			o := kvWriteFlags(fs)
+			protect := fs.Bool("protect", false, "let only rollouts change the key from now on, as 'gossip kv protect' does")
 			return func(ctx context.Context, args []string) error {
 				if len(args) == 0 || len(args) > 2 {
 					return usagef("give a key and a value, @FILE, or -")
@@ -96,7 +106,7 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 				if err != nil {
 					return err
 				}
-				write := api.KVWrite{Key: args[0], Value: value, If: *o.version}
+				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
 				return r.run(ctx, "Error writing entry", func(cl *client.Client) (any, string, error) {
 					return c.kvPut(ctx, cl, write, o)
 				})
@@ -111,11 +121,18 @@ func (c *cli) kvPut(ctx context.Context, cl *client.Client, write api.KVWrite, o
 	if len(write.Value) == 0 {
 		old, _, _ = cl.KVGet(ctx, write.Key) // the write may work even if this fails
 	}
-	value, text, err := c.kvWrite(ctx, cl, write, o)
-	if old.Size > 0 && text != "" {
-		fmt.Fprintf(c.stderr, "warning: an empty value has replaced %d bytes; to undo that, run 'gossip kv rollback' for %q\n", old.Size, write.Key)
+	resp, err := c.kvChange(ctx, cl, write, o)
+	if err != nil {
+		return nil, "", err
 	}
-	return value, text, err
+	if old.Size > 0 && len(resp.Unchanged) == 0 {
+		undo := "gossip kv rollback"
+		if write.Protect || len(resp.Warnings)+len(resp.Superseded) > 0 { // a key of rollouts
+			undo = "gossip rollout start"
+		}
+		fmt.Fprintf(c.stderr, "warning: an empty value has replaced %d bytes; to undo that, run '%s' for %q\n", old.Size, undo, write.Key)
+	}
+	return c.kvResult(ctx, cl, write, resp, *o.wait)
 }
 
 func isInput(arg string) bool { return arg == "-" || strings.HasPrefix(arg, "@") }
@@ -165,7 +182,7 @@ func kvWriteFlags(fs *flag.FlagSet) kvWriteOptions {
 }
 
 func forceFlag(fs *flag.FlagSet) *bool {
-	return fs.Bool("force", false, "write even if the store is frozen; a token needs the level operate")
+	return fs.Bool("force", false, "write even if the store is frozen or a key is protected; a token needs the level operate")
 }
 
 func (c *cli) warnUnsaved(reason string) {
@@ -176,19 +193,36 @@ func (c *cli) warnUnsaved(reason string) {
 
 // kvWrite changes entries and, with -wait, waits for all members. text is empty if nothing was changed.
 func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (value any, text string, err error) {
-	wait := *o.wait
-	if wait != 0 {
-		if err := kvKnowsCluster(ctx, cl); err != nil {
-			return nil, "", fmt.Errorf("nothing was changed: %w", err)
-		}
-	}
-	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
+	resp, err := c.kvChange(ctx, cl, write, o)
 	if err != nil {
 		return nil, "", err
 	}
+	return c.kvResult(ctx, cl, write, resp, *o.wait)
+}
+
+func (c *cli) kvChange(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (api.KVWriteResponse, error) {
+	if *o.wait != 0 {
+		if err := kvKnowsCluster(ctx, cl); err != nil {
+			return api.KVWriteResponse{}, fmt.Errorf("nothing was changed: %w", err)
+		}
+	}
+	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
 	c.warnUnsaved(resp.Unsaved)
 	c.warnSuperseded(resp.Superseded)
+	c.warnAbout(resp.Warnings)
+	return resp, err
+}
+
+// kvResult describes a write that has succeeded. Unless wait is 0, it waits for all members.
+func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite, resp api.KVWriteResponse, wait time.Duration) (
+	value any, text string, err error,
+) {
 	switch {
+	case len(resp.Unchanged) > 0:
+		text = fmt.Sprintf("Unchanged: %s has this value, version %d\n", clean(write.Key), resp.Entries[0].Version)
+		if c.noteRollouts(ctx, cl, write.Key, false, 0) {
+			wait = 0 // members with the candidate would never confirm this value
+		}
 	case len(resp.Entries) == 0 && !write.Prefix:
 		return resp, "", fmt.Errorf("there is no key %q", write.Key)
 	case write.Prefix:
@@ -197,6 +231,9 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 		text = fmt.Sprintf("Deleted %s\n", clean(write.Key))
 	default:
 		text = fmt.Sprintf("Wrote %s, version %d\n", clean(write.Key), resp.Entries[0].Version)
+	}
+	if write.Protect {
+		text += protectedText(write.Key)
 	}
 	if wait == 0 || len(resp.Entries) == 0 {
 		return resp, text, nil
@@ -273,7 +310,7 @@ func kvListCommand() *command {
 		args:     "[options] [prefix]",
 		synopsis: "List keys",
 		help: `List all keys, or the keys with a prefix. The columns are: key, size of the value, version, time of
-the change, and the agent that wrote it.`,
+the change, the agent that wrote it, and whether the key is protected or has a rollout.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -284,6 +321,9 @@ the change, and the agent that wrote it.`,
 					entries, err := cl.KVList(ctx, strings.Join(args, ""), *r.format == formatJSON)
 					if entries == nil {
 						entries = []api.Entry{}
+					}
+					if err == nil { // the list lacks a key that a rollout creates
+						c.noteRollouts(ctx, cl, strings.Join(args, ""), true, 0)
 					}
 					return entries, c.entriesText(entries), err
 				})
@@ -303,8 +343,11 @@ func (st style) entriesText(entries []api.Entry) string {
 			size = "deleted"
 		}
 		rows[i] = []string{clean(e.Key), size, strconv.FormatUint(e.Version, 10), clock(e.Time), clean(e.Writer)}
+		if state := keyState(e.Protected, e.Rollout); state != "" {
+			rows[i] = append(rows[i], state)
+		}
 	}
-	return st.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER") + "\n"
+	return st.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER", "STATE") + "\n"
 }
 
 func kvWatchCommand() *command {

@@ -18,8 +18,8 @@ func kvStatusCommand() *command {
 		args:     "[options] key",
 		synopsis: "Show which members have the newest version of a key",
 		help: `Compare the version of a key on all live members with that on this agent, and show the results of
-their entry handlers. If a member has another version or none, or if a handler failed, the exit
-code is 1. Members that run Serf are ignored.`,
+their entry handlers. If a member has another version or none, if a handler failed, or if a rollout
+of the key has not ended, the exit code is 1. Members that run Serf are ignored.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -54,12 +54,16 @@ func (r request) kvStatus(ctx context.Context, req api.KVStatusRequest) error {
 	return r.run(ctx, "Error comparing members", func(cl *client.Client) (any, string, error) {
 		resp, err := cl.KVStatus(ctx, req)
 		switch {
-		case err == nil && req.Key != "" && resp.Entry == nil:
+		case err == nil && req.Key != "" && resp.Entry == nil && resp.Rollout == nil && !resp.Protected:
 			err = fmt.Errorf("there is no key %q on this agent ('gossip kv ls' lists all)", req.Key)
-		case err == nil && !resp.OK:
+		case err == nil && (!resp.OK || req.Key != "" && resp.Entry == nil):
 			err = errSilent
 		}
-		return resp, r.cli.kvStatusText(req.Key, resp), err
+		text := r.cli.kvStatusText(req.Key, resp)
+		if resp.Protected {
+			text += protectedText(req.Key)
+		}
+		return resp, text, err
 	})
 }
 
@@ -76,7 +80,14 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	var rows [][]string
 	same, other, failed, unfinished := 0, 0, 0, 0
 	for _, m := range resp.Members {
+		if m.Candidate { // its status and handlers are about the stable value
+			other, rows = other+1, append(rows, []string{clean(m.Name), "candidate", "has the candidate of the rollout"})
+			continue
+		}
 		detail := kvStatusWords[m.Status]
+		if resp.Rollout != nil && m.Status == api.KVSame {
+			detail = "does not have the candidate"
+		}
 		switch {
 		case m.Status == api.KVSame && m.Conflict == "":
 			same++
@@ -106,7 +117,13 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 		rows = append(rows, []string{clean(m.Name), m.Status, detail})
 	}
 	what := "the same entries"
-	if key != "" {
+	switch {
+	case key == "":
+	case resp.Entry == nil:
+		what = "no value of " + clean(key)
+	case resp.Rollout != nil:
+		what = "the stable version of " + clean(key)
+	default:
 		what = "this version of " + clean(key)
 	}
 	what = fmt.Sprintf("%d of %d members have %s", same, same+other, what)
@@ -115,6 +132,9 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	}
 	if unfinished > 0 {
 		what += fmt.Sprintf("; %d handlers have not finished", unfinished)
+	}
+	if r := resp.Rollout; r != nil {
+		what += fmt.Sprintf("\nThe rollout %s has not ended (%s); see 'gossip rollout status %s'", clean(r.ID), rolloutHeadline(*r), shellWord(key))
 	}
 	if len(resp.Failed) > 0 {
 		what += "\nFailed members, which get changes when they return: " + clean(strings.Join(resp.Failed, ", "))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -31,6 +32,9 @@ them, and 'gossip kv rollback' restores one.`,
 				}
 				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
 					entries, err := cl.KVHistory(ctx, args[0])
+					if err == nil && (len(entries) == 0 || entries[0].Rollout != "") {
+						c.noteRollouts(ctx, cl, args[0], false, 0)
+					}
 					if err != nil || *version == 0 {
 						return entries, c.entriesText(entries), err
 					}
@@ -76,6 +80,8 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 			key, versionText(others[0]))
 	case len(others) > 0:
 		earlier = others[0]
+	case present.Protected:
+		err = fmt.Errorf("this agent has no earlier value of %q, and only 'gossip rollout start' changes this protected key", key)
 	case len(history) == 0:
 		err = fmt.Errorf("there is no key %q ('gossip kv ls' lists all)", key)
 	default:
@@ -120,6 +126,9 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 					}
 					write := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, If: cmp.Or(*o.version, &present.Version)}
 					value, text, err := c.kvWrite(ctx, cl, write, o)
+					if errors.Is(err, api.ErrProtected) {
+						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out", err, shellWord(e.Key))
+					}
 					if text != "" && strings.HasPrefix(e.Key, external.Prefix) {
 						fmt.Fprintf(c.stderr, "warning: only this entry was restored; the node, services and checks below %s%s/ are separate entries\n",
 							external.Prefix, clean(external.NodeOf(e.Key)))
@@ -162,6 +171,7 @@ that input would change. Equal values print nothing. The exit code is 0 in both 
 				}
 				return r.run(ctx, "Error comparing values", func(cl *client.Client) (any, string, error) {
 					d, err := c.kvDiff(ctx, cl, args[0], append(args, "")[1], *version)
+					c.noteRollouts(ctx, cl, args[0], false, 0)
 					return d, d.Diff, err
 				})
 			}

@@ -94,6 +94,7 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 		stores.Members[m.Name] = m
 	}
 	stores.Busy, stores.Frozen = b.cfg.Entries.Changes() != before, b.cfg.Entries.Frozen()
+	stores.Plain = b.plainKeys(stores.Members)
 	return stores
 }
 

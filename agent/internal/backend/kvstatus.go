@@ -60,7 +60,8 @@ func replaced(req api.KVStatusRequest, e *api.Entry) bool {
 // replica is the state of one member.
 type replica struct {
 	api.KVMember
-	has entries.Holding
+	has          entries.Holding
+	ignoresMarks bool // valid only if the key is that of a mark
 }
 
 // askEntries returns the states of members. The entries of this agent can change in the meantime.
@@ -107,7 +108,7 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 		m.Status = api.KVSilent
 		return true
 	}
-	m.has = theirs.Holding(req.Key)
+	m.has, m.ignoresMarks = theirs.Holding(req.Key), !theirs.Protects
 	m.Failing, m.FailingKey, m.Unsaved, m.Problems = theirs.Failing, theirs.FailingKey, theirs.Unsaved, theirs.Problems
 	m.Conflict = theirs.Conflict
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil

@@ -9,7 +9,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
 	"github.com/gossip/gossip/agent/internal/entries"
-	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
@@ -112,21 +111,6 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 		operation = "rollout-" + req.Action
 	}
 	return r, s.changed(operation, err, cmp.Or(r.Key, req.Key))
-}
-
-// writeEntries is a plain write, which wins over rollouts.
-func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	running := b.cfg.Rollouts.ActiveKeys()
-	resp, err := b.cfg.Entries.Write(ctx, req)
-	if slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return kv.Internal(e.Key) }) {
-		b.cfg.Externals.CatchUp()
-	}
-	for _, e := range resp.Entries {
-		if slices.Contains(running, e.Key) {
-			resp.Superseded = append(resp.Superseded, e.Key)
-		}
-	}
-	return resp, err
 }
 
 // collectRollouts adds the latest rollout of each key. Keys are no labels, so the series stay the same.

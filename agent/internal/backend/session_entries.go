@@ -71,7 +71,7 @@ func writeName(w api.KVWrite) string {
 	}
 }
 
-// allowWrite checks keys, and that a caller who writes despite a freeze could also end it.
+// allowWrite checks keys, and that a caller who writes despite a freeze or a mark could also end a freeze.
 func (s Session) allowWrite(keys []string, force bool) error {
 	if err := s.allow(access.Change, access.Entries, keys...); err != nil || !force {
 		return err
@@ -91,7 +91,12 @@ func (s Session) KVRoom(_ context.Context, req api.KVRoomRequest) (api.KVRoomRes
 	if err := s.allowWrite(keys, req.Force); err != nil {
 		return api.KVRoomResponse{}, err
 	}
-	return s.b.cfg.Entries.Room(req)
+	resp, err := s.b.cfg.Entries.Room(req)
+	rollouts := s.b.cfg.Rollouts.Keys()
+	for i, c := range resp.Changes {
+		resp.Changes[i].Rollout = rollouts[c.Key]
+	}
+	return resp, err
 }
 
 // KVList reads entries. An export must be complete, so the caller must be allowed to read all of it.
@@ -112,6 +117,7 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 		}
 		resp, err = s.b.cfg.Entries.List(ctx, req) // clients continue at the last key of a page
 	}
+	s.b.describeKeys(resp.Entries)
 	return resp, err
 }
 
@@ -122,6 +128,7 @@ func (s Session) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWat
 	}
 	resp, err := s.b.cfg.Entries.Await(ctx, req)
 	resp.Changes = s.visibleEntries(resp.Changes)
+	s.b.describeKeys(resp.Changes)
 	return resp, err
 }
 
@@ -140,6 +147,7 @@ func (s Session) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.K
 	}
 	resp, err := s.b.cfg.Entries.History(ctx, req)
 	resp.Entries = slices.DeleteFunc(resp.Entries, func(e api.Entry) bool { return !e.Deleted && !s.seesVersion(e.Key, e.Version) })
+	s.b.describeKeys(resp.Entries[:min(len(resp.Entries), 1)])
 	return resp, err
 }
 
@@ -161,6 +169,9 @@ func (s Session) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVS
 		return api.KVStatusResponse{}, err
 	}
 	resp, err := s.b.kvStatus(ctx, req)
+	if err == nil {
+		err = s.addRollout(ctx, req.Key, &resp)
+	}
 	if !s.sees(access.Handlers, req.Key) {
 		for _, m := range resp.Members {
 			for i := range m.Handlers {

@@ -38,7 +38,8 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 	var data bytes.Buffer
 	err := export.Write(&data, func(yield func(api.Entry) bool) {
 		for _, e := range entries {
-			if !yield(ToAPI(e, true)) {
+			out := ToAPI(e, true)
+			if out.Protected = s.kv.Protected(e.Key); !yield(out) {
 				return
 			}
 		}

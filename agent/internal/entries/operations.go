@@ -1,8 +1,10 @@
 package entries
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,11 +31,14 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	}
 	var writes []kv.Write
 	for _, w := range req.Writes {
+		if w.Protect && w.Delete {
+			return resp, errors.New("a deletion cannot protect a key")
+		}
 		if err := s.canDecide(w); err != nil {
 			return resp, err
 		}
 		if !w.Prefix {
-			writes = append(writes, kv.Write{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete, If: (*kv.Version)(w.If)})
+			writes = append(writes, kv.Write{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete, If: (*kv.Version)(w.If), Protect: w.Protect})
 			continue
 		}
 		if !w.Delete || w.If != nil {
@@ -51,10 +56,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 		return resp, err
 	}
 	s.spread(entries...)
-	resp.Entries = make([]api.Entry, len(entries))
-	for i, e := range entries {
-		resp.Entries[i] = ToAPI(e, false)
-	}
+	resp = s.results(writes, entries)
 	if s.file == nil && len(entries) > 0 {
 		s.volatile.Do(func() {
 			s.log.Warn("entries are only in memory, and lost if all agents stop at the same time; set data_dir")
@@ -64,6 +66,23 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 		resp.Unsaved = err.Error()
 	}
 	return resp, nil
+}
+
+// results describes the entries that writes have made, and the present ones of those that were left out
+// as equal, in the order of the writes.
+func (s *Store) results(writes []kv.Write, entries []*kv.Entry) api.KVWriteResponse {
+	resp, written := api.KVWriteResponse{Entries: make([]api.Entry, 0, len(writes))}, map[string]bool{}
+	for _, e := range entries {
+		written[e.Key] = true
+	}
+	for _, w := range writes {
+		if len(entries) > 0 && entries[0].Key == w.Key {
+			resp.Entries, entries = append(resp.Entries, ToAPI(entries[0], false)), entries[1:]
+		} else if e := s.Stored(w.Key); e != nil && !w.Delete && !written[w.Key] {
+			resp.Entries, resp.Unchanged = append(resp.Entries, *e), append(resp.Unchanged, w.Key)
+		}
+	}
+	return resp
 }
 
 // canDecide returns an error if a write depends on entries that this agent may lack.
@@ -99,7 +118,7 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 	now := s.cfg.Now()
 	if s.kv.Frozen() != nil && !req.Force {
 		if _, err := s.kv.Write(now); err != nil { // has the reason
-			return resp, explainFreeze(err)
+			return resp, s.explain(err)
 		}
 	}
 	if err := s.current(); err != nil {
@@ -108,18 +127,38 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 	if len(req.Sizes) == 0 {
 		resp.Free = int64(s.kv.Free(now))
 	}
-	resp.Growth = make([]int, len(req.Sizes))
+	resp.Growth, resp.Changes = make([]int, len(req.Sizes)), make([]api.KeyChange, len(req.Sizes))
 	for i, w := range req.Sizes {
 		if resp.Growth[i], err = s.kv.Growth(now, w.Key, w.Size); err != nil {
 			return api.KVRoomResponse{}, err
 		}
+		resp.Changes[i] = api.KeyChange{Key: w.Key, Change: changeBy(w, s.kv.Get(w.Key)), Protected: s.kv.Protected(w.Key)}
 	}
 	return resp, nil
 }
 
-func explainFreeze(err error) error {
-	if errors.Is(err, kv.ErrFrozen) {
-		return fmt.Errorf("%w; an operator can write with the option -force of 'gossip kv'", err)
+// changeBy returns what a write would do to an entry, which may be nil; "" if they are equal.
+func changeBy(w api.KVSize, old *kv.Entry) string {
+	if old == nil || old.Deleted {
+		return api.KeyAdded
+	}
+	if sum := sha256.Sum256(old.Value); old.Flags != w.Flags || !bytes.Equal(sum[:], w.Sum) {
+		return api.KeyReplaced
+	}
+	return ""
+}
+
+// explain adds the remedy to a refusal.
+func (s *Store) explain(err error) error {
+	if protected, ok := errors.AsType[*kv.ProtectedError](err); ok {
+		return explainProtection(protected)
+	}
+	if !errors.Is(err, kv.ErrFrozen) {
+		return err
+	}
+	err = fmt.Errorf("%w; an operator can write with the option -force of 'gossip kv'", err)
+	if len(s.kv.ProtectedKeys("")) > 0 {
+		return fmt.Errorf("%w, which also changes protected keys without 'gossip rollout start'", err)
 	}
 	return err
 }
@@ -142,7 +181,7 @@ func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool)
 		s.mu.Unlock()
 		metrics.IncrCounter([]string{"gossip", "kv", "rejected"}, 1)
 	}
-	return entries, explainFreeze(err)
+	return entries, s.explain(err)
 }
 
 const (
@@ -337,11 +376,15 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 	if err != nil {
 		return resp, err
 	}
+	return resp, s.spreadAndSave(ctx, entries)
+}
+
+func (s *Store) spreadAndSave(ctx context.Context, entries []*kv.Entry) error {
 	s.spread(entries...)
 	if err := s.awaitDisk(ctx); err != nil {
-		return resp, fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
+		return fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
 	}
-	return resp, nil
+	return nil
 }
 
 // WriteReserved changes entries of the agent itself. Neither the write rate nor a freeze applies.

@@ -195,10 +195,15 @@ func (s *Store) merge(e encounter, req api.ClusterRequest) (resp api.ClusterMerg
 		Own: s.Own(), Other: toStore(e.member, e.theirs),
 		There: keyChanges(theirs, theirs.Gains(s.kv)), Here: keyChanges(s.kv, incoming),
 	}
+	for _, changes := range [][]api.KeyChange{resp.There, resp.Here} {
+		for i, c := range changes {
+			changes[i].Protected = s.kv.Protected(c.Key) || theirs.Protected(c.Key)
+		}
+	}
 	if stats := s.Stats(); stats.Size+growth(s.kv, incoming) > stats.Limit {
 		return resp, errors.New("the merged entries would exceed kv_limit; raise it on all agents first")
 	}
-	resp.Warnings = slices.Concat(s.obstacles(theirs, e.member), s.obstacles(s.kv, "this agent"))
+	resp.Warnings = slices.Concat(s.obstacles(theirs, e.member), s.obstacles(s.kv, "this agent"), protectedChanges(resp.There, resp.Here))
 	if req.Check {
 		return resp, nil
 	}

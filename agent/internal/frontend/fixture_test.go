@@ -118,6 +118,7 @@ func (f *fixture) reset() {
 			Value: []byte(`{"name": "` + name + `-x", "address": "` + name + `-host.invalid", "weights": {"passing": 1}}`),
 		})
 		f.write(api.KVWrite{Key: name + "/key", Value: []byte(name)})
+		f.write(api.KVWrite{Key: name + "/protected", Protect: true})
 	}
 	f.takeLog()
 }

@@ -105,6 +105,9 @@ var httpRules = map[string]rule{
 	"POST /v1/gossip/entries/put":    {access: named, request: "?key=NAME/key", body: "secret", logs: "kv-put"},
 	"POST /v1/gossip/entries/delete": {access: named, request: "?key=NAME/key", logs: "kv-delete"},
 
+	"POST /v1/gossip/entries/protect":   {access: named, request: "?key=NAME/protected", logs: "kv-protect"},
+	"POST /v1/gossip/entries/unprotect": {access: named, request: "?key=NAME/protected", logs: "kv-unprotect"},
+
 	"GET /v1/gossip/rollouts":         {access: listed},
 	"GET /v1/gossip/rollouts/status":  {access: named, request: "?key=NAME/rolled"},
 	"GET /v1/gossip/rollouts/diff":    {access: named, request: "?key=NAME/rolled"},
@@ -152,11 +155,13 @@ var rpcRules = map[string]rule{
 	api.CommandEventReceipts: {access: named, logs: "event", request: func(n string) any { return api.EventReceiptsRequest{Name: n} }},
 	api.CommandQuery:         {access: named, logs: "query", request: func(n string) any { return api.QueryRequest{Name: n, Timeout: time.Millisecond} }},
 
-	api.CommandKVList:    {access: listed, request: always(api.KVListRequest{Prefix: true})},
-	api.CommandKVWatch:   {access: named, request: func(n string) any { return api.KVWatchRequest{Prefix: n} }},
-	api.CommandKVHistory: {access: named, request: func(n string) any { return api.KVHistoryRequest{Key: n + "/key"} }},
-	api.CommandKVStatus:  {access: named, request: func(n string) any { return api.KVStatusRequest{Key: n + "/key"} }},
-	api.CommandKVRoom:    {access: named, request: func(n string) any { return api.KVRoomRequest{Sizes: []api.KVSize{{Key: n + "/key"}}} }},
+	api.CommandKVList:      {access: listed, request: always(api.KVListRequest{Prefix: true})},
+	api.CommandKVWatch:     {access: named, request: func(n string) any { return api.KVWatchRequest{Prefix: n} }},
+	api.CommandKVHistory:   {access: named, request: func(n string) any { return api.KVHistoryRequest{Key: n + "/key"} }},
+	api.CommandKVStatus:    {access: named, request: func(n string) any { return api.KVStatusRequest{Key: n + "/key"} }},
+	api.CommandKVRoom:      {access: named, request: func(n string) any { return api.KVRoomRequest{Sizes: []api.KVSize{{Key: n + "/key"}}} }},
+	api.CommandKVProtected: {access: listed, request: always(api.KVProtectedRequest{})},
+	api.CommandKVProtect:   {access: named, logs: "kv-protect", request: func(n string) any { return api.KVProtectRequest{Key: n + "/protected"} }},
 	api.CommandKVWrite: {access: named, logs: "kv-put", request: func(n string) any {
 		return api.KVWriteRequest{Writes: []api.KVWrite{{Key: "mine/first"}, {Key: n + "/key", Value: []byte("secret")}}}
 	}},

@@ -27,7 +27,7 @@ func (h Host) lostAddress() api.Finding {
 func (h Host) unusedFolders() api.Finding {
 	return api.Finding{
 		Check: checkData, Level: api.LevelWarn,
-		Text: "no agent uses the data in " + someNames(h.UnusedFolders) +
+		Text: "no agent uses the data in " + SomeNames(h.UnusedFolders) +
 			"; if this agent had that node name, it lacks the entries, services, maintenance and tags from that time",
 		Remedy: fmt.Sprintf("to use such a folder, stop the agent and move it to the place of %s; "+
 			"delete the folder if no agent needs it", h.Folder),

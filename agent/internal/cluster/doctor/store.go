@@ -19,6 +19,8 @@ type Stores struct {
 	Busy    bool                    // entries of this agent changed during the comparison
 	Frozen  bool
 	Own     api.Store
+	// Plain has the keys that are known to be neither protected nor rolled out.
+	Plain map[string]bool
 }
 
 // examine returns the findings about the store of a member. The other checks explain a member that
@@ -51,7 +53,11 @@ func (s Stores) examine(name string) []api.Finding {
 		if m.Failing > 1 {
 			text = fmt.Sprintf("the handlers of %d entries fail, such as %q", m.Failing, m.FailingKey)
 		}
-		add(checkHandlers, api.LevelFault, text, "run `gossip kv status KEY` for their output; `gossip kv rollback KEY` restores the earlier value")
+		remedy := "repair the handler on that host"
+		if m.Failing == 1 && s.Plain[m.FailingKey] { // a rollback changes all members at once
+			remedy = "`gossip kv rollback KEY` restores the earlier value"
+		}
+		add(checkHandlers, api.LevelFault, text, "run `gossip kv status KEY` for their output; "+remedy)
 	}
 	return found
 }
@@ -70,7 +76,8 @@ func aboutStore(f api.Finding) bool { return f.Check == checkEntries || f.Check 
 // maxNames limits the members that one sentence names.
 const maxNames = 5
 
-func someNames(names []string) string {
+// SomeNames lists the first of some members.
+func SomeNames(names []string) string {
 	if len(names) <= maxNames {
 		return strings.Join(names, ", ")
 	}

@@ -97,7 +97,7 @@ func storeVerdict(cases []Case) []string {
 		}
 	}
 	for i, text := range texts {
-		texts[i] = fmt.Sprintf("%s: %s.", someNames(names[text]), text)
+		texts[i] = fmt.Sprintf("%s: %s.", SomeNames(names[text]), text)
 	}
 	return texts
 }

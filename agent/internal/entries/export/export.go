@@ -15,20 +15,27 @@ import (
 )
 
 // Write writes entries one at a time. It leaves out deleted entries and the agents' own keys, which
-// cannot be imported.
+// cannot be imported. The mark of a protected key without a value gets its own key, because other
+// programs would import the protected key with an empty value.
 func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	before, end := "[", "[]\n"
 	for e := range entries {
-		if e.Deleted || kv.Reserved(e.Key) {
+		mark := ""
+		switch {
+		case e.Deleted && e.Protected:
+			e = api.Entry{Key: kv.ProtectPrefix + e.Key}
+		case e.Deleted || kv.Reserved(e.Key):
 			continue
+		case e.Protected: // in a line that can be deleted for an earlier release
+			mark = "\n    \"protected\": true,"
 		}
 		key, err := json.Marshal(e.Key)
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(out, "%s\n  {\n    \"key\": %s,\n    \"flags\": %d,\n    \"value\": \"%s\"\n  }",
-			before, key, e.Flags, base64.StdEncoding.EncodeToString(e.Value)); err != nil {
+		if _, err := fmt.Fprintf(out, "%s\n  {\n    \"key\": %s,%s\n    \"flags\": %d,\n    \"value\": \"%s\"\n  }",
+			before, key, mark, e.Flags, base64.StdEncoding.EncodeToString(e.Value)); err != nil {
 			return err
 		}
 		before, end = ",", "\n]\n"

@@ -32,8 +32,9 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Parse returns the entries of an export with their Key, Value and Flags. It accepts only what can be
-// imported without loss. The text comes from package textfile. The error is an *Error.
+// Parse returns the entries of an export with their Key, Value, Flags and Protected. A protected key
+// without a value is Deleted. It accepts only what can be imported without loss. The text comes from
+// package textfile. The error is an *Error.
 func Parse(text []byte) ([]api.Entry, error) {
 	if deep := jsontext.CheckDepth(text); deep != nil {
 		return nil, &Error{Line: deep.Line, Err: errors.New(deep.Cause)}
@@ -163,6 +164,15 @@ func (p *parser) entry() (e api.Entry, err error) {
 			return e, fmt.Errorf("the field %q is missing", name)
 		}
 	}
+	if key, isMark := strings.CutPrefix(e.Key, kv.ProtectPrefix); isMark {
+		if len(e.Value) > 0 || e.Flags != 0 {
+			return e, errors.New("the mark of a protected key has no value and no flags")
+		}
+		e = api.Entry{Key: key, Protected: true, Deleted: true}
+	}
+	if e.Protected {
+		return e, kv.CheckProtectable(e.Key)
+	}
 	return e, nil
 }
 
@@ -177,13 +187,17 @@ func (p *parser) set(e *api.Entry, name string, f field) (err error) {
 			return fmt.Errorf("the flags must be a whole number from 0 to 2^64-1, not %.40q", f.value)
 		}
 		return nil
+	case "protected":
+		if json.Unmarshal(f.value, &e.Protected) != nil {
+			return fmt.Errorf(`the field "protected" must be true or false, not %.40q`, f.value)
+		}
 	case "namespace", "partition": // Consul Enterprise
 		if text, ok := unquote(f.value); !ok || text != "" && text != "default" {
 			return fmt.Errorf("the store has only the default %s; remove the field to import the entry there", name)
 		}
-	case "size", "version", "created_version", "time", "written_by": // 'kv ls -format json'
+	case "size", "version", "created_version", "previous_version", "time", "written_by", "rollout": // 'kv ls -format json'
 	default:
-		return fmt.Errorf(`unknown field %.40q; the fields are "key", "flags" and "value"`, f.name)
+		return fmt.Errorf(`unknown field %.40q; the fields are "key", "flags", "value" and "protected"`, f.name)
 	}
 	return err
 }
@@ -195,7 +209,7 @@ func (p *parser) checkKey(raw json.RawMessage) (string, error) {
 		return "", errors.New("the key must be a string")
 	case !utf8.Valid(raw) || hasLoneSurrogate(raw): // the decoder replaces these silently
 		return "", errors.New("the key is not valid Unicode; save the file as UTF-8")
-	case kv.Reserved(key):
+	case kv.Reserved(key) && !strings.HasPrefix(key, kv.ProtectPrefix):
 		return "", errors.New("keys that begin with _ are reserved for the agent")
 	case twice:
 		return "", fmt.Errorf("the key is already in line %d", lineAt(p.text, first))

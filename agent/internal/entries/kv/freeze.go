@@ -24,12 +24,7 @@ func (s *Store) Frozen() *Entry {
 	return nil
 }
 
-// Repair is Write for an operator: it also works in a frozen store.
+// Repair is Write for an operator: it also works in a frozen store, and changes protected keys.
 func (s *Store) Repair(now time.Time, writes ...Write) ([]*Entry, error) {
-	for _, w := range writes {
-		if err := checkUserKey(w.Key); err != nil {
-			return nil, err
-		}
-	}
-	return s.write(now, writes)
+	return s.writeUser(now, writes, true)
 }

@@ -19,7 +19,7 @@ func (s *Store) Promote(now time.Time, e Entry) ([]*Entry, error) {
 	return s.Merge(now, e.seal()).New, nil
 }
 
-// Admits returns the error that Write would return. It changes nothing.
+// Admits returns the error that Write would return if the key were not protected. It changes nothing.
 func (s *Store) Admits(now time.Time, w Write) error {
 	if err := checkUserKey(w.Key); err != nil {
 		return err

@@ -106,18 +106,31 @@ type Write struct {
 	Stable int
 	// If, unless nil, is the version that the key must have on this agent; 0 means that it must not exist.
 	If *Version
+	// Protect also sets the mark of the key; see protect.go.
+	Protect bool
 }
 
 // Write applies writes of a user, all or none. It returns the new entries. Deleting a key that does not exist changes
-// nothing. Errors wrap ErrKey, ErrValueSize or ErrFrozen, or are a *FullError or a *VersionError.
+// nothing, nor does writing the value that a protected key has. Errors wrap ErrKey, ErrValueSize or
+// ErrFrozen, or are a *FullError, a *VersionError or a *ProtectedError.
 func (s *Store) Write(now time.Time, writes ...Write) ([]*Entry, error) {
+	return s.writeUser(now, writes, false)
+}
+
+func (s *Store) writeUser(now time.Time, writes []Write, force bool) ([]*Entry, error) {
 	for _, w := range writes {
 		if err := checkUserKey(w.Key); err != nil {
 			return nil, err
 		}
 	}
-	if e := s.Frozen(); e != nil {
+	if e := s.Frozen(); e != nil && !force {
 		return nil, fmt.Errorf("%w; frozen by %q at %s: %.200q", ErrFrozen, e.Writer, e.Version.Time().Format(time.RFC3339), e.Value)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	writes, err := s.guard(writes, force)
+	if err != nil {
+		return nil, err
 	}
 	return s.write(now, writes)
 }
@@ -129,12 +142,13 @@ func (s *Store) WriteReserved(now time.Time, writes ...Write) ([]*Entry, error) 
 			return nil, err
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return s.write(now, writes)
 }
 
+// write applies writes, all or none. The caller holds mu.
 func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	entries, need, err := s.prepare(now, writes)
 	for err == nil && need > s.free() {
 		if need > s.room(now, need) {

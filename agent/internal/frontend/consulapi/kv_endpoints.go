@@ -96,6 +96,8 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 		return answer{}, badRequest(err.Error())
 	case backend.TooLarge(err):
 		return answer{}, &statusError{http.StatusRequestEntityTooLarge, err.Error()}
+	case errors.Is(err, api.ErrProtected):
+		return answer{}, &statusError{http.StatusConflict, err.Error()}
 	case errors.Is(err, api.ErrWriteRate):
 		return answer{}, &statusError{http.StatusTooManyRequests, err.Error()}
 	case err != nil:

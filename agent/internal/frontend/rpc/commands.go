@@ -51,6 +51,8 @@ type Backend interface {
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVProtect(context.Context, api.KVProtectRequest) (api.KVProtectResponse, error)
+	KVProtected(context.Context, api.KVProtectedRequest) (api.KVProtectedResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
@@ -114,6 +116,8 @@ var commands = map[string]command{
 	api.CommandVersions:      call(Backend.Versions),
 	api.CommandReload:        call(Backend.Reload),
 	api.CommandKVWrite:       call(Backend.KVWrite),
+	api.CommandKVProtect:     call(Backend.KVProtect),
+	api.CommandKVProtected:   call(Backend.KVProtected),
 	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),
 	api.CommandKVWatch:       call(Backend.KVWatch),

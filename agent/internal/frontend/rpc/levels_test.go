@@ -22,11 +22,11 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandMembers, api.CommandMembersFiltered, api.CommandWatch, api.CommandStats, api.CommandGetCoordinate, api.CommandStream,
 			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandVersions, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
 			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
-			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList,
+			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList, api.CommandKVProtected,
 		},
 		access.Write: {
 			api.CommandRolloutStart, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
-			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandServiceRegister, api.CommandServiceDeregister,
+			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandKVProtect, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
 		},

@@ -30,11 +30,34 @@ func (s *session) deleteEntry(r *http.Request) (any, error) {
 	return s.write(r, api.KVWrite{Key: r.URL.Query().Get("key"), Delete: true})
 }
 
+func protectEntry(remove bool) func(*session, *http.Request) (any, error) {
+	return func(s *session, r *http.Request) (any, error) {
+		return s.backend.KVProtect(r.Context(), api.KVProtectRequest{Key: r.URL.Query().Get("key"), Remove: remove})
+	}
+}
+
+// option reads a parameter that is true if it is present without a value.
+func option(r *http.Request, name string) (bool, error) {
+	params := r.URL.Query()
+	on, err := strconv.ParseBool(cmp.Or(params.Get(name), strconv.FormatBool(params.Has(name))))
+	if err != nil {
+		return false, fmt.Errorf("invalid %s %q: use true or false", name, params.Get(name))
+	}
+	return on, nil
+}
+
 // errUnsaved is not the fault of the request.
 var errUnsaved = errors.New("the change was sent to the other members, but this agent cannot save it on its disk")
 
 func (s *session) write(r *http.Request, w api.KVWrite) (any, error) {
-	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
+	force, err := option(r, "force")
+	if err != nil {
+		return nil, err
+	}
+	if w.Protect, err = option(r, "protect"); err != nil {
+		return nil, err
+	}
+	resp, err := s.backend.KVWrite(r.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}, Force: force})
 	if err == nil && resp.Unsaved != "" && len(resp.Entries) > 0 {
 		err = fmt.Errorf("%w: %s", errUnsaved, resp.Unsaved)
 	}

@@ -32,6 +32,7 @@ type Backend interface {
 	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
 	MemberChecks(ctx context.Context, member string) (ops.Checks, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVProtect(context.Context, api.KVProtectRequest) (api.KVProtectResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
@@ -116,6 +117,9 @@ var endpoints = map[string]endpoint{
 	"entries/put":    {http.MethodPost, (*session).putEntry},
 	"entries/delete": {http.MethodPost, (*session).deleteEntry},
 
+	"entries/protect":   {http.MethodPost, protectEntry(false)},
+	"entries/unprotect": {http.MethodPost, protectEntry(true)},
+
 	"rollouts":        {http.MethodGet, (*session).listRollouts},
 	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
 	"rollouts/diff":   {http.MethodGet, (*session).rolloutDiff},
@@ -187,6 +191,8 @@ func fail(w http.ResponseWriter, err error) {
 		code = http.StatusForbidden
 	} else if errors.Is(err, ops.ErrUnknownRollout) {
 		code = http.StatusNotFound
+	} else if errors.Is(err, api.ErrProtected) {
+		code = http.StatusConflict
 	} else if errors.Is(err, errUnsaved) {
 		code = http.StatusInternalServerError
 	}

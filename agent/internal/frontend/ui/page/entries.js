@@ -4,7 +4,8 @@ import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.j
 import {compare, countBy, plural, words} from './model.js';
 import {get, loadEntries, may, send, state} from './state.js';
 import {filterField, tableHead} from './members.js';
-import {rolloutForm} from './plan.js';
+import {rolloutForm, warnings} from './plan.js';
+import {progress, running} from './rollouts.js';
 
 const bytes = n => n < 1024 ? plural(n, 'byte') : `${(n / 1024).toFixed(1)} KiB`;
 
@@ -21,7 +22,7 @@ export function entries(params) {
   const add = el('form.toolbar.add', {onsubmit: open}, key, el('button', null, 'Add'));
   const count = el('span.hint', {role: 'status'});
   const list = new List({
-    key: e => e.key, row,
+    key: e => e.key, row, data: e => ({...e, rollout: running(e.key)?.state}),
     empty: 'No entries. Entries are copied to every agent: use them for configuration that all members need.',
   });
   const update = restart => {
@@ -44,7 +45,8 @@ export function entries(params) {
 
 const row = e => el('li', null, el('a.row.entry', {href: link('entries', e.key)},
   el('span.name.mono', null, e.key), el('span', null, bytes(e.size)), el('span', null, ago(e.time)),
-  el('span', null, e.written_by)));
+  el('span', null, e.written_by), (e.protected || e.rollout) &&
+    el('span.detail', null, [e.protected && 'protected', e.rollout && `rollout ${e.rollout}`].filter(Boolean).join(', '))));
 
 /** Returns the text of a value in base64, or null if it is binary. */
 function decode(value) {
@@ -62,17 +64,40 @@ export function entry(key) {
   const info = el('p.lead'), notice = el('p.error', {role: 'alert'});
   const field = el('textarea', {id: 'value', rows: 5, spellcheck: 'false', readonly: true, oninput: () => update()});
   const binary = el('p.empty', {hidden: true}, 'The value is not text. Read it with gossip kv get.');
+  const guards = el('div', {role: 'status'}), result = el('div', {role: 'status'});
+
+  /** @type {(verb: string, params?: object, body?: string) => Promise<void>} */
+  const change = async (verb, params, body) => {
+    fill(result, {}, outcome);
+    const response = await send(`gossip/entries/${verb}?` + new URLSearchParams({key, ...params}), {method: 'POST', body});
+    fill(result, await response.json(), outcome);
+  };
+
+  /**
+   * Asks before a write that would end a rollout. The agent refuses that of a protected key.
+   * @param {string} question asked in any case, unless it is empty
+   * @returns {Promise<boolean>}
+   */
+  const confirmed = async question => {
+    const [present] = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
+    const ends = !present?.protected && (present?.rollout || running(key)) &&
+      `This ends the running rollout of ${key}. All members get the change at once, without a drain.`;
+    return ends ? confirm(`${ends} ${question || 'Save anyway?'}`) : !question || confirm(question);
+  };
   const save = action('Save', async () => {
-    await send('gossip/entries/put?' + new URLSearchParams({key, flags: shown?.flags ?? 0}), {method: 'POST', body: field.value});
+    if (!await confirmed('')) return;
+    await change('put', {flags: shown?.flags ?? 0}, field.value);
     await load();
   }, {class: 'primary'});
   const discard = action('Discard changes', async () => { await load(); });
   const remove = action('Delete', async () => {
-    if (!confirm(`Delete ${key} on all members?`)) return;
-    await send('gossip/entries/delete?' + new URLSearchParams({key}), {method: 'POST'});
+    if (!await confirmed(`Delete ${key} on all members?`)) return;
+    await change('delete');
     await load();
   }, {class: 'danger'});
-  const buttons = el('div.buttons', null, save, discard, remove);
+  const protect = action('Protect', () => change('protect').then(check));
+  const unprotect = action('Remove the protection', () => change('unprotect').then(check));
+  const buttons = el('div.buttons', null, save, discard, remove, protect, unprotect);
   const replication = el('div', {role: 'status'}), members = new List({key: m => m.name, row: copy, size: 30});
   const versions = new List({key: e => e.version, row: version, empty: 'This agent remembers no versions.', size: 20});
   const waves = rolloutForm();
@@ -80,6 +105,8 @@ export function entry(key) {
   let shown, text = null; // the present value
   let started = false, ready = false, problem = '';
   let seen; // the version in the list of entries that is shown, or that caused the last reading
+  let marked = false; // the key is protected
+  let stage = '', following = false; // of the rollout at the last reading
 
   const edited = () => text !== null && field.value !== text;
 
@@ -87,6 +114,7 @@ export function entry(key) {
   const load = async () => {
     const history = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
     shown = history[0]?.deleted ? undefined : history[0];
+    marked = Boolean(history[0]?.protected);
     text = shown ? decode(shown.value) : '';
     field.value = text ?? '';
     ready = true;
@@ -101,7 +129,11 @@ export function entry(key) {
   const check = async () => {
     fill(replication, [], () => el('p.hint', null, 'Comparing the members …'));
     const status = await get('gossip/replication?' + new URLSearchParams({key}));
-    const faulty = m => !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
+    marked = Boolean(status.protected);
+    const listed = state.entries?.get(key); // the stream does not report marks
+    if (listed) listed.protected = marked;
+    update();
+    const faulty = m => m.candidate || !['same', 'unknown'].includes(m.status) || (m.handlers ?? []).some(h => h.state !== 'done');
     fill(replication, status, verdict);
     members.update(status.members.filter(faulty).concat(status.members.filter(m => !faulty(m) && m.handlers?.length)));
   };
@@ -124,13 +156,25 @@ export function entry(key) {
     loadEntries();
     const newest = state.entries?.get(key)?.version;
     if (newest === shown?.version) seen = newest;
-    const news = state.entries && newest !== seen;
+    const news = state.entries && newest !== seen, rollout = running(key);
+    const reached = rollout ? JSON.stringify([rollout.id, rollout.state, rollout.wave, rollout.reason]) : '';
     if (!started || news && !edited()) {
       started = true;
       seen = newest;
+      stage = reached;
       load().catch(error => { problem = error.message; });
       return;
     }
+    if (reached !== stage && !following) { // a promotion is no news on a member with the candidate
+      [stage, following] = [reached, true];
+      (rollout || edited() ? check() : load()).catch(error => { problem = error.message; }).finally(() => {
+        following = false;
+        update();
+      });
+    }
+    fill(guards, [marked, rollout], () => guardNotes(marked, rollout));
+    protect.hidden = !may('write') || !ready || marked || key.startsWith('_');
+    unprotect.hidden = !may('write') || !marked;
     const message = problem ||
       (news ? 'This entry has changed since you began to edit. Save replaces the other change.' : '');
     if (notice.textContent !== message) notice.textContent = message;
@@ -148,18 +192,41 @@ export function entry(key) {
   };
 
   return {title: key, update, node: el('section', null,
-    el('p.crumbs', null, el('a', {href: link('entries')}, 'Entries')), el('h1.mono', null, key), info,
-    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), field, binary, notice, buttons), waves.node,
+    el('p.crumbs', null, el('a', {href: link('entries')}, 'Entries')), el('h1.mono', null, key), info, guards,
+    el('section.card', null, el('h2', null, el('label', {for: 'value'}, 'Value')), field, binary, notice, buttons, result),
+    waves.node,
     el('section.card', null, el('h2', null, 'Replication'), replication, members.node, compareAll),
     el('section.card', null, el('h2', null, 'History'), versions.node))};
 }
 
+/** @type {(marked: boolean, r?: import('./rollouts.js').Rollout) => (HTMLElement | false | undefined)[]} */
+const guardNotes = (marked, r) => [
+  r && el('p.reason.warn', null, el('a', {href: link('rollouts', r.id)}, `Rollout ${r.id}`), ` is ${r.state}: ${progress(r)}. `,
+    r.stable_version ? 'This page shows the stable value.' : 'The key has no stable value.'),
+  marked && el('p.hint', null, 'This key is protected: only a rollout changes it. Edit the value and roll it out, ' +
+    'or use gossip rollout start.'),
+];
+
+/**
+ * Describes what a change has done besides its purpose.
+ * @param {{superseded_rollouts?: string[], unchanged?: string[], warnings?: string[]}} response
+ * @returns {(HTMLElement | HTMLElement[] | undefined)[]}
+ */
+const outcome = response => [
+  response.superseded_rollouts && el('p.reason.warn', null, 'This change has ended the rollout. All members get it at once.'),
+  response.unchanged && el('p.hint', null, 'The key has this value. Nothing was changed.'),
+  warnings(response),
+];
+
 /**
  * Describes the result of a comparison. Members can have the same version while their handlers fail.
- * @param {{members: {status: string, handlers?: {state: string}[]}[], failed?: string[], isolated?: string}} status
+ * @param {{
+ *   members: {status: string, candidate?: boolean, handlers?: {state: string}[]}[],
+ *   failed?: string[], isolated?: string, rollout?: object,
+ * }} status
  * @returns {(HTMLElement | false)[]}
  */
-function verdict({members, failed = [], isolated}) {
+function verdict({members, failed = [], isolated, rollout}) {
   const counts = countBy(members, m => m.status), {same = 0, other = 0, missing = 0, silent = 0, unknown = 0} = counts;
   const failing = members.filter(m => m.handlers?.some(h => h.state === 'failed')).length;
   const line = (show, status, text) => Boolean(show) && el('p.verdict', null, statusLabel(status, text));
@@ -167,7 +234,9 @@ function verdict({members, failed = [], isolated}) {
     line(isolated, 'warn', 'This agent is isolated, and cannot compare all members.'),
     line(other + missing, 'warn', `${plural(other + missing, 'member differs', 'members differ')}.`),
     line(silent, 'warn', `${plural(silent, 'member does', 'members do')} not answer.`),
-    line(!isolated && same + unknown === members.length, 'ok',
+    line(rollout, 'warn',
+      `A rollout has not ended: ${members.filter(m => m.candidate).length} of ${plural(members.length, 'member')} have its candidate.`),
+    line(!isolated && !rollout && same + unknown === members.length, 'ok',
       `${unknown ? `${same} of` : 'All'} ${plural(members.length, 'member')} have this version.`),
     line(failing, 'failed', `A handler fails on ${plural(failing, 'member')}.`),
     line(failed.length, 'left', `${plural(failed.length, 'failed member is', 'failed members are')} not compared.`),
@@ -175,6 +244,6 @@ function verdict({members, failed = [], isolated}) {
   ];
 }
 
-const copy = m => el('li.instance', null, statusLabel(m.status), el('div', null,
-  el('a', {href: link('members', m.name)}, m.name), (m.handlers ?? []).map(h =>
+const copy = m => el('li.instance', null, m.candidate ? statusLabel('warn', 'candidate') : statusLabel(m.status), el('div', null,
+  el('a', {href: link('members', m.name)}, m.name), (!m.candidate && m.handlers || []).map(h =>
     el('div.detail', null, statusLabel(h.state), ' ', el('code', null, h.command), h.output && el('pre', null, h.output)))));

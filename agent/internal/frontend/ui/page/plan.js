@@ -12,7 +12,7 @@ const mostNames = 10; // of a wave
 /** @type {(text: string) => string} */
 const base64 = text => btoa(Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join(''));
 
-/** @type {(r: Rollout) => HTMLElement[]} */
+/** @type {(r: {warnings?: string[]}) => HTMLElement[]} */
 export const warnings = r => (r.warnings ?? []).map(text => el('p.reason.warn', null, `Warning: ${text}`));
 
 /**
@@ -23,19 +23,28 @@ export function rolloutForm() {
   const text = {autocomplete: 'off', spellcheck: 'false', oninput: () => update(change)};
   const service = el('input', {...text, id: 'service', placeholder: 'web'});
   const tag = el('input', {...text, id: 'tag', placeholder: 'role=web'});
+  const ignore = el('input', {...text, id: 'ignore-checks', placeholder: 'role, lag'});
+  const pauseAfter = el('input', {...text, id: 'pause-after', inputmode: 'numeric', placeholder: '1'});
+  const maxErrors = el('input', {...text, id: 'max-errors', placeholder: '5%'});
+  const force = el('input', {type: 'checkbox', id: 'force', onchange: () => update(change)});
   const result = el('div', {role: 'status'});
   /** @type {Change | null} */
   let change = null;
   /** @type {{request: string, plan: Rollout} | undefined} */
   let planned;
 
-  const inputs = () => JSON.stringify([change, service.value, tag.value]);
+  const inputs = () => JSON.stringify([change, force.checked, [service, tag, ignore, pauseAfter, maxErrors].map(i => i.value)]);
 
   /** @type {(dryRun: boolean) => Promise<Rollout>} */
   const request = async dryRun => {
     const [, name, value] = /^([^=]+)=(.*)$/.exec(tag.value.trim()) ?? [];
     if (tag.value.trim() && !name) throw new Error('Write the tag as KEY=VALUE.');
-    const options = {service: service.value.trim(), tags: name ? {[name]: value} : undefined};
+    if (!/^\d{0,6}$/.test(pauseAfter.value.trim())) throw new Error('Write the wave as a number.');
+    const options = {
+      service: service.value.trim(), tags: name ? {[name]: value} : undefined,
+      ignore_checks: ignore.value.split(',').map(check => check.trim()).filter(Boolean),
+      pause_after: Number(pauseAfter.value), max_errors: maxErrors.value.trim(), force: force.checked,
+    };
     const body = {key: change.key, value: base64(change.text), flags: change.flags, if: change.version, options};
     return (await send('gossip/rollouts/start', {method: 'POST', body: JSON.stringify({...body, dry_run: dryRun})})).json();
   };
@@ -55,6 +64,9 @@ export function rolloutForm() {
   const node = el('section.card', {hidden: true}, el('h2', null, 'Or roll it out in waves'),
     el('div.toolbar', null, el('fieldset', null,
       el('label', null, 'Members with the service', service), el('label', null, 'Members with the tag', tag), show)),
+    el('details', null, el('summary', null, 'More options'), el('div.toolbar', null, el('fieldset', null,
+      el('label', null, 'Ignore these checks', ignore), el('label', null, 'Wait for approval after wave', pauseAfter),
+      el('label', null, 'Maximum share of 5xx', maxErrors), el('label', null, 'Do not pause to protect traffic', force)))),
     result, el('div.buttons', null, start));
 
   /** @type {(next: Change | null) => void} */

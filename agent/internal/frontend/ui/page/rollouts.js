@@ -11,11 +11,13 @@ import {warnings} from './plan.js';
  * @typedef {{
  *   service?: string, service_tags?: string[], tags?: Object<string, string>, members?: string[],
  *   by?: string, watch_seconds?: number, no_drain?: boolean, on_failure: string,
+ *   ignore_checks?: string[], pause_after?: number, max_errors?: string, force?: boolean,
  * }} Options
  * @typedef {{
  *   id: string, key: string, state: string, reason?: string, revision: string, driver: string,
  *   stable_version?: number, options: Options, max_unavailable: number, wave: number, waves: number,
  *   updated: number, total: number, started: string, ended?: string, members?: Member[], warnings?: string[],
+ *   unchanged?: number, needs_approval?: boolean,
  * }} Rollout
  * @typedef {{title: string, node: HTMLElement, update: (restart?: boolean) => void}} View
  */
@@ -23,9 +25,13 @@ import {warnings} from './plan.js';
 /** @type {(r: Rollout) => boolean} */
 const ended = r => ['promoted', 'rolled-back', 'superseded'].includes(r.state);
 
+/** @type {(key: string) => Rollout | undefined} */
+export const running = key => state.rollouts?.rollouts.find(r => r.key === key && !ended(r));
+
 /** @type {(r: Rollout) => string} */
-const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave ${r.wave} of ${r.waves}`
-  : `wave ${r.wave} of ${r.waves}, ${number(r.updated)} of ${number(r.total)} updated`;
+export const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave ${r.wave} of ${r.waves}`
+  : `wave ${r.wave} of ${r.waves}, ${number(r.updated)} of ${number(r.total)} updated` +
+    (r.unchanged ? `, ${number(r.unchanged)} unchanged` : '');
 
 /**
  * Returns the list of rollouts. Those that have not ended come first.
@@ -74,14 +80,21 @@ export function rollout(id) {
   const control = verb => send(`gossip/rollouts/${verb}${query}`, {method: 'POST'});
   const pause = action('Pause', () => control('pause'));
   const resume = action('Resume', () => control('resume'), {class: 'primary'});
+  const approve = action('Approve', () => control('resume'), {class: 'primary'});
+  const undo = action('Undo', async () => {
+    if (!confirm(`Roll out the value that ${shown.key} had before this rollout, with the same options?`)) return;
+    const response = await send('gossip/rollouts/undo?' + new URLSearchParams({key: shown.key}), {method: 'POST'});
+    location.hash = link('rollouts', (await response.json()).id);
+  });
   const abort = action('Abort', async () => {
-    const question = `Abort the rollout of ${shown.key}? All members return to the stable value.`;
+    const question = `Abort the rollout of ${shown.key}? ` +
+      (shown.stable_version ? 'All members return to the stable value.' : noStableValue);
     if (confirm(question)) await control('abort');
   }, {class: 'danger'});
   const denied = el('p.hint', null,
     'This session may not pause, resume or abort rollouts. Sign in with a token of the level write.');
   const body = el('div', {hidden: true},
-    el('section.card', null, summary, el('div.buttons', null, pause, resume, abort, denied)),
+    el('section.card', null, summary, el('div.buttons', null, pause, resume, approve, abort, undo, denied)),
     el('div.columns', null,
       el('section.card', null, el('h2', null, 'Members'), members.node),
       el('section.card', null, el('h2', null, 'Change'), change)));
@@ -121,13 +134,18 @@ export function rollout(id) {
     members.update(byWave(shown));
     const allowed = may('write') && !ended(shown);
     pause.hidden = !allowed || shown.state !== 'running';
-    resume.hidden = !allowed || shown.state !== 'paused';
+    resume.hidden = !allowed || shown.state !== 'paused' || Boolean(shown.needs_approval);
+    approve.hidden = !allowed || !shown.needs_approval;
+    const latest = state.rollouts.rollouts.find(r => r.key === shown.key && r.state === 'promoted');
+    undo.hidden = !may('write') || latest?.id !== id || !shown.stable_version || Boolean(running(shown.key));
     abort.hidden = !allowed || shown.state === 'rolling-back';
     denied.hidden = may('write');
-    denied.parentNode.hidden = ended(shown);
+    denied.parentNode.hidden = ended(shown) && undo.hidden;
   }};
   return view;
 }
+
+const noStableValue = 'The key has no stable value: handlers run as for a deletion, so members may still run the candidate.';
 
 /** @type {(r: Rollout) => HTMLElement[]} */
 const heading = r => [
@@ -147,14 +165,20 @@ function facts(r) {
     'At once': plural(r.max_unavailable, 'member') + (o.no_drain ? ', without a drain' : ''),
     'Watch after each wave': `${o.watch_seconds ?? 0} s`,
     'On failure': o.on_failure,
+    'Ignored checks': o.ignore_checks?.join(', '),
+    Approval: o.pause_after && `after wave ${o.pause_after}`,
+    'Maximum errors': o.max_errors,
+    Force: o.force && 'does not pause to protect traffic',
     Driver: el('a', {href: link('members', r.driver)}, r.driver),
     Selection: selection.filter(Boolean).join(', '),
   };
   return [
     r.reason && el('p.reason.' + tone(r.state), {role: 'status'}, r.reason),
+    r.needs_approval && el('p.hint', null, 'The rollout continues when you approve it.'),
+    !r.stable_version && ['rolling-back', 'rolled-back'].includes(r.state) && el('p.reason.warn', null, noStableValue),
     ...warnings(r),
     !ended(r) && el('progress', {max: r.total, value: r.updated, 'aria-label': 'Updated members'}),
-    el('dl.facts', null, Object.entries(list).map(([name, value]) =>
+    el('dl.facts', null, Object.entries(list).filter(([, value]) => value).map(([name, value]) =>
       el('div', null, el('dt', null, name), el('dd', null, value)))),
   ];
 }
@@ -175,7 +199,10 @@ const wave = w => el('li.wave', null, w.wave ? `Wave ${w.wave}` : 'In no wave',
   el('span.hint', null, plural(w.size, 'member'), w.present && ', current wave'));
 
 /** The tones of the phases in which a member rests. In all others, it is busy. */
-const resting = {skipped: 'off', waiting: 'off', updated: 'ok', failed: 'bad', returned: 'off', 'return-failed': 'bad'};
+const resting = {
+  skipped: 'off', waiting: 'off', updated: 'ok', unchanged: 'warn', left: 'warn', failed: 'bad',
+  returned: 'off', withdrawn: 'warn', 'return-failed': 'bad',
+};
 
 /** @type {(m: Member) => HTMLElement} */
 const step = m => el('li.instance.step', null,

@@ -1,0 +1,311 @@
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"iter"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	store "github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/export"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+func kvImportCommand() *command {
+	return &command{
+		name:     "kv import",
+		args:     "[options] [file|-]",
+		synopsis: "Write the entries of 'kv export'",
+		help: `Write the entries of 'gossip kv export' or 'consul kv export' from a file or standard input. Equal
+entries and other keys are not changed. Nothing is written unless the whole input is valid, fits into
+the store, and changes no protected key. If the import is interrupted, run it again.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			rpc := c.rpcFlags(fs)
+			o := importOptions{force: forceFlag(fs)}
+			o.check = fs.Bool("check", false, "only list what would change, and check the input and the room in the store")
+			o.skipProtected = fs.Bool("skip-protected", false, "leave the keys unchanged that are protected in the store, also with -force")
+			return func(ctx context.Context, args []string) error {
+				if len(args) > 1 {
+					return usagef("give one file, or none for standard input")
+				}
+				input := append(args, "-")[0]
+				entries, err := c.readExport(input)
+				if err != nil {
+					return failed(nothingImported, err)
+				}
+				var plan importPlan
+				// An agent closes the connection after a command that it does not know.
+				err = rpc.with(ctx, func(cl *client.Client) (err error) {
+					plan, err = c.planImport(ctx, cl, entries, o)
+					return err
+				})
+				switch {
+				case errors.Is(err, client.ErrUnsupported) && *o.check:
+					return errors.New("the input is valid, but the agent is too old to check the room in its store")
+				case errors.Is(err, client.ErrUnsupported):
+					fmt.Fprintln(c.stderr, "warning: the agent is too old to check the room in its store before the import")
+					plan = importPlan{writes: entries, blind: true}
+				case err != nil:
+					return err
+				}
+				if err := c.reviewImport(plan, input, o); err != nil || *o.check {
+					return err
+				}
+				return rpc.with(ctx, func(cl *client.Client) error { return c.kvImport(ctx, cl, plan, *o.force) })
+			}
+		},
+	}
+}
+
+type importOptions struct{ force, check, skipProtected *bool }
+
+const (
+	nothingImported = "Nothing was imported"
+	// maxImport is the maximum size of a file. Other input has a lower limit, because it may be
+	// endless, and fills the memory before that is known.
+	maxImport      = 1 << 30
+	maxPipedImport = 128 << 20
+	// Limits of one request. Agents accept 1 MiB, and each write has about 60 bytes of field names.
+	batchCount    = 2000
+	batchBytes    = 900 << 10
+	batchOverhead = 100
+)
+
+func (c *cli) readExport(arg string) ([]api.Entry, error) {
+	in, name := c.stdin, inputName(arg)
+	if arg != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = f.Close() }()
+		in = f
+	}
+	limit := maxPipedImport
+	if f, ok := in.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			limit = maxImport
+		}
+	}
+	var entries []api.Entry
+	text, err := textfile.Read(in, limit)
+	if err == nil {
+		entries, err = export.Parse(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return entries, nil
+}
+
+// batches splits entries into parts that fit into a request.
+func batches(entries []api.Entry) iter.Seq[[]api.Entry] {
+	return func(yield func([]api.Entry) bool) {
+		start, size := 0, 0
+		for i, e := range entries {
+			need := batchOverhead + len(e.Key) + len(e.Value)
+			if i-start == batchCount || size+need > batchBytes {
+				if !yield(entries[start:i]) {
+					return
+				}
+				start, size = i, 0
+			}
+			size += need
+		}
+		if start < len(entries) {
+			yield(entries[start:])
+		}
+	}
+}
+
+// importPlan is what an import does.
+type importPlan struct {
+	// writes are in the order in which they fit: first those that free room.
+	writes    []api.Entry
+	rows      [][]string // describe the changes
+	equal     int
+	protected []string // keys that differ, and are protected in the store
+	blind     bool     // the agent cannot compare entries
+}
+
+// add decides about one entry, and reports whether it is written.
+func (p *importPlan) add(e api.Entry, change api.KeyChange, skipProtected bool) bool {
+	what := change.Change
+	if e.Deleted { // only a mark
+		what = ""
+	}
+	switch {
+	case what == "" && (!e.Protected || change.Protected):
+		p.equal++
+		return false
+	case what == "":
+		what = "marked"
+	case change.Protected:
+		if p.protected = append(p.protected, e.Key); skipProtected {
+			what = "skipped"
+		}
+	}
+	row := []string{what, clean(e.Key)}
+	if state := keyState(e.Protected || change.Protected, change.Rollout); state != "" {
+		row = append(row, state)
+	}
+	p.rows = append(p.rows, row)
+	return what != "skipped"
+}
+
+// planImport compares the entries with the store, and checks that the agent has room for them.
+func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.Entry, o importOptions) (plan importPlan, err error) {
+	var growing []api.Entry
+	var need int64
+	for batch := range batches(entries) {
+		req := api.KVRoomRequest{Force: *o.force, Sizes: make([]api.KVSize, len(batch))}
+		for i, e := range batch {
+			sum := sha256.Sum256(e.Value)
+			req.Sizes[i] = api.KVSize{Key: e.Key, Size: len(e.Value), Sum: sum[:], Flags: e.Flags}
+		}
+		resp, err := cl.KVRoom(ctx, req)
+		if err == nil && len(resp.Growth) != len(batch) {
+			err = errors.New("the agent's answer is incomplete")
+		}
+		if err != nil {
+			return plan, failed(nothingImported, err)
+		}
+		plan.blind = len(resp.Changes) != len(batch)
+		for i, e := range batch {
+			switch growth := resp.Growth[i]; {
+			case !plan.blind && !plan.add(e, resp.Changes[i], *o.skipProtected):
+			case e.Deleted:
+				plan.writes = append(plan.writes, e)
+			case growth > 0:
+				growing, need = append(growing, e), need+int64(growth)
+			default:
+				plan.writes, need = append(plan.writes, e), need+int64(growth)
+			}
+		}
+	}
+	room, err := cl.KVRoom(ctx, api.KVRoomRequest{Force: *o.force})
+	if err == nil && len(growing) > 0 && need > room.Free {
+		err = fmt.Errorf("the entries need %d bytes, and the store has %d free, apart from the room of deleted keys; raise kv_limit on all agents by at least %d",
+			need, room.Free, (need-room.Free+1<<20-1)>>20)
+	}
+	if err != nil {
+		return plan, failed(nothingImported, err)
+	}
+	if room.Incomplete != "" {
+		fmt.Fprintf(c.stderr, "warning: the room was checked only against the entries of this agent: %s\n", clean(room.Incomplete))
+		if plan.equal > 0 {
+			fmt.Fprintln(c.stderr, "warning: skipped entries may have newer values on other members; import again when this agent has all entries")
+		}
+	}
+	plan.writes = append(plan.writes, growing...)
+	return plan, nil
+}
+
+// reviewImport returns why a plan must not be carried out. With -check, it prints the plan.
+func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error {
+	if plan.blind {
+		if *o.skipProtected || slices.ContainsFunc(plan.writes, func(e api.Entry) bool { return e.Protected }) {
+			return failed(nothingImported, errors.New("the agent is too old for protected keys; upgrade it, or use another agent"))
+		}
+		fmt.Fprintln(c.stderr, "warning: the agent is too old to compare entries; an import also writes equal ones, and their handlers run")
+	}
+	if *o.check && len(plan.rows) > 0 {
+		if err := c.printf("%s\n", c.table(plan.rows, "CHANGE", "KEY", "STATE")); err != nil {
+			return err
+		}
+	}
+	switch keys := store.QuoteKeys(plan.protected); {
+	case len(plan.protected) == 0:
+	case *o.skipProtected:
+		fmt.Fprintf(c.stderr, "warning: skipping protected keys that differ: %s\n%s\n", keys, rolloutAdvice(plan.protected[0], input))
+	case !*o.force:
+		return fmt.Errorf("%s: %w: %s\nTo import the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s",
+			nothingImported, api.ErrProtected, keys, rolloutAdvice(plan.protected[0], input))
+	}
+	if *o.check {
+		return c.printf("%d entries can be imported%s\n", len(plan.writes), plan.equalText())
+	}
+	return nil
+}
+
+// rolloutAdvice returns the command that rolls out a value of an export.
+func rolloutAdvice(key, input string) string {
+	file := "FILE"
+	if input != "-" {
+		file = shellWord(inputName(input))
+	}
+	return strings.Join([]string{
+		"To roll out the value that the input has for such a key, run:",
+		fmt.Sprintf(`  jq -r '.[] | select(.key == "%s").value' %s | base64 -d > value`, store.Argument(key), file),
+		fmt.Sprintf("  gossip rollout start %s @value -service NAME", store.Argument(key)),
+	}, "\n")
+}
+
+func (p *importPlan) equalText() string {
+	if p.equal == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %d are equal, and stay unchanged", p.equal)
+}
+
+func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, force bool) error {
+	progress := progressLog{out: c.stderr}
+	done, unsaved := 0, ""
+	var warnings []string
+	defer func() { c.warnAbout(slices.Compact(slices.Sorted(slices.Values(warnings)))) }()
+	for batch := range batches(plan.writes) {
+		resp, err := writeBatch(ctx, cl, batch, force)
+		if warnings = append(warnings, resp.Warnings...); err != nil {
+			return failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(plan.writes), batch[0].Key), err)
+		}
+		c.warnSuperseded(resp.Superseded)
+		unsaved = resp.Unsaved // a save includes all earlier changes
+		if done += len(batch); done < len(plan.writes) {
+			progress.printf("Wrote %d of %d entries\n", done, len(plan.writes))
+		}
+	}
+	c.warnUnsaved(unsaved)
+	return c.printf("Imported %d entries%s\n", len(plan.writes), plan.equalText())
+}
+
+// writeBatch writes the entries with values in one step, and then the marks of keys without a value.
+func writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, force bool) (api.KVWriteResponse, error) {
+	req := api.KVWriteRequest{Force: force}
+	for _, e := range batch {
+		if !e.Deleted {
+			req.Writes = append(req.Writes, api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected})
+		}
+	}
+	resp, err := writeWhenAllowed(ctx, cl, req)
+	for _, e := range batch {
+		if e.Deleted && err == nil {
+			var mark api.KVProtectResponse
+			mark, err = cl.KVProtect(ctx, api.KVProtectRequest{Key: e.Key})
+			resp.Warnings = append(resp.Warnings, mark.Warnings...)
+		}
+	}
+	return resp, err
+}
+
+// writeWhenAllowed repeats a write while other clients use up the write rate.
+func writeWhenAllowed(ctx context.Context, cl *client.Client, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	for {
+		resp, err := cl.KVChange(ctx, req)
+		if !errors.Is(err, api.ErrWriteRate) {
+			return resp, err
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return resp, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func kvProtectCommand() *command {
+	return &command{
+		name:     "kv protect",
+		args:     "[options] key",
+		synopsis: "Let only rollouts change a key",
+		help: `Mark a key that only 'gossip rollout start' may change. Agents refuse all other writes and deletions,
+unless they have -force. Writing the present value succeeds, and does nothing. The key need not
+exist. 'gossip kv unprotect' removes the mark.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			list := fs.Bool("list", false, "list the protected keys; KEY is an optional prefix")
+			return func(ctx context.Context, args []string) error {
+				if !*list {
+					return r.kvProtect(ctx, args, false)
+				}
+				if len(args) > 1 {
+					return usagef("give one prefix, or none to list all protected keys")
+				}
+				return r.run(ctx, "Error listing protected keys", func(cl *client.Client) (any, string, error) {
+					keys, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: strings.Join(args, "")})
+					var text strings.Builder
+					for _, key := range keys {
+						text.WriteString(clean(key) + "\n")
+					}
+					return api.KVProtectedResponse{Keys: append([]string{}, keys...)}, text.String(), err
+				})
+			}
+		},
+	}
+}
+
+func kvUnprotectCommand() *command {
+	return &command{
+		name:     "kv unprotect",
+		args:     "[options] key",
+		synopsis: "Allow all writes of a key again",
+		help:     "Remove the mark of 'gossip kv protect'. The value stays.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, args []string) error { return r.kvProtect(ctx, args, true) }
+		},
+	}
+}
+
+func (r request) kvProtect(ctx context.Context, args []string, remove bool) error {
+	if len(args) != 1 || args[0] == "" {
+		return usagef("name one key")
+	}
+	return r.run(ctx, "Error changing the protection", func(cl *client.Client) (any, string, error) {
+		resp, err := cl.KVProtect(ctx, api.KVProtectRequest{Key: args[0], Remove: remove})
+		r.cli.warnAbout(resp.Warnings)
+		switch {
+		case !remove:
+			return resp, protectedText(args[0]), err
+		case resp.Changed:
+			return resp, clean(args[0]) + " is no longer protected\n", err
+		}
+		return resp, clean(args[0]) + " was not protected\n", err
+	})
+}
+
+func protectedText(key string) string {
+	return clean(key) + " is protected: only 'gossip rollout start' changes it\n"
+}
+
+func (c *cli) warnAbout(warnings []string) {
+	for _, text := range warnings {
+		fmt.Fprintf(c.stderr, "warning: %s\n", clean(text))
+	}
+}
+
+// keyState describes the protection and the rollout of a key in a table.
+func keyState(protected bool, rollout string) string {
+	var parts []string
+	if protected {
+		parts = append(parts, "protected")
+	}
+	if rollout != "" {
+		parts = append(parts, "rollout "+clean(rollout))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// noteRollouts prints the unfinished rollouts of a key or a prefix to standard error. shown is the
+// version that the command prints, or 0. It must be the last request, because an agent without
+// rollouts closes the connection.
+func (c *cli) noteRollouts(ctx context.Context, cl *client.Client, key string, prefix bool, shown uint64) (found bool) {
+	only := key
+	if prefix {
+		only = ""
+	}
+	list, _ := cl.RolloutList(ctx, only) // the command has its result without them
+	for _, r := range list {
+		if r.State.Ended() || !strings.HasPrefix(r.Key, key) {
+			continue
+		}
+		found = true
+		fmt.Fprintf(c.stderr, "note: %s has the rollout %s (%s)\n", clean(r.Key), clean(r.ID), rolloutHeadline(r))
+		if shown == r.Version {
+			fmt.Fprintln(c.stderr, "note: this is the candidate; other members may have the stable value")
+		} else if shown != 0 {
+			fmt.Fprintln(c.stderr, "note: this is the stable value; other members may have the candidate")
+		}
+	}
+	return found
+}

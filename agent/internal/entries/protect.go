@@ -1,0 +1,86 @@
+package entries
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Protect sets or removes the mark of a key. It waits until that is saved on this host.
+func (s *Store) Protect(ctx context.Context, req api.KVProtectRequest) (changed bool, err error) {
+	if err := s.awaitUsable(ctx); err != nil {
+		return false, err
+	}
+	if err := s.canDecide(api.KVWrite{Key: kv.ProtectPrefix + req.Key, Delete: req.Remove}); err != nil {
+		return false, err
+	}
+	if err := s.awaitTurn(ctx, []kv.Write{{Key: req.Key}}); err != nil {
+		return false, err
+	}
+	entries, err := s.change(func() ([]*kv.Entry, error) { return s.kv.Protect(s.cfg.Now(), req.Key, !req.Remove) })
+	if err != nil {
+		return false, err
+	}
+	return len(entries) > 0, s.spreadAndSave(ctx, entries)
+}
+
+// Protected reports whether only rollouts may change a key.
+func (s *Store) Protected(key string) bool { return s.kv.Protected(key) }
+
+// ProtectedKeys lists the keys with the mark.
+func (s *Store) ProtectedKeys(req api.KVProtectedRequest) ([]string, error) {
+	if err := s.current(); err != nil && !req.Stale {
+		return nil, err
+	}
+	return s.kv.ProtectedKeys(req.Prefix), nil
+}
+
+// explainProtection returns the error for clients, with the command to use.
+func explainProtection(err *kv.ProtectedError) error {
+	return fmt.Errorf("%w: %s; nothing was changed; use 'gossip rollout start %s VALUE -service NAME'; "+
+		"an operator can change all members at once with the option -force of 'gossip kv'",
+		api.ErrProtected, QuoteKeys(err.Keys), Argument(err.Keys[0]))
+}
+
+var plainKey = regexp.MustCompile(`^\w[\w./:@%+=,-]*$`)
+
+// Argument returns a key for a command that the user may copy, or a placeholder if a shell would
+// change the key.
+func Argument(key string) string {
+	if plainKey.MatchString(key) {
+		return key
+	}
+	return "KEY"
+}
+
+// QuoteKeys names the first of some keys in a message.
+func QuoteKeys(keys []string) string {
+	const most = 5
+	var quoted []string
+	for _, key := range keys[:min(len(keys), most)] {
+		quoted = append(quoted, fmt.Sprintf("%q", key))
+	}
+	if len(keys) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(quoted, ", "), len(keys)-most)
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// protectedChanges describes the protected keys among the changes of a merge, if there are any.
+func protectedChanges(changes ...[]api.KeyChange) []string {
+	var keys []string
+	for _, c := range slices.Concat(changes...) {
+		if c.Protected {
+			keys = append(keys, c.Key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return []string{"the merge would change protected keys without 'gossip rollout start': " + QuoteKeys(keys)}
+}
