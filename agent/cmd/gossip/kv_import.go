@@ -196,6 +196,9 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 		err = fmt.Errorf("the entries need %d bytes, and the store has %d free, apart from the room of deleted keys; raise kv_limit on all agents by at least %d",
 			need, room.Free, (need-room.Free+1<<20-1)>>20)
 	}
+	if err == nil && room.Incomplete != "" && !*o.force && slices.ContainsFunc(entries, isProtected) {
+		err = fmt.Errorf("the input has protected keys, and the agent may lack their present values: %s", room.Incomplete)
+	}
 	if err != nil {
 		return plan, failed(nothingImported, err)
 	}
@@ -209,10 +212,12 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 	return plan, nil
 }
 
+func isProtected(e api.Entry) bool { return e.Protected }
+
 // reviewImport returns why a plan must not be carried out. With -check, it prints the plan.
 func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error {
 	if plan.blind {
-		if *o.skipProtected || slices.ContainsFunc(plan.writes, func(e api.Entry) bool { return e.Protected }) {
+		if *o.skipProtected || slices.ContainsFunc(plan.writes, isProtected) {
 			return failed(nothingImported, errors.New("the agent is too old for protected keys; upgrade it, or use another agent"))
 		}
 		fmt.Fprintln(c.stderr, "warning: the agent is too old to compare entries; an import also writes equal ones, and their handlers run")

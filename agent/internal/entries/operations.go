@@ -34,6 +34,11 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 		if w.Protect && w.Delete {
 			return resp, errors.New("a deletion cannot protect a key")
 		}
+		if w.Protect && !req.Force { // a boot script that runs before the join would replace the release
+			if err := s.current(); err != nil {
+				return resp, fmt.Errorf("cannot tell whether %q is protected already: %w", w.Key, err)
+			}
+		}
 		if err := s.canDecide(w); err != nil {
 			return resp, err
 		}

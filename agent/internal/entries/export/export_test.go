@@ -15,6 +15,8 @@ import (
 var sample = []api.Entry{
 	{Key: "app/\"é\" <😀> \uFFFD\\", Flags: 1<<64 - 1, Value: []byte{0, 255, '\n'}},
 	{Key: "empty", Value: []byte{}},
+	{Key: "release", Value: []byte("v1"), Protected: true},
+	{Key: "next", Deleted: true, Protected: true},
 }
 
 func written(tb testing.TB, entries []api.Entry) string {
@@ -43,6 +45,7 @@ func TestSpellings(t *testing.T) {
 	for name, input := range map[string]string{
 		"plain":        text,
 		"escaped pair": strings.Replace(text, "😀", `\ud83d\ude00`, 1),
+		"kv ls":        strings.ReplaceAll(text, `"key"`, `"previous_version": 7, "rollout": "1a", "key"`),
 		"null":         strings.Replace(text, `""`, "null", 1),
 		"capitals":     strings.ReplaceAll(text, `"key"`, `"namespace": "default", "Key"`),
 	} {
@@ -70,6 +73,10 @@ var mistakes = []struct{ input, want string }{
 	{good + `{"key": "b", "value": "", "Value": ""}]`, `"Value" appears twice`},
 	{good + `{"key": "a", "value": ""}]`, `line 2, key "a": the key is already in line 1`},
 	{good + `{"key": "_b", "value": ""}]`, `line 2, key "_b": keys that begin with _`},
+	{good + `{"key": "b", "value": "", "protected": "yes"}]`, `line 2, key "b": the field "protected" must be true or false`},
+	{good + `{"key": "_failover/b", "value": "", "protected": true}]`, `cannot be rolled out or protected`},
+	{good + `{"key": "_protect/b", "value": "eA=="}]`, `has no value and no flags`},
+	{good + `{"key": "_protect/", "value": ""}]`, `it is empty`},
 	{good + `{"key": "", "value": ""}]`, `line 2: invalid key`},
 	{good + `{"key": 1, "value": ""}]`, `the key must be a string`},
 	{good + `{"key": "b\n", "value": ""}]`, `control character`},
