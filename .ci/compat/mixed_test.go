@@ -94,21 +94,23 @@ func tryCommands(t *testing.T, client *build, h, peer *host) {
 			t.Errorf("the entry handler of n2 failed, but: %v", r)
 		}
 	}
-	if client.has(t, "kv protect") {
+	if client.protects(t) {
 		tryProtection(t, cli, h, peer)
 	}
 }
 
+func (b *build) protects(t *testing.T) bool { return b == tree || b.help(t)["gossip kv protect"] != "" }
+
 // tryProtection requires an error or a warning if an agent does not enforce the mark.
 func tryProtection(t *testing.T, cli func(string) result, h, peer *host) {
 	r := cli("kv put -protect release/a v1")
-	if !h.build.has(t, "kv protect") {
+	if !h.build.protects(t) {
 		if r.code == 0 || cli("kv get release/a").code == 0 {
 			t.Errorf("the agent cannot protect a key, but has written it: %v", r)
 		}
 		return
 	}
-	ignores := peer.build.has(t, "kv") && !peer.build.has(t, "kv protect")
+	ignores := peer.build.has(t, "kv") && !peer.build.protects(t)
 	if r.code != 0 || strings.Contains(r.stderr, "upgrade "+peer.name) != ignores {
 		t.Errorf("want success, and a warning only if %s accepts writes of the key: %v", peer.name, r)
 	}

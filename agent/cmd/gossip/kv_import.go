@@ -232,8 +232,9 @@ func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error
 	case *o.skipProtected:
 		fmt.Fprintf(c.stderr, "warning: skipping protected keys that differ: %s\n%s\n", keys, rolloutAdvice(plan.protected[0], input))
 	case !*o.force:
-		return fmt.Errorf("%s: %w: %s\nTo import the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s",
+		fmt.Fprintf(c.stderr, "%s: %v: %s\nTo import the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
 			nothingImported, api.ErrProtected, keys, rolloutAdvice(plan.protected[0], input))
+		return errSilent
 	}
 	if *o.check {
 		return c.printf("%d entries can be imported%s\n", len(plan.writes), plan.equalText())

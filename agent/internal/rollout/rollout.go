@@ -57,7 +57,6 @@ type Manager struct {
 	watcher *kv.Watcher
 	records records
 	unread  map[string]*kv.Entry // by key: reports of other members that are not in records yet
-	keys    []string             // of the rollouts that have not ended
 	changed chan struct{}        // closed when the records, or the entries of their keys, change
 	ordered chan struct{}        // the same, but not for reports of other members
 	driving map[string]bool      // by ID
@@ -95,17 +94,6 @@ func Start(ctx context.Context, cfg Config) *Manager {
 
 // Stop ends the drains of this member. Its rollouts continue after the next start.
 func (m *Manager) Stop(ctx context.Context) error { return m.life.Stop(ctx) }
-
-// ActiveKeys returns the keys of the rollouts that have not ended. The list is read-only. A nil
-// Manager has none.
-func (m *Manager) ActiveKeys() []string {
-	if m == nil {
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.keys
-}
 
 // load returns the present records, and a channel that is closed when they change.
 func (m *Manager) load() (records, <-chan struct{}) {
@@ -179,12 +167,8 @@ func (m *Manager) planned(key string) bool {
 
 // dispatch starts a goroutine for each part that this agent has in a rollout. The caller holds mu.
 func (m *Manager) dispatch(restored bool) {
-	m.keys = nil
 	for _, r := range m.records.all(m.store) {
 		id, key, p := r.Plan.ID, r.Plan.Key, r.Current()
-		if !p.State.Ended() {
-			m.keys = append(m.keys, key)
-		}
 		if r.Driver() == m.cfg.Self && p.Ended.IsZero() && !m.driving[id] {
 			m.driving[id] = m.life.Go(func() { m.drive(id); m.release(m.driving, id) })
 		}

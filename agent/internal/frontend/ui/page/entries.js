@@ -112,11 +112,12 @@ export function entry(key) {
 
   /** Shows the present value. */
   const load = async () => {
+    const typed = field.value;
     const history = (await get('gossip/history?' + new URLSearchParams({key}))).entries;
     shown = history[0]?.deleted ? undefined : history[0];
     marked = Boolean(history[0]?.protected);
     text = shown ? decode(shown.value) : '';
-    field.value = text ?? '';
+    if (field.value === typed) field.value = text ?? ''; // the user may have begun to edit since
     ready = true;
     problem = '';
     versions.update(history.map(({value, ...e}) =>
