@@ -204,7 +204,7 @@ export function entry(key) {
 const guardNotes = (marked, r) => [
   r && el('p.reason.warn', null, el('a', {href: link('rollouts', r.id)}, `Rollout ${r.id}`), ` is ${r.state}: ${progress(r)}. `,
     r.stable_version ? 'This page shows the stable value.' : 'The key has no stable value.'),
-  marked && el('p.hint', null, 'This key is protected: only a rollout changes it. Edit the value and roll it out, ' +
+  marked && el('p.lead', null, 'This key is protected: only a rollout changes it. Edit the value and roll it out, ' +
     'or use gossip rollout start.'),
 ];
 
