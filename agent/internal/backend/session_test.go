@@ -16,10 +16,10 @@ func TestLevelOfEachOperation(t *testing.T) {
 	t.Parallel()
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
-		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
+		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory", "KVProtected
 			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
 			RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverView Route`,
-		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
+		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			ExternalRegister ExternalDeregister ChangeExternal FailoverSet FailoverDelete
 			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutControl ServiceUpdate ServiceUpdateFinish`,
 	} {

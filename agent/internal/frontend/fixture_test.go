@@ -3,6 +3,7 @@ package frontend_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -118,7 +119,9 @@ func (f *fixture) reset() {
 			Value: []byte(`{"name": "` + name + `-x", "address": "` + name + `-host.invalid", "weights": {"passing": 1}}`),
 		})
 		f.write(api.KVWrite{Key: name + "/key", Value: []byte(name)})
-		f.write(api.KVWrite{Key: name + "/protected", Protect: true})
+		c := f.dial("")
+		_, err = c.KVProtect(f.Context(), api.KVProtectRequest{Key: name + "/protected"})
+		f.check(errors.Join(err, c.Close()))
 	}
 	f.takeLog()
 }
