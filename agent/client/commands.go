@@ -18,7 +18,7 @@ func call[Resp any](ctx context.Context, c *Client, command string, req any) (re
 // waits reports whether a command waits for other members, and not only for the agent.
 func waits(command string) bool {
 	switch command {
-	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave,
+	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave, api.CommandGate,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
 		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch,
 		api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:

@@ -2,27 +2,32 @@ locals {
   # A wave is one value of the tag. The payload of its event is "RELEASE TAG=VALUE".
   payloads = [for value in var.waves : "${var.release} ${var.wave_tag}=${value}"]
 
+  # The watch is added to the timeout. Durations in a row, such as "5m30s", are their sum.
+  timeout = var.service == null || var.healthy_for == "0" ? var.wave_timeout : "${var.wave_timeout}${var.healthy_for}"
+
   # The gate of a wave asks only the members of that wave.
-  gates = [for i, value in var.waves : {
+  gates = [for value in var.waves : {
     query         = var.query
     payload       = var.release
     filter_tags   = merge(var.filter_tags, { (var.wave_tag) = value })
     expect        = var.expect_regex == null ? coalesce(var.expect, var.release) : null
     expect_regex  = var.expect_regex
     min_percent   = var.min_percent
-    timeout       = var.wave_timeout
+    timeout       = local.timeout
     query_timeout = var.query_timeout
     interval      = var.interval
 
     service        = var.service
     healthy_for    = var.service == null ? null : var.healthy_for
     check_handlers = var.check_handlers
-    covered_tags   = i == 0 ? { (var.wave_tag) = join("|", var.waves) } : null
+    ignore_checks  = var.service == null ? null : var.ignore_checks
+    covered_tags   = { (var.wave_tag) = join("|", var.waves) }
   }]
 }
 
 # Terraform cannot order the instances of one resource, so each wave is a resource that depends on
-# the previous wave. If the gate of a wave fails, the later waves do not start.
+# the previous wave. If the gate of a wave fails, the later waves do not start. A gate matters only
+# while its event is fired, so a change of the gate alone is no difference in the plan.
 
 resource "gossip_event" "wave_1" {
   count    = length(var.waves) >= 1 ? 1 : 0
@@ -30,6 +35,10 @@ resource "gossip_event" "wave_1" {
   payload  = local.payloads[0]
   triggers = var.triggers
   gate     = local.gates[0]
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_2" {
@@ -37,8 +46,15 @@ resource "gossip_event" "wave_2" {
   name       = var.event
   payload    = local.payloads[1]
   triggers   = var.triggers
-  gate       = local.gates[1]
   depends_on = [gossip_event.wave_1]
+
+  gate = merge(local.gates[1], { earlier = [
+    gossip_event.wave_1[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_3" {
@@ -46,8 +62,16 @@ resource "gossip_event" "wave_3" {
   name       = var.event
   payload    = local.payloads[2]
   triggers   = var.triggers
-  gate       = local.gates[2]
   depends_on = [gossip_event.wave_2]
+
+  gate = merge(local.gates[2], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_4" {
@@ -55,8 +79,17 @@ resource "gossip_event" "wave_4" {
   name       = var.event
   payload    = local.payloads[3]
   triggers   = var.triggers
-  gate       = local.gates[3]
   depends_on = [gossip_event.wave_3]
+
+  gate = merge(local.gates[3], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+    gossip_event.wave_3[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_5" {
@@ -64,8 +97,18 @@ resource "gossip_event" "wave_5" {
   name       = var.event
   payload    = local.payloads[4]
   triggers   = var.triggers
-  gate       = local.gates[4]
   depends_on = [gossip_event.wave_4]
+
+  gate = merge(local.gates[4], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+    gossip_event.wave_3[0].baseline,
+    gossip_event.wave_4[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_6" {
@@ -73,8 +116,19 @@ resource "gossip_event" "wave_6" {
   name       = var.event
   payload    = local.payloads[5]
   triggers   = var.triggers
-  gate       = local.gates[5]
   depends_on = [gossip_event.wave_5]
+
+  gate = merge(local.gates[5], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+    gossip_event.wave_3[0].baseline,
+    gossip_event.wave_4[0].baseline,
+    gossip_event.wave_5[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_7" {
@@ -82,8 +136,20 @@ resource "gossip_event" "wave_7" {
   name       = var.event
   payload    = local.payloads[6]
   triggers   = var.triggers
-  gate       = local.gates[6]
   depends_on = [gossip_event.wave_6]
+
+  gate = merge(local.gates[6], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+    gossip_event.wave_3[0].baseline,
+    gossip_event.wave_4[0].baseline,
+    gossip_event.wave_5[0].baseline,
+    gossip_event.wave_6[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }
 
 resource "gossip_event" "wave_8" {
@@ -91,6 +157,19 @@ resource "gossip_event" "wave_8" {
   name       = var.event
   payload    = local.payloads[7]
   triggers   = var.triggers
-  gate       = local.gates[7]
   depends_on = [gossip_event.wave_7]
+
+  gate = merge(local.gates[7], { earlier = [
+    gossip_event.wave_1[0].baseline,
+    gossip_event.wave_2[0].baseline,
+    gossip_event.wave_3[0].baseline,
+    gossip_event.wave_4[0].baseline,
+    gossip_event.wave_5[0].baseline,
+    gossip_event.wave_6[0].baseline,
+    gossip_event.wave_7[0].baseline,
+  ] })
+
+  lifecycle {
+    ignore_changes = [gate]
+  }
 }

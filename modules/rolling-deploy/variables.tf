@@ -35,7 +35,7 @@ variable "wave_tag" {
 }
 
 variable "filter_tags" {
-  description = "Other tags of the members to check. Each value is a regular expression that must match the whole tag value, such as { role = \"web\" }."
+  description = "Other tags of the members to check. They do not limit which members get the event. Each value is a regular expression that must match the whole tag value, such as { role = \"web\" }."
   type        = map(string)
   default     = {}
 }
@@ -71,9 +71,15 @@ variable "service" {
 }
 
 variable "healthy_for" {
-  description = "How long the service must stay healthy, such as \"30s\"."
+  description = "How long to watch the service after each wave, on this wave and all earlier ones. It is added to wave_timeout."
   type        = string
-  default     = "0s"
+  default     = "30s"
+}
+
+variable "ignore_checks" {
+  description = "IDs or names of checks that may be or become bad, such as a check of the role."
+  type        = set(string)
+  default     = null
 }
 
 variable "check_handlers" {

@@ -72,6 +72,7 @@ type Backend struct {
 	audit       access.Audit
 	views       scopedViews
 	sample      siteSample
+	baselines   baselines
 	registering sync.Mutex // see allowID
 	externals   sync.Mutex // serialises changes of external services
 
@@ -101,6 +102,7 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)
 	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
 	b.cfg.Cluster.Handle(peer.KindChecks, b.answerChecks)
+	b.cfg.Cluster.Handle(peer.KindGate, b.answerGate)
 }
 
 // SetRPC records the address of RPC, whether any setting restricts its clients, and whether every

@@ -16,7 +16,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 	t.Parallel()
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
-		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
+		access.Read: `Gate View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
 			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
 			RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp

@@ -170,6 +170,10 @@ var rpcRules = map[string]rule{
 		return api.RolloutControlRequest{Key: n + "/key", Action: api.RolloutPause}
 	}},
 
+	api.CommandGate: {access: named, request: func(n string) any {
+		return api.GateRequest{Nodes: []string{"n1"}, Service: n, Step: api.GateNote}
+	}},
+
 	api.CommandServices: {access: listed, request: always(api.ServicesRequest{})},
 	api.CommandServiceRegister: {access: named, logs: "service-register", request: func(n string) any { // takes over an ID
 		return api.ServiceRegisterRequest{Definition: []byte(`{"id": "` + n + `-1", "name": "mine"}`)}

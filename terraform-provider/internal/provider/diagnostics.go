@@ -17,6 +17,17 @@ func addError(diags *diag.Diagnostics, summary string, err error) {
 	diags.AddError(summary, explain(err))
 }
 
+// addWarnings adds texts as one warning: of several with the same summary, Terraform shows only one.
+func addWarnings(diags *diag.Diagnostics, summary string, texts []string) {
+	lines := make([]string, len(texts))
+	for i, text := range texts {
+		lines[i] = explain(errors.New(text))
+	}
+	if len(lines) > 0 {
+		diags.AddWarning(summary, strings.Join(lines, "\n"))
+	}
+}
+
 // explain returns err as sentences, with advice. It replaces control characters, since texts of
 // members must not control the terminal.
 func explain(err error) string {

@@ -132,7 +132,7 @@ func TestEntryRolloutWarnsOfUnselectedMembers(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
 	r.configure("e", "v1", `names = ["web-1"]`)
-	r.expect(applyNow, "Warning: Check the key and the members", "without a drain: web-2")
+	r.expect(applyNow, "Warning: Warnings of the rollout", "without a drain: web-2")
 }
 
 func TestEntryRolloutPaused(t *testing.T) {

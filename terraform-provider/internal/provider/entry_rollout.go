@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,10 @@ type rolloutModel struct {
 	Drain          types.String      `tfsdk:"drain"`
 	NoDrain        types.Bool        `tfsdk:"no_drain"`
 	OnFailure      types.String      `tfsdk:"on_failure"`
+	IgnoreChecks   []string          `tfsdk:"ignore_checks"`
+	PauseAfter     types.Int64       `tfsdk:"pause_after"`
+	MaxErrors      types.String      `tfsdk:"max_errors"`
+	Force          types.Bool        `tfsdk:"force"`
 }
 
 // rolloutBlock is a block, because Terraform drops unknown names inside an attribute without an
@@ -56,7 +61,7 @@ func rolloutBlock() schema.Block {
 		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
 		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
 		"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
-		"at once.", Attributes: map[string]schema.Attribute{
+		"at once, unless it is protected.", Attributes: map[string]schema.Attribute{
 		"service": optionalString("Selects the members with this service. Without it, all services of a member "+
 			"are drained and checked.", stringvalidator.LengthAtLeast(1)),
 		"service_tags": set("Selects the instances of `service` with all these tags."),
@@ -78,6 +83,15 @@ func rolloutBlock() schema.Block {
 		"no_drain": optionalBool("Whether members stay in traffic, as for a graceful reload. Defaults to `false`."),
 		"on_failure": optionalString("What follows a failure: `rollback`, or `pause`, which leaves the new value on " +
 			"the failed member for inspection. Both fail the apply. Defaults to `rollback`."),
+		"ignore_checks": schema.SetAttribute{
+			ElementType: types.StringType, Optional: true, Validators: []validator.Set{setvalidator.NoNullValues()},
+			MarkdownDescription: "IDs or names of checks that are expected to change, such as a check of the role.",
+		},
+		"pause_after": optionalCount("Number of the wave after which the rollout waits for approval. The apply waits, up to "+
+			"its timeout, until `gossip rollout resume` gives it.", 1),
+		"max_errors": optionalString("Share of responses with 5xx, such as `5%`, above which an updated member fails, if it " +
+			"also has twice the share of the others. Requires `service` and HAProxy."),
+		"force": optionalBool("Whether to continue where the rollout would pause to protect traffic. Defaults to `false`."),
 	}}
 }
 
@@ -96,6 +110,7 @@ func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOpti
 		Waves: strings.Join(m.Waves, ","), MaxUnavailable: m.MaxUnavailable.ValueString(), By: m.By.ValueString(),
 		Watch: optional(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)), Drain: optional(m.Drain),
 		NoDrain: m.NoDrain.ValueBool(), OnFailure: m.OnFailure.ValueString(),
+		IgnoreChecks: m.IgnoreChecks, PauseAfter: int(m.PauseAfter.ValueInt64()), MaxErrors: m.MaxErrors.ValueString(), Force: m.Force.ValueBool(),
 	}, diags
 }
 
@@ -130,19 +145,19 @@ func (r *entryResource) ValidateConfig(ctx context.Context, req resource.Validat
 	}
 }
 
-// rollOut changes the entry by a rollout, and returns its version after the promotion. The start
+// rollOut changes the entry by a rollout, and returns its last state. The start
 // may take timeout, and the rollout limit.
-func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument types.Object, timeout, limit time.Duration, diags *diag.Diagnostics) uint64 {
+func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument types.Object, timeout, limit time.Duration, diags *diag.Diagnostics) api.Rollout {
 	options, problems := rolloutOptions(ctx, argument)
 	if diags.Append(problems...); diags.HasError() {
-		return 0
+		return api.Rollout{}
 	}
 	starting, cancel := operation(ctx, timeout)
 	defer cancel()
 	rollout, err := r.agent.StartRollout(starting, write, options)
 	if err != nil && ctx.Err() == nil {
 		addError(diags, "The rollout could not be started", err)
-		return 0
+		return api.Rollout{}
 	}
 	if err == nil {
 		following, cancel := context.WithTimeout(ctx, limit)
@@ -152,32 +167,53 @@ func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument
 	switch {
 	case ctx.Err() != nil && err != nil:
 		err = errors.New("the run was interrupted")
+	case errors.Is(err, context.DeadlineExceeded) && rollout.NeedsApproval:
+		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`", rollout.Wave, write.Key)
 	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
 		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
 	}
-	for _, text := range rollout.Warnings {
-		diags.AddWarning("Check the key and the members of the rollout", explain(errors.New(text)))
-	}
-	notes, failed := rolloutMembers(rollout), rolloutFailures[rollout.State]
+	addWarnings(diags, fmt.Sprintf("Warnings of the rollout of %q", write.Key), rollout.Warnings)
+	notes := rolloutMembers(rollout)
 	switch {
 	case err != nil:
 		diags.AddError("The result of the rollout is not known", explain(err)+"\n\nThe agent continues the rollout, and "+
-			"the state keeps the earlier value. Apply again to wait for the result, or run `gossip rollout abort "+write.Key+"`.")
+			"the state keeps the earlier value. Apply again to wait for the result. To return, apply the earlier value, or run "+
+			"`gossip rollout abort "+write.Key+"`.")
 	case rollout.State != api.RolloutPromoted:
-		diags.AddError(failed.summary, explain(errors.New("cause: "+rollout.Reason+notes))+"\n\n"+failed.advice+
+		summary, advice := rolloutFailure(rollout)
+		diags.AddError(summary, explain(errors.New("cause: "+rollout.Reason+notes))+"\n\n"+advice+
 			" For details, run `gossip rollout status "+write.Key+"`.")
 	case notes != "":
-		diags.AddWarning("The rollout could not verify all members", explain(errors.New("the value was promoted:"+notes)))
+		diags.AddWarning(fmt.Sprintf("The rollout of %q could not verify all members", write.Key), explain(fmt.Errorf(
+			"the value was promoted, and %d of %d members were updated:%s", rollout.Updated, rollout.Total, notes)))
 	}
-	return rollout.Version
+	return rollout
 }
 
-// rolloutFailures describes the states in which a rollout stops without a promotion.
-var rolloutFailures = map[api.RolloutState]struct{ summary, advice string }{
-	api.RolloutRolledBack: {"The rollout was rolled back", "The entry keeps its stable value, so the next plan shows the change again."},
-	api.RolloutSuperseded: {"The rollout was ended by another write", "All members get the value of that write. Plan again and check the difference."},
-	api.RolloutPaused: {"The rollout is paused", "The entry keeps its stable value, but some members may run the new one. " +
-		"Run `gossip rollout resume` or `gossip rollout abort` with the key, and apply again."},
+// rolloutFailure describes a rollout that has stopped without a promotion.
+func rolloutFailure(r api.Rollout) (summary, advice string) {
+	stable := "The entry keeps its stable value"
+	if r.StableVersion == 0 {
+		stable = "The entry has no stable value"
+	}
+	switch {
+	case r.State == api.RolloutSuperseded:
+		return "The rollout was ended by another write", "All members get the value of that write. Plan again and check the difference."
+	case r.State == api.RolloutPaused:
+		return "The rollout is paused", stable + ", and some members may run the new one. " +
+			"Run `gossip rollout resume` or `gossip rollout abort` with the key, and apply again."
+	case r.StableVersion == 0:
+		return "The rollout was withdrawn", stable + ", so members may still run the new one. Apply a value that works."
+	}
+	return "The rollout was rolled back", stable + ", so the next plan shows the change again."
+}
+
+// phaseNotes has the phases that a result must name, also if the agent adds no note.
+var phaseNotes = map[api.RolloutPhase]string{
+	api.PhaseUnchanged:    "no handler or template ran for the key",
+	api.PhaseLeft:         "it left or was taken out of traffic, and has not passed",
+	api.PhaseWithdrawn:    "it may still run the new value",
+	api.PhaseReturnFailed: "it is not healthy with the stable value",
 }
 
 // rolloutMembers returns a line for each member with a note, or with an error other than the cause.
@@ -188,7 +224,7 @@ func rolloutMembers(r api.Rollout) string {
 		if strings.Contains(r.Reason, m.Name+" failed: "+m.Error) {
 			m.Error = ""
 		}
-		if text := strings.Trim(m.Note+"; "+m.Error, "; "); text != "" {
+		if text := strings.Trim(cmp.Or(m.Note, phaseNotes[m.Phase])+"; "+m.Error, "; "); text != "" {
 			lines = append(lines, fmt.Sprintf("\n  - %s (%s): %s", m.Name, m.Phase, text))
 		}
 	}
@@ -198,21 +234,10 @@ func rolloutMembers(r api.Rollout) string {
 	return strings.Join(lines, "")
 }
 
-// warnUnfinished warns of a rollout that may still change the entry. The plan cannot show that.
-func (r *entryResource) warnUnfinished(ctx context.Context, key string, diags *diag.Diagnostics) {
-	list, err := r.agent.UnfinishedRollouts(ctx, key)
-	if readFailed(diags, "The rollouts of the entry could not be read", err) {
-		return
-	}
-	for _, rollout := range list {
-		diags.AddWarning("A rollout of the entry has not ended", fmt.Sprintf("Rollout %s is %s, and %d of %d members are "+
-			"updated. The plan compares with the stable value. For details, run `gossip rollout status %s`.",
-			rollout.ID, rollout.State, rollout.Updated, rollout.Total, key))
-	}
-}
-
-func warnSuperseded(written api.KVWriteResponse, diags *diag.Diagnostics) {
+// warnWritten adds the warnings of a write or a deletion.
+func warnWritten(key string, written api.KVWriteResponse, diags *diag.Diagnostics) {
 	for _, key := range written.Superseded {
 		diags.AddWarning("A rollout was ended", fmt.Sprintf("This change has ended the rollout of %q. All members get it at once.", key))
 	}
+	addWarnings(diags, fmt.Sprintf("Warnings for the entry %q", key), written.Warnings)
 }

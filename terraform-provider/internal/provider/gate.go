@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/float64validator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -47,25 +47,37 @@ type gateModel struct {
 	HealthyFor    types.String `tfsdk:"healthy_for"`
 	CheckHandlers types.Bool   `tfsdk:"check_handlers"`
 	CoveredTags   types.Map    `tfsdk:"covered_tags"`
+	IgnoreChecks  types.Set    `tfsdk:"ignore_checks"`
+	Earlier       types.List   `tfsdk:"earlier"`
 }
 
 func gateAttribute() schema.Attribute {
 	query := queryAttributes()
 	sibling := func(name string) path.Expression { return path.MatchRelative().AtParent().AtName(name) }
-	healthyFor := optionalDuration("How long `service` must stay healthy. Unless the handler uses `gossip service update`, "+
-		"set more than the interval of the checks, so that results of the old release do not count. Defaults to `0s`.", 0)
+	healthyFor := optionalDuration("How long to watch `service` after its checks have passed. A member whose check becomes worse "+
+		"in this time has failed. The watch ends with a fresh run of all checks, and is a part of `timeout`. Defaults to `0s`.", 0)
 	healthyFor.Validators = append(healthyFor.Validators, stringvalidator.AlsoRequires(sibling("service")))
 	return optionalObject("After the event, waits until enough members respond to a query as expected, have a healthy "+
 		"service, or both. If too few do so in time, the apply fails and lists the other members. Changing only `gate` "+
 		"neither fires the event nor repeats the query.", map[string]schema.Attribute{
 		"query": optionalString("Name of the query. Handlers subscribe to it as `query:NAME`; their output is the response. "+
 			"Set `query`, `service` or both.", validate.QueryName(), stringvalidator.AtLeastOneOf(sibling("service"))),
-		"service": optionalString("Name of a service. A member counts only if all its instances of the service can take "+
-			"requests. Without `query`, the gate applies to the members that offer the service.", stringvalidator.LengthAtLeast(1)),
+		"service": optionalString("Name of a service. A member counts only if each check of the service and of the node is "+
+			"no worse than before the event, in a run after the handlers, and all its instances can take requests. Without `query`, the gate applies to the members that offer the service.", stringvalidator.LengthAtLeast(1)),
 		"healthy_for": healthyFor,
+		"ignore_checks": schema.SetAttribute{
+			ElementType: types.StringType, Optional: true,
+			MarkdownDescription: "IDs or names of checks that may be or become bad, such as a check of the role. Requires `service`.",
+			Validators:          []validator.Set{setvalidator.NoNullValues(), setvalidator.AlsoRequires(sibling("service"))},
+		},
+		"earlier": schema.ListAttribute{
+			ElementType: types.StringType, Optional: true,
+			MarkdownDescription: "For a deployment in waves: the attribute `baseline` of the earlier waves. Their members must be " +
+				"healthy before the event is fired, and until this gate passes. Without `service`, they are not watched.",
+		},
 		"covered_tags": optionalMap("For a deployment in waves: the tags that select a wave, each with a regular expression "+
 			"for the values of all waves. The apply warns about members that match `service` and the other `filter_tags`, but "+
-			"are in no wave.", mapvalidator.ValueStringsAre(validate.NameRegex())),
+			"are in no wave. It also warns about members of the wave that ran the handler, but do not match the other `filter_tags`.", mapvalidator.ValueStringsAre(validate.NameRegex())),
 		"check_handlers": schema.BoolAttribute{
 			Optional: true,
 			MarkdownDescription: "Whether to wait first, up to `timeout` and at most `10m`, until the handlers of the event have " +
@@ -117,7 +129,7 @@ func (m *gateModel) query() api.QueryRequest {
 }
 
 // evaluate checks all conditions once.
-func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health healthWatch, handlers handlerResults) (result gateResult, err error) {
+func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health *serviceGate, handlers handlerResults) (result gateResult, err error) {
 	if known(m.Query) {
 		queried, responses, err := sh.sendQuery(ctx, m.query(), nil)
 		if err != nil {
@@ -125,25 +137,8 @@ func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, hea
 		}
 		result = rule.evaluate(queried, responses)
 	}
-	if known(m.Service) {
-		members, err := m.members(ctx, sh)
-		if err != nil {
-			return result, err
-		}
-		names := make([]string, len(members))
-		for i, member := range members {
-			names[i] = member.Name
-		}
-		if !known(m.Query) {
-			result = rule.admit(names)
-		}
-		faults := health.faults(time.Now(), members, m.Service.ValueString(), duration(m.HealthyFor, 0))
-		for _, node := range result.expected {
-			if !slices.Contains(names, node) {
-				faults[node] = "is no longer alive"
-			}
-		}
-		result = rule.reject(result, faults)
+	if health != nil {
+		return health.evaluate(ctx, rule, result, handlers)
 	}
 	return rule.reject(result, handlers.faults(result.expected)), nil
 }
@@ -151,7 +146,7 @@ func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, hea
 // wait evaluates the gate until enough members meet its conditions, and returns their names. It
 // continues if the agent cannot be reached, since a deploy may restart it. At the timeout it
 // returns a [*gateError].
-func (m *gateModel) wait(ctx context.Context, sh *shared, handlers handlerResults) ([]string, error) {
+func (m *gateModel) wait(ctx context.Context, sh *shared, health *serviceGate, handlers handlerResults) ([]string, error) {
 	rule, err := m.rule()
 	if err != nil {
 		return nil, err
@@ -163,17 +158,18 @@ func (m *gateModel) wait(ctx context.Context, sh *shared, handlers handlerResult
 	ctx, cancel := context.WithTimeout(ctx, duration(m.Timeout, defaultGateTimeout))
 	defer cancel()
 	var result *gateResult
-	health := healthWatch{}
 	err = poll.Until(ctx, duration(m.Interval, defaultGateInterval), m.query().Timeout+poll.MinTry, func(ctx context.Context) (bool, error) {
 		latest, err := m.evaluate(ctx, sh, rule, health, handlers)
 		if err != nil {
 			return false, err
 		}
 		result = &latest
-		return result.passed(), nil
+		return result.passed() || result.hopeless, nil
 	})
 	var end *poll.Error
 	switch {
+	case err == nil && !result.passed():
+		return nil, fmt.Errorf("result of %s: %s", what, result)
 	case err == nil:
 		return result.expected, nil
 	case errors.As(err, &end):
@@ -200,7 +196,7 @@ func (e *gateError) Error() string {
 	}
 	text := fmt.Sprintf("result of %s after %s: %s", e.what, elapsed, e.result)
 	if e.end.Last != nil {
-		text += fmt.Sprintf("\nLater queries failed: %v", e.end.Last)
+		text += fmt.Sprintf("\nLater attempts failed: %v", e.end.Last)
 	}
 	return text
 }

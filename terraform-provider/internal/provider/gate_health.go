@@ -17,21 +17,13 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
-// This file has the conditions of a gate other than its query: the health of a service, and the
-// results of handlers.
+// This file has the members of a gate, and the results of their handlers.
 
-// members returns the members that the gate applies to. Without a query, they must offer the service.
-func (m *gateModel) members(ctx context.Context, sh *shared) ([]membership.Member, error) {
+// selected returns the members that the gate applies to. Without a query, they must offer the service.
+func (m *gateModel) selected(view membership.View) ([]membership.Member, error) {
 	filter, err := aliveWithTags(m.query().FilterTags)
 	if err != nil {
 		return nil, err
-	}
-	view, err := sh.agent.View(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if view.Distrust != "" && known(m.Service) {
-		return nil, errors.New("the health of the service is unknown: " + view.Distrust)
 	}
 	return slices.DeleteFunc(filter.Select(view.Members), func(member membership.Member) bool {
 		return !known(m.Query) && !m.offeredBy(member)
@@ -42,9 +34,9 @@ func (m *gateModel) offeredBy(member membership.Member) bool {
 	return slices.ContainsFunc(member.Services, func(i service.Instance) bool { return i.Name == m.Service.ValueString() })
 }
 
-// warnUncovered names the members that are in no wave; m may be nil.
+// warnUncovered names the members that are in no wave, if this is the first one; m may be nil.
 func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	if m == nil || !known(m.CoveredTags) {
+	if m == nil || !known(m.CoveredTags) || len(m.Earlier.Elements()) > 0 {
 		return
 	}
 	covered, _ := mapElements(m.CoveredTags)
@@ -71,45 +63,43 @@ func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.D
 	}
 }
 
-// unhealthy returns why not all instances of a service on a member can take requests, or "".
-func unhealthy(member membership.Member, name string) string {
-	why := fmt.Sprintf("has no service %q", name)
-	for _, i := range member.Services {
-		if i.Name != name {
-			continue
-		}
-		if state, reason := service.Classify(member.Node, i); !state.Usable() {
-			return strings.TrimSuffix(fmt.Sprintf("%s does not serve, because %s: %s", i.ID, reason, i.Output), ": ")
-		}
-		why = ""
+// warnUnselected names the members of the wave that the other filter_tags exclude. Events reach all
+// members, so these may install the release. m may be nil.
+func (m *gateModel) warnUnselected(ctx context.Context, sh *shared, receipts api.EventReceiptsResponse, diags *diag.Diagnostics) {
+	if m == nil || !known(m.CoveredTags) {
+		return
 	}
-	return why
-}
-
-// healthWatch has since when each member is healthy.
-type healthWatch map[string]time.Time
-
-// faults returns why members have not been healthy for a time, by name.
-func (w healthWatch) faults(now time.Time, members []membership.Member, name string, least time.Duration) map[string]string {
-	faults, healthy := map[string]string{}, map[string]bool{}
-	for _, member := range members {
-		if why := unhealthy(member, name); why != "" {
-			faults[member.Name] = why
-			continue
-		}
-		if healthy[member.Name] = true; w[member.Name].IsZero() {
-			w[member.Name] = now
-		}
-		if now.Sub(w[member.Name]) < least {
-			faults[member.Name] = fmt.Sprintf("%s has not been healthy for %v yet", name, least)
+	tags := m.query().FilterTags
+	maps.DeleteFunc(tags, func(tag, _ string) bool { _, ok := m.CoveredTags.Elements()[tag]; return !ok })
+	inWave, err1 := aliveWithTags(tags)
+	selected, err2 := aliveWithTags(m.query().FilterTags)
+	ctx, cancel := context.WithTimeout(ctx, defaultRequestTimeout)
+	defer cancel()
+	view, err3 := sh.agent.View(ctx)
+	if err := errors.Join(err1, err2, err3); err != nil {
+		diags.AddWarning("Cannot check whether other members ran the handler", explain(err))
+		return
+	}
+	statuses := map[string]string{}
+	for _, r := range receipts.Receipts {
+		statuses[r.Node] = r.Status
+	}
+	var names []string
+	for _, member := range inWave.Select(view.Members) {
+		switch status := statuses[member.Name]; {
+		case status == api.ReceiptNoHandler, len(selected.Select([]membership.Member{member})) > 0:
+		case status == api.ReceiptOK, status == api.ReceiptFailed, status == api.ReceiptRunning:
+			names = append(names, member.Name)
+		default:
+			names = append(names, member.Name+" (not confirmed)")
 		}
 	}
-	for member := range w {
-		if !healthy[member] {
-			delete(w, member)
-		}
+	if len(names) > 0 {
+		diags.AddWarning("Unselected members ran the handler: "+strings.Join(names[:min(len(names), 3)], ", "), fmt.Sprintf(
+			"These members are in the wave, but do not match `filter_tags`: %s. All members receive all events, so they "+
+				"may have installed the release, and the gate has not checked them. Let the handler compare the tags, use "+
+				"another name for the event, or use `gossip_entry` with `rollout`.", strings.Join(names, ", ")))
 	}
-	return faults
 }
 
 // handlerResults are the members of a gate whose handlers did not succeed.
@@ -141,7 +131,11 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 	}
 	reading, cancel := operation(ctx, timeout)
 	defer cancel()
-	members, err := m.members(reading, sh)
+	view, err := sh.agent.View(reading)
+	if err != nil {
+		return "", receipts, handlers, err
+	}
+	members, err := m.selected(view)
 	if err != nil {
 		return "", receipts, handlers, err
 	}

@@ -86,6 +86,7 @@ type gateResult struct {
 	silent     []string          // members that did not respond
 	rejected   map[string]string // why other members do not count
 	noQuery    bool
+	hopeless   bool // waiting cannot make it pass
 }
 
 func (r gateResult) passed() bool { return len(r.expected) >= r.required }

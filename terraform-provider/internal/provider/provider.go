@@ -75,6 +75,7 @@ func New(version string) func() provider.Provider {
 type shared struct {
 	agent          *session.Agent
 	eventSizeLimit int64 // of name and payload, in bytes
+	renames        renames
 }
 
 // fromProvider returns the data of the provider block, or nil while Terraform only validates.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -38,28 +39,53 @@ type entryResource struct{ resourceBase }
 func newEntryResource() resource.Resource { return &entryResource{resourceBase{name: "entry"}} }
 
 type entryModel struct {
-	Key            types.String `tfsdk:"key"`
-	Value          types.String `tfsdk:"value"`
-	ValueBase64    types.String `tfsdk:"value_base64"`
-	ValueWO        types.String `tfsdk:"value_wo"`
-	ValueWOVersion types.String `tfsdk:"value_wo_version"`
-	Overwrite      types.Bool   `tfsdk:"overwrite"`
-	Rollout        types.Object `tfsdk:"rollout"`
-	Wait           types.Object `tfsdk:"wait"`
-	Timeouts       types.Object `tfsdk:"timeouts"`
-	Version        types.Int64  `tfsdk:"version"`
-	Complete       types.Bool   `tfsdk:"complete"`
+	Key             types.String `tfsdk:"key"`
+	Value           types.String `tfsdk:"value"`
+	ValueBase64     types.String `tfsdk:"value_base64"`
+	ValueWO         types.String `tfsdk:"value_wo"`
+	ValueWOVersion  types.String `tfsdk:"value_wo_version"`
+	Overwrite       types.Bool   `tfsdk:"overwrite"`
+	Protect         types.Bool   `tfsdk:"protect"`
+	DeleteProtected types.Bool   `tfsdk:"delete_protected"`
+	Rollout         types.Object `tfsdk:"rollout"`
+	Wait            types.Object `tfsdk:"wait"`
+	Timeouts        types.Object `tfsdk:"timeouts"`
+	Version         types.Int64  `tfsdk:"version"`
+	Complete        types.Bool   `tfsdk:"complete"`
+
+	stays bool // result of staysBehind; set only while planning
 }
 
 func (m *entryModel) object(a *session.Agent) *session.Object {
 	return a.EntryObject(m.Key.ValueString())
 }
 
+func (m *entryModel) asset() asset {
+	if m.stays {
+		return asset{}
+	}
+	return asset{"entry", m.Key.ValueString()}
+}
+
+// planRename warns if the plan may delete an entry and write it again.
+func (r *entryResource) planRename(state, plan *entryModel, create bool, diags *diag.Diagnostics) {
+	switch {
+	case r.shared == nil:
+	case create:
+		r.renames.created(plan.asset(), diags)
+	case plan.Key.Equal(state.Key):
+		r.renames.stored(state.asset()) // -replace plans the resource again, without its state
+	default:
+		r.renames.destroyed(state.asset(), diags)
+	}
+}
+
 func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Writes an entry of the key-value store, which every gossip agent has. " +
 			"Members that are down get it when they return. If the entry is changed or deleted by " +
-			"something else, the next apply writes it again. Destroying the resource deletes the entry.",
+			"something else, the next apply writes it again. If a rollout of another value has not ended, the " +
+			"apply aborts it. Destroying the resource deletes the entry, unless it is protected.",
 		Attributes: map[string]schema.Attribute{
 			"key": schema.StringAttribute{
 				Required:            true,
@@ -83,6 +109,10 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				"write the entry again.", stringvalidator.AlsoRequires(path.MatchRoot("value_wo"))),
 			"overwrite": optionalBool("Whether to overwrite or delete the entry even if it existed before " +
 				"the resource or has changed since the plan. If `false`, this is an error. Defaults to `false`."),
+			"protect": optionalBool("Whether only rollouts may change the key, as after `gossip kv protect`. A new value then " +
+				"requires the block `rollout`. `false` removes the protection. If not set, the key keeps the protection that it has."),
+			"delete_protected": optionalBool("Whether destroying the resource deletes the entry even if it is protected. Apply " +
+				"it before you destroy the resource. Defaults to `false`: the entry stays, with a warning."),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
 				"are ignored.", map[string]schema.Attribute{
@@ -107,26 +137,30 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 		path.MatchRoot("value"), path.MatchRoot("value_base64"), path.MatchRoot("value_wo"))}
 }
 
-// ModifyPlan plans a new version if the value changes, and complete as true if wait is set.
+// ModifyPlan plans a new version if the value changes or a rollout may change it, and complete as true if wait is set.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if r.planDestroy(ctx, req, resp, &entryModel{}) {
-		return
-	}
 	var plan, state entryModel
-	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	seen := loadEntrySeen(ctx, req.Private, &resp.Diagnostics)
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	}
-	if resp.Diagnostics.HasError() {
+	state.stays = state.staysBehind(seen.Protected)
+	if r.planDestroy(ctx, req, resp, &state) {
+		if known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
+			state.asset().warn(&resp.Diagnostics)
+		}
 		return
 	}
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	r.planRename(&state, &plan, req.State.Raw.IsNull(), &resp.Diagnostics)
 	if r.shared != nil && known(plan.Key) {
 		plan.object(r.agent).Plan(plan.Key.Equal(state.Key))
 	}
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 	plan.Version = state.Version
-	if renew || state.Version.IsNull() || !plan.Key.Equal(state.Key) || !plan.Value.Equal(state.Value) ||
-		!plan.ValueBase64.Equal(state.ValueBase64) || !plan.ValueWOVersion.Equal(state.ValueWOVersion) {
+	if renew || seen.Rollout != "" || !plan.sameValue(&state) {
 		plan.Version = types.Int64Unknown()
 	}
 	switch {
@@ -141,17 +175,30 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("complete"), plan.Complete)...)
 }
 
+// sameValue reports whether the state has the key and the value of the plan m.
+func (m *entryModel) sameValue(state *entryModel) bool {
+	return !state.Version.IsNull() && m.Key.Equal(state.Key) && m.Value.Equal(state.Value) &&
+		m.ValueBase64.Equal(state.ValueBase64) && m.ValueWOVersion.Equal(state.ValueWOVersion)
+}
+
+// staysBehind reports whether destroying the resource leaves the entry.
+func (m *entryModel) staysBehind(protected bool) bool {
+	return (protected || m.Protect.ValueBool()) && !m.DeleteProtected.ValueBool()
+}
+
 func (r *entryResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	r.apply(ctx, "create", req.Plan, req.Config, &resp.State, &resp.Diagnostics)
+	r.apply(ctx, "create", req.Plan, req.Config, &resp.State, resp.Private, &resp.Diagnostics)
 }
 
 func (r *entryResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	r.apply(ctx, "update", req.Plan, req.Config, &resp.State, &resp.Diagnostics)
+	r.apply(ctx, "update", req.Plan, req.Config, &resp.State, resp.Private, &resp.Diagnostics)
 	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
 // apply writes the entry if its value changes, waits for the members, and saves the state.
-func (r *entryResource) apply(ctx context.Context, operationName string, planned tfsdk.Plan, configured tfsdk.Config, saved *tfsdk.State, diags *diag.Diagnostics) {
+func (r *entryResource) apply(
+	ctx context.Context, operationName string, planned tfsdk.Plan, configured tfsdk.Config, saved *tfsdk.State, private privateState, diags *diag.Diagnostics,
+) {
 	var plan, config, state entryModel
 	diags.Append(planned.Get(ctx, &plan)...)
 	diags.Append(configured.Get(ctx, &config)...)
@@ -166,23 +213,17 @@ func (r *entryResource) apply(ctx context.Context, operationName string, planned
 		limit = min(objectDuration(plan.Wait, "timeout", defaultEntryWait), api.MaxReceiptWait)
 	}
 	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + limit
-	if plan.Version.IsUnknown() {
-		write := plan.write(&state)
-		var err error
-		if write.Value, err = config.bytes(); err != nil {
-			addError(diags, "The value is not valid", err)
-			return
-		}
-		var version uint64
-		if known(plan.Rollout) {
-			version = r.rollOut(ctx, write, plan.Rollout, timeout, objectDuration(plan.Timeouts, operationName, defaultRolloutWait), diags)
-		} else {
-			version = r.put(ctx, write, timeout, diags)
-		}
-		if diags.HasError() {
-			return // the state keeps the earlier value
-		}
-		plan.Version = types.Int64Value(int64(version)) //nolint:gosec // below 2^53
+	change := entryChange{
+		entryResource: r, plan: &plan, state: &state, write: plan.write(&state), private: private, diags: diags,
+		timeout: timeout, rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
+	}
+	var err error
+	if change.write.Value, err = config.bytes(); err != nil {
+		addError(diags, "The value is not valid", err)
+		return
+	}
+	if !change.run(ctx) {
+		return // the state keeps the earlier value
 	}
 	if known(plan.Wait) {
 		ctx, cancel := operation(ctx, timeout)
@@ -214,7 +255,7 @@ func (r *entryResource) put(ctx context.Context, write api.KVWrite, timeout time
 		diags.AddWarning("The entry was not saved on the disk of the agent", "The other members got the entry, but "+
 			"the agent has it only in memory: "+written.Unsaved)
 	}
-	warnSuperseded(written, diags)
+	warnWritten(write.Key, written, diags)
 	return written.Entries[0].Version
 }
 
@@ -245,6 +286,9 @@ func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
 	}
 	if status.OK {
 		return nil
+	}
+	if status.Rollout != nil {
+		return fmt.Errorf("rollout %s of another value is %s", status.Rollout.ID, status.Rollout.State)
 	}
 	if status.Isolated != "" {
 		return fmt.Errorf("the agent may not reach all members: %s", status.Isolated)
@@ -287,8 +331,12 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		resp.State.RemoveResource(ctx)
 	default:
 		state.refresh(entry)
-		if known(state.Rollout) {
-			r.warnUnfinished(ctx, entry.Key, &resp.Diagnostics)
+		if known(state.Protect) {
+			state.Protect = types.BoolValue(entry.Protected)
+		}
+		entrySeen{Protected: entry.Protected, Rollout: r.unfinished(ctx, entry.Key, &resp.Diagnostics)}.save(ctx, resp.Private, &resp.Diagnostics)
+		if !state.staysBehind(entry.Protected) {
+			r.renames.stored(state.asset())
 		}
 		saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
@@ -324,14 +372,22 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEntryTimeout))
 	defer cancel()
-	deleted, err := r.agent.DeleteEntry(ctx, state.write(&state))
-	if err != nil {
+	key, deleted, err := state.Key.ValueString(), api.KVWriteResponse{}, error(api.ErrProtected)
+	if state.staysBehind(false) { // also if the agent does not know the mark
+		r.agent.LeaveEntry(state.write(&state))
+	} else {
+		deleted, err = r.agent.DeleteEntry(ctx, state.write(&state), state.DeleteProtected.ValueBool())
+	}
+	if errors.Is(err, api.ErrProtected) && !state.DeleteProtected.ValueBool() {
+		resp.Diagnostics.AddWarning(fmt.Sprintf("The protected entry %q was not deleted", key), fmt.Sprintf("The entry stays in the "+
+			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv delete %[1]s`.", key))
+	} else if err != nil {
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
 	} else if deleted.Unsaved != "" {
 		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
 			"deletion, but the agent has it only in memory: "+deleted.Unsaved)
 	}
-	warnSuperseded(deleted, &resp.Diagnostics)
+	warnWritten(key, deleted, &resp.Diagnostics)
 }
 
 // ImportState imports an entry by its key.

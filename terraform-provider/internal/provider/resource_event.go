@@ -40,6 +40,7 @@ type eventModel struct {
 	LamportTime      types.Int64  `tfsdk:"lamport_time"`
 	Receipts         types.Map    `tfsdk:"receipts"`
 	Approved         types.List   `tfsdk:"approved"`
+	Baseline         types.String `tfsdk:"baseline"`
 }
 
 // destroyEventModel is the argument on_destroy.
@@ -105,6 +106,8 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		"`ok`, `no-handler`, `gone` or `unknown`. Empty unless `wait` or `gate` waits for handlers.")
 	attributes["approved"] = computedStrings("Names of the members that passed `gate`, " +
 		"sorted. Empty without `gate`.")
+	attributes["baseline"] = computedString("The checks of the approved members before the event, for `gate.earlier` of " +
+		"later waves. Its format is internal. Null without `gate.service`.")
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Fires a user event when the resource is created. If the event or " +
 			"`triggers` change, the resource is replaced and the event is fired again. Reading " +
@@ -176,8 +179,18 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 
 	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
-	node, receipts, handlers, err := gate.fire(ctx, r.shared, objectDuration(plan.Timeouts, "create", defaultEventTimeout), event, wait)
+	timeout := objectDuration(plan.Timeouts, "create", defaultEventTimeout)
+	health, err := gate.prepare(ctx, r.shared, timeout)
+	if err != nil {
+		health.finish(ctx, nil, &resp.Diagnostics)
+		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was not fired", event.Name), explain(err))
+		return
+	}
+	node, receipts, handlers, err := gate.fire(ctx, r.shared, timeout, event, wait)
 	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
+	if err == nil || len(receipts.Receipts) > 0 {
+		gate.warnUnselected(ctx, r.shared, receipts, &resp.Diagnostics)
+	}
 	if err != nil { // nothing is saved, so the next apply creates the resource again
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
 		return
@@ -198,11 +211,12 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 	approved := []string{}
 	if gate != nil {
-		if approved, err = gate.wait(ctx, r.shared, handlers); err != nil {
-			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
-				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
-			return
-		}
+		approved, err = gate.wait(ctx, r.shared, health, handlers)
+	}
+	if plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics); err != nil {
+		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
+			explain(err)+"\n\nThe next apply fires the event and repeats the query.")
+		return
 	}
 	plan.Approved, diags = types.ListValueFrom(ctx, types.StringType, approved)
 	resp.Diagnostics.Append(diags...)

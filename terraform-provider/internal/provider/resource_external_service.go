@@ -89,6 +89,14 @@ func (m *externalServiceModel) object(a *session.Agent) *session.Object {
 	return a.ExternalObject(m.Node.ValueString(), m.id())
 }
 
+func (m *externalServiceModel) asset() asset {
+	a := asset{kind: "external service"}
+	if known(m.Node) && known(m.Name) && !m.InstanceID.IsUnknown() {
+		a.name = strings.ToLower(m.Node.ValueString()) + "/" + m.id()
+	}
+	return a
+}
+
 func (m *externalServiceModel) weight() int64 { return cmp.Or(m.Weight.ValueInt64(), 1) }
 
 func (m *externalServiceModel) endpoint() types.String {
@@ -115,6 +123,13 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	}
 	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
 		plan.object(r.agent).Plan(plan.object(r.agent) == state.object(r.agent))
+	}
+	switch {
+	case r.shared == nil:
+	case req.State.Raw.IsNull():
+		r.renames.created(plan.asset(), &resp.Diagnostics)
+	case plan.asset() != state.asset():
+		r.renames.destroyed(state.asset(), &resp.Diagnostics)
 	}
 	endpoint := plan.endpoint()
 	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {

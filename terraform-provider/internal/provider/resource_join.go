@@ -67,6 +67,15 @@ func (m *joinModel) object(a *session.Agent) *session.Object {
 	return a.JoinObject()
 }
 
+var membershipAsset = asset{"membership", "agent"}
+
+func (m *joinModel) asset() asset {
+	if m.OnDestroy.ValueString() != destroyLeave {
+		return asset{}
+	}
+	return membershipAsset
+}
+
 // joinIdentity identifies the resource by the node name of the agent.
 type joinIdentity struct {
 	Node types.String `tfsdk:"node"`
@@ -159,6 +168,9 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	}
 	if r.shared != nil {
 		r.agent.JoinObject().Plan(!req.State.Raw.IsNull())
+		if req.State.Raw.IsNull() {
+			r.renames.created(membershipAsset, &resp.Diagnostics)
+		}
 	}
 	plan.Joined = types.BoolValue(true)
 	plan.Node, plan.Contacted = types.StringUnknown(), types.Int64Unknown()

@@ -45,6 +45,8 @@ func (m *keyModel) object(a *session.Agent) *session.Object {
 	return a.KeyObject(m.KeyID.ValueString())
 }
 
+func (m *keyModel) asset() asset { return asset{"encryption key", m.KeyID.ValueString()} }
+
 // keyIdentity identifies a key by its fingerprint.
 type keyIdentity struct {
 	KeyID types.String `tfsdk:"key_id"`
@@ -132,6 +134,10 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 		} else if r.shared != nil {
 			state.object(r.agent).Plan(true)
 		}
+	}
+	if r.shared != nil && req.State.Raw.IsNull() && !config.KeyWO.IsNull() {
+		id, _ := keyid.Of(config.KeyWO.ValueString()) // "" if it is not known yet
+		r.renames.created((&keyModel{KeyID: types.StringValue(id)}).asset(), &resp.Diagnostics)
 	}
 	// A configuration that Terraform generates for an imported key has neither attribute.
 	if config.KeyWO.IsNull() && config.Generate.IsNull() && (req.State.Raw.IsNull() || len(resp.RequiresReplace) > 0) {

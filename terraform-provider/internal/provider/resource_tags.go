@@ -51,8 +51,8 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 		MarkdownDescription: "Sets tags of the agent. The resource manages only the tags listed " +
 			"here. Destroying it deletes them. Tags that existed before, for example from the " +
 			"configuration of the agent, get their previous values back. Tags that were changed " +
-			"by something else in the meantime are kept.\n\nYou can rename the resource without " +
-			"a `moved` block: the tags stay on the agent. Only one resource of a configuration " +
+			"by something else in the meantime are kept.\n\nTo rename the resource, use " +
+			"a `moved` block. Without it, the tags may be missing until the new resource is created. Only one resource of a configuration " +
 			"may set a tag. Avoid `create_before_destroy`: the new resource would treat the tags " +
 			"of the old one as existing tags and keep them when it is destroyed.\n\nWithout " +
 			"`data_dir` or `tags_file`, the agent loses these tags when it restarts. The next plan then sets " +
@@ -146,10 +146,19 @@ func (o ownership) save(ctx context.Context, private privateState, diags *diag.D
 // ModifyPlan rejects tags that certainly exceed the size limit, and tags that another resource also
 // sets.
 func (r *tagsResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() || r.shared == nil {
-		return // destroy, or only validation
+	if r.shared == nil {
+		return // only validation
 	}
-	var plan tagsModel
+	var plan, state tagsModel
+	if !req.State.Raw.IsNull() {
+		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	}
+	if req.Plan.Raw.IsNull() {
+		for key := range state.Tags.Elements() {
+			r.renames.destroyed(asset{"tag", key}, &resp.Diagnostics)
+		}
+		return
+	}
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	o := loadOwnership(ctx, req.Private, nil, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
@@ -160,6 +169,14 @@ func (r *tagsResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	for key, value := range plan.Tags.Elements() {
 		if !value.IsNull() {
 			keys = append(keys, key)
+		}
+	}
+	if req.State.Raw.IsNull() {
+		if plan.Tags.IsUnknown() {
+			r.renames.created(asset{kind: "tag"}, &resp.Diagnostics)
+		}
+		for _, key := range keys {
+			r.renames.created(asset{"tag", key}, &resp.Diagnostics)
 		}
 	}
 	if others := r.agent.PlanTags(o.ID, keys); len(others) > 0 {

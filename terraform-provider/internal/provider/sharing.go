@@ -34,10 +34,12 @@ func saveSharing(ctx context.Context, private privateState, sharing session.Shar
 type sharer interface {
 	// object returns nil if destroying the resource removes nothing.
 	object(*session.Agent) *session.Object
+	// asset returns the zero value if destroying the resource removes nothing.
+	asset() asset
 }
 
 // planDestroy reports whether a plan destroys the resource. If so, it reads the state, and lets
-// Delete keep an object that another resource holds.
+// Delete keep an object that another resource holds, or else warns of a rename.
 func (r *resourceBase) planDestroy(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, state sharer) bool {
 	if !req.Plan.Raw.IsNull() {
 		return false
@@ -50,6 +52,8 @@ func (r *resourceBase) planDestroy(ctx context.Context, req resource.ModifyPlanR
 	}
 	if object := state.object(r.agent); object != nil && object.PlanDestroy(ctx) {
 		saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
+	} else {
+		r.renames.destroyed(state.asset(), &resp.Diagnostics)
 	}
 	return true
 }

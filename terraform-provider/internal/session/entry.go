@@ -61,12 +61,17 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 }
 
 // takeEntry calls change as in [Object.Take]. If another resource of this run releases the entry,
-// the write gets the condition that this leaves.
+// the write gets the condition that this leaves. A protected entry with the same value is no conflict:
+// destroying a resource leaves it behind.
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) (err error) {
 	o, occupied := a.EntryObject(write.Key), false
 	if write.If != nil && *write.If == 0 {
-		if _, occupied, err = a.Entry(ctx, write.Key); err != nil {
+		var entry api.Entry
+		if entry, occupied, err = a.Entry(ctx, write.Key); err != nil {
 			return err
+		}
+		if occupied && entry.Protected && bytes.Equal(entry.Value, write.Value) {
+			write.If, occupied = &entry.Version, false
 		}
 	}
 	if occupied {
@@ -85,18 +90,54 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 }
 
 // DeleteEntry deletes an entry, unless another resource of this run writes it. The condition is that
-// of WriteEntry. Deleting an entry that does not exist is not an error.
-func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
+// of WriteEntry. Deleting an entry that does not exist is not an error. A protected entry stays, and the
+// error is [api.ErrProtected], unless evenProtected is true.
+func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtected bool) (resp api.KVWriteResponse, err error) {
 	write.Delete = true
+	a.LeaveEntry(write)
+	err = a.EntryObject(write.Key).Release(ctx, func() (err error) {
+		if resp, err = a.changeEntry(ctx, write); !evenProtected || !errors.Is(err, api.ErrProtected) {
+			return err
+		}
+		if _, err = a.ProtectEntry(ctx, write.Key, false); err != nil {
+			return err
+		}
+		if resp, err = a.changeEntry(ctx, write); err != nil {
+			_, again := a.ProtectEntry(ctx, write.Key, true)
+			return errors.Join(err, again)
+		}
+		return nil
+	})
+	return resp, err
+}
+
+// LeaveEntry lets another resource of this run take an entry, with the condition of write.
+func (a *Agent) LeaveEntry(write api.KVWrite) {
 	o := a.EntryObject(write.Key)
 	o.mu.Lock()
 	o.deletion = &write
 	o.mu.Unlock()
-	err = o.Release(ctx, func() (err error) {
-		resp, err = a.changeEntry(ctx, write)
+	o.released.set()
+}
+
+// CanProtect returns an error if the agent does not know protected keys.
+func (a *Agent) CanProtect(ctx context.Context, key string) error {
+	return a.read(ctx, fmt.Sprintf("protect the entry %q", key), func(ctx context.Context, c *client.Client) error {
+		_, err := c.KVProtected(ctx, api.KVProtectedRequest{Prefix: key, Stale: true})
 		return err
 	})
-	return resp, err
+}
+
+// ProtectEntry sets or removes the mark of a key that only rollouts may change.
+func (a *Agent) ProtectEntry(ctx context.Context, key string, on bool) (warnings []string, err error) {
+	err = a.read(ctx, fmt.Sprintf("change the protection of the entry %q", key), func(ctx context.Context, c *client.Client) error {
+		resp, err := c.KVProtect(ctx, api.KVProtectRequest{Key: key, Remove: !on})
+		if warnings = resp.Warnings; !on && errors.Is(err, ErrUnsupported) {
+			return nil
+		}
+		return err
+	})
+	return warnings, err
 }
 
 func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
@@ -104,7 +145,7 @@ func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KV
 	err = a.read(ctx, fmt.Sprintf("change the entry %q", write.Key), func(ctx context.Context, c *client.Client) (err error) {
 		resp, err = c.KVWrite(ctx, write)
 		var refusal *client.RemoteError
-		if err == nil || write.If == nil || !errors.As(err, &refusal) {
+		if err == nil || write.If == nil || errors.Is(err, api.ErrProtected) || !errors.As(err, &refusal) {
 			repeated = true
 			return err
 		}

@@ -105,6 +105,8 @@ func (e *Error) Hint() string {
 			"'`. To replace it, set `overwrite = true`."
 	case errors.As(e.Err, &entry):
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."
+	case errors.Is(e.Err, api.ErrProtected):
+		return "Add the block `rollout` to the resource. To change all members at once, set `protect = false`."
 	case tls:
 		return "Check the TLS settings: `ca_pem` or `ca_file` (trusted certificates), " +
 			"`tls_server_name` (expected name), and `client_cert_...` and `client_key_...` " +

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-log/tflog"
 
@@ -57,18 +58,53 @@ func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, opti
 
 func unfinished(r api.Rollout) bool { return !r.State.Ended() }
 
-// FollowRollout waits until a result of StartRollout has ended or is paused, and returns its last
-// state. The rollout continues when ctx ends.
+// approvalPoll is the pause between two requests while a rollout waits for approval.
+const approvalPoll = 500 * time.Millisecond
+
+// FollowRollout waits until a result of StartRollout has ended, or is paused for another reason than
+// an approval. It returns the last known state, also with an error. The rollout continues when ctx ends.
 func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, error) {
-	if r.ID == "" {
-		return r, nil
-	}
 	addrs, _ := a.addrs()
-	return client.FollowRollout(ctx, a.clientConfig(addrs[0]), r.ID, func(r api.Rollout) {
-		tflog.Info(ctx, "rollout", map[string]any{
-			"key": r.Key, "id": r.ID, "state": r.State, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
+	for r.ID != "" {
+		_, err := client.FollowRollout(ctx, a.clientConfig(addrs[0]), r.ID, func(now api.Rollout) {
+			if now.Revision != r.Revision {
+				tflog.Info(ctx, "rollout", map[string]any{
+					"key": now.Key, "id": now.ID, "state": now.State, "reason": now.Reason, "wave": now.Wave, "updated": now.Updated, "total": now.Total,
+				})
+			}
+			r = now
 		})
+		if err != nil || !r.NeedsApproval {
+			return r, err
+		}
+		select {
+		case <-time.After(approvalPoll):
+		case <-ctx.Done():
+			return r, ctx.Err()
+		}
+	}
+	return r, nil
+}
+
+// AbortRollout makes the members of a rollout return, unless it has ended. It does not wait.
+func (a *Agent) AbortRollout(ctx context.Context, r api.Rollout) error {
+	return a.read(ctx, fmt.Sprintf("abort the rollout of the entry %q", r.Key), func(ctx context.Context, c *client.Client) error {
+		now, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: r.ID})
+		if err == nil && !now.State.Ended() && now.State != api.RolloutRollingBack {
+			_, err = c.RolloutControl(ctx, api.RolloutControlRequest{Key: r.Key, ID: r.ID, Action: api.RolloutAbort})
+		}
+		return err
 	})
+}
+
+// RollsOut reports whether a value is the candidate of a rollout.
+func (a *Agent) RollsOut(ctx context.Context, id string, value []byte) (same bool, err error) {
+	err = a.read(ctx, "read the rollout "+id, func(ctx context.Context, c *client.Client) error {
+		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: id, Values: true})
+		same = r.Values != nil && bytes.Equal(r.Values.Candidate, value)
+		return err
+	})
+	return same, err
 }
 
 // UnfinishedRollouts returns the rollouts of a key that have not ended.

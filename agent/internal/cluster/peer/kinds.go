@@ -15,6 +15,7 @@ const (
 	KindVersion      uint8 = 12 // version of the agent: nothing, text
 	KindQueryReceipt uint8 = 13 // KindReceipt for a query
 	KindChecks       uint8 = 14 // health checks of the agent: nothing, backend.Checks
+	KindGate         uint8 = 40 // checks of a service, after a step: api.GateRequest, api.GateMember
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
 	KindOrigin    uint8 = 17 // KindClaim of release 478d30e4

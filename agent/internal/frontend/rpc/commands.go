@@ -49,6 +49,7 @@ type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
+	Gate(context.Context, api.GateRequest) (api.GateResponse, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
@@ -112,6 +113,7 @@ var commands = map[string]command{
 	api.CommandWhy:           call(Backend.Why),
 	api.CommandDoctor:        call(Backend.Doctor),
 	api.CommandVersions:      call(Backend.Versions),
+	api.CommandGate:          call(Backend.Gate),
 	api.CommandReload:        call(Backend.Reload),
 	api.CommandKVWrite:       call(Backend.KVWrite),
 	api.CommandKVRoom:        call(Backend.KVRoom),

@@ -19,7 +19,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 	for level, more := range [][]string{
 		access.None: {api.CommandHandshake, api.CommandAuth},
 		access.Read: {
-			api.CommandMembers, api.CommandMembersFiltered, api.CommandWatch, api.CommandStats, api.CommandGetCoordinate, api.CommandStream,
+			api.CommandMembers, api.CommandMembersFiltered, api.CommandWatch, api.CommandStats, api.CommandGetCoordinate, api.CommandStream, api.CommandGate,
 			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandVersions, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
 			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
 			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList,

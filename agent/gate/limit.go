@@ -1,0 +1,22 @@
+package gate
+
+import "slices"
+
+// Limit removes the excuses that an earlier baseline does not have. Use it if the change after the
+// earlier baseline has failed: the damage of that change must not excuse the next one.
+func (b *Baseline) Limit(earlier *Baseline) {
+	for _, n := range b.Instances {
+		i := Instance{Service: n.Service, ID: n.ID}
+		before := earlier.sibling(i)
+		if at := slices.IndexFunc(earlier.Instances, i.is); at >= 0 {
+			before = earlier.Instances[at]
+		}
+		for check, status := range n.Bad {
+			if was, bad := before.Bad[check]; !bad {
+				delete(n.Bad, check)
+			} else if status.Worse(was) {
+				n.Bad[check] = was
+			}
+		}
+	}
+}

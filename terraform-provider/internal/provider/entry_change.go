@@ -1,0 +1,196 @@
+package provider
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+// entrySeenKey is where the private state has an entrySeen.
+const entrySeenKey = "seen"
+
+// entrySeen is what a refresh has found apart from the value. Terraform plans again during the apply,
+// and requires the same result, so the plan does not ask the agent itself.
+type entrySeen struct {
+	Protected bool   `json:"protected,omitempty"`
+	Rollout   string `json:"rollout,omitempty"` // the ID of a rollout that has not ended
+}
+
+func loadEntrySeen(ctx context.Context, private privateState, diags *diag.Diagnostics) (seen entrySeen) {
+	data, d := private.GetKey(ctx, entrySeenKey)
+	if diags.Append(d...); json.Unmarshal(data, &seen) != nil {
+		return entrySeen{}
+	}
+	return seen
+}
+
+func (s entrySeen) save(ctx context.Context, private privateState, diags *diag.Diagnostics) {
+	var data []byte // removes the key
+	if s != (entrySeen{}) {
+		data, _ = json.Marshal(s) // has only texts
+	}
+	diags.Append(private.SetKey(ctx, entrySeenKey, data)...)
+}
+
+// unfinished warns of a rollout that may still change the entry, and returns its ID, or "".
+func (r *entryResource) unfinished(ctx context.Context, key string, diags *diag.Diagnostics) string {
+	list, err := r.agent.UnfinishedRollouts(ctx, key)
+	if readFailed(diags, "The rollouts of the entry could not be read", err) || len(list) == 0 {
+		return ""
+	}
+	diags.AddWarning(fmt.Sprintf("A rollout of the entry %q has not ended", key), fmt.Sprintf("Rollout %s is %s, and %d of %d "+
+		"members are updated. If the configuration has another value, the apply ends that rollout. For details, run "+
+		"`gossip rollout status %s`.", list[0].ID, list[0].State, list[0].Updated, list[0].Total, key))
+	return list[0].ID
+}
+
+// entryChange is one creation or update of an entry.
+type entryChange struct {
+	*entryResource
+	plan, state    *entryModel
+	write          api.KVWrite
+	private        privateState
+	diags          *diag.Diagnostics
+	timeout        time.Duration // of a request
+	rolloutTimeout time.Duration
+}
+
+// run changes the value and the protection, and sets the version of the plan. It reports whether the
+// entry has the value.
+func (c *entryChange) run(ctx context.Context) bool {
+	seen := loadEntrySeen(ctx, c.private, c.diags)
+	protect := known(c.plan.Protect) && !c.plan.Protect.Equal(c.state.Protect)
+	if protect && !c.prepareProtection(ctx) {
+		return false
+	}
+	// Without the block rollout, a new value ends a rollout by itself.
+	if !c.state.Version.IsNull() && (known(c.plan.Rollout) || c.plan.sameValue(c.state)) && !c.endOtherRollout(ctx, seen.Rollout) {
+		return false
+	}
+	if c.plan.Version.IsUnknown() {
+		version := c.writeValue(ctx, &seen)
+		if c.diags.HasError() {
+			return false
+		}
+		c.plan.Version = types.Int64Value(int64(version)) //nolint:gosec // below 2^53
+	}
+	if protect && c.plan.Protect.ValueBool() && !c.setProtection(ctx, true) {
+		c.plan.Protect = types.BoolValue(false)
+	}
+	seen.Rollout = ""
+	if known(c.plan.Protect) {
+		seen.Protected = c.plan.Protect.ValueBool()
+	}
+	seen.save(ctx, c.private, c.diags)
+	return true
+}
+
+// writeValue returns the version of the entry with the value.
+func (c *entryChange) writeValue(ctx context.Context, seen *entrySeen) uint64 {
+	if known(c.plan.Rollout) {
+		rollout := c.rollOut(ctx, c.write, c.plan.Rollout, c.timeout, c.rolloutTimeout, c.diags)
+		if rollout.ID != "" && !rollout.State.Ended() { // for a plan without a refresh
+			seen.Rollout = rollout.ID
+			seen.save(ctx, c.private, c.diags)
+		}
+		return rollout.Version
+	}
+	if seen.Rollout != "" && c.plan.sameValue(c.state) && loadSharing(ctx, c.private, c.diags) != session.Renew {
+		// The members have returned. Another write would run the handlers on all of them.
+		reading, cancel := operation(ctx, c.timeout)
+		defer cancel()
+		entry, _, err := c.agent.Entry(reading, c.write.Key)
+		if err != nil {
+			addError(c.diags, "The entry could not be read", err)
+			return 0
+		}
+		if c.state.Version.Equal(types.Int64Value(int64(entry.Version))) { //nolint:gosec // below 2^53
+			return entry.Version
+		}
+	}
+	return c.put(ctx, c.write, c.timeout, c.diags)
+}
+
+// prepareProtection removes the protection, or checks that the agent can set it after the write.
+func (c *entryChange) prepareProtection(ctx context.Context) bool {
+	if !c.plan.Protect.ValueBool() {
+		return c.setProtection(ctx, false)
+	}
+	ctx, cancel := operation(ctx, c.timeout)
+	defer cancel()
+	err := c.agent.CanProtect(ctx, c.write.Key)
+	if err != nil {
+		addError(c.diags, "The entry cannot be protected, and was not changed", err)
+	}
+	return err == nil
+}
+
+func (c *entryChange) setProtection(ctx context.Context, on bool) bool {
+	ctx, cancel := operation(ctx, c.timeout)
+	defer cancel()
+	warnings, err := c.agent.ProtectEntry(ctx, c.write.Key, on)
+	if err != nil {
+		addError(c.diags, "The protection of the entry could not be changed", err)
+	} else if on {
+		addWarnings(c.diags, fmt.Sprintf("Warnings for the protection of %q", c.write.Key), warnings)
+	}
+	return err == nil
+}
+
+// endOtherRollout aborts a rollout of another value, and waits until its members have returned. It
+// aborts only the rollout that the plan has shown. It reports whether the change can continue.
+func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool {
+	rollout, err := c.abortOther(ctx, planned)
+	if err == nil && rollout.ID == "" {
+		return true
+	}
+	if err == nil {
+		following, cancel := context.WithTimeout(ctx, c.rolloutTimeout)
+		defer cancel()
+		rollout, err = c.agent.FollowRollout(following, rollout)
+	}
+	notes := rolloutMembers(rollout)
+	unhealthy := slices.ContainsFunc(rollout.Members, func(m api.RolloutMember) bool { return m.Phase == api.PhaseReturnFailed })
+	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
+	switch {
+	case err != nil:
+	case rollout.State != api.RolloutRolledBack:
+		err = fmt.Errorf("rollout %s is %s: %s%s", rollout.ID, rollout.State, rollout.Reason, notes)
+	case unhealthy && c.plan.sameValue(c.state): // a new value may repair them
+		err = fmt.Errorf("rollout %s was aborted, but members are not healthy:%s", rollout.ID, notes)
+	default:
+		c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),
+			explain(errors.New("rollout "+rollout.ID+" had another value than the configuration"+notes)))
+		return true
+	}
+	c.diags.AddError("Members may run another value than the configuration", explain(err)+
+		"\n\nFor details, run `gossip rollout status "+c.write.Key+"`. Then apply again.")
+	return false
+}
+
+// abortOther returns the rollout that it has aborted. It has no ID if there is none.
+func (c *entryChange) abortOther(ctx context.Context, planned string) (api.Rollout, error) {
+	ctx, cancel := operation(ctx, c.timeout)
+	defer cancel()
+	list, err := c.agent.UnfinishedRollouts(ctx, c.write.Key)
+	if err != nil || len(list) == 0 {
+		return api.Rollout{}, err
+	}
+	rollout := list[0]
+	if same, err := c.agent.RollsOut(ctx, rollout.ID, c.write.Value); err != nil || same && known(c.plan.Rollout) && rollout.State != api.RolloutRollingBack {
+		return api.Rollout{}, err
+	}
+	if rollout.ID != planned {
+		return api.Rollout{}, fmt.Errorf("rollout %s has not ended, and the plan did not show it; nothing was changed", rollout.ID)
+	}
+	return rollout, c.agent.AbortRollout(ctx, rollout)
+}

@@ -1,0 +1,228 @@
+package provider
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+// This file fetches the checks of members for package gate, which decides whether they are healthy.
+
+// resultWait is how long one request waits for checks that it has started.
+const resultWait = 2 * time.Second
+
+// statusCheck is the name of the one check that stands for all checks of an instance, if its member
+// does not report them.
+const statusCheck = "status"
+
+// wave is the members of one event. The attribute baseline has it as JSON, for later gates.
+type wave struct {
+	Service  string              `json:"service"`
+	Required int                 `json:"required"` // members that must stay healthy
+	Members  map[string]*watched `json:"members"`
+}
+
+// watched is one member.
+type watched struct {
+	Baseline *gate.Baseline `json:"baseline"`
+	// StatusOnly means that the member or the agent runs Serf or an earlier release.
+	StatusOnly bool `json:"status_only,omitempty"`
+
+	phase   phase
+	since   time.Time // of the watch
+	fault   string    // why the member does not count, or ""
+	excused []*gate.Fault
+	standby bool // an ignored check is critical
+}
+
+type phase int
+
+const (
+	unverified phase = iota // its results may be those of the old release
+	verifying               // its checks were started again, and may still recover
+	watching                // it has passed
+	ending                  // its checks were started again, to end the watch
+	broken                  // it has become worse during the watch
+)
+
+// step returns what to ask of a member that runs the release. With end, its watch ends.
+func (w *watched) step(end bool) api.GateStep {
+	switch {
+	case w.phase == unverified:
+		return api.GateChanged
+	case w.phase == verifying:
+		return api.GateRetry
+	case w.phase == watching && end:
+		return api.GateWatched
+	}
+	return api.GateRead
+}
+
+// observe judges the answer to a step.
+func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMember, member membership.Member, name string) {
+	if answer.Error != "" {
+		w.fault = "its checks cannot be read: " + answer.Error
+		return
+	}
+	if answer.Unsupported && !w.StatusOnly {
+		w.StatusOnly, w.Baseline = true, &gate.Baseline{Ignore: w.Baseline.Ignore}
+	}
+	if w.StatusOnly {
+		answer.Instances = statusChecks(member, name)
+	}
+	switch step {
+	case api.GateChanged:
+		w.phase = verifying
+	case api.GateWatched:
+		w.phase = ending
+	}
+	stage := gate.Watched
+	if w.phase == verifying {
+		stage = gate.Changed
+	}
+	verdict := w.Baseline.Judge(answer.Instances, stage)
+	w.fault, w.excused = "", verdict.Excused
+	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
+		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return c.Is(w.Baseline.Ignore) && c.Status == service.Critical })
+	})
+	switch {
+	case verdict.Err() != nil:
+		w.fault = verdict.Err().Error()
+	case verdict.Critical() != nil: // nothing shows that the release works there
+		w.fault = verdict.Critical().Error() + "; it was critical before, too (see ignore_checks)"
+	case w.phase == verifying:
+		w.phase, w.since = watching, now
+	}
+	switch {
+	case verdict.Worse == nil, w.phase == verifying:
+	case w.StatusOnly: // the status may be a late result of the restart
+		w.phase = verifying
+	default:
+		w.phase, w.fault = broken, "became worse during the watch: "+w.fault
+	}
+}
+
+// statusChecks returns the instances of a service with their status as their only check.
+func statusChecks(member membership.Member, name string) (list []gate.Instance) {
+	for _, i := range member.Services {
+		if i.Name == name {
+			status := i.Status
+			if status == service.Maintenance { // hides the checks; outOfTraffic reports it
+				status = service.Passing
+			}
+			list = append(list, gate.Instance{Service: name, ID: i.ID, Checks: []gate.Check{
+				{ID: statusCheck, Status: status, Last: status, Output: i.Output},
+			}})
+		}
+	}
+	return list
+}
+
+// outOfTraffic returns why an instance of a service gets no requests, or "". With mayFail, it accepts
+// critical instances.
+func outOfTraffic(member membership.Member, name string, mayFail bool) string {
+	why := fmt.Sprintf("has no service %q", name)
+	for _, i := range member.Services {
+		if i.Name != name {
+			continue
+		}
+		if state, reason := service.Classify(member.Node, i); !state.Usable() && (state != service.StateCritical || !mayFail) {
+			return strings.TrimSuffix(fmt.Sprintf("%s does not serve, because %s: %s", i.ID, reason, i.Output), ": ")
+		}
+		why = ""
+	}
+	return why
+}
+
+// poll asks the named members for their checks, and judges them. With end, their watches end.
+func (w *wave) poll(ctx context.Context, agent *session.Agent, view membership.View, names []string, end bool) error {
+	steps := map[api.GateStep][]string{}
+	for _, name := range names {
+		m := w.Members[name]
+		member, _ := view.Member(name)
+		switch {
+		case m.phase == broken:
+		case member.Status != membership.Alive:
+			m.fault = "is no longer alive"
+		case m.StatusOnly:
+			m.observe(time.Now(), m.step(end), api.GateMember{}, member, w.Service)
+		default:
+			steps[m.step(end)] = append(steps[m.step(end)], name)
+		}
+	}
+	for step, nodes := range steps {
+		answers, err := agent.Gate(ctx, api.GateRequest{Nodes: nodes, Service: w.Service, Step: step, Wait: resultWait})
+		if err != nil {
+			return err
+		}
+		for _, name := range nodes {
+			member, _ := view.Member(name)
+			answer, ok := answers[name]
+			if !ok {
+				answer.Error = errNoResult.Error()
+			}
+			w.Members[name].observe(time.Now(), step, answer, member, w.Service)
+		}
+	}
+	return nil
+}
+
+// faults returns why members that run the release do not count yet, by name.
+func (w *wave) faults(now time.Time, view membership.View, names []string, watch time.Duration) map[string]string {
+	faults := map[string]string{}
+	for _, name := range names {
+		m := w.Members[name]
+		member, _ := view.Member(name)
+		why := m.fault
+		if m.phase != broken && member.Status == membership.Alive {
+			why = cmp.Or(outOfTraffic(member, w.Service, m.standby || why != ""), why)
+		}
+		if why != "" && m.phase == watching {
+			m.since = now
+		}
+		if why == "" && now.Sub(m.since) < watch {
+			why = fmt.Sprintf("%s has not been healthy for %v yet", w.Service, watch)
+		}
+		if why != "" {
+			faults[name] = why
+		}
+	}
+	return faults
+}
+
+// names returns the sorted names of the members that meet a condition.
+func (w *wave) names(is func(*watched) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.Members)), func(name string) bool { return !is(w.Members[name]) })
+}
+
+func anyMember(*watched) bool  { return true }
+func isBroken(m *watched) bool { return m.phase == broken }
+
+// dropLeft removes the members that have left, and returns them.
+func (w *wave) dropLeft(view membership.View) (left []string) {
+	for name, m := range w.Members {
+		if member, _ := view.Member(name); m.phase != broken && member.Status != membership.Failed && member.Status != membership.Alive {
+			delete(w.Members, name)
+			left = append(left, name)
+		}
+	}
+	w.Required -= len(left)
+	return left
+}
+
+// mark sends a step to the named members that keep a baseline, and returns those that did not answer.
+func (w *wave) mark(ctx context.Context, agent *session.Agent, step api.GateStep, names []string) []string {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return w.Members[name].StatusOnly })
+	answers, err := agent.Gate(ctx, api.GateRequest{Nodes: names, Service: w.Service, Step: step})
+	return slices.DeleteFunc(names, func(name string) bool { return err == nil && answers[name].Error == "" })
+}

@@ -1,0 +1,79 @@
+package provider
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+)
+
+// asset is something in the cluster that destroying a resource removes. Its name is "" while it is
+// not known. The zero value is none.
+type asset struct{ kind, name string }
+
+func (a asset) warn(diags *diag.Diagnostics) {
+	// Of several warnings with the same summary, Terraform shows only one.
+	summary := fmt.Sprintf("This plan may delete the %s %q", a.kind, a.name)
+	if a == membershipAsset {
+		summary = "This plan may make the agent leave its cluster"
+	}
+	diags.AddWarning(summary, "Its resource is destroyed or replaced. Even if a new resource takes its place, Terraform "+
+		"may destroy the old one first, and all members see that at once. If you have renamed the resource, add a `moved` block.")
+}
+
+// renames finds the assets that one plan destroys and creates. Terraform plans resources in any order,
+// and does not show them to each other, so the later one of the two adds the warning.
+//
+// The provider cannot prevent the deletion. While it destroys a resource, it does not know whether a
+// creation follows. At the end of the apply, it could no longer report a failed deletion.
+type renames struct {
+	mu    sync.Mutex
+	roles map[asset]role
+}
+
+type role int
+
+const (
+	isStored    role = 1 << iota // a resource of the state has it
+	isDestroyed                  // that resource is destroyed
+	isCreated                    // a new resource has it
+)
+
+// add requires mu.
+func (r *renames) add(a asset, more role) {
+	if r.roles == nil {
+		r.roles = map[asset]role{}
+	}
+	r.roles[a] |= more
+}
+
+// stored registers an asset of the state. If its resource is replaced, only the creation is planned.
+func (r *renames) stored(a asset) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.add(a, isStored)
+}
+
+func (r *renames) destroyed(a asset, diags *diag.Diagnostics) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.add(a, isDestroyed); (r.roles[a]|r.roles[asset{kind: a.kind}])&isCreated != 0 {
+		a.warn(diags)
+	}
+}
+
+func (r *renames) created(a asset, diags *diag.Diagnostics) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.add(a, isCreated); r.roles[a]&(isStored|isDestroyed) != 0 && a.name != "" {
+		a.warn(diags)
+	}
+	if a.name != "" {
+		return
+	}
+	for other, role := range r.roles {
+		if other.kind == a.kind && role&isDestroyed != 0 {
+			other.warn(diags)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// Gate asks members for the checks of a service. If the agent cannot do that, all members are
+// reported as unsupported.
+func (a *Agent) Gate(ctx context.Context, req api.GateRequest) (map[string]api.GateMember, error) {
+	if len(req.Nodes) == 0 {
+		return nil, nil
+	}
+	var resp api.GateResponse
+	err := a.read(ctx, fmt.Sprintf("ask the members for the checks of %q", req.Service), func(ctx context.Context, c *client.Client) (err error) {
+		resp, err = c.Gate(ctx, req)
+		return err
+	})
+	if errors.Is(err, ErrUnsupported) {
+		resp.Members, err = map[string]api.GateMember{}, nil
+		for _, node := range req.Nodes {
+			resp.Members[node] = api.GateMember{Unsupported: true}
+		}
+	}
+	return resp.Members, err
+}
