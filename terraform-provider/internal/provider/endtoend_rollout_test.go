@@ -158,8 +158,14 @@ import {
 }`)
 	r.expect("plan", `"v1" -> "bad"`, `read = "v1"`, "1 to import, 0 to add, 1 to change")
 	r.Write(t, "more.tf", "")
-	r.configure("e", "v2", "")
-	r.expect(applyNow, "Error: The rollout could not be started", "has not ended")
+	r.configure("e", "v1", "")
+	r.expect("plan", "1 to change", "the apply ends that rollout")
+	r.expect(applyNow, "1 changed", `A rollout of "release" was aborted`)
+	if runs := r.runs(); !strings.HasSuffix(runs, "bad v1") {
+		t.Fatalf("the handlers ran with %q", runs)
+	}
+	r.configure("e", "bad", `on_failure = "pause"`)
+	r.expect(applyNow, "Error: The rollout is paused")
 	r.expect("destroy -auto-approve", "1 destroyed", "A rollout was ended")
 }
 
@@ -174,13 +180,104 @@ func TestEntryRolloutInterrupted(t *testing.T) {
 
 	r.configure("e", "v2", `watch = "2s"`)
 	proceed := r.interrupt()
-	r.expect("plan -out=plan", `"v1" -> "v2"`, "A rollout of the entry has not ended")
+	r.expect("plan -out=plan", `"v1" -> "v2"`, `A rollout of the entry "release" has not ended`)
 	proceed()
 	r.expect("apply plan", "1 changed")
 	r.has("v2", "v1 v1 v2 v2")
 	r.configure("e", "v2", "watch = \"2s\"\nwaves = [2]")
 	r.expect(applyNow, "1 changed")
 	r.has("v2", "v1 v1 v2 v2")
+}
+
+// After an interruption, the earlier value is applied again, with and without the block rollout.
+func TestEntryRolloutReverted(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "v1", "")
+	r.expect(applyNow, "1 added")
+	for _, revert := range []func(){func() { r.configure("e", "v1", "") }, func() { r.plain("e", "v1", "") }} {
+		r.ran(r.runs())
+		r.configure("e", "v2", `watch = "1h"`)
+		r.interrupt()()
+		revert()
+		r.expect(applyNow, "1 changed", "was aborted")
+		r.has("v1", "v2 v1")
+		r.expect("plan", "No changes")
+	}
+}
+
+// plain configures the entry without the block rollout.
+func (r release) plain(name, value, more string) {
+	r.Write(r.t, "main.tf", source+fmt.Sprintf("provider \"gossip\" { address = %q }\n"+
+		"resource \"gossip_entry\" %q {\nkey = \"release\"\nvalue = %q\nwait = {}\n%s\n}\n", r.addr, name, value, more))
+}
+
+func TestEntryRolloutWaitsForApproval(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "v1", "pause_after = 1")
+	var out bytes.Buffer
+	cmd := r.command(t, "apply", "-auto-approve")
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	agenttest.Poll(t, "the pause", func() bool {
+		now, _ := r.client.RolloutStatus(t.Context(), api.RolloutStatusRequest{Key: "release"})
+		return now.NeedsApproval
+	}, r.runs)
+	r.has("", "v1")
+	if _, err := r.client.RolloutControl(t.Context(), api.RolloutControlRequest{Key: "release", Action: api.RolloutResume}); err != nil {
+		t.Fatal(err)
+	}
+	err := cmd.Wait()
+	r.check(out.String(), err, "1 added")
+	r.has("v1", "v1 v1")
+}
+
+func TestEntryRolloutWithoutStableValue(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.configure("e", "bad", "")
+	r.expect(applyNow, "Error: The rollout was withdrawn", "has no stable value")
+}
+
+func TestEntryRenameWarns(t *testing.T) {
+	t.Parallel()
+	const warning = `This plan may delete the entry "release"`
+	r := newRelease(t)
+	r.plain("e", "v1", "")
+	r.expect(applyNow, "1 added")
+	r.expect("plan -replace=gossip_entry.e", warning)
+	r.Write(t, "more.tf", `resource "terraform_data" "migration" {}`)
+	r.plain("renamed", "v1", "depends_on = [terraform_data.migration]")
+	r.expect("plan -parallelism=1", warning, "`moved`")
+	r.Write(t, "moved.tf", "moved {\nfrom = gossip_entry.e\nto = gossip_entry.renamed\n}")
+	if out := r.Run(t, "plan"); strings.Contains(out, warning) {
+		t.Error(out)
+	}
+}
+
+func TestEntryProtected(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.plain("e", "v1", "protect = true")
+	r.expect(applyNow, "1 added")
+	r.plain("e", "v2", "")
+	r.expect(applyNow, "Error", "Add the block `rollout`")
+	r.configure("e", "v2", "")
+	r.expect(applyNow, "1 changed")
+	r.configure("renamed", "v2", "") // it has only the mark in the cluster
+	r.expect(applyNow+" -parallelism=1", "1 added, 0 changed, 1 destroyed")
+	r.expect("destroy -auto-approve", `The protected entry "release" was not deleted`)
+	r.has("v2", "v1 v1 v2 v2")
+
+	r.plain("e", "v2", "delete_protected = true")
+	r.expect(applyNow, "1 added")
+	r.expect("destroy -auto-approve", "1 destroyed")
+	if err := hasEntry(t, r.client, "release", "")(nil); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestEntryRolloutArguments(t *testing.T) {
@@ -200,6 +297,7 @@ func TestEntryRolloutArguments(t *testing.T) {
 		{`service = "web"; names = []`, "The value is empty"},
 		{`service = "web"; waves = [1, null]`, "null value"},
 		{`service = terraform_data.later.id; service_tags = ["a"]; waves = [1, terraform_data.later.id]`, ""},
+		{`service = "web"; max_errors = "many"`, `"many"`},
 		{`service = "web"; name = ["a"]`, `An argument named "name" is not expected here`},
 	} {
 		config += fmt.Sprintf("\nresource \"gossip_entry\" \"e%d\" {\n  key = \"k\"\n  value = \"v\"\n  rollout {\n%s\n}\n}", i, strings.ReplaceAll(c.rollout, ";", "\n"))

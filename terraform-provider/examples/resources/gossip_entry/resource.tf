@@ -1,3 +1,17 @@
+# A release that reaches one web server first. If a handler or a check fails, all return to the
+# earlier release and the apply fails.
+resource "gossip_entry" "release" {
+  key     = "release/web"
+  value   = "v42"
+  protect = true # only rollouts may change it
+
+  rollout {
+    service = "web"
+    waves   = [1, "25%", "100%"]
+    watch   = "30s"
+  }
+}
+
 # A setting on all nodes. Each node runs its handler entry:app/=COMMAND. The apply succeeds only if
 # all live members have the entry and their handlers have succeeded. For a file, use the function file.
 resource "gossip_entry" "limits" {
@@ -16,17 +30,4 @@ resource "gossip_entry" "password" {
   key              = "app/password"
   value_wo         = var.password
   value_wo_version = 1 # change this together with the password
-}
-
-# A release that reaches one web server first. If a handler or a check fails, all return to the
-# earlier release and the apply fails.
-resource "gossip_entry" "release" {
-  key   = "release/web"
-  value = "v42"
-
-  rollout {
-    service = "web"
-    waves   = [1, "25%", "100%"]
-    watch   = "30s"
-  }
 }

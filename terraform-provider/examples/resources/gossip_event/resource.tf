@@ -1,3 +1,5 @@
+# To deploy with gossip agents, prefer gossip_entry with the block rollout.
+
 variable "release" {
   type = string
 }
