@@ -52,6 +52,8 @@ type Backend interface {
 	Gate(context.Context, api.GateRequest) (api.GateResponse, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVProtect(context.Context, api.KVProtectRequest) (api.KVProtectResponse, error)
+	KVProtected(context.Context, api.KVProtectedRequest) (api.KVProtectedResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
@@ -116,6 +118,8 @@ var commands = map[string]command{
 	api.CommandGate:          call(Backend.Gate),
 	api.CommandReload:        call(Backend.Reload),
 	api.CommandKVWrite:       call(Backend.KVWrite),
+	api.CommandKVProtect:     call(Backend.KVProtect),
+	api.CommandKVProtected:   call(Backend.KVProtected),
 	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),
 	api.CommandKVWatch:       call(Backend.KVWatch),
