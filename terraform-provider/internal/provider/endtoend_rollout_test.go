@@ -156,7 +156,7 @@ import {
   to = gossip_entry.copy
   id = "release"
 }`)
-	r.expect("plan", `"v1" -> "bad"`, `read = "v1"`, "1 to import, 0 to add, 1 to change")
+	r.expect("plan", `"v1" -> "bad"`, `read = "v1"`, "1 to import, 0 to add, 2 to change")
 	r.Write(t, "more.tf", "")
 	r.configure("e", "v1", "")
 	r.expect("plan", "1 to change", "the apply ends that rollout")
@@ -248,7 +248,9 @@ func TestEntryRenameWarns(t *testing.T) {
 	r := newRelease(t)
 	r.plain("e", "v1", "")
 	r.expect(applyNow, "1 added")
-	r.expect("plan -replace=gossip_entry.e", warning)
+	r.Run(t, "taint", "gossip_entry.e")
+	r.expect("plan", warning)
+	r.Run(t, "untaint", "gossip_entry.e")
 	r.Write(t, "more.tf", `resource "terraform_data" "migration" {}`)
 	r.plain("renamed", "v1", "depends_on = [terraform_data.migration]")
 	r.expect("plan -parallelism=1", warning, "`moved`")

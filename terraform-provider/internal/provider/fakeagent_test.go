@@ -276,6 +276,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		api.CommandGetCoordinate: &api.CoordinateRequest{},
 		api.CommandKVList:        &api.KVListRequest{},
 		api.CommandRolloutList:   &api.RolloutListRequest{},
+		api.CommandGate:          &api.GateRequest{},
 		api.CommandListKeys:      nil,
 		api.CommandMembers:       nil,
 		api.CommandStats:         nil,
@@ -317,7 +318,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
 	case *api.KVListRequest:
 		body = api.KVListResponse{}
-	case *api.RolloutListRequest:
+	case *api.RolloutListRequest, *api.GateRequest:
 		text = string(api.ErrUnsupportedCommand)
 	case *api.ForceLeaveRequest:
 		a.requests.Forced = append(a.requests.Forced, *r)

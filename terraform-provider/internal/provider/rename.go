@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
 )
 
 // asset is something in the cluster that destroying a resource removes. Its name is "" while it is
@@ -19,6 +20,19 @@ func (a asset) warn(diags *diag.Diagnostics) {
 	}
 	diags.AddWarning(summary, "Its resource is destroyed or replaced. Even if a new resource takes its place, Terraform "+
 		"may destroy the old one first, and all members see that at once. If you have renamed the resource, add a `moved` block.")
+}
+
+// planRename registers a resource of the configuration. Terraform plans a replacement twice, and
+// shows only the warnings of the first time.
+func (r *resourceBase) planRename(req resource.ModifyPlanRequest, state, plan asset, diags *diag.Diagnostics) {
+	switch {
+	case r.shared == nil:
+	case req.State.Raw.IsNull():
+		r.renames.created(plan, diags)
+	case state != plan:
+		r.renames.destroyed(state, diags)
+		r.renames.created(plan, diags)
+	}
 }
 
 // renames finds the assets that one plan destroys and creates. Terraform plans resources in any order,
@@ -47,7 +61,7 @@ func (r *renames) add(a asset, more role) {
 	r.roles[a] |= more
 }
 
-// stored registers an asset of the state. If its resource is replaced, only the creation is planned.
+// stored registers an asset of the state. If its resource is tainted, only the creation is planned.
 func (r *renames) stored(a asset) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

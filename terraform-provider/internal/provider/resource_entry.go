@@ -67,19 +67,6 @@ func (m *entryModel) asset() asset {
 	return asset{"entry", m.Key.ValueString()}
 }
 
-// planRename warns if the plan may delete an entry and write it again.
-func (r *entryResource) planRename(state, plan *entryModel, create bool, diags *diag.Diagnostics) {
-	switch {
-	case r.shared == nil:
-	case create:
-		r.renames.created(plan.asset(), diags)
-	case plan.Key.Equal(state.Key):
-		r.renames.stored(state.asset()) // -replace plans the resource again, without its state
-	default:
-		r.renames.destroyed(state.asset(), diags)
-	}
-}
-
 func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Writes an entry of the key-value store, which every gossip agent has. " +
@@ -154,7 +141,8 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
 		return
 	}
-	r.planRename(&state, &plan, req.State.Raw.IsNull(), &resp.Diagnostics)
+	plan.stays = state.stays && plan.Key.Equal(state.Key)
+	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
 	if r.shared != nil && known(plan.Key) {
 		plan.object(r.agent).Plan(plan.Key.Equal(state.Key))
 	}
@@ -380,7 +368,7 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	}
 	if errors.Is(err, api.ErrProtected) && !state.DeleteProtected.ValueBool() {
 		resp.Diagnostics.AddWarning(fmt.Sprintf("The protected entry %q was not deleted", key), fmt.Sprintf("The entry stays in the "+
-			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv delete %[1]s`.", key))
+			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv rm %[1]s`.", key))
 	} else if err != nil {
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
 	} else if deleted.Unsaved != "" {

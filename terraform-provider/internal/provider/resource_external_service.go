@@ -124,13 +124,7 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
 		plan.object(r.agent).Plan(plan.object(r.agent) == state.object(r.agent))
 	}
-	switch {
-	case r.shared == nil:
-	case req.State.Raw.IsNull():
-		r.renames.created(plan.asset(), &resp.Diagnostics)
-	case plan.asset() != state.asset():
-		r.renames.destroyed(state.asset(), &resp.Diagnostics)
-	}
+	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
 	endpoint := plan.endpoint()
 	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {
 		endpoint = types.StringUnknown()
