@@ -8,6 +8,22 @@ mock_provider "gossip" {
   }
 }
 
+# A mocked provider replaces nothing, so this run comes before the first apply.
+run "regex" {
+  command = plan
+
+  variables {
+    release      = "v1.4.2+build.7"
+    waves        = ["canary"]
+    expect_regex = "v1\\.4\\..*"
+  }
+
+  assert {
+    condition     = gossip_event.wave_1[0].gate.expect == null && gossip_event.wave_1[0].gate.expect_regex == "v1\\.4\\..*"
+    error_message = "the gate does not use the regular expression alone"
+  }
+}
+
 run "two_waves" {
   command = apply
 
@@ -36,21 +52,6 @@ run "two_waves" {
   assert {
     condition     = output.release == "v42" && length(output.approved) == 2 && output.approved["rest"][1] == "web-2"
     error_message = "the outputs are not those of the waves"
-  }
-}
-
-run "regex" {
-  command = plan
-
-  variables {
-    release      = "v1.4.2+build.7"
-    waves        = ["canary"]
-    expect_regex = "v1\\.4\\..*"
-  }
-
-  assert {
-    condition     = gossip_event.wave_1[0].gate.expect == null && gossip_event.wave_1[0].gate.expect_regex == "v1\\.4\\..*"
-    error_message = "the gate does not use the regular expression alone"
   }
 }
 
