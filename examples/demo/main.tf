@@ -1,4 +1,5 @@
-# Joins the agent that Terraform talks to, and then announces a release.
+# Joins the agent that Terraform talks to, and then announces a release. To deploy in waves, with
+# health checks and a rollback, use gossip_entry with the block rollout instead.
 
 terraform {
   required_providers {
