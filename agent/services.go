@@ -39,6 +39,7 @@ func (a *Agent) startServices() {
 		Alias:    func(id string) service.Status { return a.services.Status(id) },
 		NodeName: a.cfg.NodeName,
 		Life:     a.life,
+		Simulate: a.host.Check,
 	})
 	a.life.OnStop("checks", checks.Stop)
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start

@@ -65,6 +65,8 @@ type Config struct {
 	// Life ends when the agent begins to stop; it may be nil. Later results do not count, because a
 	// check may use the agent's DNS or API.
 	Life context.Context
+	// Simulate replaces the runs of all checks in simulations. nil runs them.
+	Simulate func(name string) service.Status
 }
 
 // Runner runs checks. It is safe for concurrent use.
@@ -107,6 +109,9 @@ type check struct {
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, checks: map[string]*check{}, lanes: newLanes()}
 	r.probe = r.run
+	if cfg.Simulate != nil {
+		r.probe = func(_ context.Context, c definition.Check) outcome { return outcome{status: cfg.Simulate(c.Name)} }
+	}
 	r.life, r.stop = context.WithCancel(cmp.Or(cfg.Life, context.Background()))
 	return r
 }

@@ -58,12 +58,13 @@ func (w *world) prepare(s step) {
 	cfg.KVLimit = cmp.Or(s.number("kv_limit"), cfg.KVLimit)
 	cfg.EnableCompression = false // it would take a large part of the time
 	cfg.EventHandlers, w.model.sites = handlers(s), s.has("sites")
-	if w.model.unavailable = s.number("unavailable"); w.model.unavailable > 0 {
-		cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+releaseKey+"=install")
-	}
+	w.model.unavailable = s.number("unavailable")
 	for h := range w.machines {
 		cfg.NodeName, cfg.DataDir = hostName(h), filepath.Join(w.dir, hostName(h))
 		w.machines[h] = &machine{member: w.model.members[h], settings: cfg, addr: address(h + 1), seed: h < s.number("size")}
+		if w.model.unavailable > 0 {
+			w.machines[h].equip(s)
+		}
 	}
 }
 
@@ -82,7 +83,7 @@ func (w *world) start(m *machine, s step) {
 	}
 	if s.has("wiped") {
 		w.ok(os.RemoveAll(m.settings.DataDir))
-		m.site.reset()
+		m.site.change(func(s *server) { *s = server{host: s.host, setup: s.setup} })
 	}
 	m.spare = m.spare || s.has("spare")
 	m.seed, m.silent, m.clock = !m.spare, false, cmp.Or(s.duration("clock"), m.clock)
@@ -232,7 +233,7 @@ func (w *world) clone(m *machine, s step) {
 	settings.Bind, settings.DataDir = address(200).String(), must(os.MkdirTemp(w.dir, "clone"))
 	w.ok(os.CopyFS(settings.DataDir, os.DirFS(m.settings.DataDir)))
 	w.model.suspend(m.member, s.duration("for"))
-	p := w.launch(&settings, m.clock, new(site))
+	p := w.launch(&settings, m.clock, &site{server: m.site.state()})
 	for end := after(s.duration("for")); !passed(end) && !p.exited(); {
 		w.wait(time.Second)
 	}

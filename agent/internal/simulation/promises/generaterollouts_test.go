@@ -3,6 +3,7 @@ package promises
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 )
 
 var rolloutOperations = []func(*generator){
@@ -12,15 +13,49 @@ var rolloutOperations = []func(*generator){
 	func(g *generator) { g.add("control", g.host(), "resume") },
 	func(g *generator) { g.add("control", g.host(), "abort") },
 	func(g *generator) { g.add("release", g.host()) },
+	func(g *generator) { g.add("freeze", g.host(), g.pick("on", "on", "off")) },
 }
 
-// generateRollouts returns a scenario in which each fault begins in some phase of a rollout.
+// interruptions are what happens during a rollout on an ordinary day.
+var interruptions = []func(*generator){
+	func(g *generator) { g.add("outage for=2s") },
+	func(g *generator) { g.add("again", g.host()) },
+	func(g *generator) { g.add("control", g.host(), g.pick("pause", "resume", "abort")) },
+	func(g *generator) { g.add("release", g.host()) },
+	func(g *generator) {
+		g.add("freeze", g.host(), "on")
+		g.pass()
+		g.add(g.pick("", "", "control n0 resume", "control n0 abort"))
+		g.add(g.pick("", "wait for=2s\nfreeze n0 off"))
+	},
+	func(g *generator) {
+		hosts := g.group(g.size - 1)
+		g.add("retire", hosts, g.pick("drain", "drain", "maintenance"), g.pick("", "stop"))
+		g.pass()
+		g.add(g.pick("", "", "retire "+hosts+" off"))
+	},
+	func(g *generator) {
+		h := hostName(1 + g.IntN(g.size-1))
+		g.add(g.pick("", "retire "+h+" drain stop\nwait for=1s"))
+		g.add("leave", h)
+		g.pass()
+		g.add(g.pick("", "start "+h))
+	},
+}
+
+// generateRollouts returns the ordinary work of operators, or a scenario in which each fault begins in
+// some phase of a rollout.
 func generateRollouts(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), maxSize: 5}
 	g.size = []int{3, 3, 3, 3, 4, 4, 5}[g.IntN(7)]
+	ordinary := g.IntN(5) < 3
+	g.untidy = ordinary || g.IntN(2) == 0
 	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("unavailable=1", "unavailable=1", "unavailable=2"),
-		g.pick("", "", "reconnect_timeout=20s"))
+		g.pick("", "", "reconnect_timeout=20s"), g.servers())
 	g.add("wait for=1s\n", g.pick("", "release n0", "release n0", "release n0"))
+	if ordinary {
+		return g.ordinaryRollouts()
+	}
 	g.operations = append(g.operations, (*generator).pass, (*generator).pass)
 	for range 2 {
 		g.operations = append(g.operations, rolloutOperations[g.IntN(len(rolloutOperations))])
@@ -34,10 +69,54 @@ func generateRollouts(seed uint64) scenario {
 	})
 }
 
+func (g *generator) ordinaryRollouts() scenario {
+	g.add(g.rarely("release n0 check " + g.harm())) // the next rollout is a fix
+	g.add("wait for=11s")
+	for range 1 + g.IntN(3) {
+		g.rollOut()
+		for range g.IntN(3) {
+			g.pass()
+			interruptions[g.IntN(len(interruptions))](g)
+		}
+		g.add("settle\nwait for=3s\n", g.pick("", "control n0 resume\nsettle"))
+		g.add(g.rarely("undo " + g.host() + "\nsettle"))
+	}
+	return must(parse(g.text.String()))
+}
+
+// servers returns the options of a cluster that make its hosts untidy.
+func (g *generator) servers() string {
+	if !g.untidy {
+		return ""
+	}
+	words := []string{g.pick("poll=1m", "poll=1m", "poll=1s"), g.rarely("patient"), g.rarely("bare=" + g.victim())}
+	for _, option := range []string{"http", "role", "disk", "queue", "green", "newid"} {
+		words = append(words, g.pick("", "", option+"="+g.list()))
+	}
+	return strings.Join(words, " ")
+}
+
+func (g *generator) list() string              { return strings.ReplaceAll(g.group(g.size), " ", ",") }
+func (g *generator) rarely(word string) string { return g.pick(word, "", "", "", "") }
+
+// harm returns the options of a bad release.
+func (g *generator) harm() string {
+	words := []string{g.pick("", "", "warning"), g.pick("", "", "on="+g.list()), g.rarely("after=9s")}
+	if g.untidy {
+		words = append(words, "breaks="+g.pick("ttl", "http", "http", "role", "disk", "queue"))
+	}
+	return strings.Join(words, " ")
+}
+
 func (g *generator) rollOut() {
-	g.add("rollout", g.host(), g.pick("", "", "", g.host()), g.pick("good", "good", "good", "check", "late", "handler"),
-		g.pick("waves=1,100%", "waves=1,100%", "waves=1,2,100%", "waves=2,100%", "waves=100%"),
-		g.pick("", "", fmt.Sprint("only=", 1+g.IntN(g.size-1))), g.pick("", "", "", "failure=pause"), g.pick("", "", "", "", "nodrain"))
+	selection := g.pick("", "", fmt.Sprint("only=", 1+g.IntN(g.size-1)))
+	if g.untidy {
+		selection = g.pick(selection, selection+" blue", fmt.Sprint("all only=", g.size)) + " " + g.rarely("ignore=role")
+	}
+	g.add("rollout", g.host(), g.pick("", "", "", g.host()),
+		g.pick("good", "good", "good", "check "+g.harm(), "check "+g.harm(), "late "+g.harm(), "late "+g.harm(), "handler "+g.rarely("on="+g.list())),
+		g.pick("waves=1,100%", "waves=1,100%", "waves=1,2,100%", "waves=2,100%", "waves=100%"), selection,
+		g.rarely("failure=pause"), g.rarely("nodrain"), g.rarely("approve=1"), g.rarely("force"))
 }
 
 // pass waits for up to the time of a short rollout.

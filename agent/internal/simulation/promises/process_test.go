@@ -64,15 +64,15 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 	p := &process{
 		agent: must(agent.New(*settings, opts)), settings: settings, cancel: cancel, revised: w.revised,
 		parsed: map[string][]healthEntry{}, failed: map[string]bool{}, watched: toEntries(nil, true),
+		deployer: deployer{site: server},
 	}
-	p.site = server
 	addr := netip.MustParseAddrPort(settings.Bind)
 	endpoint, dns := must(w.net.Listen(addr)), resolver{names: &w.names}
 	if w.named {
 		dns.omit = addr
 	}
 	w.ok(p.agent.Start(host.With(ctx, host.Host{
-		Transport: endpoint, DNS: dns, Sockets: &p.sockets, Shell: p.shell, Dial: w.wan.dialer(ctx, must(strconv.Atoi(settings.NodeName[1:]))),
+		Transport: endpoint, DNS: dns, Sockets: &p.sockets, Shell: p.shell, Check: p.site.probe, Dial: w.wan.dialer(ctx, must(strconv.Atoi(settings.NodeName[1:]))),
 		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
 	})))
 

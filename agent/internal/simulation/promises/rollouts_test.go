@@ -2,152 +2,130 @@ package promises
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/api"
 )
 
-// The times of the rollouts in this test.
-const (
-	rolloutWatch   = 4 * time.Second
-	rolloutTimeout = 10 * time.Second
-	// rolloutBound is the time until a rollout has ended or is paused, once the faults have ended.
-	rolloutBound = 3 * time.Minute
-)
-
-// release is a value of releaseKey: a candidate, or the value of a plain put.
-type release struct {
-	value    string // unique; it begins with its kind
-	at       time.Time
-	selected func(host int) bool // nil for a plain put
-
-	// From the response to the start.
-	id      string
-	waves   map[int]int // by host
-	refused bool
-
-	paused     time.Time // when an operator paused it; zero after any other request
-	promoted   bool      // an agent has had it as its stable value
-	undone     bool      // an agent has reported that it will not be promoted
-	rolledBack bool      // an agent has reported that state
-	// split means that an operator has taken it over while its driver was running elsewhere, or had
-	// already promoted it. Then the promotion wins over a rollback.
-	split bool
-	// lenient means that a host was critical before it got the candidate, so its check is no gate.
-	lenient bool
-	got     [maxHosts]time.Time // when each host first read or ran it
-}
-
-func (r *release) is(kind string) bool { return strings.HasPrefix(r.value, kind) }
-
-// mustFail reports whether no member can pass the gate with the candidate.
-func (r *release) mustFail() bool { return r.is("handler") || !r.is("good") && !r.lenient }
-
-// deployment is what the model knows about the release on one host.
-type deployment struct {
-	shows    string    // the value that its readers see
-	lost     time.Time // when others last may have missed the host
-	critical time.Time // when its check was last critical, or without a result
-	drained  time.Time // since when it drains; zero if it does not
-}
-
-// rolloutLog has the releases of all clients.
-type rolloutLog struct {
-	unavailable int // -max-unavailable of all rollouts; 0 if the scenario has none
-	releases    []*release
-	disrupted   time.Time // when the network or a store last had a fault
-	// continued means that a rollout may have begun or gone on without a lost member.
-	continued bool
-}
-
-func (m *model) newRelease(kind string, selected func(int) bool) *release {
-	r := &release{value: fmt.Sprint(kind, "-", len(m.releases)), at: time.Now(), selected: selected}
-	m.releases = append(m.releases, r)
-	return r
-}
-
-// candidate returns the rollout with a value or an ID, or nil.
-func (m *model) candidate(name string) *release {
-	for _, r := range m.releases {
-		if r.selected != nil && name != "" && (r.value == name || r.id == name) {
-			return r
+// checkPlan checks the response to a start.
+func (v *verdict) checkPlan(r *release) {
+	first := 0
+	for h, wave := range r.waves {
+		if wave == 1 {
+			first++
+		}
+		later := func(o *member) bool { return r.waves[o.index] > wave && !o.server.bare() }
+		if v.members[h].server.bare() && v.anyHost(later) {
+			v.add("rollouts: a member without a handler goes first", "plans %v for %s", r.waves, r.value)
 		}
 	}
-	return nil
-}
-
-// ordering must be called before an operator sends a request to o, which reports these rollouts.
-func (m *model) ordering(o *member, action string, known releaseReading) {
-	for _, s := range known.rollouts {
-		if r := m.candidate(s.ID); r != nil && !s.State.Ended() {
-			driver := m.members[hostIndex(s.Driver)]
-			r.split = r.split || r.promoted || driver.running && m.alive(o, driver) != yes
-		}
+	if first > r.firstWave() {
+		v.add("rollouts: the first wave is too large", "plans %v for %s", r.waves, r.value)
 	}
-	if action != "pause" {
-		m.continued = true
-		for _, r := range m.releases {
-			r.paused = time.Time{}
-		}
+	if v.undisturbed(r) && !v.faulted && v.anyHost(func(h *member) bool { return r.selects(h) && r.waves[h.index] == 0 }) {
+		v.add("rollouts: a selected member is left out", "plans %v for %s", r.waves, r.value)
 	}
-}
-
-// trackFaults records which hosts a rollout can rely on.
-func (m *model) trackFaults() {
-	if !m.connected() || !passed(m.calm) {
-		m.disrupted = time.Now()
-	}
-	for _, h := range m.members {
-		apart := !m.connected() && m.affected(h) || slices.ContainsFunc(h.links[:], func(l link) bool { return !passed(l.settled) })
-		if !h.running || apart || !passed(latest(h.settled, h.unsure, h.slow)) {
-			h.lost = time.Now()
-		}
-		if h.starts > 0 && m.crowded(h) {
-			m.disrupted, h.lost = time.Now(), time.Now()
-		}
-	}
-}
-
-// steady reports whether no fault has concerned a host since the start of a rollout.
-func (m *model) steady(h *member, r *release) bool {
-	return h.running && h.lost.Before(r.at) && m.disrupted.Before(r.at)
 }
 
 // checkAdmission applies that o reads or runs a value.
 func (v *verdict) checkAdmission(value string) {
-	r, h := v.candidate(value), v.o.index
-	if r == nil || r.promoted || !r.got[h].IsZero() {
+	r := v.candidate(value)
+	if r == nil || r.promoted || r.reached(v.o) {
 		return
 	}
-	r.got[h] = time.Now()
+	v.checkOrder(r)
+	r.got[v.o.index] = time.Now()
+	held := func(since time.Time) bool {
+		return !since.IsZero() && passed(since.Add(noticeBound+rolloutDrain)) && v.undisturbed(r) && !v.faulted ||
+			!since.IsZero() && passed(since.Add(spreadBound)) && v.undisturbed(r)
+	}
 	switch {
 	case r.refused:
 		v.add("rollouts: a refused start has an effect", "has %s", value)
-	case !r.selected(h):
+	case !r.selects(v.o):
 		v.add("rollouts: candidate on a member that is not selected", "has %s", value)
-	case !r.paused.IsZero() && passed(r.paused.Add(spreadBound)) && !slices.ContainsFunc(v.runningIn(0), func(o *member) bool { return !v.steady(o, r) }):
+	case held(r.paused):
 		v.add("rollouts: admitted during a pause", "has %s", value)
-	}
-	for other, wave := range r.waves {
-		if wave >= r.waves[h] || !v.steady(v.members[other], r) {
-			continue
-		}
-		if r.got[other].IsZero() || time.Since(r.got[other]) < rolloutWatch {
-			v.add("rollouts: admitted before its wave", "has %s before %s was watched", value, hostName(other))
-		} else if r.mustFail() {
-			v.add("rollouts: admitted after a failure", "has %s, which has failed on %s", value, hostName(other))
-		}
+	case held(r.frozen):
+		v.add("rollouts: admitted after a freeze", "has %s", value)
 	}
 }
 
-// trackCheck finds the candidates that o gets after its check was critical.
-func (v *verdict) trackCheck(own releaseReading) {
-	r := v.candidate(own.value)
-	if r != nil && v.o.critical.After(r.at) && v.o.shows != own.value {
-		r.lenient = true
+// checkOrder checks the members before o, which gets the candidate now.
+func (v *verdict) checkOrder(r *release) {
+	wave, approval := r.waves[v.o.index], r.options.number("approve")
+	if h := v.unwatched(r, wave-1); h != nil {
+		v.add("rollouts: admitted before its wave", "has %s before %s was watched", r.value, hostName(h.index))
 	}
-	if v.o.shows = own.value; own.critical {
-		v.o.critical = after(time.Millisecond)
+	canaries, proven := 0, false
+	for _, h := range v.members {
+		if !r.reached(h) {
+			continue
+		}
+		proves := v.proves(h, r)
+		proven = proven || proves != no && time.Since(r.got[h.index]) >= rolloutWatch
+		if !v.reliable(h, r) {
+			continue
+		}
+		if !h.server.bare() && r.before[h.index].allow("site") {
+			canaries++
+		}
+		switch other := r.waves[h.index]; {
+		case other == 0 || other >= wave:
+		case r.fails(h):
+			v.add("rollouts: admitted after a failure", "has %s, which has failed on %s", r.value, hostName(h.index))
+		case other <= approval && wave > approval && proves == yes && !r.approved:
+			v.add("rollouts: admitted before the approval", "has %s", r.value)
+		}
+	}
+	if !proven && canaries >= r.firstWave() && v.reliable(v.o, r) && r.before[v.o.index].allow("site") {
+		v.add("rollouts: an untested release is beyond the first wave", "has %s, as %d others that served", r.value, canaries)
+	}
+}
+
+// checkRestart checks a run of the handler that installs a candidate, or replaces it after a failure.
+func (v *verdict) checkRestart(run installation, own releaseReading) {
+	r := v.candidate(run.value)
+	if r != nil && !r.promoted {
+		r.ran[v.o.index] = true
+	} else if r = v.candidate(run.replaces); r != nil && (r.promoted || run.value != r.previous) {
+		r = nil
+	}
+	if v.o.cause = r; r == nil || r.overwritten || !v.steady(v.o, r) {
+		return
+	}
+	var names []string
+	for _, h := range v.members {
+		if h.cause == r && !passed(h.server.busy) && v.steady(h, r) {
+			names = append(names, hostName(h.index))
+		}
+	}
+	if len(names) > v.unavailable {
+		v.add("rollouts: too many handlers run at once", "installs %q; %v restart, but the limit is %d", run.value, names, v.unavailable)
+	}
+	if !own.drained && !r.options.has("nodrain") && v.o.served.Equal(time.Now()) {
+		v.add("rollouts: a handler runs without a drain", "installs %q", run.value)
+	}
+}
+
+// checkLastServer checks a drain for an update that o begins now. It must precede checkDrains.
+func (v *verdict) checkLastServer(all *[maxHosts]releaseReading) {
+	own := all[v.o.index]
+	if !own.drained || !v.o.drained.IsZero() || !v.o.served.Equal(time.Now()) || len(own.rollouts) == 0 {
+		return
+	}
+	r := v.candidate(own.rollouts[0].ID)
+	if r == nil || v.faulted || r.reached(v.o) || !r.several || r.insisted || r.options.has("force") {
+		return
+	}
+	serves := func(h *member) bool {
+		// An agent can keep a good result for three intervals.
+		recently := time.Since(h.served) < noticeBound+reportLag ||
+			h.running && !h.retired && time.Since(h.served) < 3*(time.Second+h.server.setup.duration("poll"))
+		return h != v.o && recently && (!all[h.index].drained || h.retired || v.unavailable >= len(r.waves))
+	}
+	if !v.anyHost(serves) {
+		v.add("rollouts: the last serving member is drained", "drains for %s", r.value)
 	}
 }
 
@@ -158,34 +136,39 @@ func (v *verdict) checkPromotion(value string) {
 		return
 	}
 	r.promoted = true
+	broken := func(h *member) bool {
+		late := h.server.running == value && passed(h.server.since.Add(r.delay()+reportLag)) && r.worsens(h, r.before[h.index])
+		return r.reached(h) && v.reliable(h, r) && (r.fails(h) || late)
+	}
 	switch {
 	case r.rolledBack && !r.split:
 		v.add("rollouts: promoted after rolled-back", "has %s as the stable value", value)
-	case r.mustFail():
+	case v.anyHost(broken):
 		v.add("rollouts: a bad release is promoted", "has %s as the stable value", value)
-	case latest(r.got[:]...).IsZero():
+	case !v.anyHost(func(h *member) bool { return r.reached(h) && v.proves(h, r) != no }):
 		v.add("rollouts: promoted without a test", "has %s as the stable value", value)
+	case r.options.number("approve") > 0 && !r.approved:
+		v.add("rollouts: promoted before the approval", "has %s as the stable value", value)
+	case !r.frozen.IsZero() && passed(r.frozen.Add(noticeBound)) && !v.faulted && v.undisturbed(r):
+		v.add("rollouts: promoted after a freeze", "has %s as the stable value", value)
 	}
-	for h := range r.waves {
-		if v.steady(v.members[h], r) && (r.got[h].IsZero() || time.Since(r.got[h]) < rolloutWatch) {
-			v.add("rollouts: promoted too early", "has %s as the stable value before %s was watched", value, hostName(h))
-		}
+	if h := v.unwatched(r, maxHosts); h != nil {
+		v.add("rollouts: promoted too early", "has %s as the stable value before %s was watched", value, hostName(h.index))
 	}
 }
 
-// checkStates compares the states that o reports with the values on all hosts.
+// checkStates compares the states that o reports with the values on all hosts, and with their causes.
 func (v *verdict) checkStates(all *[maxHosts]releaseReading) {
 	own := all[v.o.index]
 	for _, s := range own.rollouts {
 		r := v.candidate(s.ID)
-		if r != nil && !r.undone && (s.State == "rolling-back" || s.State == "rolled-back" || s.State == "superseded") {
-			r.undone, v.continued = true, true
+		if r == nil || v.candidate(r.value) != r { // its start has not returned yet, or an undo has its value
+			continue
 		}
-		switch {
-		case r == nil: // its start has not returned yet
-		case s.State == "promoted" && !r.promoted:
+		if s.State == api.RolloutPromoted && !r.promoted {
 			v.add("rollouts: promoted is not true", "reports that for %s, but has the stable value %q", r.value, own.stable)
-		case s.State == "rolled-back":
+		}
+		if s.State == api.RolloutRolledBack {
 			if r.rolledBack = true; r.promoted && !r.split {
 				v.add("rollouts: rolled-back after the promotion", "reports that for %s", r.value)
 			}
@@ -195,10 +178,63 @@ func (v *verdict) checkStates(all *[maxHosts]releaseReading) {
 				}
 			}
 		}
+		if !v.faulted && s.State != api.RolloutRunning && s.State != api.RolloutPromoted {
+			v.checkReason(r, s)
+		}
 	}
 }
 
-// checkDrains counts the hosts that are drained at this instant.
+// checkReason requires that an operator can predict why a rollout does not go on.
+func (v *verdict) checkReason(r *release, s api.Rollout) {
+	switch {
+	case r.overwritten:
+	case s.State == api.RolloutSuperseded:
+		v.add("rollouts: superseded without a write", "reports that for %s", r.value)
+	case s.State != api.RolloutPaused:
+		if !r.aborted && !v.mayFail(r) {
+			v.add("rollouts: a good release is rolled back", "reports for %s: %s", r.value, s.Reason)
+		}
+	case s.NeedsApproval && r.options.number("approve") > 0:
+	case !v.mayPause(r) && !(r.aborted && time.Since(r.ordered) < noticeBound):
+		v.add("rollouts: paused without a reason", "reports for %s: %s", r.value, s.Reason)
+	}
+}
+
+// checkPhases compares what a status says about each member with what has happened there.
+func (v *verdict) checkPhases(s *api.Rollout) {
+	if s == nil {
+		return
+	}
+	r := v.candidate(s.ID)
+	for _, m := range s.Members {
+		h := v.members[hostIndex(m.Name)]
+		if r == nil || r.overwritten || v.candidate(r.value) != r || !v.steady(h, r) || !v.steady(v.o, r) {
+			continue
+		}
+		ran, wrong := r.ran[h.index], false
+		switch m.Phase {
+		case api.PhaseUpdated:
+			wrong = !ran && v.anyHost(func(o *member) bool { return r.selects(o) && !o.server.bare() && v.steady(o, r) }) ||
+				r.delay() == 0 && r.fails(h) && v.reliable(h, r)
+		case api.PhaseUnchanged:
+			wrong = !h.server.bare()
+		case api.PhaseLeft:
+			wrong = v.reliable(h, r)
+		case api.PhaseReturned:
+			wrong = ran && (r.previous == "" && v.put.IsZero() && !v.faulted || s.State == api.RolloutRolledBack && h.server.running == r.value && !r.promoted)
+		case api.PhaseWithdrawn:
+			wrong = r.previous != ""
+		case api.PhaseWaiting, api.PhaseSkipped:
+			wrong = ran && s.State.Ended() && v.undisturbed(r)
+		}
+		if wrong {
+			v.add("rollouts: the phase "+string(m.Phase)+" is not true", "reports that for %s, which runs %q (candidate %q, stable %q)",
+				m.Name, h.server.running, r.value, r.previous)
+		}
+	}
+}
+
+// checkDrains counts the hosts that rollouts drain at this instant, apart from lost and broken ones.
 func (m *model) checkDrains(all *[maxHosts]releaseReading) []violation {
 	var names []string
 	for i, h := range m.members {
@@ -209,7 +245,7 @@ func (m *model) checkDrains(all *[maxHosts]releaseReading) []violation {
 		if h.drained.IsZero() {
 			h.drained = time.Now()
 		}
-		if !m.continued || h.lost.Before(h.drained) {
+		if h.lost.Before(h.drained) && time.Since(h.out) > noticeBound && time.Since(h.ailing) > 2*reportLag {
 			names = append(names, hostName(i))
 		}
 	}
@@ -224,15 +260,15 @@ func (m *model) checkOutcome(all *[maxHosts]releaseReading) (found []violation, 
 	var first *releaseReading
 	for _, o := range m.runningIn(0) {
 		v, own := verdict{model: m, o: o}, &all[o.index]
-		if own.drained {
+		held := own.inState("paused")
+		if own.drained && !o.retired && (!held || o.server.levels() == o.server.usual()) {
 			v.add("rollouts: a drain is left", "has %v", own)
 		}
-		held := own.inState("paused")
 		switch paused = paused || held; {
 		case held || !own.ready:
 		case own.inState("running") || own.inState("rolling-back"):
 			v.add("rollouts: no end", "has %v", own)
-		case own.value != own.stable || own.installed != own.stable:
+		case own.value != own.stable || own.installed != own.stable && !o.server.bare():
 			v.add("rollouts: a member keeps another value", "has %v", own)
 		case first == nil:
 			first = own

@@ -56,10 +56,16 @@ var actions = map[string]func(*world, step){
 	"verify": eachHost((*world).compare), // HOST
 	"event":  eachHost((*world).fire),    // HOST deploy|job
 
-	// These need a cluster with unavailable=N.
-	"rollout": (*world).rollOut,              // HOSTS good|check|late|handler [waves=W] [only=N] [failure=pause] [nodrain]
+	// These need a cluster with unavailable=N. See server for its other options, and effect for RELEASE.
+	"rollout": (*world).rollOut,              // HOSTS RELEASE OPTIONS, which rolloutOptions reads
+	"again":   eachHost((*world).startAgain), // HOST: repeat the latest start
+	"undo":    eachHost((*world).undo),       // HOST: after the end of the latest rollout
 	"control": eachHost((*world).control),    // HOST pause|resume|abort
-	"release": eachHost((*world).putRelease), // HOST
+	"release": eachHost((*world).putRelease), // HOST [RELEASE]
+	"freeze":  eachHost((*world).freeze),     // HOST on|off
+	"retire":  eachHost((*world).retire),     // HOSTS drain|maintenance|off [stop]: stop also ends the server
+	"outage":  (*world).outage,               // for=D: of the database, which the check http needs
+	"settle":  (*world).settle,               // until no rollout runs or rolls back
 
 	// These need a cluster with sites. The last three replace each other.
 	"failover": eachHost((*world).setRule), // HOST [min=N] [after=D] [all]
@@ -143,7 +149,23 @@ func (s step) String() string {
 	return strings.Join(append(fields, s.words...), " ")
 }
 
+// isFault reports whether an action is more than the ordinary work of an operator.
+func (s step) isFault() bool {
+	ordinary := []string{"cluster", "wait", "leave", "heal", "rollout", "again", "undo", "control", "release", "freeze", "retire", "outage", "settle"}
+	return !slices.Contains(ordinary, s.verb) && (s.verb != "start" || len(s.words) > 0)
+}
+
+// names reports whether an option is a list with this host.
+func (s step) names(option string, host int) bool {
+	return slices.Contains(strings.Split(s.option(option), ","), hostName(host))
+}
+
 func (s step) has(word string) bool { return slices.Contains(s.words, word) }
+
+func (s step) without(word string) step {
+	s.words = slices.DeleteFunc(slices.Clone(s.words), func(w string) bool { return w == word })
+	return s
+}
 
 // option returns the value of an option, or "".
 func (s step) option(name string) string {

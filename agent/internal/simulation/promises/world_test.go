@@ -149,6 +149,7 @@ func (w *world) take(s step) {
 	if act := actions[s.verb]; act != nil {
 		w.finish()
 		w.log(s)
+		w.model.faulted = w.model.faulted || s.isFault()
 		act(w, s)
 		w.observe()
 	} else if m := w.machines[s.hosts[0]]; m.process != nil {

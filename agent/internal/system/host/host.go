@@ -1,6 +1,6 @@
-// Package host describes what an agent takes from its machine: the network, the wall clock and the
-// shell. A simulation replaces them through the context of Agent.Start, so that it runs the real
-// start sequence in virtual time.
+// Package host describes what an agent takes from its machine: the network, the wall clock, the
+// shell and the targets of checks. A simulation replaces them through the context of Agent.Start, so
+// that it runs the real start sequence in virtual time.
 package host
 
 import (
@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Host is the machine of an agent. The zero value is the real one.
@@ -26,6 +27,8 @@ type Host struct {
 	ClockOffset time.Duration
 	// ClockJump returns how far the wall clock has jumped in addition.
 	ClockJump func() time.Duration
+	// Check runs the health check with a name.
+	Check func(name string) service.Status
 	// Shell runs the scripts of handlers.
 	Shell func(command string, env []string, input []byte) error
 }
