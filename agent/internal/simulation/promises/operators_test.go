@@ -159,14 +159,17 @@ func (w *world) order(m *machine, action string) error {
 	return err
 }
 
-// freeze stops the writes of the whole cluster, or allows them again.
+// freeze stops the writes of the whole cluster, or allows them again. A thaw has no effect on an agent
+// that has missed the freeze.
 func (w *world) freeze(m *machine, s step) {
 	if m.process == nil {
 		return
 	}
+	w.wait(time.Until(w.model.toggled.Add(noticeBound)))
+	informed := w.model.healthy() || !w.model.faulted && m.starts == 1
 	w.model.freezing(s.has("on"))
 	err := w.call(func(ctx context.Context) error { return m.process.rpc.KVFreeze(ctx, s.has("on"), "") })
-	w.model.froze(s.has("on"), err == nil)
+	w.model.froze(s.has("on"), err == nil && informed)
 }
 
 // putRelease is a plain put, which reaches all members at once.

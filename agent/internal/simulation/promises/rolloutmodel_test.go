@@ -78,6 +78,7 @@ type rolloutLog struct {
 	disrupted   time.Time // when the network or a store last had a fault
 	degraded    time.Time // when a site that usually serves last did not
 	put         time.Time // the last plain write
+	toggled     time.Time // the last freeze or thaw
 	thawed      time.Time // from then on, no agent is frozen
 }
 
@@ -163,13 +164,11 @@ func (m *model) ordering(o *member, action string, known releaseReading) {
 
 // freezing must be called before an operator freezes or thaws the store.
 func (m *model) freezing(on bool) {
-	if on {
+	if m.toggled = time.Now(); on {
 		m.thawed = after(24 * time.Hour)
 	}
 	for _, r := range m.releases {
-		if r.halted = r.halted || on; !on && time.Since(r.frozen) < noticeBound {
-			r.frozen = time.Time{}
-		}
+		r.halted = r.halted || on
 	}
 }
 
