@@ -132,7 +132,7 @@ func (w *world) undo(m *machine, _ step) {
 	r := w.model.newRollout(last.previous, last.value, last.options.without("force"))
 	var plan api.Rollout
 	err := w.call(func(ctx context.Context) (err error) {
-		plan, err = rolloutUndo(ctx, m.process.rpc)
+		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey})
 		return err
 	})
 	if w.planned(m, r, plan, err); err != nil {
