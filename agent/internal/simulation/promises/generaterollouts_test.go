@@ -12,7 +12,7 @@ var rolloutOperations = []func(*generator){
 	func(g *generator) { g.add("control", g.host(), "resume") },
 	func(g *generator) { g.add("control", g.host(), "resume") },
 	func(g *generator) { g.add("control", g.host(), "abort") },
-	func(g *generator) { g.add("release", g.host()) },
+	(*generator).putRelease,
 	func(g *generator) { g.add("freeze", g.host(), g.pick("on", "on", "off")) },
 }
 
@@ -21,7 +21,7 @@ var interruptions = []func(*generator){
 	func(g *generator) { g.add("outage for=2s") },
 	func(g *generator) { g.add("again", g.host()) },
 	func(g *generator) { g.add("control", g.host(), g.pick("pause", "resume", "abort")) },
-	func(g *generator) { g.add("release", g.host()) },
+	(*generator).putRelease,
 	func(g *generator) {
 		g.add("freeze", g.host(), "on")
 		g.pass()
@@ -53,6 +53,7 @@ func generateRollouts(seed uint64) scenario {
 	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("unavailable=1", "unavailable=1", "unavailable=2"),
 		g.pick("", "", "reconnect_timeout=20s"), g.servers())
 	g.add("wait for=1s\n", g.pick("", "release n0", "release n0", "release n0"))
+	g.add(g.pick("", "", "protect n0"))
 	if ordinary {
 		return g.ordinaryRollouts()
 	}
@@ -70,7 +71,7 @@ func generateRollouts(seed uint64) scenario {
 }
 
 func (g *generator) ordinaryRollouts() scenario {
-	g.add(g.rarely("release n0 check " + g.harm())) // the next rollout is a fix
+	g.add(g.rarely("release n0 force check " + g.harm())) // the next rollout is a fix
 	g.add("wait for=11s")
 	for range 1 + g.IntN(3) {
 		g.rollOut()
@@ -117,6 +118,10 @@ func (g *generator) rollOut() {
 		g.pick("good", "good", "good", "check "+g.harm(), "check "+g.harm(), "late "+g.harm(), "late "+g.harm(), "handler "+g.rarely("on="+g.list())),
 		g.pick("waves=1,100%", "waves=1,100%", "waves=1,2,100%", "waves=2,100%", "waves=100%"), selection,
 		g.rarely("failure=pause"), g.rarely("nodrain"), g.rarely("approve=1"), g.rarely("force"))
+}
+
+func (g *generator) putRelease() {
+	g.add("release", g.host(), g.pick("", "same", "delete"), g.pick("", "http", "force"))
 }
 
 // pass waits for up to the time of a short rollout.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -172,20 +174,54 @@ func (w *world) freeze(m *machine, s step) {
 	w.model.froze(s.has("on"), err == nil && informed)
 }
 
-// putRelease is a plain put, which reaches all members at once.
+// protect marks the key, and waits until all agents know that.
+func (w *world) protect(m *machine, _ step) {
+	if m.process == nil || w.model.faulted {
+		return
+	}
+	w.model.protected = w.call(func(ctx context.Context) error {
+		_, err := m.process.rpc.KVProtect(ctx, api.KVProtectRequest{Key: releaseKey})
+		return err
+	}) == nil
+	w.wait(noticeBound)
+}
+
+// putRelease is a plain write, which reaches all members at once unless the key is protected. Only then
+// do the words same and delete apply.
 func (w *world) putRelease(m *machine, s step) {
 	if m.process == nil {
 		return
 	}
-	value := w.model.newValue(s)
-	for _, r := range w.model.releases {
-		r.overwritten = true
+	stable := w.releases[m.index].stable
+	guarded := w.model.protected && !s.has("force") && (w.model.healthy() || !w.model.faulted && m.starts == 1)
+	write, method := api.KVWrite{Key: releaseKey, Value: []byte(w.model.newValue(s))}, http.MethodPut
+	switch {
+	case !guarded:
+		for _, r := range w.model.releases {
+			r.overwritten = true
+		}
+		defer func() { w.model.put = time.Now() }()
+	case stable != "" && s.has("same"):
+		write.Value = []byte(stable)
+	case stable != "" && s.has("delete"):
+		write.Value, write.Delete, method = nil, true, http.MethodDelete
+	default:
+		w.model.barred = append(w.model.barred, string(write.Value))
 	}
-	_ = w.call(func(ctx context.Context) error { // the scenarios about entries check the result
-		_, err := m.process.rpc.KVWrite(ctx, api.KVWrite{Key: releaseKey, Value: []byte(value)})
+	err := w.call(func(ctx context.Context) error {
+		if s.has("http") {
+			return m.process.send(ctx, method, "kv/"+releaseKey, write.Value)
+		}
+		_, err := m.process.rpc.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: s.has("force")})
 		return err
 	})
-	w.model.put = time.Now()
+	if !guarded || !passed(w.model.thawed) { // the scenarios about entries check other results
+		return
+	}
+	refused := err != nil && strings.Contains(err.Error(), "rollout start")
+	if same := stable != "" && s.has("same"); same && err != nil || !same && !refused {
+		w.report(violation{"rollouts: wrong result of a write to a protected key", fmt.Sprint(s, ": ", err)})
+	}
 }
 
 // settle waits until no agent reports a rollout that runs or rolls back.

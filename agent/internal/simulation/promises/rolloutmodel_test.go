@@ -61,7 +61,7 @@ type deployment struct {
 	// When each of these was last true.
 	lost    time.Time // others may have missed the host
 	out     time.Time // it was retired
-	served  time.Time // its site was fit for traffic, apart from the drains of rollouts
+	served  time.Time // it served
 	idled   time.Time // the opposite, or its handler ran
 	ailing  time.Time // a check was worse than usual
 	reached [len(siteChecks)][critical + 1]time.Time
@@ -78,6 +78,8 @@ type rolloutLog struct {
 	disrupted   time.Time // when the network or a store last had a fault
 	degraded    time.Time // when a site that usually serves last did not
 	put         time.Time // the last plain write
+	protected   bool
+	barred      []string  // values whose plain write had to be refused
 	toggled     time.Time // the last freeze or thaw
 	thawed      time.Time // from then on, no agent is frozen
 }
@@ -184,6 +186,9 @@ func (m *model) froze(on, confirmed bool) {
 	}
 }
 
+// serves reports whether the site of a host is fit for traffic, apart from the drains of rollouts.
+func (h *member) serves() bool { return h.running && !h.retired && h.server.levels().allow("site") }
+
 // trackServers records the true state of the checks.
 func (m *model) trackServers() {
 	now := time.Now()
@@ -193,7 +198,7 @@ func (m *model) trackServers() {
 		}
 		s := h.server
 		present, usual := s.levels(), s.usual()
-		serves := h.running && !h.retired && present.allow("site")
+		serves := h.serves()
 		for at, is := range map[*time.Time]bool{
 			&h.out: h.retired, &h.served: serves, &h.idled: !serves || !passed(s.busy), &h.ailing: present != usual,
 			&m.degraded: !serves && usual.allow("site"),

@@ -2,6 +2,7 @@ package promises
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -29,6 +30,9 @@ func (v *verdict) checkPlan(r *release) {
 
 // checkAdmission applies that o reads or runs a value.
 func (v *verdict) checkAdmission(value string) {
+	if slices.Contains(v.barred, value) {
+		v.add("rollouts: a plain write changes a protected key", "has %s", value)
+	}
 	r := v.candidate(value)
 	if r == nil || r.promoted || r.reached(v.o) {
 		return
@@ -86,7 +90,11 @@ func (v *verdict) checkOrder(r *release) {
 // checkRestart checks a run of the handler that installs a candidate, or replaces it after a failure.
 func (v *verdict) checkRestart(run installation, own releaseReading) {
 	r := v.candidate(run.value)
-	if r != nil && !r.promoted {
+	stable := r == nil || r.promoted
+	if stable && run.value == run.replaces && !v.faulted && v.o.starts == 1 && !effectOf(run.value).refuses(v.o.index) {
+		v.add("rollouts: a handler runs without a change", "installs %q again", run.value)
+	}
+	if !stable {
 		r.ran[v.o.index] = true
 	} else if r = v.candidate(run.replaces); r != nil && (r.promoted || run.value != r.previous) {
 		r = nil
@@ -103,7 +111,7 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 	if len(names) > v.unavailable {
 		v.add("rollouts: too many handlers run at once", "installs %q; %v restart, but the limit is %d", run.value, names, v.unavailable)
 	}
-	if !own.drained && !r.options.has("nodrain") && v.o.served.Equal(time.Now()) {
+	if !own.drained && !r.options.has("nodrain") && v.o.serves() {
 		v.add("rollouts: a handler runs without a drain", "installs %q", run.value)
 	}
 }
@@ -111,7 +119,7 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 // checkLastServer checks a drain for an update that o begins now. It must precede checkDrains.
 func (v *verdict) checkLastServer(all *[maxHosts]releaseReading) {
 	own := all[v.o.index]
-	if !own.drained || !v.o.drained.IsZero() || !v.o.served.Equal(time.Now()) || len(own.rollouts) == 0 {
+	if !own.drained || !v.o.drained.IsZero() || !v.o.serves() || len(own.rollouts) == 0 {
 		return
 	}
 	r := v.candidate(own.rollouts[0].ID)

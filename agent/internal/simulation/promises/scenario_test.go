@@ -61,7 +61,8 @@ var actions = map[string]func(*world, step){
 	"again":   eachHost((*world).startAgain), // HOST: repeat the latest start
 	"undo":    eachHost((*world).undo),       // HOST: after the end of the latest rollout
 	"control": eachHost((*world).control),    // HOST pause|resume|abort
-	"release": eachHost((*world).putRelease), // HOST [RELEASE]
+	"release": eachHost((*world).putRelease), // HOST [RELEASE] [same|delete] [http|force]
+	"protect": eachHost((*world).protect),    // HOST
 	"freeze":  eachHost((*world).freeze),     // HOST on|off
 	"retire":  eachHost((*world).retire),     // HOSTS drain|maintenance|off [stop]: stop also ends the server
 	"outage":  (*world).outage,               // for=D: of the database, which the check http needs
@@ -151,7 +152,7 @@ func (s step) String() string {
 
 // isFault reports whether an action is more than the ordinary work of an operator.
 func (s step) isFault() bool {
-	ordinary := []string{"cluster", "wait", "leave", "heal", "rollout", "again", "undo", "control", "release", "freeze", "retire", "outage", "settle"}
+	ordinary := strings.Fields("cluster wait leave heal rollout again undo control release protect freeze retire outage settle")
 	return !slices.Contains(ordinary, s.verb) && (s.verb != "start" || len(s.words) > 0)
 }
 
