@@ -122,7 +122,10 @@ func (d *drill) newAuthority() *certificate {
 
 // issue writes the files NAME.pem and NAME.key.
 func (d *drill) issue(authority *certificate, name string) {
-	c := d.sign(authority, &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}})
+	d.save(d.sign(authority, &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}), name)
+}
+
+func (d *drill) save(c *certificate, name string) {
 	key, err := x509.MarshalPKCS8PrivateKey(c.key)
 	d.must(err)
 	d.write(name+".key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))

@@ -4,13 +4,19 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/cookiejar"
 	"strings"
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-const requestInterval = 500 * time.Millisecond
+const (
+	requestInterval = 500 * time.Millisecond
+	// busyInterval gives each of three hosts twice the 20 requests in a watch that -max-errors needs.
+	busyInterval  = 80 * time.Millisecond
+	stickyClients = 5
+)
 
 // These files follow the tutorial and load-balancers.md. DIR is replaced.
 const (
@@ -36,6 +42,7 @@ frontend www
   backend "web" {
     service = "web"
     options = "check inter 2s"
+    lines = [LINES]
   }
 }
 `
@@ -83,10 +90,17 @@ func (d *drill) installBalancer() {
 	if d.fleet.nginx {
 		config, target = nginxConfig, nginxTarget
 	}
-	fill := strings.NewReplacer("DIR", d.path(d.edge, "")).Replace
+	lines, service := "", ""
+	if d.fleet.sticky {
+		lines = `"cookie SRV insert indirect nocache"`
+	}
+	if d.fleet.failover {
+		service = " failover = true "
+	}
+	fill := strings.NewReplacer("DIR", d.path(d.edge, ""), "LINES", lines).Replace
 	d.write("edge/balancer.conf", fill(config))
 	path := d.write("edge/lbsync.hcl", fill(fmt.Sprintf(
-		"state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\nservice \"web\" {}\n%s", d.sourceOptions(), target)))
+		"state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\nservice \"web\" {%s}\n%s", d.sourceOptions(), service, target)))
 	d.step(d.edge, "gossip-lbsync once -no-reload -config %s", path)
 	if r := d.run(d.edge, nil, "gossip-lbsync", "once", "-no-reload", "-config", path); r.Code != 0 {
 		d.stuck(d.edge, "cannot run `gossip-lbsync once`: %s", r.Stdout+r.Stderr)
@@ -96,7 +110,7 @@ func (d *drill) installBalancer() {
 
 func (d *drill) startBalancer() {
 	h, b := d.edge, &d.balancer
-	d.step(h, "start the load balancer, gossip-lbsync, and two requests a second")
+	d.step(h, "start the load balancer, gossip-lbsync, and steady requests")
 	config := d.path(h, "balancer.conf")
 	if d.fleet.nginx {
 		b.proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
@@ -112,7 +126,39 @@ func (d *drill) startBalancer() {
 		return err
 	}))
 	d.startSync()
-	b.stopRequests = every(requestInterval, func() { go d.request(ns) })
+	d.startRequests(ns)
+}
+
+// startRequests starts the users. For deploys, they send POST requests that take 2 s or more: so
+// each host always has one in progress, and no load balancer hides its loss by a retry.
+func (d *drill) startRequests(ns *namespace) {
+	var stops []func()
+	user := func(interval time.Duration, client *http.Client, method, path string) {
+		stops = append(stops, every(interval, func() { go d.request(client, method, path) }))
+	}
+	d.balancer.stopRequests = func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+	switch {
+	case d.fleet.way == "":
+		user(requestInterval, ns.client(), http.MethodGet, "/")
+	case d.fleet.busy:
+		user(busyInterval, ns.client(), http.MethodPost, "/work/0")
+	default:
+		user(requestInterval, ns.client(), http.MethodPost, "/work/2")
+	}
+	if long := d.fleet.longRequest; long > 0 {
+		client := ns.client()
+		client.Timeout += long
+		user(long/5, client, http.MethodPost, fmt.Sprint("/work/", int(long.Seconds())))
+	}
+	for i := 0; d.fleet.sticky && i < stickyClients; i++ {
+		client := ns.client()
+		client.Jar, _ = cookiejar.New(nil) // it never fails
+		user(2*time.Second, client, http.MethodPost, "/work/2")
+	}
 }
 
 func (d *drill) startSync() {
@@ -132,11 +178,11 @@ func (d *drill) killBalancer() {
 	d.balancer.proxy.Kill()
 }
 
-func (d *drill) request(ns *namespace) {
+func (d *drill) request(client *http.Client, method, path string) {
 	start := time.Now()
-	status, body, err := ns.get(balancerAddr, "/")
+	status, body, err := send(client, method, balancerAddr, path, "")
 	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("status %d", status)
+		err = fmt.Errorf("status %d: %.20q", status, body)
 	}
 	d.judge(d.oracle.Request(start, time.Now(), body, err))
 }

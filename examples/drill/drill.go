@@ -24,6 +24,7 @@ type drill struct {
 	began   time.Time
 	// random makes all choices. A draw must never depend on timing, or a seed would not repeat.
 	random *rand.Rand
+	seed   uint64
 	fleet  fleet
 
 	prod      *cluster
@@ -33,6 +34,11 @@ type drill struct {
 	authority *certificate // signs new certificates
 	addresses int          // used so far
 	values    int          // written so far
+
+	modules string // the directory with rolling-deploy
+	apps    apps
+	gateway *host // of the second site
+	deployer
 
 	// correct undoes the mistake that the operator has made, if there is one.
 	correct func()
@@ -47,10 +53,11 @@ func newRandom(s spec) *rand.Rand {
 	return rand.New(rand.NewPCG(s.seed, name.Sum64()))
 }
 
-func runInside(stage *harness.Stage, s spec) {
+func runInside(stage *harness.Stage, modules string, s spec) {
 	p, _ := findProcedure(s.procedure)
-	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s)}
-	d.fleet = chooseFleet(d.random, p)
+	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: modules}
+	d.resource = "release"
+	d.fleet = chooseFleet(d.random, p, s.seed)
 	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
 	var err error
 	d.network, err = newNetwork(stage)
@@ -109,6 +116,9 @@ func (d *drill) must(err error) {
 // chance reports true in one of n cases.
 func (d *drill) chance(n int) bool { return d.random.IntN(n) == 0 }
 
+// sometimes is like chance, but false for the first seed: the fixed drill takes the hardest case.
+func (d *drill) sometimes(n int) bool { return d.chance(n) && d.seed != 1 }
+
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func (d *drill) pick(hosts []*host) *host { return pick(d.random, hosts...) }
@@ -119,8 +129,8 @@ func (d *drill) shuffled(hosts []*host) []*host {
 	return hosts
 }
 
-func without(hosts []*host, others ...*host) []*host {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return slices.Contains(others, h) })
+func without[T comparable](all []T, others ...T) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(others, v) })
 }
 
 // pause lets time pass as a part of the procedure.

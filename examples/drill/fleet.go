@@ -42,9 +42,16 @@ type fleet struct {
 	writes, newHosts int           // still to come at the worst moments
 	pace             time.Duration // between two hosts of a roll: none for a script
 	careless         bool          // the operator forgets a step or takes a wrong key, if the procedure has one
+	deployFleet
 }
 
-func chooseFleet(r *rand.Rand, p procedure) fleet {
+// trait is a part of the description of a fleet.
+type trait struct {
+	set  bool
+	text string
+}
+
+func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f := fleet{
 		webs: 2 + r.IntN(3), named: chance(2), keyed: chance(2), keyInSettings: chance(3),
@@ -53,9 +60,13 @@ func chooseFleet(r *rand.Rand, p procedure) fleet {
 		nginx:   chance(2), tokens: chance(8), tls: chance(8), bootWrites: chance(4),
 		writes: pick(r, 0, 2, 3), newHosts: r.IntN(2), careless: chance(2), pace: pick(r, 0, 5*time.Second),
 	}
+	if p.ways != nil {
+		chooseDeployFleet(r, &f, p.ways, seed)
+	}
 	if p.require != nil {
 		p.require(&f)
 	}
+	f.reconcile()
 	// Without a name or key, stores that were written to before they met need not merge.
 	f.bootWrites = f.bootWrites && (f.named || f.keyed)
 	return f
@@ -66,14 +77,11 @@ func (f fleet) keepsData() bool { return f.storage == persistent || f.storage ==
 
 func (f fleet) String() string {
 	parts := []string{fmt.Sprintf("edge and %d web hosts", f.webs), "seeds by " + string(f.seeds), string(f.storage)}
-	for _, trait := range []struct {
-		set  bool
-		text string
-	}{
+	for _, trait := range append([]trait{
 		{f.named, "a name"}, {f.keyed, "a key"}, {!f.named && !f.keyed, "no name or key"},
 		{f.leaveOnTerminate, "leave_on_terminate"}, {f.nginx, "nginx"}, {!f.nginx, "HAProxy"},
 		{f.tokens, "tokens"}, {f.tls, "TLS"},
-	} {
+	}, f.traits()...) {
 		if trait.set {
 			parts = append(parts, trait.text)
 		}
@@ -189,10 +197,21 @@ func (d *drill) found(c *cluster, hosts ...*host) {
 func (d *drill) setUp() {
 	d.prod = d.newCluster("prod")
 	d.createCredentials()
+	deploys := d.fleet.way != ""
+	if deploys {
+		d.prepareDeploys()
+	}
 	hosts := d.newHosts(d.prod, d.fleet.webs)
 	d.edge = d.newHost(d.prod, "edge")
 	d.edge.web = false
+	d.apps.primary = hosts[0]
 	d.found(d.prod, append(hosts, d.edge)...)
+	if deploys {
+		d.storeRelease()
+	}
 	d.installBalancer()
 	d.settle()
+	if deploys {
+		d.goLive()
+	}
 }

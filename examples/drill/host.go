@@ -34,6 +34,7 @@ type host struct {
 	ns     *namespace
 	agent  *harness.Process
 	server *harness.Process
+	app    *app // instead of server, in a fleet with deploys
 	starts int
 	shown  string // the settings in the last step
 
@@ -133,7 +134,12 @@ func (d *drill) configure(h *host, s settings) {
 		config["data_dir"] = ""
 	}
 	config["event_handlers"] = []string{handler}
-	if h.web {
+	if d.fleet.failover {
+		d.configureSite(h, config)
+	}
+	if h.app != nil {
+		d.configureDeploys(h, config)
+	} else if h.web {
 		config["service"] = map[string]any{
 			"name": "web", "port": 8080, "check": map[string]string{"http": "http://localhost:8080/health", "interval": "5s"},
 		}
@@ -168,7 +174,9 @@ func (d *drill) powerOn(h *host) {
 	d.must(h.ns.setHostname(h.name))
 	h.on = true
 	d.step(h, "power on as %s at %s, with %s", h.name, h.addr, h.storage)
-	if h.web {
+	if h.web && d.fleet.way != "" {
+		d.bootApp(h)
+	} else if h.web {
 		config := d.write(h.id+"/web.conf", fmt.Sprintf(webConfig, h.id))
 		h.server = d.spawn(h, "web", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
 		d.must(d.eventually(func() error { _, _, err := h.ns.get(webAddr, "/"); return err }))
@@ -192,8 +200,12 @@ func (d *drill) start(hosts ...*host) {
 			d.wipe(h)
 		}
 		d.step(h, "start the agent")
-		h.agent = d.spawn(h, "agent", d.system("env"), "HANDLED="+d.path(h, "handled"),
-			d.stage.Program("gossip"), "agent", "-config-file="+d.path(h, "agent.json"))
+		args := []string{"HANDLED=" + d.path(h, "handled")}
+		if d.fleet.sudo && h.web {
+			args = append(args, unprivileged...)
+		}
+		args = append(args, d.stage.Program("gossip"), "agent", "-config-file="+d.path(h, "agent.json"))
+		h.agent = d.spawn(h, "agent", d.system("env"), args...)
 	}
 	for _, h := range hosts {
 		if err := d.eventually(func() error {
@@ -203,6 +215,7 @@ func (d *drill) start(hosts ...*host) {
 		}); err != nil {
 			d.stuck(h, "does not answer: %v", err)
 		}
+		d.register(h)
 		d.watch(h)
 	}
 }

@@ -31,8 +31,6 @@ const (
 	drillLimit = 12 * time.Minute
 	// minParallel drills run side by side even on a busy machine.
 	minParallel = 8
-	// fixedSeeds is the number of fixed drills for each procedure.
-	fixedSeeds = 2
 )
 
 // spec determines all choices of a drill.
@@ -45,17 +43,18 @@ type spec struct {
 func (s spec) String() string { return fmt.Sprintf("%s %d", s.procedure, s.seed) }
 
 type options struct {
-	bin, procedure       string
-	seed                 uint64
-	count, parallel      int
-	duration, watch      time.Duration
-	fixed, long, verbose bool
+	bin, modules, procedure string
+	seed                    uint64
+	count, parallel         int
+	duration, watch         time.Duration
+	fixed, long, verbose    bool
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip and gossip-lbsync")
-	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure: "+strings.Join(procedureNames(), ", "))
+	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
+	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
+	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match a pattern such as 'deploy-*': "+strings.Join(procedureNames(""), ", "))
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
@@ -64,14 +63,14 @@ func main() {
 	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure, or skip them if this machine cannot")
 	flag.BoolVar(&o.long, "long", false, "run each procedure once, and watch the fleet for "+longWatch.String())
 	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
-	inside := flag.String("inside", "", "internal: run one drill in this directory, as the first process of its namespaces")
+	inside := flag.String("inside", "", "internal: run one drill in this directory, in new namespaces")
 	flag.Parse()
-	if _, known := findProcedure(o.procedure); flag.NArg() > 0 || o.parallel < 1 || o.procedure != "" && !known {
+	if flag.NArg() > 0 || o.parallel < 1 || len(procedureNames(o.procedure)) == 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
 	if *inside != "" {
-		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, spec{o.procedure, o.seed, o.watch})
+		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, o.modules, spec{o.procedure, o.seed, o.watch})
 		return
 	}
 	if err := runAll(o); err != nil {
@@ -82,10 +81,7 @@ func main() {
 
 // specs returns the drills that the options select.
 func (o options) specs() iter.Seq[spec] {
-	names := procedureNames()
-	if o.procedure != "" {
-		names = []string{o.procedure}
-	}
+	names := procedureNames(o.procedure)
 	if o.count == 0 && o.duration == 0 && !o.fixed {
 		if o.seed != 0 {
 			o.count = 1
@@ -101,7 +97,8 @@ func (o options) specs() iter.Seq[spec] {
 		if o.long {
 			first = append(first, spec{name, o.seed, longWatch})
 		}
-		for seed := uint64(1); o.fixed && seed <= fixedSeeds; seed++ {
+		p, _ := findProcedure(name)
+		for seed := uint64(1); o.fixed && seed <= p.fixedSeeds(); seed++ {
 			first = append(first, spec{name, seed, o.watch})
 		}
 	}
@@ -141,6 +138,22 @@ func supported() error {
 	return nil
 }
 
+// missing returns what a drill needs beyond the others, and this machine lacks.
+func (o options) missing(s spec) error {
+	p, _ := findProcedure(s.procedure)
+	f := chooseFleet(newRandom(s), p, s.seed)
+	for program, needed := range map[string]bool{"curl": f.way != "", "sudo": f.sudo, "setpriv": f.sudo} {
+		if _, err := harness.LookPath(program); needed && err != nil {
+			return fmt.Errorf("%s is not installed; run `make deps`", program)
+		}
+	}
+	if !f.way.usesTerraform() {
+		return nil
+	}
+	_, err := harness.FindTerraform()
+	return err
+}
+
 // busy watches the machine for a second, and reports whether processes queue for its processors.
 // Agents that starve mark each other as failed, so no further drill may start then.
 func busy() bool {
@@ -174,12 +187,18 @@ func runAll(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var (
-		running       sync.WaitGroup
-		mu            sync.Mutex
-		ended, failed int
+		running                sync.WaitGroup
+		mu                     sync.Mutex
+		ended, failed, skipped int
 	)
 	slots, start := make(chan struct{}, o.parallel), time.Now()
 	for s := range o.specs() {
+		if err := o.missing(s); err != nil {
+			fmt.Printf("skip %s: %v\n", s, err)
+			skipped++
+			time.Sleep(100 * time.Millisecond) // bounds the output of -time
+			continue
+		}
 		for busy() && len(slots) >= minParallel && ctx.Err() == nil {
 			continue // busy takes a second
 		}
@@ -202,6 +221,9 @@ func runAll(o options) error {
 	}
 	running.Wait()
 	fmt.Printf("drill: %d of %d drills passed in %s\n", ended-failed, ended, time.Since(start).Round(time.Second))
+	if skipped > 0 {
+		fmt.Printf("drill: %d more were skipped\n", skipped)
+	}
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
@@ -218,10 +240,13 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	stage, err1 := harness.New(o.bin)
 	self, err2 := os.Executable()
 	attributes, err3 := isolated()
-	if err := errors.Join(err1, err2, err3); err != nil {
+	modules, err4 := filepath.Abs(o.modules)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return fmt.Sprintf("FAIL %s: %v\n", s, err), false
 	}
-	cmd := exec.CommandContext(ctx, self, "-inside", stage.Dir, "-bin", stage.Bin,
+	// The shell is the init process. As on a real host, it reaps the orphans of killed handlers.
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `"$@"; exit $?`, "init", self,
+		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules,
 		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
 	var steps, verdict strings.Builder
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &steps, &verdict, attributes

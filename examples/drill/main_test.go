@@ -8,15 +8,20 @@ import (
 )
 
 func TestSpecs(t *testing.T) {
+	fixed := 0
+	for _, p := range procedures {
+		fixed += int(p.fixedSeeds())
+	}
 	for name, tt := range map[string]struct {
 		options
 		want int
 	}{
 		"a seed alone repeats one drill": {options{seed: 7}, 1},
 		"count":                          {options{count: 200}, 200},
-		"fixed":                          {options{fixed: true}, fixedSeeds * len(procedures)},
+		"fixed":                          {options{fixed: true}, fixed},
 		"long":                           {options{long: true, count: 1}, len(procedures) + 1},
-		"one procedure":                  {options{fixed: true, procedure: "move"}, fixedSeeds},
+		"one procedure":                  {options{fixed: true, procedure: "move"}, 2},
+		"a pattern":                      {options{fixed: true, procedure: "rotate-*"}, 6},
 	} {
 		distinct := map[spec]bool{}
 		for s := range tt.specs() {
@@ -32,7 +37,7 @@ func TestPrintedSeedRepeatsTheFleet(t *testing.T) {
 	for s := range (options{count: 100, seed: 1}).specs() {
 		again := slices.Collect(options{procedure: s.procedure, seed: s.seed}.specs())
 		p, _ := findProcedure(s.procedure)
-		if len(again) != 1 || chooseFleet(newRandom(again[0]), p) != chooseFleet(newRandom(s), p) {
+		if len(again) != 1 || chooseFleet(newRandom(again[0]), p, s.seed) != chooseFleet(newRandom(s), p, s.seed) {
 			t.Fatalf("%s is repeated as %v", s, again)
 		}
 	}

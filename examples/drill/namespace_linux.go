@@ -21,16 +21,32 @@ func isolated() (*syscall.SysProcAttr, error) {
 	}, nil
 }
 
+// requireIsolation fails unless this process is the first child of the init process of a new namespace.
+func requireIsolation() error {
+	if os.Getpid() != 2 || os.Getppid() != 1 {
+		return errors.New("the process has no namespaces of its own")
+	}
+	return nil
+}
+
 // mountSystem gives an isolated process its own /proc and /etc/resolv.conf.
 func mountSystem(resolvConf string) error {
-	if os.Getpid() != 1 {
-		return errors.New("the process has no namespaces of its own")
+	if err := requireIsolation(); err != nil {
+		return err
 	}
 	if err := unix.Mount("proc", "/proc", "proc", 0, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
-	if err := unix.Mount(resolvConf, "/etc/resolv.conf", "", unix.MS_BIND, ""); err != nil {
-		return fmt.Errorf("mount /etc/resolv.conf: %w", err)
+	return replaceFile("/etc/resolv.conf", resolvConf)
+}
+
+// replaceFile lets an isolated process and its descendants see another file at a path.
+func replaceFile(path, other string) error {
+	if err := requireIsolation(); err != nil {
+		return err
+	}
+	if err := unix.Mount(other, path, "", unix.MS_BIND, ""); err != nil {
+		return fmt.Errorf("mount %s: %w", path, err)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ type namespace struct{}
 
 func isolated() (*syscall.SysProcAttr, error) { return nil, errNoNamespaces }
 func mountSystem(string) error                { return errNoNamespaces }
+func replaceFile(string, string) error        { return errNoNamespaces }
 func newNamespace() (*namespace, error)       { return nil, errNoNamespaces }
 func (*namespace) path() string               { return "" }
 func (*namespace) do(func() error) error      { return errNoNamespaces }

@@ -221,6 +221,9 @@ func (d *drill) finish(watch time.Duration) {
 		}
 	}
 	d.settle()
+	if d.fleet.way.usesKey() {
+		d.checkStored()
+	}
 }
 
 // forget removes a member that will not return, once the host has marked it as failed.

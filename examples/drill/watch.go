@@ -29,10 +29,25 @@ const (
 	answerLimit = 20 * time.Second
 )
 
-// get sends a request from the namespace. It has its own connection, so it is never repeated.
+// client sends requests from the namespace. Each has its own connection, so it is never repeated.
+func (n *namespace) client() *http.Client {
+	return &http.Client{Timeout: answerLimit, Transport: &http.Transport{DialContext: n.dial, DisableKeepAlives: true}}
+}
+
 func (n *namespace) get(addr, path string) (status int, body string, err error) {
-	client := http.Client{Timeout: answerLimit, Transport: &http.Transport{DialContext: n.dial, DisableKeepAlives: true}}
-	resp, err := client.Get("http://" + addr + path)
+	return n.send(http.MethodGet, addr, path, "")
+}
+
+func (n *namespace) send(method, addr, path, content string) (status int, body string, err error) {
+	return send(n.client(), method, addr, path, content)
+}
+
+func send(client *http.Client, method, addr, path, content string) (status int, body string, err error) {
+	req, err := http.NewRequest(method, "http://"+addr+path, strings.NewReader(content))
+	if err != nil {
+		return 0, "", err
+	}
+	resp, err := client.Do(req)
 	if err != nil {
 		return 0, "", err
 	}

@@ -1,6 +1,7 @@
 // Package oracle judges all drills by one promise: an ordinary procedure either works, or stops and
 // says so before harm is done. Harm is a lost or foreign entry, a handler that runs without a change,
-// a split cluster, or a failed request.
+// a split cluster, or a failed request. For deploys, it is also a bad release beyond the first wave, a
+// release that the operator has not asked for, too many restarts at once, or a false report.
 //
 // Its inputs are what the operator did, what a user can see, and the time. It does no I/O, and does
 // not know which procedure runs.
@@ -76,6 +77,7 @@ type host struct {
 	running  bool
 	view     View
 	disk     disk
+	program  program
 	answered time.Time            // the last request that it served
 	left     map[string]time.Time // when it left other clusters
 }
@@ -87,13 +89,15 @@ type Oracle struct {
 	hosts    map[string]*host
 	ledgers  map[string]*ledger
 	balanced string // the cluster with the load balancer
+	backup   string // the cluster to which it may fail over
+	deploys  deploys
 	outages  [][2]time.Time
 	due      time.Time
 }
 
 // New returns an oracle for a fleet whose load balancer belongs to this cluster.
 func New(balanced string) *Oracle {
-	return &Oracle{hosts: map[string]*host{}, ledgers: map[string]*ledger{}, balanced: balanced}
+	return &Oracle{hosts: map[string]*host{}, ledgers: map[string]*ledger{}, balanced: balanced, deploys: deploys{open: map[string]bool{}}}
 }
 
 func (o *Oracle) lock() (unlock func()) {
@@ -184,6 +188,9 @@ func (o *Oracle) Excused(start, end time.Time) bool {
 }
 
 func (o *Oracle) excused(start, end time.Time) bool {
+	if len(o.webs(func(p program) bool { return !p.broken.IsZero() && !end.Before(p.broken) })) > 0 {
+		return true
+	}
 	return slices.ContainsFunc(o.outages, func(t [2]time.Time) bool { return !end.Before(t[0]) && start.Before(t[1]) })
 }
 
@@ -198,7 +205,7 @@ func (o *Oracle) Request(start, end time.Time, id string, err error) *Finding {
 	}
 	h := o.host(id)
 	h.answered = end
-	if h.Cluster != o.balanced && start.Sub(h.left[o.balanced]) > Rejoin && o.ledger(o.balanced).mixed == nil {
+	if h.Cluster != o.balanced && h.Cluster != o.backup && start.Sub(h.left[o.balanced]) > Rejoin && o.ledger(o.balanced).mixed == nil {
 		return found(MixedClusters, id, "of %s served a request for %s", h.Cluster, o.balanced)
 	}
 	return nil
@@ -235,6 +242,7 @@ func (o *Oracle) Unsettled(now time.Time) []Finding {
 		for _, f := range []*Finding{
 			o.judgeMembers(id, h),
 			o.ledger(h.Cluster).judgeComplete(id, h.view.Entries, first[h.Cluster].view.Entries),
+			o.judgeRelease(id, h),
 			o.judgeTraffic(id, h, now),
 		} {
 			if f != nil {

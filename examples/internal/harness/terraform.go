@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -26,13 +27,21 @@ type Terraform struct {
 // ErrNoTerraform reports that neither terraform nor tofu is on the PATH.
 var ErrNoTerraform = errors.New("neither terraform nor tofu is on the PATH")
 
+// FindTerraform returns the path of terraform or tofu.
+func FindTerraform() (string, error) {
+	for _, name := range []string{"terraform", "tofu"} {
+		if program, err := exec.LookPath(name); err == nil {
+			return program, nil
+		}
+	}
+	return "", ErrNoTerraform
+}
+
 // Terraform creates a working directory with this main.tf.
 func (s *Stage) Terraform(config string) (*Terraform, error) {
-	program, err := exec.LookPath("terraform")
+	program, err := FindTerraform()
 	if err != nil {
-		if program, err = exec.LookPath("tofu"); err != nil {
-			return nil, ErrNoTerraform
-		}
+		return nil, err
 	}
 	mirror := s.Path("mirror")
 	for _, host := range []string{"registry.terraform.io", "registry.opentofu.org"} {
@@ -71,6 +80,11 @@ func (t *Terraform) Name() string { return filepath.Base(t.Program) }
 // Run runs a subcommand. An exit code other than 0 is not an error.
 func (t *Terraform) Run(ctx context.Context, args ...string) (Result, error) {
 	return t.stage.Run(ctx, t.env, t.Program, append([]string{"-chdir=" + t.Dir}, args...)...)
+}
+
+// Command returns the arguments with which the program env runs a subcommand.
+func (t *Terraform) Command(args ...string) []string {
+	return slices.Concat(t.env, []string{t.Program, "-chdir=" + t.Dir}, args)
 }
 
 // Must is like Run, but an exit code other than 0 is an error.

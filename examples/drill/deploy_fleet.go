@@ -1,0 +1,319 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+const releaseKey = "release/web"
+
+// way is a supported way to deploy.
+type way string
+
+const (
+	byRollout way = "rollout"
+	byUpdate  way = "service update"
+	byEntry   way = "gossip_entry"
+	byModule  way = "rolling-deploy"
+)
+
+func (w way) usesKey() bool       { return w == byRollout || w == byEntry }
+func (w way) usesTerraform() bool { return w == byEntry || w == byModule }
+
+// deployFleet is the untidiness that matters to deploys. It is empty in other drills.
+type deployFleet struct {
+	way         way
+	protected   bool // the key of the release
+	noKey       bool // the key has no value yet
+	pauses      bool // -on-failure pause
+	api         bool // each host has a second service
+	standby     bool // each host has db, which is critical except on the primary
+	green       bool // each host has a second instance of web, which is stopped
+	newID       bool // the web server registers itself, with a new ID at each start
+	nodeWarns   bool
+	checkWarns  bool          // a failure of the check of web is a warning
+	interval    time.Duration // of all checks
+	slowHandler bool
+	noHandler   bool // on the first host
+	sudo        bool // the agent is not root, and its handler uses sudo
+	stubborn    bool // the handler ignores SIGTERM
+	nested      bool // the entry handler calls service update
+	staging     bool // the third host has another role, and the same handler
+	autoscaling bool // hosts get no traffic until their handlers are done
+	sticky      bool
+	longRequest time.Duration
+	busy        bool // enough requests to judge the errors of one host
+	failover    bool // to a second site, below two local instances
+}
+
+// chooseDeployFleet adds the traits of deploys. The first seeds take the ways in their order, so that
+// the fixed seeds cover them.
+func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
+	chance := func(n int) bool { return r.IntN(n) == 0 }
+	f.deployFleet = deployFleet{
+		way: pick(r, ways...), protected: chance(2), api: chance(3), standby: chance(3), green: chance(5),
+		newID: chance(6), nodeWarns: chance(3), checkWarns: chance(3),
+		interval:    pick(r, 5*time.Second, 5*time.Second, time.Minute),
+		slowHandler: chance(4), noHandler: chance(6), sudo: chance(4), nested: chance(8), sticky: chance(10),
+		longRequest: pick(r, 0, 0, 0, 0, 4*time.Second, 4*time.Second, 20*time.Second),
+	}
+	if seed-1 < uint64(len(ways)) {
+		f.way = ways[seed-1]
+	}
+	f.webs = pick(r, 2, 3, 3, 4)
+	if f.sticky || f.longRequest > 10*time.Second {
+		f.webs = 2 // each drain takes long
+	}
+	f.tokens, f.tls, f.bootWrites = false, false, false
+}
+
+// reconcile removes traits that contradict others.
+func (f *fleet) reconcile() {
+	f.nginx = f.nginx && !f.sticky && !f.busy
+	f.green = f.green && !f.newID
+	f.nested = f.nested && f.way.usesKey() && !f.newID
+	f.noHandler = f.noHandler && f.way.usesKey()
+	f.protected = f.protected && f.way.usesKey() && !f.noKey
+	f.sudo = f.sudo && f.way != byUpdate
+}
+
+// undoes reports whether a failed deploy is expected to roll back by itself.
+func (f deployFleet) undoes() bool { return f.way.usesKey() && !f.pauses }
+
+func (f deployFleet) traits() []trait {
+	return []trait{
+		{f.way != "", "deploys by " + string(f.way)}, {f.protected, "a protected key"}, {f.noKey, "a new key"},
+		{f.api, "two services on a host"}, {f.standby, "a primary with standbys"}, {f.green, "a stopped second instance"},
+		{f.newID, "a new ID at each start"}, {f.nodeWarns, "a node check that warns"},
+		{f.checkWarns, "a check whose failure is a warning"}, {f.interval > 0, "checks every " + f.interval.String()},
+		{f.slowHandler, "slow handlers"}, {f.noHandler, "a host without a handler"}, {f.sudo, "sudo"},
+		{f.stubborn, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
+		{f.staging, "a host of another role"}, {f.sticky, "sticky sessions"},
+		{f.longRequest > 0, "requests of " + f.longRequest.String()}, {f.failover, "a failover rule"},
+	}
+}
+
+// The handlers follow deploy.md and the README of rolling-deploy. curl stands in for the download
+// and for systemctl.
+const (
+	installScript = `curl -sf http://` + managerAddr + `/download/$1 || exit 1
+curl -sf http://` + managerAddr + `/restart/$1
+`
+	entryScript = `[ "$GOSSIP_ENTRY_DELETED" = false ] || exec curl -sf http://` + managerAddr + `/deleted
+INSTALL "$(cat)"
+`
+	eventScript = `read -r release wave || [ -n "$release" ] || exit 1
+[ "$wave" = "wave=$SERF_TAG_WAVE" ] || exit 0
+last=$(cat DIR/LTIME 2>/dev/null)
+[ "$SERF_USER_LATE" = true ] && [ "$SERF_USER_LTIME" -le "${last:-0}" ] && exit 0
+echo "$SERF_USER_LTIME" >DIR/LTIME
+INSTALL "$release" && echo "$release" >DIR/RELEASE
+`
+)
+
+// unprivileged starts a program as the user nobody. It keeps access to the files of the drill, but
+// cannot signal the processes of root.
+var unprivileged = []string{
+	"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--inh-caps=+dac_override", "--ambient-caps=+dac_override",
+}
+
+func (d *drill) writeScript(name, text string) string {
+	path := d.write(name, "#!/bin/sh\n"+text)
+	d.must(os.Chmod(path, 0o755))
+	return path
+}
+
+// prepareDeploys creates what the hosts need before they boot.
+func (d *drill) prepareDeploys() {
+	d.apps.releases = map[string]*release{}
+	d.outdated = d.newRelease(outdated)
+	d.original = d.newRelease(sound)
+	d.oracle.Manages(oracle.Key{Name: releaseKey, Protected: d.fleet.protected, Missing: d.fleet.noKey}, d.original.name)
+	script := installScript
+	if d.fleet.stubborn {
+		script = "trap '' TERM\n" + script
+	}
+	install := d.writeScript("install-web", script)
+	if d.fleet.sudo {
+		sudoers := d.write("sudoers", "Defaults env_reset, !fqdn, !syslog\n#65534 ALL=NOPASSWD: "+install+"\n")
+		d.must(os.Chmod(sudoers, 0o440))
+		d.must(replaceFile("/etc/sudoers", sudoers))
+	}
+}
+
+func (d *drill) hasHandler(h *host) bool {
+	return h.cluster == d.prod && (!d.fleet.noHandler || h != d.hosts[0])
+}
+
+// waveOf returns the tag wave of a host, for rolling-deploy.
+func (d *drill) waveOf(h *host) string {
+	switch {
+	case h == d.hosts[0]:
+		return "canary"
+	case h == d.hosts[1] && d.fleet.webs > 2 && !d.fleet.staging:
+		return "half"
+	}
+	return "rest"
+}
+
+func (d *drill) isStaging(h *host) bool { return d.fleet.staging && h == d.hosts[2] }
+
+// updateArgs returns the arguments of gossip that update the web server of a host by a command.
+func (d *drill) updateArgs() []string {
+	args := []string{"service", "update", "web"}
+	if d.fleet.green {
+		args[2] = "web-blue"
+	}
+	if d.forced {
+		args = append(args, "-force")
+	}
+	return append(args, "--")
+}
+
+// writeHandler writes the handler of a host, and returns its path.
+func (d *drill) writeHandler(h *host) string {
+	command, script := []string{d.stage.Path("install-web")}, entryScript
+	if d.fleet.sudo {
+		command = append([]string{"sudo"}, command...)
+	}
+	if d.fleet.way == byModule {
+		script = eventScript
+	}
+	// While the fleet is set up, there is no traffic to protect.
+	if d.fleet.way == byModule || d.fleet.nested && d.balancer.proxy != nil {
+		command = append(append([]string{d.stage.Program("gossip")}, d.updateArgs()...), command...)
+	}
+	return d.writeScript(h.id+"/deploy", strings.NewReplacer("INSTALL", strings.Join(command, " "), "DIR/", d.path(h, "")+"/").Replace(script))
+}
+
+func (d *drill) httpCheck(name, url string) map[string]any {
+	return map[string]any{"name": name, "http": "http://" + url, "interval": d.fleet.interval.String()}
+}
+
+func (d *drill) instanceID(h *host) string {
+	switch {
+	case d.fleet.newID:
+		return fmt.Sprint("web-", locked(d, func() int { return h.app.starts }), "x")
+	case d.fleet.green:
+		return "web-blue"
+	}
+	return "web"
+}
+
+func (d *drill) webService(h *host) map[string]any {
+	health := d.httpCheck("health", webAddr+"/health")
+	if d.fleet.checkWarns && !d.fleet.newID { // the network cannot register a script
+		delete(health, "http")
+		health["args"] = []string{"sh", "-c", "curl -sf http://" + webAddr + "/health || exit 1"}
+	}
+	return map[string]any{
+		"id": d.instanceID(h), "name": "web", "port": 8080, "tags": []string{"blue"},
+		"checks": []any{health, d.httpCheck("queue", webAddr+"/queue")},
+	}
+}
+
+// register registers a web server that does so itself.
+func (d *drill) register(h *host) {
+	if d.fleet.newID && h.app != nil {
+		// If the agent is down or refuses, the oracle misses the instance.
+		_, _, _ = h.ns.send(http.MethodPut, httpAddr, "/v1/agent/service/register", toJSON(d.webService(h)))
+	}
+}
+
+// configureDeploys adds the services, checks and handlers of a web host to its settings.
+func (d *drill) configureDeploys(h *host, config map[string]any) {
+	f := d.fleet
+	services := []any{}
+	if !f.newID {
+		services = append(services, d.webService(h))
+	}
+	for _, s := range []struct {
+		set             bool
+		id, name, check string
+		port            int
+		url             string
+	}{
+		{f.api, "api", "api", "api", 9000, managerAddr + "/api"},
+		{f.standby, "db", "db", "role", 9000, managerAddr + "/role"},
+		{f.green, "web-green", "web", "green", 8081, "127.0.0.1:8081/health"},
+	} {
+		if s.set {
+			services = append(services, map[string]any{"id": s.id, "name": s.name, "port": s.port, "check": d.httpCheck(s.check, s.url)})
+		}
+	}
+	tags := map[string]string{"role": "web", "wave": d.waveOf(h)}
+	if d.isStaging(h) {
+		tags["role"] = "staging"
+	}
+	config["services"], config["check"], config["tags"] = services, d.httpCheck("disk", managerAddr+"/disk"), tags
+	if f.autoscaling && d.offers("-await-entry-handlers", "agent") {
+		config["await_entry_handlers"] = true
+	}
+	switch {
+	case !d.hasHandler(h):
+	case f.way.usesKey():
+		config["event_handlers"] = []string{handler, "entry:" + releaseKey + "=" + d.writeHandler(h)}
+	case f.way == byModule:
+		config["event_handlers"] = []string{
+			handler, "user:deploy=" + d.writeHandler(h), "query:release=cat " + d.write(h.id+"/RELEASE", d.original.name),
+		}
+	}
+}
+
+// offers reports whether the help of a command has a word. With the programs of an earlier release,
+// the operator goes without a safeguard that they lack, and the drill shows the harm.
+func (d *drill) offers(word string, command ...string) bool {
+	r, err := d.stage.Run(context.Background(), nil, "gossip", append(command, "-help")...)
+	d.must(err)
+	return strings.Contains(r.Stdout+r.Stderr, word)
+}
+
+// storeRelease takes the first steps of deploy.md, before the fleet gets traffic.
+func (d *drill) storeRelease() {
+	d.operator = d.pick(d.members(d.prod))
+	if d.fleet.way.usesKey() && !d.fleet.noKey {
+		args := []string{"kv", "put", "-wait=30s"}
+		if d.fleet.protected && d.offers("-protect", "kv", "put") {
+			args = append(args, "-protect")
+		}
+		d.gossip(d.edge, append(args, releaseKey, d.original.name)...)
+	}
+	if d.fleet.failover {
+		d.linkSite()
+	}
+	// Programs that register themselves have no instance yet when the load balancer starts.
+	d.must(d.eventually(func() error {
+		if addrs := d.edge.ns.lookUpWeb(); len(addrs) < d.fleet.webs {
+			return fmt.Errorf("web has only %v", addrs)
+		}
+		return nil
+	}))
+}
+
+// goLive lets handlers restart the web servers from now on.
+func (d *drill) goLive() {
+	d.change(func() { d.apps.live = true })
+	if d.fleet.nested {
+		for _, h := range d.webs() {
+			d.writeHandler(h)
+		}
+	}
+}
+
+// checkStored shows the oracle the key of the release on all hosts.
+func (d *drill) checkStored() {
+	for _, h := range d.members(d.prod) {
+		status, value, err := h.ns.get(httpAddr, "/v1/kv/"+releaseKey+"?raw")
+		if err != nil || status != http.StatusOK {
+			value = oracle.Deleted
+		}
+		d.judge(d.oracle.Stored(h.id, value))
+	}
+}

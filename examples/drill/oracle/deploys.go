@@ -1,0 +1,295 @@
+package oracle
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The kinds of harm that only a deploy can do.
+const (
+	BadRelease   Kind = "bad release"
+	WrongRelease Kind = "wrong release"
+	LostCapacity Kind = "lost capacity"
+	FalseReport  Kind = "false report"
+)
+
+// Deploy is what the operator has asked for.
+type Deploy struct {
+	Release string
+	Bad     bool // it makes a check worse on some host, or fails more requests than the operator allows
+	// Reach is the number of hosts that may start the release; of a bad one, only hosts on which it
+	// is bad count. 0 is no limit.
+	Reach int
+	// Unavailable is the number of hosts that may restart at once. 0 is no limit.
+	Unavailable int
+	Undoes      bool     // the operator expects a failure to be undone
+	Unselected  []string // hosts that it leaves out
+}
+
+// Key is the entry that has the release.
+type Key struct {
+	Name      string
+	Protected bool
+	Missing   bool // it has no value to return to
+}
+
+// Report is what the command of a deploy, and then its status, tell the operator.
+type Report struct {
+	Succeeded, RolledBack bool
+	Output                string
+	Updated, Returned     []string // hosts
+}
+
+// program is the web server of a host.
+type program struct {
+	release    string
+	follows    bool   // the host has a handler
+	handled    string // the release of the last entry handler, once that has restarted the program
+	restarting bool
+	broken     time.Time // since when the release fails requests, if it does
+	joined     int       // deploys before the host started
+}
+
+// deploys is the state of all deploys of a drill.
+type deploys struct {
+	key      Key
+	stable   string          // the release on which the hosts must end
+	open     map[string]bool // releases whose deploys have neither succeeded nor been undone
+	present  Deploy
+	count    int
+	reached  map[string]bool // hosts that count against present.Reach
+	obstacle []string
+	deleted  string // a host whose handler has run for a deletion
+}
+
+// Manages records the key of the release, and the release that all hosts run.
+func (o *Oracle) Manages(key Key, release string) {
+	defer o.lock()()
+	o.deploys.key, o.deploys.stable = key, release
+}
+
+// Runs records the release with which a host boots, and whether it has a handler.
+func (o *Oracle) Runs(id, release string, follows bool) {
+	defer o.lock()()
+	o.host(id).program = program{release: release, follows: follows, joined: o.deploys.count}
+}
+
+// Deploying records that the operator starts a deploy, or continues it with other limits.
+func (o *Oracle) Deploying(d Deploy) {
+	defer o.lock()()
+	s := &o.deploys
+	if !s.open[d.Release] {
+		s.reached = map[string]bool{}
+		s.count++
+	}
+	s.present, s.open[d.Release] = d, true
+}
+
+// Aborted records that the operator has aborted the deploy long before any host could start its release.
+func (o *Oracle) Aborted() {
+	defer o.lock()()
+	clear(o.deploys.open)
+}
+
+// Obstacle records a reason for which the deploy of a good release may stop. The next report of a
+// failure must contain one of the words.
+func (o *Oracle) Obstacle(words ...string) {
+	defer o.lock()()
+	o.deploys.obstacle = words
+}
+
+// FailsOver records that the hosts of this cluster may serve the load balancer.
+func (o *Oracle) FailsOver(cluster string) {
+	defer o.lock()()
+	o.backup = cluster
+}
+
+// Outage records that something which all hosts need fails for this time.
+func (o *Oracle) Outage(now time.Time, lasts time.Duration) {
+	defer o.lock()()
+	o.outage(now, now.Add(lasts+Change))
+}
+
+// ReleaseBroke records that a host fails requests although it gets traffic by its last checks.
+// Requests may fail until it has started another release.
+func (o *Oracle) ReleaseBroke(id string, now time.Time) {
+	defer o.lock()()
+	if p := &o.host(id).program; p.broken.IsZero() {
+		p.broken = now
+	}
+}
+
+func (s *deploys) judgeWanted(id, action, release string) *Finding {
+	if release == s.stable || s.open[release] {
+		return nil
+	}
+	return found(WrongRelease, id, "%s %s, which no deploy asks for; the hosts are to run %s", action, release, s.stable)
+}
+
+// Installing judges the start of the entry handler of the release.
+func (o *Oracle) Installing(id, release string) *Finding {
+	defer o.lock()()
+	p := &o.host(id).program
+	if p.handled == release {
+		return found(NeedlessRun, id, "ran its handler again for %s", describe(o.deploys.key.Name, release))
+	}
+	p.handled = ""
+	return o.deploys.judgeWanted(id, "ran its handler for", release)
+}
+
+// Uninstalling judges a run of that handler for a deletion.
+func (o *Oracle) Uninstalling(id string) *Finding {
+	defer o.lock()()
+	s := &o.deploys
+	o.host(id).program.handled = ""
+	switch {
+	case s.key.Missing:
+	case s.key.Protected || len(s.open) == 0:
+		return found(LostEntry, id, "ran its handler for a deletion of %s", s.key.Name)
+	default:
+		s.deleted = id // the report must have a warning
+	}
+	return nil
+}
+
+// Restarting judges that a host stops its web server to start a release, which may be bad on it.
+func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
+	defer o.lock()()
+	h, s := o.host(id), &o.deploys
+	if !h.running {
+		return nil
+	}
+	h.program.restarting = true
+	if f := s.judgeWanted(id, "starts", release); f != nil {
+		return f
+	}
+	if d := s.present; release == d.Release && bad == d.Bad {
+		if s.reached[id] = true; d.Reach > 0 && len(s.reached) > d.Reach {
+			kind := WrongRelease
+			if bad {
+				kind = BadRelease
+			}
+			return found(kind, id, "starts %s, which has now reached %v instead of at most %d", release, slices.Sorted(maps.Keys(s.reached)), d.Reach)
+		}
+	}
+	// A host that boots during the deploy has had no traffic, so its restart takes no capacity away.
+	down := o.webs(func(p program) bool { return p.restarting && p.joined < s.count })
+	if limit := s.present.Unavailable; limit > 0 && len(down) > limit {
+		return found(LostCapacity, id, "restarts, so %v restart at once instead of at most %d", down, limit)
+	}
+	return nil
+}
+
+// Restarted records that a host runs a release.
+func (o *Oracle) Restarted(id, release string, now time.Time) {
+	defer o.lock()()
+	p := &o.host(id).program
+	if !p.broken.IsZero() {
+		o.outage(p.broken, now)
+	}
+	p.release, p.handled, p.restarting, p.broken = release, release, false, time.Time{}
+}
+
+// webs returns the sorted IDs of the running web hosts of the load balancer that match.
+func (o *Oracle) webs(match func(program) bool) (ids []string) {
+	for id, h := range o.hosts {
+		if h.running && h.Web && h.Cluster == o.balanced && match(h.program) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Deployed judges the end of the command of a deploy.
+func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
+	defer o.lock()()
+	s := &o.deploys
+	o.extend(now.Add(Rejoin))
+	if s.deleted != "" && (!strings.Contains(r.Output, "Warning") || !strings.Contains(r.Output, "moved")) {
+		return found(LostEntry, s.deleted, "ran its handler for a deletion of %s, and the plan had no warning", s.key.Name)
+	}
+	f := o.judgeFailure(r)
+	if r.Succeeded {
+		f = o.judgeSuccess(r)
+		s.stable = s.present.Release
+	}
+	if f == nil {
+		f = o.judgeClaim(r.Returned, "returned", s.stable)
+	}
+	if r.Succeeded || r.RolledBack {
+		clear(s.open)
+	}
+	s.obstacle, s.deleted = nil, ""
+	return f
+}
+
+func (o *Oracle) judgeSuccess(r Report) *Finding {
+	s := &o.deploys
+	d := s.present
+	if d.Bad {
+		return found(BadRelease, "the deploy", "of %s reports success", d.Release)
+	}
+	for _, id := range d.Unselected {
+		if p := o.host(id).program; (p.restarting || p.release == d.Release) && !strings.Contains(r.Output, id) {
+			return found(FalseReport, id, "installs %s although it is not selected, and the output does not name it", d.Release)
+		}
+	}
+	selected := slices.DeleteFunc(o.webs(func(p program) bool { return p.follows && p.joined < s.count }),
+		func(id string) bool { return slices.Contains(d.Unselected, id) })
+	return o.judgeClaim(slices.Concat(r.Updated, selected), "updated", d.Release)
+}
+
+func (o *Oracle) judgeFailure(r Report) *Finding {
+	d, words := o.deploys.present, o.deploys.obstacle
+	switch {
+	case d.Bad && d.Undoes && !r.RolledBack:
+		return found(BadRelease, "the deploy", "of %s has failed, and was not undone", d.Release)
+	case d.Bad:
+	case len(words) == 0:
+		return found(Stuck, "the deploy", "of the good release %s fails", d.Release)
+	case !slices.ContainsFunc(words, func(w string) bool { return strings.Contains(r.Output, w) }):
+		return found(Stuck, "the deploy", "of %s stops without naming one of %q", d.Release, words)
+	}
+	return nil
+}
+
+func (o *Oracle) judgeClaim(ids []string, claim, release string) *Finding {
+	for _, id := range ids {
+		if h := o.host(id); h.running && h.program.release != release {
+			return found(FalseReport, id, "is reported as %s to %s, but runs %s", claim, release, h.program.release)
+		}
+	}
+	return nil
+}
+
+// Bypassed judges the answer to an attempt to change the protected key without a rollout.
+func (o *Oracle) Bypassed(attempt string, succeeded bool, output string) *Finding {
+	if succeeded {
+		return found(WrongRelease, attempt, "succeeds on a protected key")
+	}
+	if !strings.Contains(output, "rollout start") {
+		return found(Stuck, attempt, "is refused without naming `rollout start`: %s", output)
+	}
+	return nil
+}
+
+// Stored judges the value of the key on a host after all deploys have ended.
+func (o *Oracle) Stored(id, value string) *Finding {
+	defer o.lock()()
+	if s := &o.deploys; value != s.stable {
+		return found(LostEntry, id, "has %s, not %s", describe(s.key.Name, value), s.stable)
+	}
+	return nil
+}
+
+// judgeRelease finds a host that has not arrived at the release on which it must end.
+func (o *Oracle) judgeRelease(id string, h *host) *Finding {
+	p := h.program
+	if p.follows && p.release != o.deploys.stable && !slices.Contains(o.deploys.present.Unselected, id) {
+		return found(WrongRelease, id, "runs %s, not %s", p.release, o.deploys.stable)
+	}
+	return nil
+}
