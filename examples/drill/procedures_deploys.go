@@ -89,6 +89,7 @@ func forDatabase(f *fleet) {
 	allHandlers(f)
 	f.webs, f.interval = max(3, f.webs), time.Second // so that all checks see the failure
 	f.checkWarns = f.checkWarns && f.newID           // a script each second costs too much
+	f.standby = false
 }
 
 func deployDatabase(d *drill) {
