@@ -193,7 +193,10 @@ func deployWithoutEdge(d *drill) {
 	d.startBalancer()
 }
 
-func forScalingOut(f *fleet) { twoWebs(f); f.autoscaling, f.slowHandler, f.nested = true, true, false }
+func forScalingOut(f *fleet) {
+	twoWebs(f)
+	f.autoscaling, f.slowHandler, f.nested, f.storage = true, true, false, persistent
+}
 
 func deployScaleOut(d *drill) {
 	r := d.newRelease(sound)
