@@ -240,6 +240,9 @@ func (d *drill) terraformConfig(r *release) string {
 		if d.healthyFor != "" {
 			config += fmt.Sprintf("  healthy_for = %q\n", d.healthyFor)
 		}
+		if d.fleet.green { // the module cannot select instances
+			config += "  ignore_checks = [\"green\"]\n"
+		}
 		return config + "}\n"
 	}
 	config := fmt.Sprintf("resource \"gossip_entry\" %q {\n  key = %q\n  value = %q\n%s  rollout {\n", d.resource, releaseKey, r.name, d.arguments)

@@ -68,6 +68,9 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 		f.way = ways[seed-1]
 	}
 	f.webs = pick(r, 2, 3, 3, 4)
+	if f.way == byModule {
+		f.webs = min(f.webs, 3) // one host in each wave
+	}
 	if f.sticky || f.longRequest > 10*time.Second {
 		f.webs = 2 // each drain takes long
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/drill/oracle"
+	"github.com/gossip/gossip/examples/internal/harness"
 )
 
 // quickDrains is for procedures that need many drains, or a certain number of hosts.
@@ -34,6 +35,7 @@ func protecting(f *fleet) { f.protected = true }
 // repair follows the failure of a bad release that is not undone: the operator deploys the old one.
 func (d *drill) repair() {
 	if !d.fleet.undoes() {
+		d.healthyFor = "0s" // the old release is known to work
 		d.deploy(d.original)
 		d.repaired("deploy the old release")
 	}
@@ -46,26 +48,20 @@ func deployBad(d *drill) {
 	if d.fleet.standby && d.fleet.webs > 2 && !d.fleet.noHandler && d.chance(2) {
 		r.worksOn = d.hosts[0]
 		d.step(nil, "# it works on the host of the primary")
-		if d.fleet.way == byModule {
-			d.reach = d.fleet.webs - 2 // a wave of the module can be larger
-		}
 	}
 	d.deploy(r)
-	d.reach = 0
 	d.repair()
 }
 
 func deployLate(d *drill) {
 	r := d.newRelease(pick(d.random, breaksLater, breaksInUse))
-	d.healthyFor = "10s"
 	d.deploy(r)
-	d.healthyFor = ""
 	d.repair()
 }
 
 // deployLagging breaks the first wave of rolling-deploy while it deploys the second.
 func deployLagging(d *drill) {
-	d.reach = 2
+	d.reach, d.healthyFor = 2, pick(d.random, "", "0s")
 	d.deploy(d.newRelease(breaksNext))
 	d.reach = 0
 	d.repair()
@@ -138,9 +134,7 @@ func deployFailover(d *drill) {
 		deployGood(d)
 		return
 	}
-	d.healthyFor = "10s"
 	d.deploy(d.newRelease(breaksInUse))
-	d.healthyFor = ""
 	d.repair()
 }
 
@@ -278,6 +272,7 @@ func deployInterrupt(d *drill) {
 
 // revert applies the old release while the rollout of another one has not ended.
 func (d *drill) revert() {
+	d.healthyFor = "0s"
 	if d.fleet.way == byEntry {
 		d.oracle.Obstacle("rollout")
 	}
@@ -360,20 +355,29 @@ func deployFreeze(d *drill) {
 func deployApprove(d *drill) {
 	r := d.newRelease(sound)
 	d.options = []option{simpleOption("pause-after", "1")}
-	approve := func(r *release, begin func()) {
-		d.reach = 1
-		d.oracle.Obstacle("approv")
-		begin()
-		d.pause(5 * time.Second)
-		d.reach = 0
-		d.resume(r)
-	}
-	approve(r, func() { d.deploy(r) })
+	d.reach = 1
+	d.approve(r, d.begin(r))
 	if d.fleet.way == byRollout {
-		approve(d.original, func() {
-			d.announce(d.original)
-			d.conclude(d.background(d.operator, "rollout", "undo", releaseKey))
-		})
+		d.reach = 1 // an undo has the options of the last rollout
+		d.announce(d.original)
+		d.approve(d.original, d.background(d.operator, "rollout", "undo", releaseKey))
+	}
+}
+
+// approve resumes a rollout some time after its first wave. The command exits then; Terraform waits.
+func (d *drill) approve(r *release, p *harness.Process) {
+	if d.fleet.way == byRollout {
+		d.oracle.Obstacle("approv")
+		d.conclude(p)
+	} else {
+		d.until(p, "the rollout is paused", func() bool { return d.status().State == "paused" })
+	}
+	d.pause(5 * time.Second)
+	d.reach = 0
+	d.announce(r)
+	d.conclude(d.background(d.operator, "rollout", "resume", releaseKey))
+	if d.fleet.way == byEntry {
+		d.conclude(p)
 	}
 }
 

@@ -62,6 +62,7 @@ type deploys struct {
 	reached  map[string]bool // hosts that count against present.Reach
 	obstacle []string
 	deleted  string // a host whose handler has run for a deletion
+	warned   bool   // a plan of an open deploy has announced that
 }
 
 // Manages records the key of the release, and the release that all hosts run.
@@ -208,7 +209,8 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	defer o.lock()()
 	s := &o.deploys
 	o.extend(now.Add(Rejoin))
-	if s.deleted != "" && (!strings.Contains(r.Output, "Warning") || !strings.Contains(r.Output, "moved")) {
+	s.warned = s.warned || strings.Contains(r.Output, "Warning") && strings.Contains(r.Output, "moved")
+	if s.deleted != "" && !s.warned {
 		return found(LostEntry, s.deleted, "ran its handler for a deletion of %s, and the plan had no warning", s.key.Name)
 	}
 	f := o.judgeFailure(r)
@@ -221,6 +223,7 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	}
 	if r.Succeeded || r.RolledBack {
 		clear(s.open)
+		s.warned = false
 	}
 	s.obstacle, s.deleted = nil, ""
 	return f
