@@ -43,6 +43,11 @@ func (a *Agent) startServices() {
 	a.life.OnStop("checks", checks.Stop)
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
+	if a.cfg.AwaitEntryHandlers {
+		published := len(cfg.Before) > 0
+		a.catchUp = a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
+		defer a.life.Go(func() { a.catchUp.Run(a.life) })
+	}
 	a.services.Start(checks)
 	a.life.OnStop("services", func(context.Context) error {
 		a.services.Stop()
@@ -50,6 +55,14 @@ func (a *Agent) startServices() {
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
 	a.startUpdates()
+}
+
+// prelude is cluster.Hooks.Prelude.
+func (a *Agent) prelude() [][]byte {
+	if a.catchUp == nil {
+		return nil
+	}
+	return a.catchUp.Prelude(a.catalog.Newest())
 }
 
 // startUpdates lets clients and rollouts update the services of this agent.

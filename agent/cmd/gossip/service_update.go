@@ -17,7 +17,7 @@ func drainFlags(fs *flag.FlagSet, req *api.ServiceUpdateRequest, note string) {
 	fs.IntVar(&req.MinHealthy, "min-healthy", 1, "`N`: "+note+"number of other instances that must serve (default 1)")
 	fs.DurationVar(&req.Wait, "min-healthy-timeout", time.Minute, "`TIME`: "+note+"maximum wait for these instances; 0 refuses at once (default 1m)")
 	fs.DurationVar(&req.Drain, "drain", time.Second, "`TIME`: "+note+"minimum time of the drain, for clients of DNS and HTTP (default 1s)")
-	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultStepTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 1m)")
+	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultBalancerTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 2m)")
 	fs.DurationVar(&req.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: "+note+"maximum time of all steps together (default 10m)")
 	fs.BoolVar(&req.Force, "force", false, note+"continue if load balancers do not confirm, or the agent appears isolated")
 }
@@ -136,7 +136,9 @@ func (c *cli) runChange(ctx context.Context, argv []string, f format) error {
 		cmd.Stdout = c.stderr
 	}
 	fmt.Fprintf(c.stderr, "running %s\n", clean(argv[0]))
-	switch err := runAttached(ctx, cmd); {
+	switch survivors, err := runAttached(ctx, cmd); {
+	case len(survivors) > 0:
+		return fmt.Errorf("%s was stopped, but the processes %v still run; end them as root: %w", argv[0], survivors, context.Cause(ctx))
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s was stopped: %w", argv[0], context.Cause(ctx))
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // programs in the background may keep its output open

@@ -28,16 +28,18 @@ import (
 )
 
 const (
-	prefix = kv.BalancerPrefix
+	prefix      = kv.BalancerPrefix
+	notAnswered = "gossip-lbsync has not answered"
 
-	// A load balancer whose process is gone stops updates for blockTime. Then it causes warnings
-	// until forgetTime.
+	// A load balancer whose process is gone is known until forgetTime. Updates wait returnTime for it,
+	// which covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
+	returnTime = 15 * time.Second
 	blockTime  = 10 * time.Minute
 	forgetTime = 24 * time.Hour
 
 	maxBalancers = 32       // of one agent
 	maxEntry     = 64 << 10 // bytes
-	maxAnswers   = 4096     // in memory, for each load balancer
+	maxAnswers   = 16384    // with their counters, in memory for each load balancer
 	maxText      = 400      // bytes
 )
 
@@ -66,22 +68,45 @@ type Balancers struct {
 	cfg     Config
 	started time.Time
 
-	mu    sync.Mutex
-	local map[string]*local // by key
+	mu        sync.Mutex
+	local     map[string]*local      // by key
+	failovers map[failover]time.Time // with their last report
 }
 
 // local is a load balancer that has announced itself since the start of this agent.
 type local struct {
-	value     []byte                    // of its entry
+	announcement
 	questions chan api.BalancerQuestion // nil while its process is gone
 	gone      time.Time
 	answers   map[uint64]api.BalancerAnswer
+	recorded  int // answers and counters since answers was empty
+}
+
+// pass sends a question to the process, unless its queue is full. The caller holds mu.
+func (l *local) pass(q api.BalancerQuestion) {
+	select {
+	case l.questions <- q:
+	default:
+	}
 }
 
 // announcement is the value of an entry.
 type announcement struct {
 	Services []string `json:"services"`
 	Entries  []string `json:"entries,omitempty"`
+	Counts   bool     `json:"counts,omitempty"` // see api.BalancerRequest
+	// Outlives means that the process still ran when its agent left the cluster.
+	Outlives bool `json:"outlives,omitempty"`
+	// Failovers are services by site. Only the entry without a name has them, and nothing else.
+	Failovers map[string][]string `json:"failovers,omitempty"`
+}
+
+// announcementOf reads an entry. One that cannot be read uses nothing.
+func announcementOf(e *kv.Entry) (a announcement) {
+	if e != nil {
+		_ = json.Unmarshal(e.Value, &a)
+	}
+	return a
 }
 
 // concerns reports whether a question is for this load balancer. The zero question is for all.
@@ -92,14 +117,18 @@ func (a announcement) concerns(q api.BalancerQuestion) bool {
 	return q.Service == "" || slices.Contains(a.Services, q.Service)
 }
 
-// New returns Balancers. They restore the entries of this agent that another agent has buried.
+// New returns Balancers. They restore the entries of running processes that another agent has deleted.
 func New(cfg Config) *Balancers {
-	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}}
+	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}, failovers: map[failover]time.Time{}}
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		for key, l := range b.local {
-			_ = b.write(key, l.value) // the entry has fitted before
+			if l.questions != nil {
+				_ = b.write(key, l.announcement) // the entry has fitted before
+			} else if e := cfg.Store.Get(key); e == nil || e.Deleted {
+				delete(b.local, key)
+			}
 		}
 	})
 	return b
@@ -113,7 +142,8 @@ func splitKey(key string) (node, name string) {
 	return node, name
 }
 
-func (b *Balancers) write(key string, value []byte) error {
+func (b *Balancers) write(key string, a announcement) error {
+	value, _ := json.Marshal(a)
 	if e := b.cfg.Store.Get(key); e != nil && slices.Equal(e.Value, value) {
 		return nil
 	}
@@ -123,8 +153,7 @@ func (b *Balancers) write(key string, value []byte) error {
 // keys returns the entries below a prefix that a question concerns.
 func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) {
 	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
-		var a announcement
-		if _ = json.Unmarshal(e.Value, &a); !e.Deleted && a.concerns(q) { // one that cannot be read uses nothing
+		if !e.Deleted && announcementOf(e).concerns(q) {
 			keys = append(keys, e.Key)
 		}
 		return true
@@ -134,8 +163,8 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
-	value, _ := json.Marshal(announcement{set(req.Services), set(req.Entries)})
-	if req.Name == "" || len(value) > maxEntry {
+	announced := announcement{Services: set(req.Services), Entries: set(req.Entries), Counts: req.Counts}
+	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
 		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
 	b.buryOrphans()
@@ -148,10 +177,10 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	if known := b.remembered(api.BalancerQuestion{}); len(known) >= maxBalancers && !slices.Contains(known, own) {
 		return nil, nil, fmt.Errorf("an agent has at most %d load balancers", maxBalancers)
 	}
-	if err := b.write(own, value); err != nil {
+	if err := b.write(own, announced); err != nil {
 		return nil, nil, err
 	}
-	l := &local{value: value, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
+	l := &local{announcement: announced, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
 	b.local[own] = l
 	return l.questions, func() {
 		b.mu.Lock()
@@ -173,10 +202,13 @@ func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 	return 0, false
 }
 
-// remembered is keys for this agent. It deletes the entries that are older than forgetTime. The
-// caller holds mu.
+// remembered is keys for the load balancers of this agent. It deletes the entries that are older than
+// forgetTime. The caller holds mu.
 func (b *Balancers) remembered(q api.BalancerQuestion) []string {
 	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), q), func(key string) bool {
+		if _, name := splitKey(key); name == "" {
+			return true
+		}
 		if d, _ := b.absence(key); d < forgetTime {
 			return false
 		}
@@ -200,6 +232,38 @@ func (b *Balancers) buryOrphans() {
 	}
 }
 
+// Leaving records which load balancers outlive this agent in the cluster. They keep their servers, and
+// cannot confirm a drain. The others were stopped before their agent, as on a host that is removed.
+func (b *Balancers) Leaving() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var errs []error
+	for _, key := range b.remembered(api.BalancerQuestion{}) {
+		a := announcementOf(b.cfg.Store.Get(key))
+		_, gone := b.absence(key)
+		if l := b.local[key]; l != nil {
+			l.Outlives = !gone
+		}
+		a.Outlives = !gone
+		errs = append(errs, b.write(key, a))
+	}
+	return errors.Join(errs...)
+}
+
+// Forget deletes the load balancers of a member, and returns their names. A process that is connected
+// to its agent is announced again.
+func (b *Balancers) Forget(node string) (names []string, err error) {
+	for _, entry := range b.keys(key(node, ""), api.BalancerQuestion{}) {
+		if err := b.cfg.Store.WriteReserved(kv.Write{Key: entry, Delete: true}); err != nil {
+			return names, err
+		}
+		if _, name := splitKey(entry); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
 // Record stores the answer of a load balancer.
 func (b *Balancers) Record(a api.BalancerAnswer) error {
 	b.mu.Lock()
@@ -208,10 +272,15 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	if l == nil || l.questions == nil {
 		return fmt.Errorf("no load balancer with the name %q is connected", a.Name)
 	}
-	if len(l.answers) >= maxAnswers {
+	if l.recorded >= maxAnswers {
 		clear(l.answers) // open questions are repeated
+		l.recorded = 0
 	}
-	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text)}
+	if _, repeated := l.answers[a.ID]; !repeated {
+		l.recorded++
+	}
+	l.recorded += len(a.Responses)
+	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text), Responses: a.Responses}
 	return nil
 }
 
@@ -223,6 +292,10 @@ type question struct {
 	Service  string                `json:"service"`
 	Versions map[string]kv.Version `json:"versions"` // of the entries of the instances, by ID
 	Serving  bool                  `json:"serving,omitempty"`
+	// Count asks for counters instead. Its answer is a list of counts.
+	Count bool `json:"count,omitempty"`
+	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
+	Brief bool `json:"brief,omitempty"`
 	// Entries are sent to an agent that has missed their push.
 	Entries [][]byte `json:"entries,omitempty"`
 }
@@ -233,6 +306,7 @@ type answer struct {
 	Warning   string `json:"warning,omitempty"`
 	Behind    bool   `json:"behind,omitempty"` // the agent lacks a version
 	Gone      bool   `json:"gone,omitempty"`   // it only waits for processes that are gone
+	Lost      bool   `json:"lost,omitempty"`   // with Gone: there is no reason to wait for their return
 
 	remark string // of a load balancer that is done
 }
@@ -242,6 +316,9 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q question
 	if json.Unmarshal(body, &q) != nil || q.Service == "" {
 		return nil, errors.New("invalid question")
+	}
+	if q.Count {
+		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true}))
 	}
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)
@@ -254,20 +331,22 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 		}
 		ask.Instances = append(ask.Instances, id)
 	}
-	return json.Marshal(b.askLocal(ask))
+	return json.Marshal(b.askLocal(ask, q.Brief))
 }
 
 // askLocal passes a question to the load balancers of this agent, and combines their latest answers.
-func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
+// See question.Brief.
+func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	blocked := ""
+	var blocked []string
+	lost := true
 	for _, key := range b.remembered(q) {
 		if d, gone := b.absence(key); gone {
 			_, name := splitKey(key)
 			text := fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
-			if d < blockTime {
-				blocked = text
+			if brief || d < blockTime {
+				blocked, lost = append(blocked, text), lost && d >= returnTime
 			} else {
 				a.Warning = text
 			}
@@ -282,15 +361,12 @@ func (b *Balancers) askLocal(q api.BalancerQuestion) (a answer) {
 			continue
 		}
 		if a.Waiting = latest.Text; a.Waiting == "" {
-			a.Waiting = "gossip-lbsync has not answered"
+			a.Waiting = notAnswered
 		}
-		select {
-		case l.questions <- q:
-		default:
-		}
+		l.pass(q)
 	}
-	if a.Waiting == "" && blocked != "" {
-		a.Waiting, a.Gone = blocked, true
+	if a.Waiting == "" && len(blocked) > 0 {
+		a.Waiting, a.Gone, a.Lost = printable(strings.Join(blocked, "; ")), true, brief && lost
 	}
 	return a
 }

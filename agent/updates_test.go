@@ -1,0 +1,134 @@
+package agent_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// offerWeb registers instances of web at 10.SITE.0.N. Each has a check with its ID.
+func offerWeb(t *testing.T, a *agent.Agent, site, n int) {
+	t.Helper()
+	for i := 1; i <= n; i++ {
+		offer(t, a, fmt.Sprintf(`{"id": "w%d", "name": "web", "address": "10.%d.0.%[1]d", "port": 80,
+			"check": {"id": "w%[1]d", "ttl": "1h", "status": "passing"}}`, i, site))
+	}
+}
+
+func setCheck(t *testing.T, a *agent.Agent, id string, status service.Status) {
+	t.Helper()
+	if _, err := a.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: id, Status: status}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// updateFirst updates the instance w1, which is critical while during runs. It returns the warnings.
+func updateFirst(t *testing.T, a *agent.Agent, during func()) (warnings []string) {
+	t.Helper()
+	err := agenttest.Dial(t, a).ServiceUpdate(t.Context(), api.ServiceUpdateRequest{Service: "w1"}, func(context.Context) error {
+		setCheck(t, a, "w1", service.Critical)
+		during()
+		return nil
+	}, func(r api.ServiceUpdateRecord) {
+		if r.Step == api.UpdateWarning {
+			warnings = append(warnings, r.Text)
+		}
+		if strings.Contains(r.Text, "waiting for the checks") {
+			go reportUntilServing(t.Context(), a)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return warnings
+}
+
+// reportUntilServing passes the check of w1 until its drain has ended.
+func reportUntilServing(ctx context.Context, a *agent.Agent) {
+	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
+		if m, ok := a.View().Load().Member("a"); !ok || !m.Registered[0].Drain {
+			return
+		}
+		_, _ = a.CheckUpdate(ctx, api.CheckUpdateRequest{ID: "w1", Status: service.Passing})
+	}
+}
+
+func TestUpdateCausesNoFailover(t *testing.T) {
+	t.Parallel()
+	us := startSite(t, "a", "us", nil)
+	eu := startSite(t, "a", "eu", nil, siteAt("us", us))
+	ap := startSite(t, "a", "ap", nil, siteAt("eu", eu), siteAt("us", us))
+	offerWeb(t, eu, 0, 2)
+	offerWeb(t, us, 1, 2)
+	const inEU, inUS = "NOERROR 10.0.0.1 10.0.0.2", "NOERROR 10.1.0.1 10.1.0.2"
+	for _, a := range []*agent.Agent{eu, ap} {
+		awaitDNS(t, a, "web.service.us.gossip", inUS)
+		setRule(t, a, api.FailoverRule{Service: "web", Sites: []string{"eu", "us"}, MinHealthy: 2, ReturnAfter: api.Duration(time.Hour)})
+	}
+	await := func(want string) {
+		t.Helper()
+		awaitDNS(t, eu, "web.query.gossip", want)
+		awaitDNS(t, ap, "web.query.gossip", want)
+	}
+	await(inEU)
+	updateFirst(t, eu, func() { await("NOERROR 10.0.0.2") })
+	await(inEU) // after a failover, that would take an hour
+
+	updateFirst(t, eu, func() {
+		setCheck(t, eu, "w2", service.Critical)
+		await(inUS)
+	})
+}
+
+func TestUpdateWarnsOfAFailoverToItsSite(t *testing.T) {
+	t.Parallel()
+	followed, site := exporting(t)
+	us := startSite(t, "a", "us", joining(followed))
+	eu := startSite(t, "a", "eu", nil, site)
+	offerWeb(t, eu, 0, 1)
+	offerWeb(t, us, 1, 2)
+	setRule(t, eu, api.FailoverRule{Service: "web"})
+	awaitDNS(t, eu, "web.service.us.gossip", "NOERROR 10.1.0.1 10.1.0.2")
+	if warnings := updateFirst(t, us, func() {}); len(warnings) > 0 {
+		t.Errorf("without a failover: %q", warnings)
+	}
+	setCheck(t, eu, "w1", service.Critical)
+	awaitText(t, func() string { return fmt.Sprint(updateFirst(t, us, func() {})) }, "the site eu has failed over to web", "-drain")
+}
+
+func TestLoadBalancerOutlivesItsAgent(t *testing.T) {
+	t.Parallel()
+	web := startSite(t, "a", "eu", nil)
+	lb := startSite(t, "lb", "eu", joining(web))
+	offerWeb(t, web, 0, 1)
+	process := agenttest.Dial(t, lb)
+	go func() {
+		_ = process.ServeBalancer(t.Context(), api.BalancerRequest{Name: "edge", Services: []string{"web"}},
+			func(api.BalancerQuestion) (bool, string) { return true, "" })
+	}()
+	c := agenttest.Dial(t, web)
+	drain := func() string {
+		var lines []string
+		req := api.ServiceUpdateRequest{Action: api.UpdateDrain, Force: true}
+		err := c.ServiceUpdate(t.Context(), req, nil, func(r api.ServiceUpdateRecord) { lines = append(lines, r.Text) })
+		return fmt.Sprint(lines, err)
+	}
+	awaitText(t, drain, "1 load balancer confirms")
+	if err := lb.Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, drain, "has left the cluster while gossip-lbsync was running")
+	if got, err := c.BalancerForget(t.Context(), "lb"); err != nil || fmt.Sprint(got.Names) != "[edge]" {
+		t.Fatal(got, err)
+	}
+	if got := drain(); strings.Contains(got, "load balancer on") {
+		t.Error(got)
+	}
+}
