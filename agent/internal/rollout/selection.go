@@ -204,7 +204,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 			return
 		}
 		seen[name] = true
-		member := decide.Member{Name: name, Wave: wave, Idle: idle}
+		member := decide.Member{Name: name, Wave: wave, Idle: idle, Left: true}
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
 			member.Up, member.Left, member.Serves = up(m), m.Status == view.StatusLeft, serves(own)
@@ -234,7 +234,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 	}
 	slices.Sort(late)
 	for _, name := range late {
-		add(name, plan.Waves, false)
+		add(name, plan.LateWave(), false)
 	}
 	return list
 }

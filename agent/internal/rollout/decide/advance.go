@@ -16,6 +16,7 @@ type census struct {
 	out             int
 	drained         map[string]int // by service: members that are out, but still listed as serving
 	proven          bool           // the candidate has passed the checks of a member
+	retest          bool           // the next member is a canary, because others have left
 }
 
 func (s *step) census() census {
@@ -42,6 +43,8 @@ func (s *step) census() census {
 			}
 		}
 	}
+	retested := s.Decision.Progress.Retested
+	c.retest = len(c.remaining) > 0 && len(extend(retested, c.left...)) > len(retested)
 	return c
 }
 
@@ -62,10 +65,10 @@ func canProve(m Member) bool { return !m.Critical && !m.Idle }
 // advance admits members, begins the next wave, or promotes. It reports whether a wave is under watch.
 func (s *step) advance() (watching bool) {
 	p, d, c := &s.Decision.Progress, s.timers, s.census()
-	retest := len(c.remaining) > 0 && len(extend(p.Retested, c.left...)) > len(p.Retested)
-	if !retest {
+	if !c.retest {
 		p.Canary = ""
 	}
+	waves := s.Plan.lastWave(s.Members)
 	switch {
 	case len(c.silent) > 0:
 		p.Waits = "waiting for " + some(c.silent) + ": no answer"
@@ -73,21 +76,16 @@ func (s *step) advance() (watching bool) {
 	case s.Blocked != "":
 		p.Waits = s.Blocked
 		return false
-	case s.holdForLeaves(c.left), retest && c.out > 0:
+	case s.holdForLeaves(c.left):
 		return false
-	case retest && !slices.Contains(c.updated, p.Canary):
-		next := max(slices.IndexFunc(c.remaining, canProve), 0)
-		p.Canary, c.due = c.remaining[next].Name, c.remaining[next:next+1]
-		s.admit(c)
-		return false
-	case retest:
+	case c.out == 0 && slices.Contains(c.updated, p.Canary):
 	case len(c.due) > 0 || c.out > 0:
 		s.admit(c)
 		return false
-	case len(c.updated) == 0 && p.Wave >= s.Plan.Waves:
+	case len(c.updated) == 0 && p.Wave >= waves:
 		p.Halt = "no selected member is up, so none has tested the candidate"
 		return false
-	case !c.proven && p.Wave >= s.Plan.Waves:
+	case !c.proven && p.Wave >= waves:
 		s.fail(s.unproven(c.updated))
 		return false
 	}
@@ -96,7 +94,7 @@ func (s *step) advance() (watching bool) {
 	}
 	switch {
 	case len(c.updated) == 0 && len(c.remaining) == 0:
-		p.Wave = s.Plan.Waves
+		p.Wave = waves
 	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
 		c.due = c.remaining[:1]
 		s.admit(c)
@@ -104,7 +102,7 @@ func (s *step) advance() (watching bool) {
 		p.Waits = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch())
 	case s.failErrors(0):
 	default:
-		s.endWatch(c, retest)
+		s.endWatch(c)
 	}
 	return true
 }
@@ -118,11 +116,11 @@ func (s *step) unproven(updated []string) string {
 }
 
 // endWatch takes the step that follows a watch.
-func (s *step) endWatch(c census, retest bool) {
+func (s *step) endWatch(c census) {
 	p := &s.Decision.Progress
 	s.Confirm, s.Watch = c.updated, s.timers.watching.UnixNano()
 	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Warnings, s.unjudged(c.updated))...)
-	if retest {
+	if slices.Contains(c.updated, p.Canary) {
 		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
 		return
 	}
@@ -132,7 +130,7 @@ func (s *step) endWatch(c census, retest bool) {
 	}
 	switch {
 	case s.holdForApproval():
-	case p.Wave < s.Plan.Waves:
+	case p.Wave < s.Plan.lastWave(s.Members):
 		p.Wave++
 		s.admit(s.census())
 	default:
@@ -157,6 +155,13 @@ func untilProven(remaining []Member, wave int) (list []Member) {
 // out at once.
 func (s *step) admit(c census) {
 	p := &s.Decision.Progress
+	if c.retest && len(c.due) > 0 {
+		if c.out > 0 {
+			return
+		}
+		next := max(slices.IndexFunc(c.due, canProve), 0)
+		p.Canary, c.due = c.due[next].Name, c.due[next:next+1]
+	}
 	var last []string // services
 	for _, m := range c.due {
 		if c.out >= s.Plan.Limit {

@@ -14,7 +14,7 @@ type Member struct {
 	Name string
 	Wave int
 	Up   bool // alive, runs gossip, and answers
-	Left bool // on purpose
+	Left bool // on purpose, or the cluster has forgotten it
 	// Serves has the names of its selected services that get traffic.
 	Serves []string
 	// Critical means that the checks keep all its selected instances out of traffic.

@@ -55,7 +55,9 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	case m.Busy():
 		m.hold()
 	case m.admitted() && m.undone():
-		m.Report = Report{ID: m.ID, Phase: api.PhaseReturned, Attempt: m.progress.Attempt}
+		if m.Attempt = m.progress.Attempt; m.Phase == api.PhaseWaiting {
+			m.Phase = api.PhaseReturned
+		}
 	case m.admitted():
 		m.begin()
 	}

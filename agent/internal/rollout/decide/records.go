@@ -57,12 +57,24 @@ type Planned struct {
 	Idle bool `json:"idle,omitempty"`
 }
 
+// LateWave is the wave of members that join or return during the rollout. They follow a watch and
+// the approval, also if the plan has only one wave.
+func (p *Plan) LateWave() int { return max(p.Waves, 2, p.Options.PauseAfter+1) }
+
+func (p *Plan) lastWave(members []Member) int {
+	last := p.Waves
+	for _, m := range members {
+		last = max(last, m.Wave)
+	}
+	return last
+}
+
 // Timeout is how long one step of a member may take.
 func (p *Plan) Timeout() time.Duration { return time.Duration(p.Options.Timeout) }
 
 // BalancerWait is how long a member waits for its load balancers. A short Timeout does not shorten
 // it: their reloads and open connections do not depend on the release.
-func (p *Plan) BalancerWait() time.Duration { return max(p.Timeout(), api.DefaultStepTimeout) }
+func (p *Plan) BalancerWait() time.Duration { return max(p.Timeout(), api.DefaultBalancerTimeout) }
 
 // Watch is the time between the end of a wave and the next step.
 func (p *Plan) Watch() time.Duration { return duration(p.Options.Watch) }

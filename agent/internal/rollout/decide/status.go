@@ -84,7 +84,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	s := api.Rollout{
 		ID: plan.ID, Key: plan.Key, State: p.State, Reason: cmp.Or(p.Cause, p.Waits), Driver: r.Driver(),
 		Version: plan.Version, Options: plan.Options, MaxUnavailable: plan.Limit,
-		Wave: p.Wave, Waves: plan.Waves, Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
+		Wave: p.Wave, Waves: max(plan.lastWave(members), p.Wave), Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	if plan.Created != 0 {

@@ -96,7 +96,7 @@ func TestDriver(t *testing.T) {
 		"earlier wave fails":    {running(3), all + " a=returning,error", nil, 0, "rolling-back 3, return b, cause a failed: 500"},
 		"silence holds":         {running(2), "a=updated,down", nil, 29 * time.Second, "running 2, waits waiting for a: no answer"},
 		"silence is failure":    {running(2), "a=updated,down", nil, 30 * time.Second, "rolled-back 2, cause a failed: no answer for 30s"},
-		"member never finishes": {running(1, "a"), "a=applying", nil, time.Hour, "rolled-back 1, cause a failed: no result after 51m30s"},
+		"member never finishes": {running(1, "a"), "a=applying", nil, time.Hour, "rolled-back 1, cause a failed: no result after 55m30s"},
 		"excused member":        {running(2), "a=applying,down", order(api.RolloutResume, "a"), time.Minute, "running 2, admit bc"},
 		"excused member is back": {Progress{State: api.RolloutRunning, Wave: 1, Seq: 1, Admit: []string{"a"}, Back: []string{"a"}}, "a=applying,down",
 			order(api.RolloutResume, "a"), time.Minute, "rolled-back 1, cause a failed: no answer for 30s"},
@@ -120,9 +120,14 @@ func TestDriver(t *testing.T) {
 		"pause on failure": {running(1), "a=failed,error", func(r *Rollout, _ *Cluster) {
 			r.Plan.Options.OnFailure = api.OnFailurePause
 		}, 0, "running 1, halt a failed: 500"},
-		"a leave is no pass":                        {running(2), "a=updated,left", nil, time.Minute, "running 2, admit b"},
-		"the next canary is watched":                {Progress{State: api.RolloutRunning, Wave: 2, Canary: "b"}, "a=updated,left b=updated", nil, time.Second, "running 2, waits watching wave 2 for 10s"},
-		"the next canary has passed":                {Progress{State: api.RolloutRunning, Wave: 3, Retested: []string{"a"}}, "a=updated,left b=updated", nil, 0, "running 3, admit cd"},
+		"a leave is no pass":                 {running(2), "a=updated,left", nil, time.Minute, "running 2, admit b"},
+		"the next canary is watched":         {Progress{State: api.RolloutRunning, Wave: 2, Canary: "b"}, "a=updated,left b=updated", nil, time.Second, "running 2, waits watching wave 2 for 10s"},
+		"the next canary has passed":         {Progress{State: api.RolloutRunning, Wave: 3, Retested: []string{"a"}}, "a=updated,left b=updated", nil, 0, "running 3, admit cd"},
+		"a leave does not shorten a watch":   {running(2), "a=updated b=updated c=updated,left", nil, time.Second, "running 2, waits watching wave 2 for 10s"},
+		"the next wave begins with a canary": {running(2), "a=updated b=updated c=updated,left", nil, time.Minute, "running 3, admit d"},
+		"a latecomer follows the only wave": {running(1), "a=updated", func(r *Rollout, c *Cluster) {
+			r.Plan.Waves, c.Members = 1, append(c.Members[:1], Member{Name: "z", Wave: 2, Up: true})
+		}, time.Minute, "running 2, admit z"},
 		"a later leave needs a canary too":          {running(3), "a=updated b=updated c=updated,retired,critical", nil, 0, "running 3, admit d"},
 		"a leave in a step may be a restart":        {running(1, "a"), "a=applying,left", nil, 29 * time.Second, "running 1, admit a, waits waiting for a: no answer"},
 		"a leave before the handler":                {running(2, "b"), "a=updated b=waiting,left", nil, 30 * time.Second, "running 2, admit c"},
@@ -226,7 +231,7 @@ func TestShortTimeoutLeavesTimeForLoadBalancers(t *testing.T) {
 	r, _ := situation(Progress{State: api.RolloutRunning, Admit: []string{"c"}}, "")
 	r.Plan.Options.Timeout = api.Duration(3 * time.Second)
 	report, host := Report{ID: "id", Phase: api.PhaseWaiting}, Host{Name: "c", Now: start}
-	for _, want := range []time.Duration{time.Minute + slack, 3 * time.Second, 3 * time.Second, time.Minute + slack} {
+	for _, want := range []time.Duration{2*time.Minute + slack, 3 * time.Second, 3 * time.Second, 2*time.Minute + slack} {
 		if report, _ = Next(report, r, host); report.Deadline.Sub(start) != want {
 			t.Errorf("%s may take %v, want %v", report.Phase, report.Deadline.Sub(start), want)
 		}
