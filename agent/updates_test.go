@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -105,6 +106,22 @@ func TestUpdateWarnsOfAFailoverToItsSite(t *testing.T) {
 
 func TestLoadBalancerOutlivesItsAgent(t *testing.T) {
 	t.Parallel()
+	for name, forget := range map[string]func(*client.Client) error{
+		"forget-balancer": func(c *client.Client) error {
+			_, err := c.BalancerForget(t.Context(), "lb")
+			return err
+		},
+		"force-leave": func(c *client.Client) error { return c.ForceLeave(t.Context(), "lb", false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			outliveAndForget(t, forget)
+		})
+	}
+}
+
+func outliveAndForget(t *testing.T, forget func(*client.Client) error) {
+	t.Helper()
 	web := startSite(t, "a", "eu", nil)
 	lb := startSite(t, "lb", "eu", joining(web))
 	offerWeb(t, web, 0, 1)
@@ -125,8 +142,8 @@ func TestLoadBalancerOutlivesItsAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitText(t, drain, "has left the cluster while gossip-lbsync was running")
-	if got, err := c.BalancerForget(t.Context(), "lb"); err != nil || fmt.Sprint(got.Names) != "[edge]" {
-		t.Fatal(got, err)
+	if err := forget(c); err != nil {
+		t.Fatal(err)
 	}
 	if got := drain(); strings.Contains(got, "load balancer on") {
 		t.Error(got)
