@@ -25,7 +25,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList, api.CommandKVProtected,
 		},
 		access.Write: {
-			api.CommandRolloutStart, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
+			api.CommandRolloutStart, api.CommandRolloutUndo, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandKVProtect, api.CommandServiceRegister, api.CommandServiceDeregister,
 			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
