@@ -9,6 +9,7 @@ const (
 	CommandBalancer            = "x-gossip-balancer"              // announce a load balancer; a stream of BalancerQuestion
 	CommandServiceUpdateFinish = "x-gossip-service-update-finish" // verify a service and end its drain
 	CommandBalancerAnswer      = "x-gossip-balancer-answer"       // answer a BalancerQuestion
+	CommandBalancerForget      = "x-gossip-balancer-forget"       // forget the load balancers of a member
 )
 
 // UpdateAction is the purpose of a ServiceUpdateRequest.
@@ -39,7 +40,7 @@ type ServiceUpdateRequest struct {
 	// IgnoreChecks has the IDs or names of checks that may become worse.
 	IgnoreChecks []string
 	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
-	// checks. 0 means DefaultUpdateTimeout or DefaultStepTimeout.
+	// checks. 0 means DefaultUpdateTimeout, DefaultBalancerTimeout and DefaultStepTimeout.
 	Timeout, BalancerTimeout, CheckTimeout time.Duration
 }
 
@@ -47,6 +48,8 @@ type ServiceUpdateRequest struct {
 const (
 	DefaultUpdateTimeout = 10 * time.Minute
 	DefaultStepTimeout   = time.Minute
+	// With sticky sessions, gossip-lbsync needs up to twice its drain.timeout of 30 s.
+	DefaultBalancerTimeout = 2 * time.Minute
 )
 
 // UpdateGrace is how long after its Timeout an update stays drained, so that the client can stop
@@ -82,6 +85,16 @@ type BalancerRequest struct {
 	Services []string // names
 	// Entries are the prefixes of the keys that its templates read. Rollouts on this agent wait for it.
 	Entries []string
+	// Counts means that it answers questions with Count.
+	Counts bool
+}
+
+// BalancerForgetRequest names a member whose load balancers are gone for good.
+type BalancerForgetRequest struct{ Node string }
+
+// BalancerForgetResponse has the names of the load balancers that updates no longer wait for.
+type BalancerForgetResponse struct {
+	Names []string `json:"names"`
 }
 
 // BalancerQuestion asks whether a load balancer has followed a change of instances. The agent lists
@@ -97,6 +110,9 @@ type BalancerQuestion struct {
 	// entry. 0 means that the key does not exist.
 	Key     string
 	Version uint64
+
+	// With Count, the question is instead for the Responses of Service, read after its first arrival.
+	Count bool
 }
 
 // BalancerAnswer answers a BalancerQuestion.
@@ -105,6 +121,16 @@ type BalancerAnswer struct {
 	ID   uint64 // of the question
 	Done bool
 	// Text is what the load balancer still waits for. With Done, it is a warning or "". For a
-	// question with a Key, it is then why a template has failed.
+	// question with a Key, it is then why a template has failed. With Count, it is why counters are missing.
 	Text string
+	// Responses answer a question with Count.
+	Responses []BalancerResponses
+}
+
+// BalancerResponses counts the responses that clients got from the instances of a service on one
+// member. The counters only grow, or begin again at 0.
+type BalancerResponses struct {
+	Node   string `json:"node"`
+	Total  uint64 `json:"total"`
+	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
 }

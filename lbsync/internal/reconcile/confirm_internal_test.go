@@ -2,8 +2,10 @@ package reconcile
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -19,14 +21,18 @@ func TestVerdictsOfATarget(t *testing.T) {
 		"on probation":      {server: adapter.ActualServer{Health: adapter.Down}},
 		"drained":           {server: adapter.ActualServer{Draining: true}, idle: true, overdue: true},
 		"request in flight": {server: adapter.ActualServer{Draining: true, Sessions: 1, InFlight: 1}, overdue: true},
-		"cookies":           {server: adapter.ActualServer{Draining: true, Sessions: -1}, overdue: true},
+		"cookies":           {server: adapter.ActualServer{Draining: true, Sessions: -1}},
 		"cookies, parked":   {server: adapter.ActualServer{Out: true, Sessions: -1}, idle: true, overdue: true},
+		"parked, in flight": {server: adapter.ActualServer{Out: true, Sessions: -1, InFlight: 1}, overdue: true},
 		"old worker":        {server: adapter.ActualServer{Draining: true}, oldWorkers: 1, overdue: true},
 	} {
 		c.server.Service, c.server.Name = "web", "a"
 		var target targetState
 		target.actual = adapter.Actual{OldWorkers: c.oldWorkers, Servers: []adapter.ActualServer{c.server, {Service: "web", Name: "b", InFlight: 9}}}
-		idle, overdue, used := target.idle("web", servers, false), target.idle("web", servers, true), target.uses("web", servers)
+		// The time for requests begins when the change is applied, however old the question is.
+		now, web := time.Now(), config.Service{Name: "web", Drain: config.Drain{Timeout: time.Minute}}
+		q := question{first: now.Add(-time.Hour), closed: map[[2]string]time.Time{}}
+		idle, overdue, used := q.drained(now, target, web, servers), q.drained(now.Add(time.Minute), target, web, servers), target.uses("web", servers)
 		if (idle.waits == "") != c.idle || (overdue.waits == "") != c.overdue || (used.waits == "") != c.used ||
 			(overdue.warning != "") != (c.overdue && !c.idle) {
 			t.Errorf("%s: idle %+v, overdue %+v, used %+v", name, idle, overdue, used)
@@ -35,5 +41,26 @@ func TestVerdictsOfATarget(t *testing.T) {
 	postponed := targetState{TargetStatus{State: Due, Waits: "reload.min_interval"}, observed{gens: map[string]uint64{"web": 4}}}
 	if v, final := postponed.applied("web", 5); !final || v.waits == "" {
 		t.Errorf("a postponed reload is confirmed: %+v", v)
+	}
+}
+
+// The counters are those of HAProxy 2.6 after four requests.
+func TestIncreaseOfCounters(t *testing.T) {
+	t.Parallel()
+	type counters = adapter.Counters
+	for name, c := range map[string]struct {
+		was, is       counters
+		total, errors uint64
+	}{
+		"clients give up":       {is: counters{Attempts: 4, Faults: 4, Aborts: 4}},
+		"bodies break off":      {is: counters{Attempts: 4, Answered: 4, Faults: 4, Aborts: 4}, total: 4},
+		"retries succeed":       {is: counters{Attempts: 4, Retried: 4}},
+		"retries fail":          {is: counters{Attempts: 16, Retried: 12, Refused: 4}, total: 4, errors: 4},
+		"resets after aborts":   {counters{Attempts: 9, Answered: 9, Aborts: 9}, counters{Attempts: 13, Answered: 9, Faults: 8, Aborts: 9}, 4, 4},
+		"server is added again": {counters{Attempts: 9, Answered: 9}, counters{Attempts: 4, Answered: 4, Failed: 1}, 4, 1},
+	} {
+		if total, errors := increase(c.was, c.is); total != c.total || errors != c.errors {
+			t.Errorf("%s: %d responses, %d errors", name, total, errors)
+		}
 	}
 }

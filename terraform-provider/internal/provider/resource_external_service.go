@@ -89,6 +89,14 @@ func (m *externalServiceModel) object(a *session.Agent) *session.Object {
 	return a.ExternalObject(m.Node.ValueString(), m.id())
 }
 
+func (m *externalServiceModel) asset() asset {
+	a := asset{kind: "external service"}
+	if known(m.Node) && known(m.Name) && !m.InstanceID.IsUnknown() {
+		a.name = strings.ToLower(m.Node.ValueString()) + "/" + m.id()
+	}
+	return a
+}
+
 func (m *externalServiceModel) weight() int64 { return cmp.Or(m.Weight.ValueInt64(), 1) }
 
 func (m *externalServiceModel) endpoint() types.String {
@@ -116,6 +124,7 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
 		plan.object(r.agent).Plan(plan.object(r.agent) == state.object(r.agent))
 	}
+	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
 	endpoint := plan.endpoint()
 	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {
 		endpoint = types.StringUnknown()

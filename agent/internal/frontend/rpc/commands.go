@@ -49,8 +49,11 @@ type Backend interface {
 	Why(context.Context, api.WhyRequest) (api.WhyResponse, error)
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
+	Gate(context.Context, api.GateRequest) (api.GateResponse, error)
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
+	KVProtect(context.Context, api.KVProtectRequest) (api.KVProtectResponse, error)
+	KVProtected(context.Context, api.KVProtectedRequest) (api.KVProtectedResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
@@ -76,6 +79,7 @@ type Backend interface {
 	ServiceUpdateFinish(context.Context, api.ServiceUpdateFinishRequest) (api.Done, error)
 	Balancer(api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error)
 	BalancerAnswer(context.Context, api.BalancerAnswer) (api.Done, error)
+	BalancerForget(context.Context, api.BalancerForgetRequest) (api.BalancerForgetResponse, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	SiteForget(context.Context, api.SiteForgetRequest) (api.Done, error)
 	SiteIdentity(context.Context, api.SiteIdentityRequest) (api.SiteIdentity, error)
@@ -113,8 +117,11 @@ var commands = map[string]command{
 	api.CommandWhy:           call(Backend.Why),
 	api.CommandDoctor:        call(Backend.Doctor),
 	api.CommandVersions:      call(Backend.Versions),
+	api.CommandGate:          call(Backend.Gate),
 	api.CommandReload:        call(Backend.Reload),
 	api.CommandKVWrite:       call(Backend.KVWrite),
+	api.CommandKVProtect:     call(Backend.KVProtect),
+	api.CommandKVProtected:   call(Backend.KVProtected),
 	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),
 	api.CommandKVWatch:       call(Backend.KVWatch),
@@ -143,6 +150,7 @@ var commands = map[string]command{
 	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),
 	api.CommandBalancer:            streamed(Backend.Balancer),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
+	api.CommandBalancerForget:      call(Backend.BalancerForget),
 
 	api.CommandSites:          call(Backend.Sites),
 	api.CommandSiteForget:     call(Backend.SiteForget),
