@@ -16,8 +16,8 @@ func TestLevelOfEachOperation(t *testing.T) {
 	t.Parallel()
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
-		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory", "KVProtected
-			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
+		access.Read: `View SeeServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory
+			KVStatus KVProtected Services LocalServices LocalChecks RolloutList RolloutStatus FollowRollouts Balancer BalancerAnswer
 			RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			ExternalRegister ExternalDeregister ChangeExternal FailoverSet FailoverDelete
