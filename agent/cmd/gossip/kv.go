@@ -310,7 +310,8 @@ func kvListCommand() *command {
 		args:     "[options] [prefix]",
 		synopsis: "List keys",
 		help: `List all keys, or the keys with a prefix. The columns are: key, size of the value, version, time of
-the change, the agent that wrote it, and whether the key is protected or has a rollout.`,
+the change, the agent that wrote it, and whether the key is protected. Running rollouts are named on
+standard error.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -343,6 +344,9 @@ func (st style) entriesText(entries []api.Entry) string {
 			size = "deleted"
 		}
 		rows[i] = []string{clean(e.Key), size, strconv.FormatUint(e.Version, 10), clock(e.Time), clean(e.Writer)}
+		if !st.terminal { // a rollout must not change the columns that scripts read
+			e.Rollout = ""
+		}
 		if state := keyState(e.Protected, e.Rollout); state != "" {
 			rows[i] = append(rows[i], state)
 		}

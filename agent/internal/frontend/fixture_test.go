@@ -119,7 +119,7 @@ func (f *fixture) reset() {
 			Value: []byte(`{"name": "` + name + `-x", "address": "` + name + `-host.invalid", "weights": {"passing": 1}}`),
 		})
 		f.write(api.KVWrite{Key: name + "/key", Value: []byte(name)})
-		c := f.dial("")
+		c := f.dial(f.writer)
 		_, err = c.KVProtect(f.Context(), api.KVProtectRequest{Key: name + "/protected"})
 		f.check(errors.Join(err, c.Close()))
 	}
