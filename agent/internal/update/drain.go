@@ -84,8 +84,7 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	})
 	for i, name := range names {
 		result, err := results[i], errs[i]
-		// A load balancer that cannot answer loses requests only if the instance changes.
-		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient && u.before != nil {
+		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient {
 			err, result.Unconfirmed = errors.New(strings.Join(result.Unconfirmed, "; ")), nil
 		}
 		for _, text := range slices.Concat(result.Warnings, result.Unconfirmed) {
