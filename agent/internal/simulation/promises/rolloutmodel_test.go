@@ -76,6 +76,7 @@ type rolloutLog struct {
 	releases    []*release
 	faulted     bool      // the scenario has had more than the ordinary work of operators
 	disrupted   time.Time // when the network or a store last had a fault
+	minority    time.Time // when most agents last were down, so that the others were isolated
 	degraded    time.Time // when a site that usually serves last did not
 	put         time.Time // the last plain write
 	protected   bool
@@ -223,7 +224,13 @@ func (m *model) trackFaults() {
 	if !m.connected() || !passed(m.calm) {
 		m.disrupted = time.Now()
 	}
+	down := 0
 	for _, h := range m.members {
+		if h.starts > 0 && (!h.running || !passed(h.settled)) {
+			down++
+		} else if h.running {
+			down--
+		}
 		apart := !m.connected() && m.affected(h) || slices.ContainsFunc(h.links[:], func(l link) bool { return !passed(l.settled) })
 		if !h.running || apart || !passed(latest(h.settled, h.unsure, h.slow)) {
 			h.lost = time.Now()
@@ -231,6 +238,9 @@ func (m *model) trackFaults() {
 		if h.starts > 0 && m.crowded(h) {
 			m.disrupted, h.lost = time.Now(), time.Now()
 		}
+	}
+	if m.faulted && down >= 0 {
+		m.minority = time.Now()
 	}
 }
 

@@ -99,7 +99,7 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 	} else if r = v.candidate(run.replaces); r != nil && (r.promoted || run.value != r.previous) {
 		r = nil
 	}
-	if v.o.cause = r; r == nil || r.overwritten || !v.steady(v.o, r) {
+	if v.o.cause = r; r == nil || r.overwritten || !v.steady(v.o, r) || v.minority.After(r.at) {
 		return
 	}
 	var names []string
