@@ -3,8 +3,9 @@ package gate
 import "slices"
 
 // Limit removes the excuses that an earlier baseline does not have. Use it if the change after the
-// earlier baseline has failed: the damage of that change must not excuse the next one.
-func (b *Baseline) Limit(earlier *Baseline) {
+// earlier baseline has failed: the damage of that change must not excuse the next one. It reports
+// whether there were any.
+func (b *Baseline) Limit(earlier *Baseline) (removed bool) {
 	for _, n := range b.Instances {
 		i := Instance{Service: n.Service, ID: n.ID}
 		before := earlier.sibling(i)
@@ -14,9 +15,11 @@ func (b *Baseline) Limit(earlier *Baseline) {
 		for check, status := range n.Bad {
 			if was, bad := before.Bad[check]; !bad {
 				delete(n.Bad, check)
+				removed = true
 			} else if status.Worse(was) {
-				n.Bad[check] = was
+				n.Bad[check], removed = was, true
 			}
 		}
 	}
+	return removed
 }

@@ -87,6 +87,10 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer u.Close()
+	before, _ := u.Observe()
+	if u.Before().Limit(b.baselines.note(req.Service, before, req.IgnoreChecks)) {
+		r.Progress("the last update has not passed, so checks are compared with those before it; -ignore-check leaves one out", false)
+	}
 	if !u.HasChecks() {
 		r.Progress(req.Service+" has no check, so it gets traffic as soon as the change has ended", true)
 	}
@@ -106,7 +110,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	checking, cancel := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
 	defer cancel()
 	verdict, err := u.Verify(checking)
-	if err != nil {
+	if b.baselines.accept(req.Service, err == nil); err != nil {
 		return err
 	}
 	for _, fault := range verdict.Excused {

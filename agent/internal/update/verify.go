@@ -18,7 +18,8 @@ func (u *Update) has(s registry.Service) bool {
 	return u.selected.With(u.before)(s) || u.req.Select == nil && slices.Contains(u.lease.IDs(), s.ID)
 }
 
-func (u *Update) observe() ([]gate.Instance, <-chan struct{}) {
+// Observe is Updater.Observe for the instances of the update.
+func (u *Update) Observe() ([]gate.Instance, <-chan struct{}) {
 	if u.req.Select == nil { // its lease may be the second one
 		return u.updater.observe(u.has, math.MaxInt)
 	}
@@ -42,7 +43,7 @@ func (u *Update) note(ctx context.Context) error {
 		}
 	})
 	for {
-		list, next := u.observe()
+		list, next := u.Observe()
 		var open error
 		for _, i := range list {
 			if at := slices.IndexFunc(i.Checks, func(c gate.Check) bool { return doubtful(c) && c.Last == "" }); at >= 0 {
@@ -71,7 +72,7 @@ func (u *Update) HasChecks() bool {
 
 // Judge returns the present verdict of the gate, and a channel that is closed when it may have changed.
 func (u *Update) Judge(stage gate.Stage) (gate.Verdict, <-chan struct{}) {
-	list, next := u.observe()
+	list, next := u.Observe()
 	return u.before.Judge(list, stage), next
 }
 
