@@ -83,6 +83,7 @@ func (w *world) rollOut(s step) {
 // planned applies the response to a start.
 func (w *world) planned(m *machine, r *release, plan api.Rollout, err error) {
 	w.log(fmt.Sprint("start of ", r.value, ": ", plan.ID, " ", plan.Members, " ", err))
+	m.process.releaseChanged()
 	r.id, r.refused, r.waves = plan.ID, err != nil, map[int]int{}
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
