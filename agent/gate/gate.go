@@ -125,15 +125,15 @@ func (c Check) last(s Stage, i Instance) service.Status {
 	return cmp.Or(c.Last, c.Status)
 }
 
-// Fault is a check that does not pass.
-type Fault struct {
+// CheckError is a check that does not pass.
+type CheckError struct {
 	Instance string         // its ID; "" is the node
 	Check    string         // its name
 	Status   service.Status // "" if the check has no result
 	Output   string
 }
 
-func (f *Fault) Error() string {
+func (f *CheckError) Error() string {
 	output := cmp.Or(f.Output, "no output")
 	if f.Status == service.Warning {
 		output = "warning: " + output
@@ -144,14 +144,14 @@ func (f *Fault) Error() string {
 // Verdict compares the checks of a host with its baseline.
 type Verdict struct {
 	// Worse is a check whose last result is worse than before, or nil.
-	Worse *Fault
+	Worse *CheckError
 	// Open is a check that lacks a result, or the successes that its thresholds require, or nil.
-	Open *Fault
+	Open *CheckError
 	// Excused are the checks that do not pass, and did not before.
-	Excused []*Fault
+	Excused []*CheckError
 	// Down is an excused check, if these keep all instances out of traffic. The host then cannot show
 	// that the change is good.
-	Down *Fault
+	Down *CheckError
 	// Replaced has the IDs of instances that have registered again with another ID.
 	Replaced []string
 }
@@ -165,8 +165,8 @@ func (v Verdict) Err() error {
 }
 
 // Critical returns an excused check that keeps an instance out of traffic, or nil.
-func (v Verdict) Critical() *Fault {
-	if at := slices.IndexFunc(v.Excused, func(f *Fault) bool { return f.Status == service.Critical }); at >= 0 {
+func (v Verdict) Critical() *CheckError {
+	if at := slices.IndexFunc(v.Excused, func(f *CheckError) bool { return f.Status == service.Critical }); at >= 0 {
 		return v.Excused[at]
 	}
 	return nil
@@ -237,17 +237,17 @@ func (n Noted) gone() Verdict {
 	if n.has(service.Critical) || n.Service == "" && n.Checks == 0 {
 		return Verdict{}
 	}
-	return Verdict{Worse: &Fault{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}
+	return Verdict{Worse: &CheckError{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}
 }
 
 func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 	if i.Updating {
-		return Verdict{Open: &Fault{Instance: i.ID, Check: "update", Output: "another update is running"}}
+		return Verdict{Open: &CheckError{Instance: i.ID, Check: "update", Output: "another update is running"}}
 	}
 	missing := n.Checks
 	for _, c := range i.Checks {
-		fault := func(status service.Status, output string) *Fault {
-			return &Fault{i.ID, cmp.Or(c.Name, c.ID), status, output}
+		fault := func(status service.Status, output string) *CheckError {
+			return &CheckError{i.ID, cmp.Or(c.Name, c.ID), status, output}
 		}
 		last, before := c.last(s, i), cmp.Or(n.Bad[key(i, c)], b.Any, service.Passing)
 		ignored := c.Is(b.Ignore)
@@ -272,7 +272,7 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 		}
 	}
 	if missing > 0 && n.gone().Worse != nil {
-		v.Worse = cmp.Or(v.Worse, &Fault{Instance: i.ID, Check: "registration", Output: "one of its checks was removed"})
+		v.Worse = cmp.Or(v.Worse, &CheckError{Instance: i.ID, Check: "registration", Output: "one of its checks was removed"})
 	}
 	return v
 }

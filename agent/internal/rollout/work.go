@@ -98,6 +98,9 @@ func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
 		o.Broken = o.err != nil && v.Worse != nil
 	default:
 	}
+	if _, ofGate := errors.AsType[*gate.CheckError](o.err); ofGate {
+		o.Withheld = w.withheld(r)
+	}
 	return o
 }
 

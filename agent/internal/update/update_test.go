@@ -153,7 +153,7 @@ func TestUpdate(t *testing.T) {
 		"a broken service": {func(t *testing.T, h *host) {
 			u := h.begin(t, Request{})
 			h.set(service.Critical)
-			if failure, ok := errors.AsType[*gate.Fault](u.Finish(within(t, time.Second))); !ok || failure.Check != "up" {
+			if failure, ok := errors.AsType[*gate.CheckError](u.Finish(within(t, time.Second))); !ok || failure.Check != "up" {
 				t.Errorf("got %v", failure)
 			}
 		}, "draining critical"},

@@ -77,7 +77,7 @@ func (u *Update) Judge(stage gate.Stage) (gate.Verdict, <-chan struct{}) {
 }
 
 // Verify runs the checks at once, and repeats failed ones quickly, until they pass the gate. If ctx
-// ends before, the error is a *gate.Fault. Without checks it succeeds at once.
+// ends before, the error is a *gate.CheckError. Without checks it succeeds at once.
 func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 	u.verified = false
 	u.lease.Share(false)
@@ -115,7 +115,7 @@ func (u *Update) unmet(v gate.Verdict) error {
 // exhaust their thresholds.
 func (u *Update) retry(v gate.Verdict, critical bool) {
 	u.updater.eachCheck(u.has, func(i gate.Instance, c gate.Check) {
-		excused := slices.ContainsFunc(v.Excused, func(f *gate.Fault) bool {
+		excused := slices.ContainsFunc(v.Excused, func(f *gate.CheckError) bool {
 			return f.Instance == i.ID && f.Check == c.Name && !(critical && f.Status == service.Critical)
 		})
 		if c.Last.Worse(service.Passing) && !excused && !c.Is(u.before.Ignore) {

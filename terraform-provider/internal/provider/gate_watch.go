@@ -41,7 +41,7 @@ type watched struct {
 	phase   phase
 	since   time.Time // of the watch
 	fault   string    // why the member does not count, or ""
-	excused []*gate.Fault
+	excused []*gate.CheckError
 	standby bool // an ignored check is critical
 }
 

@@ -68,7 +68,7 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 		case <-ctx.Done(): // the result does not wait for the end of the script
 			output, _ := p.Output(ctx)
 			go func() {
-				<-exited
+				<-exited //nolint:errcheck // the result is that of the timeout
 				p.KillRest()
 				p.Follow(ctx)
 			}()

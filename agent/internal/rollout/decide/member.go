@@ -142,6 +142,9 @@ func (m *member) note() {
 func (m *member) stepForward() {
 	h := m.host
 	switch {
+	case h.Done && h.Error != "" && m.retires():
+		m.Retired = true
+		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
 		m.Error, m.Attempt = h.Error, m.progress.Attempt
 		m.Unconfirmed = h.Unconfirmed && m.Phase == api.PhaseDraining
@@ -168,6 +171,9 @@ func (m *member) stepForward() {
 		m.Drain = false
 	}
 }
+
+// retires reports whether checks fail because an operator has taken the member out since its change.
+func (m *member) retires() bool { return m.Touched && m.host.Withheld && !m.Withheld }
 
 // giveUp ends an update. The member keeps its drain and its place until it is back.
 func (m *member) giveUp() {
@@ -196,7 +202,7 @@ func (m *member) hold() {
 	case !h.Done:
 	case m.Phase == api.PhaseFailed:
 		m.Broken = h.Broken
-	case h.Error == "" || h.Withheld && !m.Withheld:
+	case h.Error == "" || m.retires():
 		m.Retired = h.Error != ""
 	default:
 		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, true, false
@@ -207,7 +213,7 @@ func (m *member) hold() {
 	switch {
 	case m.cutOff():
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
-		m.enter(api.PhaseReturning)
+		fallthrough
 	case m.undone() && m.turn(), returns && m.orphanTurn():
 		m.Drain = !m.plan.Options.NoDrain
 		m.enter(api.PhaseReturnDraining)
