@@ -78,7 +78,9 @@ type RolloutStartRequest struct {
 // RolloutUndoRequest rolls out the value that a key had before its latest promotion, with the options
 // of that rollout. The response is a Rollout.
 type RolloutUndoRequest struct {
-	Key    string `json:"key"`
+	Key string `json:"key"`
+	// ID names that rollout. It is required if a later one was rolled back, or if it is itself an undo.
+	ID     string `json:"id,omitempty"`
 	Force  bool   `json:"force,omitempty"` // replaces RolloutOptions.Force
 	DryRun bool   `json:"dry_run,omitempty"`
 }
@@ -151,6 +153,8 @@ type Rollout struct {
 	NeedsApproval bool `json:"needs_approval,omitempty"`
 	// NoDriver means that it is paused because its driver is lost, and continues if that returns.
 	NoDriver bool `json:"no_driver,omitempty"`
+	// Undoes is the ID of the rollout whose earlier value this one brings back.
+	Undoes string `json:"undoes,omitempty"`
 	// Existing means that a start has changed nothing, because this rollout has the same value.
 	Existing bool `json:"existing,omitempty"`
 

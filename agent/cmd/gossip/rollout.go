@@ -133,10 +133,11 @@ func rolloutUndoCommand() *command {
 		args:     "[options] key",
 		synopsis: "Roll the previous value out",
 		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout.
-A second undo brings the newer value back. To end a rollout that still runs, use 'gossip rollout abort'.`,
+To end a rollout that still runs, use 'gossip rollout abort'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, detach := c.requestFlags(fs), detachFlag(fs)
 			var req api.RolloutUndoRequest
+			fs.StringVar(&req.ID, "id", "", "`ID`: the rollout to undo; required after a rollback or another undo")
 			fs.BoolVar(&req.Force, "force", false, forceRolloutUsage)
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
 			return func(ctx context.Context, args []string) error {

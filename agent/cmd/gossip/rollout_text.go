@@ -35,6 +35,9 @@ func planText(r api.Rollout) string {
 	if r.StableVersion == 0 {
 		b.WriteString(" (a new key)")
 	}
+	if r.Undoes != "" {
+		fmt.Fprintf(&b, " (back to the value before rollout %s)", clean(r.Undoes))
+	}
 	b.WriteString("\n")
 	for i, names := range waves[1:] {
 		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))

@@ -17,13 +17,17 @@ var ErrUnknownRollout = rollout.ErrUnknown
 
 // RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
 func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+	return s.startRollout(ctx, req, "")
+}
+
+func (s Session) startRollout(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
 	if err := s.allow(access.Change, access.Services, req.Options.Service); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
+	r, err := s.b.cfg.Rollouts.Begin(ctx, req, undoes)
 	if req.DryRun || r.Existing {
 		return s.visibleRollout(r), err
 	}
@@ -35,11 +39,11 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	start, err := s.b.cfg.Rollouts.Undoing(req)
+	undo, err := s.b.cfg.Rollouts.Undoing(req)
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	return s.RolloutStart(ctx, start)
+	return s.startRollout(ctx, undo.RolloutStartRequest, undo.Of)
 }
 
 // RolloutStatus returns a rollout.

@@ -216,6 +216,9 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 			i.Status, i.Output = status, output
 		}
 	}
+	if r.leases[s.ID].evict() && i.Status != service.Critical {
+		i.Status, i.Output = service.Critical, "the candidate of a rollout has failed"
+	}
 	for _, order := range []state{r.hold, r.states[""], r.states[s.ID]} {
 		if order.Maintenance {
 			i.Status, i.Output = service.Maintenance, check.Shorten(order.Reason, maxOutput)

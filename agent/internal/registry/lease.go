@@ -19,6 +19,7 @@ type Lease struct {
 	// The fields are guarded by Registry.mu.
 	ids, names    []string
 	drain, shared bool
+	evicted       bool
 	ordered       bool // see ForOperator
 }
 
@@ -26,6 +27,10 @@ type Lease struct {
 type leases []*Lease
 
 func (ls leases) drain() bool { return slices.ContainsFunc(ls, func(l *Lease) bool { return l.drain }) }
+
+func (ls leases) evict() bool {
+	return slices.ContainsFunc(ls, func(l *Lease) bool { return l.evicted })
+}
 
 // Lease returns a lease of the services with these IDs, or ErrLeased. Call Release.
 func (r *Registry) Lease(ids []string) (*Lease, error) {
@@ -95,7 +100,15 @@ func (l *Lease) ForOperator() {
 // Drain starts or ends the drain of the lease, and publishes the result.
 func (l *Lease) Drain(on bool) {
 	l.r.mu.Lock()
-	l.drain = on
+	l.drain, l.evicted = on, l.evicted && on
+	l.r.mu.Unlock()
+	l.r.Refresh()
+}
+
+// Evict starts a drain during which the services are critical, whatever their checks say.
+func (l *Lease) Evict() {
+	l.r.mu.Lock()
+	l.drain, l.evicted = true, true
 	l.r.mu.Unlock()
 	l.r.Refresh()
 }

@@ -30,6 +30,7 @@ const (
 type driver struct {
 	*Manager
 	run      *life.Group
+	others   bystanders
 	timers   decide.Driver
 	silent   sync.Map      // names of members that are alive, but do not answer
 	answered chan struct{} // one of them does again
@@ -62,7 +63,7 @@ func (d *driver) count(service string) {
 
 // drive returns when the rollout has ended, or when another agent has taken over.
 func (m *Manager) drive(id string) {
-	d := &driver{Manager: m, run: life.New(m.life), answered: make(chan struct{}, 1)}
+	d := &driver{Manager: m, run: life.New(m.life), others: bystanders{}, answered: make(chan struct{}, 1)}
 	defer func() { _ = d.run.Stop(m.life) }()
 	var confirmed *decide.Decision
 	for m.life.Err() == nil {
@@ -119,7 +120,7 @@ func covers(confirmed *decide.Decision, next decide.Decision) bool {
 
 func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot) decide.Cluster {
 	c := decide.Cluster{Now: time.Now(), Members: members(r, snap), Distrust: snap.Confidence.Distrust()}
-	c.Frozen, c.Servers, c.Warnings = d.cfg.Entries.Frozen(), countServers(snap, r.Plan.Options), d.awayWarnings(r.Plan)
+	c.Frozen, c.Servers, c.Warnings = d.cfg.Entries.Frozen(), countServers(snap, r.Plan.Options), append(d.awayWarnings(r.Plan), d.others.warnings(r, snap)...)
 	for i, m := range c.Members {
 		if _, silent := d.silent.Load(m.Name); silent {
 			c.Members[i].Up = false

@@ -65,7 +65,7 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outc
 func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
 	judge := func(gate.Stage) (gate.Verdict, <-chan struct{}) { return w.judge(w.plan, r) }
 	if r.Drain && w.open(ctx, r) == nil { // another update has the instances otherwise, and drains them
-		w.update.Hold()
+		w.update.Evict()
 		judge = w.update.Judge
 	}
 	for {

@@ -85,6 +85,32 @@ func TestLastServerIsNotDrained(t *testing.T) {
 	})
 }
 
+func TestDrainEndsIfTheOtherServerStops(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.start(1, "v2", func(o *api.RolloutOptions) { o.Drain, o.MaxUnavailable = seconds(20), "1" })
+		time.Sleep(3 * time.Second)
+		f.must(f.client(1).ServiceMaintenance(t.Context(), api.ServiceMaintenanceRequest{ID: "web", On: true}))
+		if time.Sleep(time.Second); len(f.drained()) > 0 {
+			t.Errorf("drained: %v", f.drained())
+		}
+		f.result(1, api.RolloutPaused, "web0 was not changed, because too few instances would serve")
+		f.ran("", "")
+		f.control(1, api.RolloutResume)
+		f.result(1, api.RolloutPromoted, "")
+	})
+}
+
+func TestOtherServiceThatBreaksIsNamed(t *testing.T) {
+	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
+		f.register(0, `{"name":"worker","check":{"ttl":"5s","status":"passing"}}`)
+		time.Sleep(2 * time.Second)
+		f.start(1, "v2")
+		if r := f.result(1, api.RolloutPromoted, ""); !strings.Contains(fmt.Sprint(r.Warnings), "worker on web0 has become critical") {
+			t.Errorf("got %+v", r)
+		}
+	})
+}
+
 func TestScaleInIsNoFailureAndNoPass(t *testing.T) {
 	withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
 		f.start(3, "v2", func(o *api.RolloutOptions) { o.Waves, o.Watch = "1,100%", seconds(10) })
@@ -136,7 +162,20 @@ func TestApprovalFreezeAndUndo(t *testing.T) {
 		if r := f.result(1, api.RolloutPromoted, ""); r.MaxUnavailable != 1 {
 			t.Errorf("got %+v", r)
 		}
+		if _, err := undo(); err == nil || !strings.Contains(err.Error(), "already undone") {
+			t.Errorf("got %v", err)
+		}
 		f.settles("v1", 2)
+		f.start(1, "v2")
+		good := f.result(1, api.RolloutPromoted, "")
+		f.start(1, "no-package")
+		f.result(1, api.RolloutRolledBack, "")
+		if _, err := undo(); err == nil || !strings.Contains(err.Error(), "name the ID "+good.ID) {
+			t.Errorf("got %v", err)
+		}
+		if r, err := f.client(1).RolloutUndo(t.Context(), api.RolloutUndoRequest{Key: key, ID: good.ID, DryRun: true}); err != nil || r.Undoes != good.ID {
+			t.Errorf("got %+v, %v", r, err)
+		}
 		f.put(1, "v3")
 		if _, err := undo(); err == nil || !strings.Contains(err.Error(), "kv history") {
 			t.Errorf("got %v", err)

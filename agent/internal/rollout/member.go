@@ -188,7 +188,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
 		w.save(w.life)
 	}
-	if next.Error != "" && old.Error == "" && !next.Unconfirmed {
+	if next.Error != "" && old.Error == "" && next.Hold == "" {
 		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
 	}
 	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)

@@ -183,6 +183,33 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 	return list
 }
 
+// bystanders has the instances of other services that were not critical before the change of their
+// member, by member and ID. The gate does not cover them, but the candidate may break them.
+type bystanders map[[2]string]bool
+
+// warnings names those on updated members that are critical now.
+func (b bystanders) warnings(r decide.Rollout, snap *view.Snapshot) (list []string) {
+	const most = 5
+	for _, planned := range r.Plan.Members {
+		m, ok := snap.Member(planned.Name)
+		if !ok || r.Plan.Options.Service == "" {
+			continue
+		}
+		phase := r.Report(m.Name).Phase
+		for _, i := range m.Registered {
+			switch key, critical := [2]string{m.Name, i.ID}, i.Status == service.Critical; {
+			case i.Name == r.Plan.Options.Service:
+			case phase == api.PhaseWaiting:
+				b[key] = !critical
+			case phase == api.PhaseUpdated && b[key] && critical && !i.Drain && len(list) < most:
+				list = append(list, fmt.Sprintf("%s on %s has become critical, but is not selected; "+
+					"to check all services, select members by tag or name", i.ID, m.Name))
+			}
+		}
+	}
+	return list
+}
+
 // earlierGate is the note for a member whose release has rollouts, but not package gate.
 func earlierGate(o api.RolloutOptions) string {
 	note := "runs an earlier release, which does not judge single checks or pause for load balancers"

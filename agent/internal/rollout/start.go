@@ -29,8 +29,8 @@ const (
 )
 
 // Begin plans a rollout, and starts it unless the request is a dry run. If a rollout with the same
-// value has not ended, Begin returns that one.
-func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+// value has not ended, Begin returns that one. undoes is Undo.Of, or "".
+func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
 	var err error
 	if req.Options, err = req.Options.Complete(); err != nil {
 		return api.Rollout{}, err
@@ -38,7 +38,7 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 	if existing, found := m.existing(req); found {
 		return existing, nil
 	}
-	status, err := m.begin(ctx, req)
+	status, err := m.begin(ctx, req, undoes)
 	// The plan of a concurrent start follows its claim.
 	for until := time.Now().Add(planWait); err != nil; {
 		if existing, found := m.existing(req); found {
@@ -70,7 +70,7 @@ func (m *Manager) existing(req api.RolloutStartRequest) (api.Rollout, bool) {
 	return s, true
 }
 
-func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
+func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
 	options := req.Options
 	if err := m.cfg.Entries.Admits(req.Key, req.Value); err != nil {
 		return api.Rollout{}, err
@@ -103,7 +103,7 @@ func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest) (api.R
 	}
 	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
 	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
-	plan.Servers = selectedServers(snap, chosen, options)
+	plan.Undoes, plan.Servers = undoes, selectedServers(snap, chosen, options)
 	plan.Warnings = append(plan.Warnings, m.awayWarnings(plan)...)
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {

@@ -61,7 +61,11 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	v, _ := w.update.Judge(gate.Watched)
 	o.Before, o.Down, o.Withheld, o.Idle = w.update.Before(), v.Down != nil, w.withheld(r), !w.reads(w.plan.Key)
 	o.err = w.update.Drain(phase)
-	o.Unconfirmed = errors.Is(o.err, update.ErrUnconfirmed)
+	if short, ok := errors.AsType[*update.ShortageError](o.err); ok {
+		o.Hold = decide.HoldLast + short.Service
+	} else if errors.Is(o.err, update.ErrUnconfirmed) {
+		o.Hold = decide.HoldBalancers
+	}
 	return o
 }
 
@@ -69,6 +73,9 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
 	if w.update == nil || r.Phase == api.PhaseReturnDraining {
 		if o.err = w.open(phase, r); o.err == nil {
+			if r.Broken && r.Drain {
+				w.update.Evict()
+			}
 			o.err = w.update.Drain(phase)
 		}
 		if o.err != nil {
@@ -160,6 +167,9 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 				w.warnings = append(w.warnings, text)
 			}
 		},
+	}
+	if r.Phase == api.PhaseDraining {
+		req.NotLast = w.rollout(records).Guarded()
 	}
 	if r.Touched {
 		req.Before = r.Baseline(w.plan)

@@ -28,8 +28,9 @@ func (u *Update) Drain(ctx context.Context) error {
 	return nil
 }
 
-// Hold drains the instances without waiting, and without a change.
-func (u *Update) Hold() { u.lease.Drain(true) }
+// Evict drains broken instances without waiting, and makes them critical until the drain ends. So
+// load balancers also move sticky clients at once.
+func (u *Update) Evict() { u.lease.Evict() }
 
 func (u *Update) takeOut(ctx context.Context) error {
 	services := u.services()
@@ -38,7 +39,7 @@ func (u *Update) takeOut(ctx context.Context) error {
 	}
 	if !slices.ContainsFunc(services, func(s registry.Service) bool { return s.Leases < 2 || !s.Instance.Drain }) {
 		u.report("a rollout has drained the instances, and ends that drain")
-		u.Hold()
+		u.lease.Drain(true)
 		return nil
 	}
 	if why := u.updater.cfg.View.Load().Confidence.Distrust(); why != "" && !u.req.NoDrain {
@@ -55,12 +56,15 @@ func (u *Update) takeOut(ctx context.Context) error {
 	}) {
 		until = until.Add(u.req.Drain)
 	}
-	u.Hold()
+	least := u.minimums(u.services())
+	u.lease.Drain(true)
 	u.report("draining")
-	if err := u.confirm(ctx, false); err != nil {
-		return err
-	}
-	return life.Sleep(ctx, time.Until(until))
+	return u.whileEnough(ctx, least, func(ctx context.Context) error {
+		if err := u.confirm(ctx, false); err != nil {
+			return err
+		}
+		return life.Sleep(ctx, time.Until(until))
+	})
 }
 
 // confirm waits until the load balancers have stopped using the instances, or use those that serve.

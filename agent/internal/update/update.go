@@ -81,8 +81,11 @@ type Request struct {
 	// out of traffic. With 0, no check may stay critical.
 	Patience time.Duration
 	// MinHealthy is how many other instances of the service must serve. It also holds if several
-	// agents begin at the same instant. It does not apply to instances that do not serve anyway.
+	// agents begin at the same instant. It applies until the drain is complete, but not to instances
+	// that do not serve anyway.
 	MinHealthy int
+	// NotLast has the names of services of which another instance must serve until the drain is complete.
+	NotLast []string
 	// Wait is how long Begin waits for MinHealthy, and for another update of the same instances.
 	Wait time.Duration
 	// Drain is the minimum time from the start of the drain until Begin returns, for clients of DNS

@@ -183,6 +183,13 @@ func TestUpdate(t *testing.T) {
 			must(t, u.Finish(t.Context()))
 			must(t, u.Serving())
 		}, "serving"},
+		"a broken instance is critical until it has returned": {func(t *testing.T, h *host) {
+			u := h.begin(t, Request{})
+			if u.Evict(); h.registry.Status("web") != service.Critical {
+				t.Error("it is not critical")
+			}
+			must(t, u.Finish(t.Context()))
+		}, "draining serving"},
 		"a handler shares the drain of its rollout": {func(t *testing.T, h *host) {
 			outer := h.begin(t, Request{Select: Select("web", nil), Patience: time.Second})
 			outer.Share()

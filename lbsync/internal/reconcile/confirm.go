@@ -32,6 +32,7 @@ type question struct {
 	gens        map[string]uint64       // by service: the first generation with the change
 	removed     map[string]uint64       // by service: the first generation in which no cookie leads to the servers
 	closed      map[[2]string]time.Time // by target and service: since when no new request reaches the servers
+	dials       map[[2]string]*dial     // by service and server
 }
 
 // verdict is the answer for a service or a target.
@@ -78,7 +79,8 @@ func (l *Loop) question(id uint64, now time.Time) *question {
 	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
 	open := l.questions[id]
 	if open == nil {
-		open = &question{first: now, gens: map[string]uint64{}, removed: map[string]uint64{}, closed: map[[2]string]time.Time{}}
+		open = &question{first: now, gens: map[string]uint64{}, removed: map[string]uint64{}, closed: map[[2]string]time.Time{},
+			dials: map[[2]string]*dial{}}
 		l.questions[id] = open
 	}
 	open.last = now
@@ -139,6 +141,7 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	}
 	for _, w := range l.workersOf(s.Name) {
 		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
+		v.add(l.reach(open, s.Name, target.unchecked(s.Name, servers), q.Serving))
 		if one, final := target.applied(s.Name, open.gens[s.Name]); final {
 			v.add(one)
 		} else if q.Serving {

@@ -92,13 +92,14 @@ type Loop struct {
 	unsaved   map[string]bool              // services with changes since they were last saved
 	questions map[uint64]*question         // of updates, by ID
 	responses map[string]map[string]totals // by published service and member
+	accepted  map[[2]string]time.Time      // by service and server: its last connection; see reach.go
 }
 
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
 		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
-		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}}
+		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}, accepted: map[[2]string]time.Time{}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}

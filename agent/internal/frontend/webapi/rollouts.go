@@ -91,7 +91,9 @@ func (s *session) startRollout(r *http.Request) (any, error) {
 
 func (s *session) undoRollout(r *http.Request) (any, error) {
 	query := r.URL.Query()
-	return s.backend.RolloutUndo(r.Context(), api.RolloutUndoRequest{Key: r.FormValue("key"), Force: query.Has("force"), DryRun: query.Has("dry_run")})
+	return s.backend.RolloutUndo(r.Context(), api.RolloutUndoRequest{
+		Key: r.FormValue("key"), ID: r.FormValue("id"), Force: query.Has("force"), DryRun: query.Has("dry_run"),
+	})
 }
 
 func controlRollout(action string) func(*session, *http.Request) (any, error) {

@@ -202,7 +202,7 @@ func (s *step) judge() {
 	case s.Frozen:
 		s.halt("the entries are frozen; 'gossip kv thaw' allows a resume")
 	default:
-		s.holdForBalancers()
+		s.holdForMembers()
 	}
 }
 
@@ -218,7 +218,7 @@ func (s *step) fail(cause string) {
 func (s *step) failure() string {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if r.Error != "" && !r.Unconfirmed && s.reported(r) {
+		if r.Error != "" && r.Hold == "" && s.reported(r) {
 			return m.Name + " failed: " + r.Error
 		}
 		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {

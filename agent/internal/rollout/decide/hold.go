@@ -11,8 +11,8 @@ import (
 // operator has seen, for the rest of the rollout. The option force overrides all but the approval.
 const (
 	holdApproval  = "approval"
-	holdBalancers = "balancers"
-	holdLast      = "last:" // and the service
+	HoldBalancers = "balancers"
+	HoldLast      = "last:" // and the service
 	holdLeft      = "left:" // and the member
 )
 
@@ -25,7 +25,7 @@ func (r Rollout) overrides(hold string) bool {
 }
 
 // AcceptsUnconfirmed reports whether members go on if load balancers do not confirm their drain.
-func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides(holdBalancers) }
+func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides(HoldBalancers) }
 
 // halt pauses a rollout that is not paused yet.
 func (s *step) halt(reason string, holds ...string) {
@@ -43,19 +43,35 @@ func (s *step) holdForApproval() bool {
 	return true
 }
 
-func (s *step) holdForBalancers() {
+func (s *step) holdForMembers() {
 	for _, m := range s.Members {
-		if r := s.Report(m.Name); r.Unconfirmed && s.reported(r) {
-			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues without them, and may lose requests", holdBalancers)
+		if r := s.Report(m.Name); r.Hold != "" && s.reported(r) {
+			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues anyway, and may lose requests", r.Hold)
 		}
 	}
 }
 
+func (r Rollout) guards(service string) bool {
+	return r.Plan.Servers[service] > 1 && !r.Plan.Options.NoDrain && !r.overrides(HoldLast+service)
+}
+
+// Guarded returns the services whose last server must not be drained.
+func (r Rollout) Guarded() (services []string) {
+	planned := 0
+	for _, m := range r.Plan.Members {
+		planned += count(m.Wave > 0)
+	}
+	for name := range r.Plan.Servers {
+		if r.guards(name) && (r.Plan.Limit < planned || planned == 1) {
+			services = append(services, name)
+		}
+	}
+	return services
+}
+
 // guarded returns those of some services that have lost their other servers since the start.
 func (s *step) guarded(alone []string, c census) []string {
-	return slices.DeleteFunc(alone, func(name string) bool {
-		return s.Plan.Servers[name] < 2 || c.drained[name] > 0 || s.Plan.Options.NoDrain || s.overrides(holdLast+name)
-	})
+	return slices.DeleteFunc(alone, func(name string) bool { return !s.guards(name) || c.drained[name] > 0 })
 }
 
 func (s *step) holdForCapacity(services []string) {
@@ -64,7 +80,7 @@ func (s *step) holdForCapacity(services []string) {
 		s.Decision.Progress.Waits = "waiting, because " + reason
 		return
 	}
-	s.halt(reason+"; a resume without another server interrupts the service", prefixed(holdLast, services)...)
+	s.halt(reason+"; a resume without another server interrupts the service", prefixed(HoldLast, services)...)
 }
 
 // holdForLeaves reports whether two members have left with the candidate, which may be the cause.

@@ -20,9 +20,9 @@ type Host struct {
 	Done  bool
 	Error string
 	// The other results of the work have the meaning of the fields of Report.
-	Before                                    *gate.Baseline
-	Down, Broken, Idle, Withheld, Unconfirmed bool
-	Notice                                    string
+	Before                       *gate.Baseline
+	Down, Broken, Idle, Withheld bool
+	Hold, Notice                 string
 	// Waited is how long the work has waited for handlers that were busy with other keys.
 	Waited time.Duration
 
@@ -126,7 +126,7 @@ func (m *member) begin() {
 		m.Report = Report{ID: m.ID}
 	}
 	m.Attempt, m.Drain = m.progress.Attempt, !m.plan.Options.NoDrain
-	m.Error, m.Unconfirmed, m.Broken, m.Unhealthy = "", false, false, false
+	m.Error, m.Hold, m.Broken, m.Unhealthy = "", "", false, false
 	m.enter(api.PhaseDraining)
 }
 
@@ -146,8 +146,7 @@ func (m *member) stepForward() {
 		m.Retired = true
 		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
-		m.Error, m.Attempt = h.Error, m.progress.Attempt
-		m.Unconfirmed = h.Unconfirmed && m.Phase == api.PhaseDraining
+		m.Error, m.Hold, m.Attempt = h.Error, h.Hold, m.progress.Attempt
 		if m.Touched && m.plan.pauses() && !m.undone() && h.Isolated.IsZero() {
 			m.rest(api.PhaseFailed)
 		} else {
@@ -215,7 +214,7 @@ func (m *member) hold() {
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
 		fallthrough
 	case m.undone() && m.turn(), returns && m.orphanTurn():
-		m.Drain = !m.plan.Options.NoDrain
+		m.Drain, m.Broken = !m.plan.Options.NoDrain, m.Broken || m.progress.Blamed == m.host.Name
 		m.enter(api.PhaseReturnDraining)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
 		m.begin()

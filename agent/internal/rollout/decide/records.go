@@ -43,6 +43,7 @@ type Plan struct {
 	// Handled means that a selected member has a handler or template for the key. Otherwise programs
 	// are taken to read the key by themselves.
 	Handled     bool   `json:"handled,omitempty"`
+	Undoes      string `json:"undoes,omitempty"` // the ID of a rollout
 	StableFlags uint64 `json:"stable_flags,omitempty"`
 }
 
@@ -174,9 +175,9 @@ type Report struct {
 	// this happened afterwards, and that they were then stopped, as before a host is removed.
 	Withheld bool `json:"withheld,omitempty"`
 	Retired  bool `json:"retired,omitempty"`
-	// Unconfirmed means that Error is about load balancers that have not confirmed the drain.
-	Unconfirmed bool   `json:"unconfirmed,omitempty"`
-	Notice      string `json:"notice,omitempty"` // the warnings of its drains
+	// Hold means that Error has ended the drain before any change, and is the cause of a pause.
+	Hold   string `json:"hold,omitempty"`
+	Notice string `json:"notice,omitempty"` // the warnings of its drains
 
 	Error       string `json:"error,omitempty"`
 	ReturnError string `json:"return_error,omitempty"`

@@ -11,7 +11,7 @@ import (
 func (r Rollout) result(report Report, m Member, state api.RolloutState) Result {
 	result := report.result(state)
 	switch {
-	case report.Unconfirmed && !report.Touched:
+	case report.Hold != "" && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
 	case state == api.RolloutPromoted && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
@@ -84,7 +84,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	s := api.Rollout{
 		ID: plan.ID, Key: plan.Key, State: p.State, Reason: cmp.Or(p.Cause, p.Waits), Driver: r.Driver(),
 		Version: plan.Version, Options: plan.Options, MaxUnavailable: plan.Limit,
-		Wave: p.Wave, Waves: max(plan.lastWave(members), p.Wave), Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
+		Undoes: plan.Undoes, Wave: p.Wave, Waves: max(plan.lastWave(members), p.Wave), Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	if plan.Created != 0 {

@@ -31,7 +31,10 @@ func situation(p Progress, text string) (Rollout, Cluster) {
 		report := Report{ID: "id", Phase: api.RolloutPhase(phase), Touched: true, Unhealthy: strings.Contains(state, ",unhealthy")}
 		report.Touched = report.Phase != api.PhaseWaiting
 		report.Idle, report.Retired, report.Broken = strings.Contains(state, ",idle"), strings.Contains(state, ",retired"), strings.Contains(state, ",broken")
-		if report.Unconfirmed = strings.Contains(state, ",unconfirmed"); strings.Contains(state, ",error") {
+		if strings.Contains(state, ",unconfirmed") {
+			report.Hold = HoldBalancers
+		}
+		if strings.Contains(state, ",error") {
 			report.Error = "500"
 		}
 		states[name], r.Reports[name] = state, report

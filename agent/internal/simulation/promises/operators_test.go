@@ -135,7 +135,7 @@ func (w *world) undo(m *machine, _ step) {
 	r := w.model.newRollout(last.previous, last.value, last.options.without("force"))
 	var plan api.Rollout
 	err := w.call(func(ctx context.Context) (err error) {
-		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey})
+		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey, ID: last.id})
 		return err
 	})
 	if w.planned(m, r, plan, err); err != nil {

@@ -83,7 +83,7 @@ export function rollout(id) {
   const approve = action('Approve', () => control('resume'), {class: 'primary'});
   const undo = action('Undo', async () => {
     if (!confirm(`Roll out the value that ${shown.key} had before this rollout, with the same options?`)) return;
-    const response = await send('gossip/rollouts/undo?' + new URLSearchParams({key: shown.key}), {method: 'POST'});
+    const response = await send('gossip/rollouts/undo?' + new URLSearchParams({key: shown.key, id}), {method: 'POST'});
     location.hash = link('rollouts', (await response.json()).id);
   });
   const abort = action('Abort', async () => {

@@ -1,0 +1,96 @@
+package update
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// shortageTime is how long too few instances may appear to serve before a drain ends. The drain of
+// one member can arrive before the return of another.
+const shortageTime = 500 * time.Millisecond
+
+// ShortageError means that other instances have stopped serving during the drain.
+type ShortageError struct {
+	Service          string
+	Serving, Minimum int
+}
+
+func (e *ShortageError) Error() string {
+	return fmt.Sprintf("%v: during the drain, the other instances of %s that serve fell to %d, and the minimum is %d",
+		ErrTooFew, e.Service, e.Serving, e.Minimum)
+}
+
+func (e *ShortageError) Unwrap() error { return ErrTooFew }
+
+// minimums returns how many other instances each service needs while these instances are drained.
+func (u *Update) minimums(services []registry.Service) map[string]int {
+	least := map[string]int{}
+	for _, s := range services {
+		n := u.req.MinHealthy
+		if slices.Contains(u.req.NotLast, s.Name) {
+			n = max(n, 1)
+		}
+		if n > 0 && usable(s) {
+			least[s.Name] = n
+		}
+	}
+	return least
+}
+
+func (u *Update) shortage(snap *view.Snapshot, least map[string]int) error {
+	for name, minimum := range least {
+		serving := 0
+		for _, c := range snap.Candidates(service.Selector{Name: name}) {
+			own := c.Node.Name == u.updater.cfg.Self && slices.Contains(u.ids, c.Instance.ID)
+			if state, _ := service.Classify(c.Node, c.Instance); state.Usable() && !own {
+				serving++
+			}
+		}
+		if serving < minimum {
+			return &ShortageError{name, serving, minimum}
+		}
+	}
+	return nil
+}
+
+// whileEnough calls wait, which may take a minute, and ends it early if too few other instances serve.
+func (u *Update) whileEnough(ctx context.Context, least map[string]int, wait func(context.Context) error) error {
+	if len(least) == 0 {
+		return wait(ctx)
+	}
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- wait(waiting) }()
+	var lasted <-chan time.Time
+	for {
+		snap, next := u.updater.cfg.View.Watch()
+		short := u.shortage(snap, least)
+		switch {
+		case short == nil && result == nil:
+			return nil
+		case short == nil:
+			lasted = nil
+		case lasted == nil:
+			lasted = time.After(shortageTime)
+		}
+		select {
+		case err := <-result:
+			if result = nil; err != nil {
+				return err
+			}
+		case <-next:
+		case <-lasted:
+			if cancel(); result != nil {
+				<-result //nolint:errcheck // the wait was cancelled
+			}
+			return short
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package reconcile
+
+import (
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+// This file stands in for the health checks that a load balancer lacks. A release that listens only on
+// loopback passes the checks of its own host. A service may use UDP, or be out of reach from here, so
+// a server must accept connections after an update only if it did before.
+
+const (
+	dialTimeout = time.Second
+	dialPause   = 100 * time.Millisecond
+	// acceptedLife is how long a connection before an update counts. It covers a rollback and a repeated job.
+	acceptedLife = time.Hour
+)
+
+// dial is the latest attempt of a question to connect to a server.
+type dial struct {
+	running bool
+	ended   time.Time // zero before the first result
+	err     error
+}
+
+// unchecked returns the servers for which the load balancer has no health check.
+func (t targetState) unchecked(service string, servers []pool.Server) []pool.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s pool.Server) bool {
+		return slices.ContainsFunc(t.actualOf(service, []pool.Server{s}), func(a adapter.ActualServer) bool { return a.Health != adapter.HealthUnknown })
+	})
+}
+
+// reach notes before an update whether servers accept connections, and afterwards waits until they do
+// again. The caller holds mu.
+func (l *Loop) reach(open *question, service string, servers []pool.Server, serving bool) (v verdict) {
+	maps.DeleteFunc(l.accepted, func(_ [2]string, at time.Time) bool { return time.Since(at) > acceptedLife })
+	for _, s := range servers {
+		key := [2]string{service, s.Name}
+		if !s.Addr.IsValid() || serving && l.accepted[key].IsZero() {
+			continue
+		}
+		d := open.dials[key]
+		if d == nil || serving && d.err != nil && !d.running && time.Since(d.ended) > dialPause {
+			d = l.dial(open, key, s.HostPort())
+		}
+		switch {
+		case !serving:
+		case d.ended.IsZero():
+			v.add(verdict{waits: s.Name + " has not accepted a connection yet"})
+		case d.err != nil:
+			v.add(verdict{waits: s.Name + " no longer accepts connections: " + d.err.Error()})
+		}
+	}
+	return v
+}
+
+// dial starts an attempt. The caller holds mu.
+func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
+	if open.dials[key] == nil {
+		open.dials[key] = &dial{}
+	}
+	d := open.dials[key]
+	d.running = true
+	go func() {
+		conn, err := net.DialTimeout("tcp", addr, dialTimeout)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if *d = (dial{ended: time.Now(), err: err}); err == nil {
+			_ = conn.Close()
+			l.accepted[key] = d.ended
+		}
+	}()
+	return d
+}

@@ -1,0 +1,41 @@
+package reconcile
+
+import (
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/pool"
+)
+
+func TestServerMustAcceptConnectionsAsBefore(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := netip.MustParseAddrPort(listener.Addr().String())
+	l := &Loop{questions: map[uint64]*question{}, accepted: map[[2]string]time.Time{}}
+	await := func(id uint64, server string, serving bool, done func(verdict) bool) {
+		t.Helper()
+		for until := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+			l.mu.Lock()
+			v := l.reach(l.question(id, time.Now()), "web", []pool.Server{{Name: server, Addr: addr.Addr(), Port: addr.Port()}}, serving)
+			ok := done(v)
+			if l.mu.Unlock(); ok {
+				return
+			}
+			if time.Now().After(until) {
+				t.Fatalf("question %d: got %+v", id, v)
+			}
+		}
+	}
+	passes := func(v verdict) bool { return v.waits == "" }
+	await(1, "a", false, func(v verdict) bool { return passes(v) && len(l.accepted) == 1 })
+	await(2, "a", true, passes)
+	listener.Close()
+	await(3, "a", true, func(v verdict) bool { return strings.Contains(v.waits, "a no longer accepts connections") })
+	await(4, "udp", true, passes)
+}
