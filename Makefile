@@ -78,7 +78,8 @@ soak: ## Test docs/guarantees.md with new random faults for SOAKTIME (10m; SEED=
 drill: $(if $(BIN),,build) ## Run procedures of the manual on real programs, as root: long cases, then new seeds (TIME=10m COUNT=200 SEED=4711 PROCEDURE=move BIN=folder)
 	@.ci/deps drill
 	$(GOBUILD) -o bin/.drill ./examples/drill
-	PATH=$$PATH:$$(dirname "$$(.ci/terraform -no-build)") bin/.drill -bin '$(or $(BIN),bin)' $(if $(SEED)$(COUNT),,-long) $(if $(SEED),-seed $(SEED)) $(if $(COUNT),-count $(COUNT)) $(if $(TIME),-time $(TIME)) $(if $(PROCEDURE),-procedure '$(PROCEDURE)') $(ARGS)
+	terraform=$$(.ci/terraform -no-build) && PATH=$$PATH:$$(dirname "$$terraform"); \
+	bin/.drill -bin '$(or $(BIN),bin)' $(if $(SEED)$(COUNT),,-long) $(if $(SEED),-seed $(SEED)) $(if $(COUNT),-count $(COUNT)) $(if $(TIME),-time $(TIME)) $(if $(PROCEDURE),-procedure '$(PROCEDURE)') $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (10s)

@@ -17,9 +17,9 @@ type procedure struct {
 }
 
 var (
-	allWays    = []way{byRollout, byUpdate, byEntry, byModule}
-	byKey      = []way{byRollout, byEntry}
-	byCommands = []way{byRollout}
+	allWays     = []way{byRollout, byUpdate, byEntry, byModule}
+	byKey       = []way{byRollout, byEntry}
+	onlyRollout = []way{byRollout}
 )
 
 var procedures = []procedure{
@@ -67,11 +67,11 @@ var procedures = []procedure{
 	{"deploy-revert", "revert a bad release that is paused", both(twoWebs, pausing), deployRevert, []way{byEntry}},
 	{"deploy-rename", "rename the resource of the release", twoWebs, deployRename, []way{byEntry}},
 	{"deploy-abort", "abort a rollout", twoWebs, deployAbort, byKey},
-	{"deploy-abort-first", "abort the first rollout of a key", both(twoWebs, withoutKey), deployAbort, byCommands},
-	{"deploy-freeze", "freeze the entries during a rollout", twoWebs, deployFreeze, byCommands},
+	{"deploy-abort-first", "abort the first rollout of a key", both(twoWebs, withoutKey), deployAbort, onlyRollout},
+	{"deploy-freeze", "freeze the entries during a rollout", twoWebs, deployFreeze, onlyRollout},
 	{"deploy-approve", "approve the first wave, and undo the release", twoWebs, deployApprove, byKey},
-	{"deploy-protected", "write a protected key without a rollout", both(twoWebs, protecting), deployProtected, byCommands},
-	{"deploy-restore", "restore a backup beside a deployed key", twoWebs, deployRestore, byCommands},
+	{"deploy-protected", "write a protected key without a rollout", both(twoWebs, protecting), deployProtected, onlyRollout},
+	{"deploy-restore", "restore a backup beside a deployed key", twoWebs, deployRestore, onlyRollout},
 }
 
 func findProcedure(name string) (procedure, bool) {
