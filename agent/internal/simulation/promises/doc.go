@@ -11,6 +11,10 @@
 // its own steps (fleet_test.go) and model (fleetmodel_test.go). The others test one cluster with one
 // store, beside which a second one may run.
 //
+// In the generator rollouts, the model also knows the true state of each check (servers_test.go). It
+// derives from that, and from the steps of operators, which releases must fail and which must arrive
+// (rolloutmodel_test.go).
+//
 // A failure prints a shrunk scenario. Save it in testdata to make it a fixed test. A seed always
 // gives the same scenario, but agents choose peers at random, so a failure may need several runs:
 //
