@@ -83,6 +83,7 @@ func (w *world) start(m *machine, s step) {
 	}
 	if s.has("wiped") {
 		w.ok(os.RemoveAll(m.settings.DataDir))
+		w.model.protected = w.model.protected && w.model.anyHost(func(h *member) bool { return h.running && passed(h.settled) })
 		m.site.change(func(s *server) { *s = server{host: s.host, setup: s.setup} })
 	}
 	m.spare = m.spare || s.has("spare")

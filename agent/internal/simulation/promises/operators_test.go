@@ -158,7 +158,10 @@ func (w *world) order(m *machine, action string) error {
 	})
 	if r := w.model.candidate(resp.ID); r != nil && action == "pause" {
 		r.paused = time.Now()
+	} else if r != nil && action == "abort" {
+		r.abortTaken = true
 	}
+	w.log(fmt.Sprint(action, " of ", resp.ID, ": ", err))
 	return err
 }
 

@@ -40,6 +40,7 @@ type release struct {
 	approved    bool      // by a resume when the waves before the approval may have passed
 	insisted    bool      // by a resume when one host served at most
 	aborted     bool
+	abortTaken  bool // an agent has confirmed the abort
 	overwritten bool
 	// split means that an operator has taken it over while its driver was running elsewhere, or had
 	// already promoted it. Then the promotion wins over a rollback.
@@ -61,6 +62,7 @@ type deployment struct {
 	// When each of these was last true.
 	lost    time.Time // others may have missed the host
 	out     time.Time // it was retired
+	rushed  time.Time // it was put back into traffic before its checks could pass
 	served  time.Time // it served
 	idled   time.Time // the opposite, or its handler ran
 	ailing  time.Time // a check was worse than usual
@@ -188,7 +190,7 @@ func (m *model) froze(on, confirmed bool) {
 }
 
 // serves reports whether the site of a host is fit for traffic, apart from the drains of rollouts.
-func (h *member) serves() bool { return h.running && !h.retired && h.server.levels().allow("site") }
+func (m *member) serves() bool { return m.running && !m.retired && m.server.levels().allow("site") }
 
 // trackServers records the true state of the checks.
 func (m *model) trackServers() {
@@ -338,7 +340,8 @@ func (m *model) unwatched(r *release, waves int) *member {
 func (m *model) mayFail(r *release) bool {
 	return !m.anyHost(func(h *member) bool { return m.reliable(h, r) && m.proves(h, r) == yes }) ||
 		m.anyHost(func(h *member) bool {
-			return r.selects(h) && (r.worsens(h, h.server.usual()) || h.server.outage.After(r.at) || h.server.bare() && h.ailing.After(r.at))
+			return r.selects(h) && (r.worsens(h, h.server.usual()) || latest(h.server.outage, h.rushed).After(r.at) ||
+				h.server.bare() && h.ailing.After(r.at))
 		})
 }
 
@@ -353,7 +356,7 @@ func (m *model) mayPause(r *release) bool {
 		return true
 	case stableFails && (r.aborted || m.mayFail(r)):
 		return true
-	case r.aborted:
+	case r.abortTaken:
 		return false
 	}
 	stale := 3 * (time.Second + m.members[0].server.setup.duration("poll"))

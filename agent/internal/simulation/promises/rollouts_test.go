@@ -203,7 +203,7 @@ func (v *verdict) checkReason(r *release, s api.Rollout) {
 			v.add("rollouts: a good release is rolled back", "reports for %s: %s", r.value, s.Reason)
 		}
 	case s.NeedsApproval && r.options.number("approve") > 0:
-	case !v.mayPause(r) && !(r.aborted && time.Since(r.ordered) < noticeBound):
+	case !v.mayPause(r) && !(r.abortTaken && time.Since(r.ordered) < noticeBound):
 		v.add("rollouts: paused without a reason", "reports for %s: %s", r.value, s.Reason)
 	}
 }

@@ -317,7 +317,9 @@ func (w *world) retire(m *machine, s step) {
 	if m.process == nil {
 		return
 	}
-	m.retired, m.out = true, time.Now()
+	if m.retired, m.out = true, time.Now(); s.has("off") && m.server.stopped {
+		m.rushed = time.Now()
+	}
 	for _, drain := range []bool{true, false} {
 		if on := !s.has("off"); !on || drain == s.has("drain") {
 			_ = w.call(func(ctx context.Context) error { // the scenarios about services check the result
