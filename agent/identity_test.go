@@ -284,8 +284,10 @@ func TestNewSeedsWereWrittenTo(t *testing.T) {
 		for _, check := range []bool{true, false} {
 			f.want("b=1", 6, 7)
 			resp, err := f.nth(2).session().ClusterMerge(t.Context(), api.ClusterRequest{Check: check})
-			if got := fmt.Sprint(resp.There, resp.Here, err); got != "[{a added}] [{b added} {test deleted}] <nil>" {
-				t.Errorf("got %s", got)
+			there := []api.KeyChange{{Key: "a", Change: "added"}}
+			here := []api.KeyChange{{Key: "b", Change: "added"}, {Key: "test", Change: "deleted"}}
+			if err != nil || !slices.Equal(resp.There, there) || !slices.Equal(resp.Here, here) {
+				t.Errorf("got %+v, %v", resp, err)
 			}
 			time.Sleep(10 * time.Second)
 		}

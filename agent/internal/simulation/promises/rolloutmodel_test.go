@@ -55,14 +55,16 @@ type release struct {
 
 // deployment is what the model knows about the release on one host.
 type deployment struct {
-	server  server
-	retired bool     // by an operator
-	cause   *release // of the latest run of the handler; nil if that was not part of a rollout
+	server    server
+	retired   bool // by an operator
+	retiredAt time.Time
+	cause     *release // of the latest run of the handler; nil if that was not part of a rollout
 
 	// When each of these was last true.
 	lost    time.Time // others may have missed the host
 	out     time.Time // it was retired
 	rushed  time.Time // it was put back into traffic before its checks could pass
+	unclear time.Time // its service was stopped, but it had been retired since before its handler ran
 	served  time.Time // it served
 	idled   time.Time // the opposite, or its handler ran
 	ailing  time.Time // a check was worse than usual
@@ -340,7 +342,7 @@ func (m *model) unwatched(r *release, waves int) *member {
 func (m *model) mayFail(r *release) bool {
 	return !m.anyHost(func(h *member) bool { return m.reliable(h, r) && m.proves(h, r) == yes }) ||
 		m.anyHost(func(h *member) bool {
-			return r.selects(h) && (r.worsens(h, h.server.usual()) || latest(h.server.outage, h.rushed).After(r.at) ||
+			return r.selects(h) && (r.worsens(h, h.server.usual()) || latest(h.server.outage, h.rushed, h.unclear).After(r.at) ||
 				h.server.bare() && h.ailing.After(r.at))
 		})
 }

@@ -317,6 +317,11 @@ func (w *world) retire(m *machine, s step) {
 	if m.process == nil {
 		return
 	}
+	if !m.retired {
+		m.retiredAt = time.Now()
+	} else if s.has("stop") && m.retiredAt.Before(m.server.since) {
+		m.unclear = time.Now()
+	}
 	if m.retired, m.out = true, time.Now(); s.has("off") && m.server.stopped {
 		m.rushed = time.Now()
 	}
