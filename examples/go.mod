@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261226191447-aed735b3aafa
+	github.com/gossip/gossip/agent v0.0.0-20261226225858-94a6795630d3
 	golang.org/x/sys v0.49.0
 )
 
