@@ -3,6 +3,7 @@
 package examples_test
 
 import (
+	"bytes"
 	"os"
 	"regexp"
 	"slices"
@@ -19,6 +20,7 @@ func TestRollingDeployAsItsReadmeShows(t *testing.T) {
 	ctx, s := within(t), stage(t)
 	const module = "../modules/rolling-deploy"
 	readme := must(os.ReadFile(module + "/README.md"))(t)
+	readme = readme[bytes.Index(readme, []byte("This module deploys")):] // the example before it recommends gossip_entry
 	block := func(language string) string {
 		return string(regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(readme)[1])
 	}
@@ -31,7 +33,7 @@ func TestRollingDeployAsItsReadmeShows(t *testing.T) {
 		must(s.Write(h.Name+"/deploy", onHost(block("sh"))))(t)
 		return []string{"-config-file=" + must(s.Write(h.Name+"/deploy.json", onHost(block("json"))))(t)}
 	}})
-	tf := must(s.Terraform(regexp.MustCompile(`source = .*`).ReplaceAllString(block("hcl"), `source = "./module"`) + `
+	tf := must(s.Terraform(regexp.MustCompile(`source = .*`).ReplaceAllString(block("hcl"), "source = \"./module\"\nhealthy_for = \"1s\"") + `
 terraform {
   required_providers {
     gossip = { source = "gossip/gossip" }

@@ -190,6 +190,20 @@ func TestUpdate(t *testing.T) {
 			}
 			must(t, u.Finish(t.Context()))
 		}, "draining serving"},
+		"a handler of a host that awaits its handlers": {func(t *testing.T, h *host) {
+			h.registry.Hold("waits for its entry handlers")
+			u := h.begin(t, Request{MinHealthy: 1})
+			must(t, u.Finish(t.Context()))
+			must(t, u.Serving())
+		}, "maintenance"},
+		"a handler of a broken member that returns": {func(t *testing.T, h *host) {
+			outer := h.begin(t, Request{Select: Select("web", nil), Patience: time.Second})
+			outer.Evict()
+			outer.Share()
+			inner := h.begin(t, Request{})
+			must(t, inner.Finish(t.Context()))
+			must(t, inner.Serving())
+		}, "draining"},
 		"a handler shares the drain of its rollout": {func(t *testing.T, h *host) {
 			outer := h.begin(t, Request{Select: Select("web", nil), Patience: time.Second})
 			outer.Share()

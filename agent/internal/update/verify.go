@@ -149,11 +149,13 @@ func (u *Update) Finish(ctx context.Context) error {
 	return u.confirm(ctx, true)
 }
 
-// Serving returns why an instance of a finished update cannot take requests now, or nil. The drain
-// of a rollout whose handler has made the update does not count.
+// Serving returns why an instance of a finished update cannot take requests now, or nil. A handler
+// may have made the update, so neither the drain of a rollout nor the wait for entry handlers counts.
 func (u *Update) Serving() error {
 	for _, s := range u.services() {
-		s.Instance.Drain = s.Instance.Drain && (s.Withheld || s.Leases == 0)
+		if !s.Withheld && (s.Leases > 0 || s.Instance.Status == service.Maintenance) {
+			continue
+		}
 		if state, why := classify(s); !state.Usable() && !slices.Contains(u.replaced, s.ID) {
 			return fmt.Errorf("%s gets no traffic: %s", s.ID, why)
 		}
