@@ -106,8 +106,8 @@ type KVRoomRequest struct {
 type KVSize struct {
 	Key  string
 	Size int
-	// Sum is the SHA-256 of the value. With it and Flags, the agent recognises an equal entry.
-	Sum   []byte
+	// Sum is the SHA-256 of the value, in hex. With it and Flags, the agent recognises an equal entry.
+	Sum   string
 	Flags uint64
 }
 

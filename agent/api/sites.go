@@ -68,7 +68,7 @@ type SiteIdentityRequest struct {
 	Datacenter string // of the gateway
 	// Failovers are the services that its failover rules send to the site of the agent now. AnyService
 	// stands for more than MaxReportedFailovers.
-	Failovers []string
+	Failovers *List[string]
 }
 
 // MaxReportedFailovers limits SiteIdentityRequest.Failovers.

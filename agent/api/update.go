@@ -38,7 +38,7 @@ type ServiceUpdateRequest struct {
 	// Force continues with a warning if load balancers do not confirm, or the agent appears isolated.
 	Force bool
 	// IgnoreChecks has the IDs or names of checks that may become worse.
-	IgnoreChecks []string
+	IgnoreChecks *List[string]
 	// Limits of the whole update, of each wait for load balancers, and of the wait for passing
 	// checks. 0 means DefaultUpdateTimeout, DefaultBalancerTimeout and DefaultStepTimeout.
 	Timeout, BalancerTimeout, CheckTimeout time.Duration
@@ -124,7 +124,7 @@ type BalancerAnswer struct {
 	// question with a Key, it is then why a template has failed. With Count, it is why counters are missing.
 	Text string
 	// Responses answer a question with Count.
-	Responses []BalancerResponses
+	Responses *List[BalancerResponses]
 }
 
 // BalancerResponses counts the responses that clients got from the instances of a service on one
@@ -133,4 +133,23 @@ type BalancerResponses struct {
 	Node   string `json:"node"`
 	Total  uint64 `json:"total"`
 	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
+}
+
+// List is an optional list in a type that programs may compare with ==. nil is empty.
+type List[T any] struct{ Items []T }
+
+// ListOf returns a list of items, or nil if there are none.
+func ListOf[T any](items ...T) *List[T] {
+	if len(items) == 0 {
+		return nil
+	}
+	return &List[T]{items}
+}
+
+// All returns the items. l may be nil.
+func (l *List[T]) All() []T {
+	if l == nil {
+		return nil
+	}
+	return l.Items
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
@@ -169,7 +170,7 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 		req := api.KVRoomRequest{Force: *o.force, Sizes: make([]api.KVSize, len(batch))}
 		for i, e := range batch {
 			sum := sha256.Sum256(e.Value)
-			req.Sizes[i] = api.KVSize{Key: e.Key, Size: len(e.Value), Sum: sum[:], Flags: e.Flags}
+			req.Sizes[i] = api.KVSize{Key: e.Key, Size: len(e.Value), Sum: hex.EncodeToString(sum[:]), Flags: e.Flags}
 		}
 		resp, err := cl.KVRoom(ctx, req)
 		if err == nil && len(resp.Growth) != len(batch) {

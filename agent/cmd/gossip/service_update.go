@@ -101,7 +101,8 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 			var req api.ServiceUpdateRequest
 			drainFlags(fs, &req, "")
 			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout, "`TIME`: maximum wait for passing checks after the command (default 1m)")
-			fs.Var((*stringList)(&req.IgnoreChecks), "ignore-check", ignoreCheckUsage)
+			var ignored stringList
+			fs.Var(&ignored, "ignore-check", ignoreCheckUsage)
 			fs.BoolVar(&req.NoDrain, "no-drain", false, "leave the instances in traffic, as for a graceful reload")
 			return func(ctx context.Context, args []string) error {
 				if len(args) < 2 || args[0] == "" {
@@ -113,7 +114,7 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 				if req.CheckTimeout <= 0 {
 					return usagef("-check-timeout must be more than 0")
 				}
-				req.Service = args[0]
+				req.Service, req.IgnoreChecks = args[0], api.ListOf(ignored...)
 				const fault = "Error updating service"
 				if _, err := exec.LookPath(args[1]); err != nil {
 					return failed(fault, fmt.Errorf("%w; nothing was changed", err))

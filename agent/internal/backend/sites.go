@@ -136,7 +136,7 @@ func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (a
 		return api.SiteIdentity{}, err
 	}
 	if req.Datacenter != "" && req.Datacenter != s.b.cfg.Datacenter {
-		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, req.Failovers)
+		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, req.Failovers.All())
 	}
 	cache := &s.b.sample
 	cache.mu.Lock()

@@ -59,7 +59,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	defer cancel()
 	r := update.Request{
 		Service: req.Service, MinHealthy: req.MinHealthy, Wait: req.Wait, Drain: req.Drain, NoDrain: req.NoDrain,
-		BalancerTimeout: req.BalancerTimeout, Force: req.Force, IgnoreChecks: req.IgnoreChecks,
+		BalancerTimeout: req.BalancerTimeout, Force: req.Force, IgnoreChecks: req.IgnoreChecks.All(),
 		Progress: func(text string, warning bool) {
 			if warning {
 				send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text})
@@ -77,7 +77,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
-	if name := b.cfg.Updates.UnknownCheck(req.IgnoreChecks); name != "" && !req.Force {
+	if name := b.cfg.Updates.UnknownCheck(req.IgnoreChecks.All()); name != "" && !req.Force {
 		return fmt.Errorf("this agent has no check %q to ignore; nothing was changed", name)
 	}
 	u, err := b.cfg.Updates.Begin(limited, r)
@@ -88,7 +88,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	}
 	defer u.Close()
 	before, _ := u.Observe()
-	if u.Before().Limit(b.baselines.note(req.Service, before, req.IgnoreChecks)) {
+	if u.Before().Limit(b.baselines.note(req.Service, before, req.IgnoreChecks.All())) {
 		r.Progress("the last update has not passed, so checks are compared with those before it; -ignore-check leaves one out", false)
 	}
 	if !u.HasChecks() {

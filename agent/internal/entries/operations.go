@@ -1,10 +1,10 @@
 package entries
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -147,7 +147,7 @@ func changeBy(w api.KVSize, old *kv.Entry) string {
 	if old == nil || old.Deleted {
 		return api.KeyAdded
 	}
-	if sum := sha256.Sum256(old.Value); old.Flags != w.Flags || !bytes.Equal(sum[:], w.Sum) {
+	if sum := sha256.Sum256(old.Value); old.Flags != w.Flags || hex.EncodeToString(sum[:]) != w.Sum {
 		return api.KeyReplaced
 	}
 	return ""

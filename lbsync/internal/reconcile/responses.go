@@ -142,7 +142,7 @@ func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer
 	members := l.responses[service]
 	maps.DeleteFunc(members, func(_ string, t totals) bool { return time.Since(t.seen) > totalsLife })
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		a.Responses = append(a.Responses, members[name].BalancerResponses)
+		a.Responses = api.ListOf(append(a.Responses.All(), members[name].BalancerResponses)...)
 	}
 	return a
 }

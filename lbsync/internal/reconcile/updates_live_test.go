@@ -114,7 +114,7 @@ func TestResponsesAreThoseOfClients(t *testing.T) {
 					}
 					return nil
 				})
-				if a := answered(t, loop, api.BalancerQuestion{Count: true}); a.Text != "" || len(a.Responses) != 1 || a.Responses[0] != want {
+				if a := answered(t, loop, api.BalancerQuestion{Count: true}); a.Text != "" || len(a.Responses.All()) != 1 || a.Responses.All()[0] != want {
 					t.Fatalf("after %s: %+v, want %+v", paths, a, want)
 				}
 			}

@@ -144,9 +144,9 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 }
 
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
-	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: l.cfg.Directory.Load().RoutedTo(l.name)}
-	if len(req.Failovers) > api.MaxReportedFailovers {
-		req.Failovers = []string{api.AnyService}
+	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: api.ListOf(l.cfg.Directory.Load().RoutedTo(l.name)...)}
+	if len(req.Failovers.All()) > api.MaxReportedFailovers {
+		req.Failovers = api.ListOf(api.AnyService)
 	}
 	sent := time.Now()
 	identity, err := c.SiteReport(ctx, req)

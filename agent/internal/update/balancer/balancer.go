@@ -279,7 +279,7 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	if _, repeated := l.answers[a.ID]; !repeated {
 		l.recorded++
 	}
-	l.recorded += len(a.Responses)
+	l.recorded += len(a.Responses.All())
 	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text), Responses: a.Responses}
 	return nil
 }

@@ -85,7 +85,7 @@ func newRig(t *testing.T) *rig {
 				if q.Count {
 					r.reads++
 					_ = r.lb.Record(api.BalancerAnswer{Name: "edge", ID: q.ID, Done: true,
-						Responses: []api.BalancerResponses{{Node: "web", Total: 10 * r.reads, Errors: r.reads}}})
+						Responses: api.ListOf(api.BalancerResponses{Node: "web", Total: 10 * r.reads, Errors: r.reads})})
 					continue
 				}
 				if first.IsZero() {

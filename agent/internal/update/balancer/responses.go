@@ -107,7 +107,7 @@ func (b *Balancers) countLocal(q api.BalancerQuestion) (list []counts) {
 		case !l.Counts:
 			c.Problem = cannotCount
 		case l.answers[q.ID].Done:
-			c.Members, c.Problem = l.answers[q.ID].Responses, l.answers[q.ID].Text
+			c.Members, c.Problem = l.answers[q.ID].Responses.All(), l.answers[q.ID].Text
 		default:
 			c.Problem, c.Pending = notAnswered, true
 			l.pass(q)
