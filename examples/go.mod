@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261226225858-94a6795630d3
+	github.com/gossip/gossip/agent v0.0.0-20261226230603-fb641cb39bbe
 	golang.org/x/sys v0.49.0
 )
 
