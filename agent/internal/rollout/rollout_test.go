@@ -163,7 +163,7 @@ func TestDrainOutlastsASlowHandler(t *testing.T) {
 
 func TestMemberReportsALateRecovery(t *testing.T) {
 	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
-		f.slowDown(0, 55*time.Second)
+		f.slowDown(0, 90*time.Second)
 		f.start(1, "v2")
 		f.await(1, inPhase(0, api.PhaseReturnFailed))
 		if m := member(f.await(1, inPhase(0, api.PhaseReturned)), 0); strings.Contains(m.Error, "stable value") {
