@@ -235,7 +235,8 @@ func (c *cluster) stores() {
 	const rpc = " -rpc-addr 127.0.0.1:17373"
 	c.run(web1, "gossip agent -node x -cluster other -data-dir other -bind 127.0.0.1:17946"+rpc+` >/dev/null 2>&1 & agent=$!
 		for _ in $(seq 300); do gossip kv put`+rpc+` foreign 1 && break; sleep 0.1; done; kill $agent; wait $agent`)
-	for _, remedy := range []string{"gossip cluster adopt", "echo y | gossip cluster merge"} {
+	// The merge brings a protected key to the other store, which needs -force.
+	for _, remedy := range []string{"gossip cluster adopt", "echo y | gossip cluster merge -force"} {
 		c.run(web1, `sudo systemctl stop gossip
 			sudo install -m 600 -o gossip -g gossip other/x/kv.db /var/lib/gossip/web-1/kv.db; sudo systemctl start gossip`)
 		c.await(web1, "! gossip doctor", "conflict of two stores")
