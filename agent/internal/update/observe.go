@@ -72,15 +72,6 @@ func (up *Updater) Recheck(selected Selection, stage gate.Stage) {
 	})
 }
 
-// Retry runs the checks at once that do not pass.
-func (up *Updater) Retry(selected Selection) {
-	up.eachCheck(selected, func(_ gate.Instance, c gate.Check) {
-		if c.Last != "" && c.Last != service.Passing {
-			up.cfg.Registry.RunNow(c.ID)
-		}
-	})
-}
-
 // UnknownCheck returns the first of some IDs or names that no check of this agent has, or "".
 func (up *Updater) UnknownCheck(names []string) string {
 	checks := up.cfg.Registry.Checks()
