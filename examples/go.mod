@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261226230603-fb641cb39bbe
+	github.com/gossip/gossip/agent v0.0.0-20261226232116-597f18a445be
 	golang.org/x/sys v0.49.0
 )
 

@@ -6,7 +6,7 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261226230603-fb641cb39bbe
+	github.com/gossip/gossip/agent v0.0.0-20261226232116-597f18a445be
 	github.com/gossip/gossip/dnsserver v0.0.0-20261226095320-c74a92009f8a
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6

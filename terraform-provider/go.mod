@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261226230603-fb641cb39bbe
+	github.com/gossip/gossip/agent v0.0.0-20261226232116-597f18a445be
 )
 
 require (
