@@ -212,9 +212,9 @@ func (c *Cluster) advertiseAddr() string {
 	return c.place.Addrs.Advertise.Addr().String()
 }
 
-// probation is how long a member that left must be seen alive before it is accepted without a join
+// quarantine is how long a member that left must be seen alive before it is accepted without a join
 // intent. Every profile detects a dead member sooner.
-const probation = time.Minute
+const quarantine = time.Minute
 
 func (c *Cluster) stateConfig() (state.Config, error) {
 	gossipInterval, err := gossip.QueryInterval(c.cfg.Profile)
@@ -235,7 +235,7 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.PruneDelay = c.cfg.BroadcastTimeout + leavePropagateDelay
 	cfg.ResolveConflicts = !c.cfg.DisableNameResolution
 	cfg.ProbeConflicts = true
-	cfg.Probation = probation
+	cfg.Quarantine = quarantine
 	cfg.SkipOldEvents, cfg.StampEvents = true, true
 	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
 	cfg.FormerNames = c.place.FormerNames

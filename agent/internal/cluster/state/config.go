@@ -53,10 +53,10 @@ type Config struct {
 	// LeavePropagateDelay of reference 2.8 together.
 	PruneDelay time.Duration
 
-	// Probation is how long a member that left must be seen alive before it is accepted without a
+	// Quarantine is how long a member that left must be seen alive before it is accepted without a
 	// newer join. It must be longer than the detection of a failure. 0 accepts it immediately, as
 	// Serf does.
-	Probation time.Duration
+	Quarantine time.Duration
 
 	// ResolveConflicts makes the members vote when another node has the same name. The agent shuts
 	// down if it loses.

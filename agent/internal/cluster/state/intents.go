@@ -49,7 +49,7 @@ func (s *State) applyIntent(m *member) {
 	m.statusTime = in.time
 	if in.leave {
 		s.startLeaving(m)
-		if s.cfg.Probation > 0 { // the leave may be from an earlier run, and the member must hear of it to refute it
+		if s.cfg.Quarantine > 0 { // the leave may be from an earlier run, and the member must hear of it to refute it
 			s.askForRefutation(m.pub.AddrPort(), m.pub.Name)
 		}
 	}
@@ -72,7 +72,7 @@ func (s *State) joinIntent(name string, t lamport.Time) bool {
 		}
 		news := s.remember(name, false, t)
 		if !s.needsProof(name) {
-			s.endProbation(name)
+			s.endQuarantine(name)
 		}
 		return news
 	}
@@ -86,7 +86,7 @@ func (s *State) joinIntent(name string, t lamport.Time) bool {
 		delete(s.prunes, name)
 	case view.StatusLeft:
 		m.rejoined = true
-		s.endProbation(name)
+		s.endQuarantine(name)
 	}
 	return true
 }

@@ -198,7 +198,7 @@ func (w *world) start(p *peer) {
 	cfg := state.DefaultConfig()
 	cfg.Rand = rand.New(rand.NewPCG(w.rng.Uint64(), 1))
 	if !w.serf {
-		cfg.Probation = 30 * time.Second
+		cfg.Quarantine = 30 * time.Second
 	}
 	p.s = state.New(cfg, node(p.name))
 	p.life++

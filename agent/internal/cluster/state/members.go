@@ -212,10 +212,10 @@ func (s *State) refresh(m *member, n Node, status view.Status) {
 // nodeJoin handles a node that memberlist reports as alive.
 func (s *State) nodeJoin(n Node) {
 	if s.needsProof(n.Name) {
-		s.startProbation(n)
+		s.startQuarantine(n)
 		return
 	}
-	delete(s.probation, n.Name)
+	delete(s.quarantine, n.Name)
 	s.memberAlive(n)
 }
 
@@ -245,7 +245,7 @@ func (s *State) memberAlive(n Node) {
 
 // nodeUpdate handles a new address or meta (reference 2.3).
 func (s *State) nodeUpdate(n Node) {
-	if v, waits := s.probation[n.Name]; waits {
+	if v, waits := s.quarantine[n.Name]; waits {
 		v.node = n
 		return
 	}
@@ -262,8 +262,8 @@ func (s *State) nodeUpdate(n Node) {
 // nodeLeave handles a node that memberlist reports as dead or gone. Without a leave intent it is a
 // failure (reference 2.3).
 func (s *State) nodeLeave(n Node) {
-	if _, waits := s.probation[n.Name]; waits {
-		delete(s.probation, n.Name) // the report that it is alive was wrong
+	if _, waits := s.quarantine[n.Name]; waits {
+		delete(s.quarantine, n.Name) // the report that it is alive was wrong
 		return
 	}
 	m, known := s.members.byName[n.Name]

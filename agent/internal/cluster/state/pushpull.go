@@ -69,7 +69,7 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 			s.depart(name)
 			news := s.leaveIntent(name, successor(pp.StatusLTimes[name]), false)
 			// The member may have returned. It must hear of this leave, which is not passed on, to refute it.
-			if m := s.members.byName[name]; news && s.cfg.Probation > 0 && m != nil && m.pub.Status == view.StatusLeaving {
+			if m := s.members.byName[name]; news && s.cfg.Quarantine > 0 && m != nil && m.pub.Status == view.StatusLeaving {
 				s.askForRefutation(m.pub.AddrPort(), name)
 			}
 		}

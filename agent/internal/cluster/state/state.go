@@ -52,7 +52,7 @@ type State struct {
 	intents    map[string]intent
 	prunes     map[string]time.Time      // members to forget once they are gone, but not before this time
 	tombstones map[string]tombstone      // of members that left and are forgotten
-	probation  map[string]*probationer   // members that left and may be back
+	quarantine map[string]*quarantined   // members that left and may be back
 	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
 	removed    []string                  // the latter, oldest first
 	former     map[string]netip.AddrPort // the members of the last run, if that may have been in another cluster
@@ -87,7 +87,7 @@ func New(cfg Config, local Node) *State {
 		intents:    make(map[string]intent),
 		prunes:     make(map[string]time.Time),
 		tombstones: make(map[string]tombstone),
-		probation:  make(map[string]*probationer),
+		quarantine: make(map[string]*quarantined),
 		absent:     make(map[string]netip.AddrPort),
 		events:     NewEventRing(cfg.EventBuffer),
 		queries:    newQueryRing(cfg.QueryBuffer),
@@ -218,7 +218,7 @@ func (s *State) receive(m wire.Message, raw []byte) {
 func (s *State) tick() {
 	s.endQueries()
 	s.prunePending()
-	s.checkProbation()
+	s.checkQuarantine()
 	if !s.now.Before(s.nextReap) {
 		s.nextReap = s.now.Add(s.cfg.ReapInterval)
 		s.reap()
@@ -252,7 +252,7 @@ func (s *State) Next(now time.Time) time.Time {
 			next = due
 		}
 	}
-	return s.nextProbationCheck(next)
+	return s.nextQuarantineCheck(next)
 }
 
 // Phase returns the phase of the local agent.

@@ -91,7 +91,7 @@ func (s *memberlistCluster) Start(id int, seeds []int) {
 	e.over, e.end = context.WithCancel(s.t.Context())
 	cfg := state.DefaultConfig()
 	cfg.ReconnectInterval = 5 * time.Second
-	cfg.Probation = 2 * time.Minute
+	cfg.Quarantine = 2 * time.Minute
 	e.core = core.New(core.Config{
 		State:    state.New(cfg, state.Node{Name: name}),
 		View:     e.view,

@@ -33,8 +33,8 @@ type Timing struct {
 	// RestartGrace is the grace period of package crash. 0 turns it off.
 	RestartGrace time.Duration
 
-	// Probation is the setting of package state. 0 means Serf's behaviour.
-	Probation time.Duration
+	// Quarantine is the setting of package state. 0 means Serf's behaviour.
+	Quarantine time.Duration
 
 	// Broadcast is the maximum time that a leaving agent waits until each of its two messages is
 	// sent. Propagate is how long it then continues to run.
@@ -68,6 +68,6 @@ func GossipLAN() Timing {
 	t.RetransmitMult = 5
 	t.Fanout, t.LazyMult, t.PayloadPause = 3, 2, time.Second
 	t.Compare, t.RestartGrace = true, 1250*time.Millisecond
-	t.Probation = time.Minute
+	t.Quarantine = time.Minute
 	return t
 }

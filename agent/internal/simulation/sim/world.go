@@ -85,7 +85,7 @@ func New(cfg Config) *World {
 		rules:     state.DefaultConfig(),
 		newSerf:   newSerfModel,
 	}
-	w.rules.GossipInterval, w.rules.Probation = cfg.Timing.GossipInterval, cfg.Timing.Probation
+	w.rules.GossipInterval, w.rules.Quarantine = cfg.Timing.GossipInterval, cfg.Timing.Quarantine
 	for i := range w.nodes {
 		n := &w.nodes[i]
 		n.w, n.id, n.name = w, int32(i), fmt.Sprintf("n%05d", i)

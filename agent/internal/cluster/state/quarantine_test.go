@@ -10,8 +10,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
-func probation(c *state.Config) {
-	c.Probation = 30 * time.Second
+func quarantine(c *state.Config) {
+	c.Quarantine = 30 * time.Second
 	c.ReconnectInterval = 1000 * time.Hour
 }
 
@@ -36,13 +36,13 @@ func (r *rig) gone(how string) {
 
 // TestReturnAfterLeave: a member that left does not return only because memberlist reports it as
 // alive. It returns with a newer join intent, which can arrive before or after the report, or if it
-// is still alive at the end of the probation.
+// is still alive at the end of the quarantine.
 func TestReturnAfterLeave(t *testing.T) {
 	t.Parallel()
 	joined := "member-join x(alive)"
 	for _, how := range []string{"left", "forced", "pruned", "reaped"} {
 		start := func(t *testing.T) *rig {
-			r := newRig(t, probation)
+			r := newRig(t, quarantine)
 			r.gone(how)
 			return r
 		}
@@ -101,13 +101,13 @@ func TestReturnAfterLeave(t *testing.T) {
 			r.step(state.NodeJoin{Node: node("x")})
 			r.receive(&wire.Leave{LTime: 41, Node: "x"}) // an intent from a member that lists it as left
 			r.sleep(29 * time.Second)
-			r.want("the probation is over", summary(r.sleep(time.Second)), joined)
+			r.want("the quarantine is over", summary(r.sleep(time.Second)), joined)
 			r.want("it fails like any other member", summary(r.step(state.NodeLeave{Node: node("x")})), "member-failed x(failed)")
 		})
 	}
 	t.Run("failed", func(t *testing.T) {
 		t.Parallel()
-		r := newRig(t, probation)
+		r := newRig(t, quarantine)
 		r.put("failed")
 		r.sleep(25 * time.Hour)
 		r.want("reaped", r.status("x"), "unknown")
@@ -115,7 +115,7 @@ func TestReturnAfterLeave(t *testing.T) {
 	})
 	t.Run("left twice", func(t *testing.T) {
 		t.Parallel()
-		r := newRig(t, probation)
+		r := newRig(t, quarantine)
 		r.put("left")
 		r.receive(&wire.Join{LTime: 20, Node: "x"})
 		r.step(state.NodeJoin{Node: node("x")})
@@ -126,7 +126,7 @@ func TestReturnAfterLeave(t *testing.T) {
 	})
 	t.Run("local agent", func(t *testing.T) {
 		t.Parallel()
-		r := newRig(t, probation)
+		r := newRig(t, quarantine)
 		r.step(state.LeaveBegin{})
 		r.step(state.NodeLeave{Node: node("self")})
 		r.want("effects", summary(r.step(state.NodeJoin{Node: node("self")})), "member-join self(alive)")
@@ -137,9 +137,9 @@ func TestReturnAfterLeave(t *testing.T) {
 // peers that were away at that time.
 func TestPrunedMembersInPushPull(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, probation)
+	r := newRig(t, quarantine)
 	r.gone("pruned")
-	away := newRig(t, probation)
+	away := newRig(t, quarantine)
 	away.put("failed")
 	exchange := func() []state.Effect {
 		pp, err := wire.DecodePushPull(wire.Encode(r.s.LocalState()))
@@ -154,7 +154,7 @@ func TestPrunedMembersInPushPull(t *testing.T) {
 	if pp := r.s.LocalState(); len(pp.LeftMembers) != 0 || len(pp.StatusLTimes) != 1 {
 		t.Errorf("after a day: %+v", pp)
 	}
-	r = newRig(t, probation)
+	r = newRig(t, quarantine)
 	r.gone("reaped")
 	if pp := r.s.LocalState(); len(pp.LeftMembers) != 0 {
 		t.Errorf("a reaped member is listed: %+v", pp)
@@ -163,7 +163,7 @@ func TestPrunedMembersInPushPull(t *testing.T) {
 
 func TestTombstonesAreBounded(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, probation)
+	r := newRig(t, quarantine)
 	for i := range 1030 {
 		name := fmt.Sprint("n", i)
 		r.joins(name)

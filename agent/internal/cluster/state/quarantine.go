@@ -15,10 +15,10 @@ import (
 
 // A member that left does not return on the word of others. A peer that was partitioned or
 // suspended may still report it as alive. memberlist believes such reports until probes fail, and
-// Serf then shows the member as alive, and as failed for a day. Gossip agents put it on probation
+// Serf then shows the member as alive, and as failed for a day. Gossip agents put it in quarantine
 // instead. It returns with a join intent that is newer than its leave. Without one, this agent
 // sends it a leave intent, which every live agent refutes. If it is still there after
-// Config.Probation, which no dead member is, it returns as well.
+// Config.Quarantine, which no dead member is, it returns as well.
 
 const (
 	// maxTombstones and tombstoneAge limit what is kept of forgotten members.
@@ -35,8 +35,8 @@ type tombstone struct {
 	pruned     bool // before TombstoneTimeout was over: others may not know yet
 }
 
-// probationer is a member that left and that memberlist reports as alive.
-type probationer struct {
+// quarantined is a member that left and that memberlist reports as alive.
+type quarantined struct {
 	node     Node
 	since    time.Time
 	askQuery time.Time // when to ask it next
@@ -45,7 +45,7 @@ type probationer struct {
 // addTombstone is called for members that left. Failed ones get no tombstone, since they may return
 // at any time.
 func (s *State) addTombstone(m *member) {
-	if s.cfg.Probation == 0 || m.pub.Status == view.StatusFailed {
+	if s.cfg.Quarantine == 0 || m.pub.Status == view.StatusFailed {
 		return
 	}
 	s.tombstones[m.pub.Name] = tombstone{
@@ -66,7 +66,7 @@ func (s *State) addTombstone(m *member) {
 // needsProof reports whether a node that memberlist reports as alive has left, as far as this agent
 // knows, and has not announced a join since.
 func (s *State) needsProof(name string) bool {
-	if s.cfg.Probation == 0 || name == s.name {
+	if s.cfg.Quarantine == 0 || name == s.name {
 		return false
 	}
 	if m, known := s.members.byName[name]; known {
@@ -80,40 +80,40 @@ func (s *State) needsProof(name string) bool {
 	return !heard || in.leave || in.time <= g.statusTime
 }
 
-// startProbation waits for a sign of life of a node.
-func (s *State) startProbation(n Node) {
-	v := s.probation[n.Name]
+// startQuarantine waits for a sign of life of a node.
+func (s *State) startQuarantine(n Node) {
+	v := s.quarantine[n.Name]
 	if v == nil {
-		v = &probationer{since: s.now, askQuery: s.now.Add(askAfter)}
-		s.probation[n.Name] = v
+		v = &quarantined{since: s.now, askQuery: s.now.Add(askAfter)}
+		s.quarantine[n.Name] = v
 		s.logf(hclog.Debug, "%s left, and is said to be alive: waiting for a sign of life", n.Name)
 	}
 	v.node = n
 }
 
-// endProbation accepts a node on probation as alive.
-func (s *State) endProbation(name string) {
-	v, waits := s.probation[name]
+// endQuarantine accepts a node in quarantine as alive.
+func (s *State) endQuarantine(name string) {
+	v, waits := s.quarantine[name]
 	if !waits {
 		return
 	}
-	delete(s.probation, name)
+	delete(s.quarantine, name)
 	s.memberAlive(v.node)
 }
 
-// checkProbation asks nodes on probation for a refutation, and accepts those whose probation is
+// checkQuarantine asks nodes in quarantine for a refutation, and accepts those whose quarantine is
 // over.
-func (s *State) checkProbation() {
-	if len(s.probation) == 0 {
+func (s *State) checkQuarantine() {
+	if len(s.quarantine) == 0 {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.probation)) {
-		v := s.probation[name]
-		if !s.now.Before(v.since.Add(s.cfg.Probation)) {
+	for _, name := range slices.Sorted(maps.Keys(s.quarantine)) {
+		v := s.quarantine[name]
+		if !s.now.Before(v.since.Add(s.cfg.Quarantine)) {
 			if s.intents[name].leave {
 				delete(s.intents, name)
 			}
-			s.endProbation(name)
+			s.endQuarantine(name)
 			continue
 		}
 		if s.now.Before(v.askQuery) {
@@ -124,10 +124,10 @@ func (s *State) checkProbation() {
 	}
 }
 
-// nextProbationCheck returns when checkProbation has work, if that is before next.
-func (s *State) nextProbationCheck(next time.Time) time.Time {
-	for _, v := range s.probation {
-		for _, t := range []time.Time{v.askQuery, v.since.Add(s.cfg.Probation)} {
+// nextQuarantineCheck returns when checkQuarantine has work, if that is before next.
+func (s *State) nextQuarantineCheck(next time.Time) time.Time {
+	for _, v := range s.quarantine {
+		for _, t := range []time.Time{v.askQuery, v.since.Add(s.cfg.Quarantine)} {
 			if t.Before(next) {
 				next = t
 			}
@@ -140,7 +140,7 @@ func (s *State) nextProbationCheck(next time.Time) time.Time {
 // that was away would otherwise keep them as failed and try to reconnect.
 func (s *State) recentlyPruned() (names []string) {
 	for name, g := range s.tombstones {
-		if _, waits := s.probation[name]; !waits && g.pruned && s.now.Sub(g.since) <= s.cfg.TombstoneTimeout {
+		if _, waits := s.quarantine[name]; !waits && g.pruned && s.now.Sub(g.since) <= s.cfg.TombstoneTimeout {
 			names = append(names, name)
 		}
 	}
