@@ -147,8 +147,8 @@ func TestServiceDiscovery(t *testing.T) {
 	t.Logf("%d requests while a member left", load.Total())
 
 	// One host dies. Another member must be alive, or lbsync would consider the agent isolated.
-	witness := startAgent(ctx, t, s, harness.AgentConfig{Name: "db-1", Args: []string{"-join=" + agents["web-1"].Gossip}})
-	sees(ctx, t, witness, "web-2", "alive")
+	observer := startAgent(ctx, t, s, harness.AgentConfig{Name: "db-1", Args: []string{"-join=" + agents["web-1"].Gossip}})
+	sees(ctx, t, observer, "web-2", "alive")
 	sees(ctx, t, agents["web-1"], "db-1", "alive")
 	load = harness.StartLoad(balancer.Addr, 2, 20*time.Millisecond)
 	defer load.Stop()

@@ -254,9 +254,9 @@ func TestMixedSignals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newMix(t)
-			witnesses := []*harness.Agent{m.start("gossip1")}
-			witnesses = append(witnesses, m.start("serf1", "-join="+witnesses[0].Gossip))
-			a := m.start(name, "-join="+witnesses[0].Gossip)
+			observers := []*harness.Agent{m.start("gossip1")}
+			observers = append(observers, m.start("serf1", "-join="+observers[0].Gossip))
+			a := m.start(name, "-join="+observers[0].Gossip)
 			for _, end := range []struct {
 				signal os.Signal
 				code   int
@@ -266,17 +266,17 @@ func TestMixedSignals(t *testing.T) {
 				{syscall.SIGTERM, map[string]int{"gossip": 0, "serf": 1}[name], "failed"}, // to Serf, this request is a failure
 				{os.Interrupt, 0, "left"},
 			} {
-				m.agree(witnesses, "alive", name)
+				m.agree(observers, "alive", name)
 				if err := a.Signal(end.signal); err != nil {
 					t.Fatal(err)
 				}
 				if code := a.Code(); code != end.code {
 					t.Errorf("%s ended by %v with exit code %d, want %d", name, end.signal, code, end.code)
 				}
-				m.agree(witnesses, end.status, name)
-				a = m.again(a, m.program(name), "-join="+witnesses[1].Gossip)
+				m.agree(observers, end.status, name)
+				a = m.again(a, m.program(name), "-join="+observers[1].Gossip)
 			}
-			m.agree(append(witnesses, a), "alive", name)
+			m.agree(append(observers, a), "alive", name)
 		})
 	}
 }

@@ -235,10 +235,10 @@ func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
 	// that host fail while most members answered.
 	near := o.neighbours(id, a.Asked)
 	survivor := len(without(near, id)) > 0 && slices.ContainsFunc(o.working(v.Cluster), func(w string) bool { return slices.Contains(near, w) })
-	witness := !h.lost.IsZero() && !h.sudden && v.up.Before(h.lost)
+	sawLoss := !h.lost.IsZero() && !h.sudden && v.up.Before(h.lost)
 	restarted := v.up.After(since)
 	switch {
-	case since.IsZero() || !survivor && !witness:
+	case since.IsZero() || !survivor && !sawLoss:
 		delete(v.dropped, other)
 	case !slices.Contains(a.Web, h.Addr):
 		v.dropped[other] = v.dropped[other] || len(a.Web) > 0

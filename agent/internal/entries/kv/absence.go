@@ -44,8 +44,8 @@ func (s *Store) AdoptPresence(since, synced time.Time) {
 	s.SetPresence(Presence{Since: since, Synced: synced, Current: synced, Forgot: s.oldest(synced, 0)})
 }
 
-// witness is what another agent reports at the start of a comparison.
-type witness struct {
+// peerPresence is what another agent reports at the start of a comparison.
+type peerPresence struct {
 	Presence
 	at      time.Time
 	earlier bool // its release forgets all tombstones after kv_tombstone_ttl
@@ -61,9 +61,9 @@ func (s *Store) appendPresence(b []byte, now time.Time) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, age), uint64(s.presence.Forgot))
 }
 
-// witness reads the end of a question or answer about digests.
-func (d *decoder) witness(now time.Time, expired Version) witness {
-	w := witness{Presence: Presence{Expired: expired}, at: now, earlier: len(d.rest) == 0}
+// peerPresence reads the end of a question or answer about digests.
+func (d *decoder) peerPresence(now time.Time, expired Version) peerPresence {
+	w := peerPresence{Presence: Presence{Expired: expired}, at: now, earlier: len(d.rest) == 0}
 	if w.earlier {
 		w.Current, w.Forgot = now, expired
 	} else {
@@ -78,9 +78,9 @@ func (d *decoder) witness(now time.Time, expired Version) witness {
 	return w
 }
 
-// missed returns which entries of this store count as deleted if the witness lacks them, or nil if
+// missed returns which entries of this store count as deleted if the peer lacks them, or nil if
 // none do. The caller holds mu.
-func (s *Store) missed(now time.Time, w witness) func(*Entry) bool {
+func (s *Store) missed(now time.Time, w peerPresence) func(*Entry) bool {
 	current := s.presence.Current
 	if now.Sub(current) <= s.cfg.TombstoneTTL || w.Since.After(current) || !max(w.Expired, w.Forgot).Time().After(current) {
 		return nil
@@ -96,16 +96,16 @@ func (s *Store) missed(now time.Time, w witness) func(*Entry) bool {
 	}
 }
 
-// witnessTime is how long entries are withheld after a witness has reported forgotten tombstones.
-const witnessTime = time.Minute
+// peerPresenceTime is how long entries are withheld after a peer has reported forgotten tombstones.
+const peerPresenceTime = time.Minute
 
 // hear notes the report of another agent. The caller holds mu.
-func (s *Store) hear(now time.Time, w witness) {
+func (s *Store) hear(now time.Time, w peerPresence) {
 	if w.earlier {
 		s.metEarlier = now
 	}
 	if s.missed(now, w) != nil {
-		s.witness = w
+		s.peerPresence = w
 	}
 }
 
@@ -113,8 +113,8 @@ func (s *Store) hear(now time.Time, w witness) {
 func (s *Store) withheld(now, itsSince time.Time) func(*Entry) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	w := s.witness
-	if w.Since = itsSince; now.Sub(w.at) > witnessTime {
+	w := s.peerPresence
+	if w.Since = itsSince; now.Sub(w.at) > peerPresenceTime {
 		return nil
 	}
 	return s.missed(now, w)
@@ -150,8 +150,8 @@ func (s *Store) drop(now time.Time, missed []*Entry) (dropped []*Entry, err erro
 	return dropped, nil
 }
 
-// synced notes that this store has all entries of the witness. The caller holds mu.
-func (s *Store) synced(now time.Time, w witness) {
+// synced notes that this store has all entries of the peer. The caller holds mu.
+func (s *Store) synced(now time.Time, w peerPresence) {
 	p := &s.presence
 	// If all agents were away, none is current. They catch up slowly, so that an agent that was not
 	// away can still be recognised.

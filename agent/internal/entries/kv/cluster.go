@@ -157,7 +157,7 @@ func (s *Store) Replace(other *Store, id ID) {
 	}
 	s.keepID()
 	presence.Expired = max(presence.Expired, s.presence.Expired) // public entries stay
-	s.presence, s.witness, s.old = presence, witness{}, superseded{}
+	s.presence, s.peerPresence, s.old = presence, peerPresence{}, superseded{}
 	s.unsaved.reset()
 	s.changes.skip()
 }

@@ -108,7 +108,7 @@ func (s *Store) Answer(now time.Time, scope Scope, question []byte, limit int) (
 
 func (s *Store) answerDigest(now time.Time, scope Scope, d *decoder) (answer []byte, behind bool, err error) {
 	digest := Digest(d.uint64())
-	w := d.witness(now, Version(d.uint64()))
+	w := d.peerPresence(now, Version(d.uint64()))
 	if d.bad {
 		return nil, false, ErrDamaged
 	}
@@ -272,12 +272,12 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	d := decoder{rest: answer}
 	equal, since, expired := d.take(1), d.time(), Version(d.uint64())
 	c.Partial = len(d.rest) > 0 && d.take(1)[0]&1 != 0
-	w := d.witness(now, expired)
+	w := d.peerPresence(now, expired)
 	if w.Since = since; d.bad {
 		return c, ErrDamaged
 	}
 	if scope == PublicEntries {
-		w = witness{earlier: w.earlier}
+		w = peerPresence{earlier: w.earlier}
 	}
 	if c.Equal = equal[0] == 1; !c.Equal {
 		err = s.fetch(now, scope, w, ask, &c)
@@ -295,7 +295,7 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 }
 
 // fetch takes over the entries that differ, and drops those that were deleted without a trace.
-func (s *Store) fetch(now time.Time, scope Scope, w witness, ask Ask, c *Compared) error {
+func (s *Store) fetch(now time.Time, scope Scope, w peerPresence, ask Ask, c *Compared) error {
 	s.mu.Lock()
 	s.hear(now, w)
 	missed := s.missed(now, w)

@@ -31,24 +31,24 @@ type Config struct {
 type Store struct {
 	cfg Config
 
-	mu         sync.RWMutex
-	tree       *btree.BTreeG[*Entry] // by key
-	parts      *btree.BTreeG[*Entry] // by bucket
-	last       Version               // the newest version seen
-	lastWriter string
-	buckets    [Buckets]uint64 // sum of the hashes of the entries in each bucket
-	public     [Buckets]uint64 // the same for public entries
-	operators  operators
-	used       [budgets]usage
-	arrivals   arrivals
-	presence   Presence
-	witness    witness   // the latest that had forgotten tombstones which this agent missed
-	metEarlier time.Time // the last comparison with an earlier release
-	unsaved    Unsaved
-	overrides  map[string]*Entry
-	old        superseded
-	changes    changeLog
-	lost       uint64 // values overwritten by agents that did not know them
+	mu           sync.RWMutex
+	tree         *btree.BTreeG[*Entry] // by key
+	parts        *btree.BTreeG[*Entry] // by bucket
+	last         Version               // the newest version seen
+	lastWriter   string
+	buckets      [Buckets]uint64 // sum of the hashes of the entries in each bucket
+	public       [Buckets]uint64 // the same for public entries
+	operators    operators
+	used         [budgets]usage
+	arrivals     arrivals
+	presence     Presence
+	peerPresence peerPresence // the latest that had forgotten tombstones which this agent missed
+	metEarlier   time.Time    // the last comparison with an earlier release
+	unsaved      Unsaved
+	overrides    map[string]*Entry
+	old          superseded
+	changes      changeLog
+	lost         uint64 // values overwritten by agents that did not know them
 }
 
 // Reader is a Store without the methods that change it.

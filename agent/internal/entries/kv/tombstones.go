@@ -110,7 +110,7 @@ func (s *Store) makeRoom(now time.Time, bytes int) bool {
 
 // forgetLike forgets the tombstones that another agent has forgotten, so that the stores can be
 // equal. It returns their number.
-func (s *Store) forgetLike(now time.Time, w witness) int {
+func (s *Store) forgetLike(now time.Time, w peerPresence) int {
 	s.presence.Expired = max(s.presence.Expired, w.Expired)
 	if w.earlier {
 		old, _ := s.forgettable(now, s.used[ofUsers].size)

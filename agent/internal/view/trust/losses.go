@@ -92,7 +92,7 @@ func (t *Tracker) expireLosses(now time.Time) {
 	l.checked = now
 	for name, p := range l.open {
 		// An agent that was off has not seen how members went: they may have been removed one by one.
-		measured := t.cfg.Measured && p.witnessed && p.status == view.StatusFailed
+		measured := t.cfg.Measured && p.sawLoss && p.status == view.StatusFailed
 		switch {
 		case !t.isolated && now.Sub(latest(p.lost, t.restored)) > Burst:
 			t.settleLoss(name, p)

@@ -62,17 +62,17 @@ type Tracker struct {
 
 // peer is the information about another member that its record does not contain.
 type peer struct {
-	mark      view.Mark // Since and Reason of its status; empty while alive
-	status    view.Status
-	lost      time.Time // when it vanished; zero if it did not, or left
-	counted   bool      // among the unexplained losses
-	witnessed bool      // it was lost while this agent ran, not during a restart
-	settled   bool      // it failed while this agent reached its cluster
-	verdict   *Verdict  // nil until the ports of its instances have been probed
-	refused   time.Time // when its host refused a connection; zero after a sign of life
-	refusing  time.Time // the first of these refusals
-	planned   bool      // it failed during a drain or maintenance
-	penalty   Penalty
+	mark     view.Mark // Since and Reason of its status; empty while alive
+	status   view.Status
+	lost     time.Time // when it vanished; zero if it did not, or left
+	counted  bool      // among the unexplained losses
+	sawLoss  bool      // it was lost while this agent ran, not during a restart
+	settled  bool      // it failed while this agent reached its cluster
+	verdict  *Verdict  // nil until the ports of its instances have been probed
+	refused  time.Time // when its host refused a connection; zero after a sign of life
+	refusing time.Time // the first of these refusals
+	planned  bool      // it failed during a drain or maintenance
+	penalty  Penalty
 
 	// Only for members that are known from before a restart:
 	addr  netip.AddrPort
@@ -112,7 +112,7 @@ func (t *Tracker) Restore(now time.Time, members []Known) {
 			continue
 		}
 		p := t.peer(m.Name, view.StatusNone)
-		p.lost, p.mark.Since, p.addr, p.until, p.settled, p.witnessed = m.Lost, m.Lost, m.Addr, m.Until, m.Settled, m.Isolating && m.Lost.Before(now)
+		p.lost, p.mark.Since, p.addr, p.until, p.settled, p.sawLoss = m.Lost, m.Lost, m.Addr, m.Until, m.Settled, m.Isolating && m.Lost.Before(now)
 		t.lost.add(p.lost)
 		if !m.Settled {
 			t.openLoss(now, m.Name, p)
@@ -222,7 +222,7 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 	case view.StatusFailed:
 		p.mark = view.Mark{Since: now, Reason: "no answer to probes"}
 		if visible(was) {
-			p.lost, p.settled, p.witnessed = now, false, true
+			p.lost, p.settled, p.sawLoss = now, false, true
 			t.openLoss(now, name, p)
 			if was == view.StatusLeaving {
 				t.settleLoss(name, p)
