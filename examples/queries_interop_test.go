@@ -104,12 +104,12 @@ func TestMixedRelay(t *testing.T) {
 			t.Run(strings.Join(kinds[:], " ")+" "+mode, func(t *testing.T) {
 				t.Parallel()
 				m := newMix(t, flags...)
-				gate := newGate(t)
-				asks := m.start(kinds[0]+"-asks", "-advertise="+gate.addr)
-				gate.open(asks.Gossip)
+				proxy := newProxy(t)
+				asks := m.start(kinds[0]+"-asks", "-advertise="+proxy.addr)
+				proxy.open(asks.Gossip)
 				load := "-event-handler=query:load=echo 42"
-				relays := m.start(kinds[2]+"-relays", "-join="+gate.addr)
-				answers := m.start(kinds[1]+"-answers", "-join="+gate.addr, load)
+				relays := m.start(kinds[2]+"-relays", "-join="+proxy.addr)
+				answers := m.start(kinds[1]+"-answers", "-join="+proxy.addr, load)
 				for _, a := range []string{asks.Name, relays.Name, answers.Name} {
 					sees(m.ctx, t, asks, a, "alive")
 					sees(m.ctx, t, answers, a, "alive")
@@ -124,7 +124,7 @@ func TestMixedRelay(t *testing.T) {
 					}
 					return nil
 				})
-				gate.cut(answers.Gossip)
+				proxy.cut(answers.Gossip)
 				if got := ask(0); !strings.Contains(got, "Total Acks: 0\n") || !strings.Contains(got, "Total Responses: 0\n") {
 					t.Errorf("without relay: %s", got)
 				}
@@ -136,7 +136,7 @@ func TestMixedRelay(t *testing.T) {
 					}
 					return nil
 				})
-				if gate.dropped() == 0 {
+				if proxy.dropped() == 0 {
 					t.Error("nothing was sent directly, so nothing was tested")
 				}
 			})

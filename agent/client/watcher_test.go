@@ -17,9 +17,9 @@ import (
 
 // fakeAgent is an agent for a Watcher. With stock, it rejects the extensions of gossip.
 type fakeAgent struct {
-	t     *testing.T
-	stock bool
-	gate  chan struct{} // if set, lists wait until it is closed
+	t       *testing.T
+	stock   bool
+	unblock chan struct{} // if set, lists wait until it is closed
 
 	mu         sync.Mutex      // guards what follows
 	confidence *api.Confidence // told with each list
@@ -103,8 +103,8 @@ func (a *fakeAgent) serve(conn net.Conn) {
 			}
 		case api.CommandMembers:
 			list, ok := a.list()
-			if a.gate != nil {
-				<-a.gate
+			if a.unblock != nil {
+				<-a.unblock
 			}
 			if !ok {
 				continue
@@ -222,14 +222,14 @@ func TestWatcherCoalesces(t *testing.T) {
 	a := &fakeAgent{members: []string{"alpha"}}
 	watch(t, a, func(t *testing.T, w *Watcher) {
 		before, _ := a.counts()
-		a.gate = make(chan struct{})
+		a.unblock = make(chan struct{})
 		a.tell()
 		synctest.Wait() // a list is on its way
 		for range 10 * eventQueue {
 			a.tell()
 		}
 		a.set("beta")
-		close(a.gate)
+		close(a.unblock)
 		synctest.Wait()
 		v, _ := w.Watch()
 		if lists, _ := a.counts(); !slices.Equal(names(v), []string{"beta"}) || lists != before+2 {

@@ -37,11 +37,11 @@ type identity struct {
 
 	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
 	changing turn
-	// gate is read-locked from the check of an ID until entries are read or merged under it, and locked
-	// to change the IDs or the phase. It comes after changing and before mu.
-	gate sync.RWMutex
+	// idLock is read-locked from the check of an ID until entries are read or merged under it, and
+	// locked to change the IDs or the phase. It comes after changing and before mu.
+	idLock sync.RWMutex
 
-	// saving means that the result of an adoption or a merge is not on the disk yet. It requires gate.
+	// saving means that the result of an adoption or a merge is not on the disk yet. It requires idLock.
 	saving bool
 
 	mu      sync.Mutex
@@ -158,8 +158,8 @@ func (s *Store) hasID(name string) bool {
 
 // under calls f if the store has an ID that match accepts. The IDs do not change until f returns.
 func (s *Store) under(match func(kv.ID) bool, f func()) bool {
-	s.identity.gate.RLock()
-	defer s.identity.gate.RUnlock()
+	s.identity.idLock.RLock()
+	defer s.identity.idLock.RUnlock()
 	if s.identity.saving || !slices.ContainsFunc(s.kv.IDs(), match) {
 		return false
 	}
@@ -220,8 +220,8 @@ func (s *Store) suspend(other api.Store) (was origin.Phase) {
 	if s.file != nil {
 		s.file.Hold()
 	}
-	s.identity.gate.Lock()
-	defer s.identity.gate.Unlock()
+	s.identity.idLock.Lock()
+	defer s.identity.idLock.Unlock()
 	if was = s.setPhase(origin.InConflict, other); was == origin.Starting {
 		s.kv.ForgetOthers()
 	}
@@ -367,8 +367,8 @@ func (s *Store) awaitUsable(ctx context.Context) error {
 
 // change calls a function that writes entries of operators, unless they are not usable.
 func (s *Store) change(write func() ([]*kv.Entry, error)) ([]*kv.Entry, error) {
-	s.identity.gate.RLock()
-	defer s.identity.gate.RUnlock()
+	s.identity.idLock.RLock()
+	defer s.identity.idLock.RUnlock()
 	if err := s.usable(); err != nil {
 		return nil, err
 	}

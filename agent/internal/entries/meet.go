@@ -259,8 +259,8 @@ func (s *Store) meet(member string) (encounter, origin.Verdict, error) {
 // agents may exchange their entries. The caller holds changing.
 func (s *Store) unite(e encounter) bool {
 	d := &s.identity
-	d.gate.Lock()
-	defer d.gate.Unlock()
+	d.idLock.Lock()
+	defer d.idLock.Unlock()
 	mine := s.claim()
 	verdict := origin.Decide(mine, e.theirs, e.facts)
 	switch {

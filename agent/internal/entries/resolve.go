@@ -148,10 +148,10 @@ func (s *Store) adopt(e encounter) (path string, err error) {
 // a kill leaves the old store beside the other one, or the new store.
 func (s *Store) resolve(e encounter, change func()) (err error) {
 	d := &s.identity
-	d.gate.Lock()
+	d.idLock.Lock()
 	d.saving = true
 	change()
-	d.gate.Unlock()
+	d.idLock.Unlock()
 	s.hasPeer()
 	s.atHome()
 	if s.file != nil {
@@ -159,9 +159,9 @@ func (s *Store) resolve(e encounter, change func()) (err error) {
 		s.save()
 		err = s.file.Err()
 	}
-	d.gate.Lock()
+	d.idLock.Lock()
 	d.saving = false
-	d.gate.Unlock()
+	d.idLock.Unlock()
 	s.earlier.note(e, true)
 	s.catchUp()
 	s.settle()

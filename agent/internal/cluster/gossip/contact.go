@@ -33,12 +33,12 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	if err != nil {
 		return err
 	}
-	c.Expected, c.Recent = name, g.gate.isRecent(addr)
+	c.Expected, c.Recent = name, g.packetFilter.isRecent(addr)
 	if g.cfg.Recognize(c) {
-		g.gate.accept(addr, c.Nodes)
+		g.packetFilter.accept(addr, c.Nodes)
 		return nil
 	}
-	member, first := g.gate.reject(addr)
+	member, first := g.packetFilter.reject(addr)
 	if first {
 		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
 	}

@@ -112,7 +112,7 @@ func (d *delegate) MergeRemoteState(buf []byte, join bool) {
 // NotifyJoin reports a node that is now alive.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.pauses.tick()
-	d.gate.join(node(n))
+	d.packetFilter.join(node(n))
 	d.peerList.put(n)
 	d.piggyback.heard()
 	d.pauses.join(node(n))
@@ -121,7 +121,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 // NotifyLeave reports a node that failed or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.incarnations.valid.Store(false)
-	d.gate.leave(node(n))
+	d.packetFilter.leave(node(n))
 	d.peerList.remove(n.Name)
 	d.piggyback.heard()
 	d.pauses.leave(node(n))

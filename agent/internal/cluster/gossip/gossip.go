@@ -115,22 +115,22 @@ type Transport = memberlist.Transport
 
 // Gossip is a running memberlist with Serf's queues on it. Safe for concurrent use.
 type Gossip struct {
-	cfg       Config
-	list      *memberlist.Memberlist
-	listening atomic.Bool // list is set; memberlist delivers packets before it returns itself
-	ml        *memberlist.Config
-	filter    *labelFilter
-	gate      *gate
-	pushPull  time.Duration // PushPullInterval of the profile
-	queues    queues
-	lazy      lazyQueue
-	peerList  peerList
-	eagerPush *eagerPush
-	piggyback *piggyback
-	pauses    *pauseFilter
-	returns   *returnFilter
-	seen      *seen
-	meta      atomic.Pointer[[]byte]
+	cfg          Config
+	list         *memberlist.Memberlist
+	listening    atomic.Bool // list is set; memberlist delivers packets before it returns itself
+	ml           *memberlist.Config
+	filter       *labelFilter
+	packetFilter *packetFilter
+	pushPull     time.Duration // PushPullInterval of the profile
+	queues       queues
+	lazy         lazyQueue
+	peerList     peerList
+	eagerPush    *eagerPush
+	piggyback    *piggyback
+	pauses       *pauseFilter
+	returns      *returnFilter
+	seen         *seen
+	meta         atomic.Pointer[[]byte]
 	// payload is when an acknowledgement last carried a payload, in Unix nanoseconds. payloadPause
 	// is the minimum time between two.
 	payload      atomic.Int64
@@ -191,7 +191,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
-	g.gate = g.newGate()
+	g.packetFilter = g.newPacketFilter()
 	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) })
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
@@ -230,7 +230,7 @@ func (g *Gossip) Listen() (err error) {
 		var direct func(netip.AddrPort, []byte) bool
 		if !g.throughMemberlist() {
 			direct = func(from netip.AddrPort, msg []byte) bool {
-				passes := g.gate.passesFrom(from)
+				passes := g.packetFilter.passesFrom(from)
 				if passes {
 					d.NotifyMsg(msg)
 				}
@@ -253,7 +253,7 @@ func (g *Gossip) Listen() (err error) {
 	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
 		g.lastPacket = t.LastPacket
 	}
-	g.filter = newLabelFilter(ml.Transport, cfg, g.gate)
+	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter)
 	g.filter.start()
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {

@@ -196,7 +196,7 @@ func (g *Gossip) ExchangeAnswered(name, addr string) {
 // exchange skips Verify if the address is not stale and the member answers there.
 func (g *Gossip) exchange(name, addr string, answers func(netip.AddrPort) bool) {
 	to, err := netip.ParseAddrPort(addr)
-	if err == nil && g.gate != nil && (!g.gate.isRecent(to) || !answers(to)) {
+	if err == nil && g.packetFilter != nil && (!g.packetFilter.isRecent(to) || !answers(to)) {
 		err = g.Verify(name, to)
 	}
 	if err == nil {

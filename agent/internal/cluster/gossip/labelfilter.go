@@ -30,7 +30,7 @@ type labelFilter struct {
 	streams         chan net.Conn
 	refusals        refusals
 	watchers        watchers
-	gate            *gate
+	packetFilter    *packetFilter
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -60,10 +60,10 @@ const mismatch = "cluster mismatch: "
 
 // newLabelFilter returns a filter. Without encryption, it also compresses exchanges of state if the
 // settings ask for compression.
-func newLabelFilter(t memberlist.Transport, cfg Config, gate *gate) *labelFilter {
+func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter) *labelFilter {
 	b := &labelFilter{
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression && cfg.Keyring == nil, dialed: cfg.Dialed, log: cfg.Log,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), gate: gate,
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter,
 	}
 	b.alive, b.end = context.WithCancel(context.Background())
 	return b
@@ -74,9 +74,9 @@ func (b *labelFilter) start() {
 	b.running.Go(b.checkStreams)
 }
 
-// WriteTo sends a packet, unless the gate holds it.
+// WriteTo sends a packet, unless the packet filter holds it.
 func (b *labelFilter) WriteTo(packet []byte, addr string) (time.Time, error) {
-	if !b.gate.send(packet, addr) {
+	if !b.packetFilter.send(packet, addr) {
 		return time.Now(), nil
 	}
 	return b.Transport.WriteTo(packet, addr)
@@ -105,7 +105,7 @@ func (b *labelFilter) checkPackets() {
 				b.reject(p.From, cluster)
 				continue
 			}
-			if p.Buf = buf; b.gate.receive(p) {
+			if p.Buf = buf; b.packetFilter.receive(p) {
 				b.deliver(p)
 			}
 		case <-b.alive.Done():

@@ -157,7 +157,7 @@ func (c *conn) request() bool {
 		return true
 	}
 
-	refusal := c.gate(h.Command)
+	refusal := c.refusal(h.Command)
 	if refusal == api.ErrHandshakeRequired || refusal == api.ErrUnsupportedCommand {
 		c.reply(h.Seq, answer{err: refusal})
 		return false
@@ -185,9 +185,9 @@ func (c *conn) request() bool {
 	return ok
 }
 
-// gate rejects unknown commands, and commands before handshake and authentication (Serf reference
+// refusal rejects unknown commands, and commands before handshake and authentication (Serf reference
 // 4.2). An unknown command may have a body or not, so it ends the connection.
-func (c *conn) gate(command string) api.ProtocolError {
+func (c *conn) refusal(command string) api.ProtocolError {
 	_, known := commands[command]
 	switch {
 	case !c.greeted && command != api.CommandHandshake:

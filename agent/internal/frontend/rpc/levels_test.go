@@ -35,7 +35,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 		c := &conn{srv: &Server{cfg: Config{Logger: hclog.NewNullLogger()}}, greeted: true, level: access.Level(level)}
 		c.backend = new(backend.Backend).As(access.Caller{Level: c.level})
 		for command := range commands {
-			if got := c.gate(command) == "" && !denied(&conn{srv: c.srv, backend: c.backend}, command); got != slices.Contains(allowed, command) {
+			if got := c.refusal(command) == "" && !denied(&conn{srv: c.srv, backend: c.backend}, command); got != slices.Contains(allowed, command) {
 				t.Errorf("level %v, %s: allowed is %v", c.level, command, got)
 			}
 		}

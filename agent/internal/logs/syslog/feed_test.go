@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// fake is a daemon that records lines. It blocks until gate is closed.
+// fake is a daemon that records lines. It blocks until unblock is closed.
 type fake struct {
-	got    chan string
-	gate   chan struct{} // nil never blocks
-	closed chan struct{}
+	got     chan string
+	unblock chan struct{} // nil never blocks
+	closed  chan struct{}
 }
 
 // queued is how many lines wait at most.
@@ -24,8 +24,8 @@ const queued = 4096
 func newFake() *fake { return &fake{got: make(chan string, 2*queued), closed: make(chan struct{})} }
 
 func (f *fake) take(severity, text string) error {
-	if f.gate != nil {
-		<-f.gate
+	if f.unblock != nil {
+		<-f.unblock
 	}
 	f.got <- severity + " " + text
 	return nil
@@ -77,14 +77,14 @@ func TestSlowDaemon(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := newFake()
-		d.gate = make(chan struct{})
+		d.unblock = make(chan struct{})
 		f := start(d)
 		f.Line(hclog.Info, "taken")
 		synctest.Wait() // the daemon is processing the first line
 		for i := range queued + 7 {
 			f.Line(hclog.Info, fmt.Sprint(i))
 		}
-		close(d.gate)
+		close(d.unblock)
 		synctest.Wait()
 		f.Line(hclog.Info, "later")
 		if err := f.Close(); err != nil {
@@ -106,13 +106,13 @@ func TestDeadDaemon(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := newFake()
-		d.gate = make(chan struct{})
+		d.unblock = make(chan struct{})
 		f := start(d)
 		f.Line(hclog.Info, "stuck")
 		began := time.Now()
 		if err := f.Close(); err == nil || time.Since(began) != closeTimeout {
 			t.Errorf("got %v after %v", err, time.Since(began))
 		}
-		close(d.gate) // ends the goroutine
+		close(d.unblock) // ends the goroutine
 	})
 }

@@ -13,7 +13,7 @@ import (
 // A sender behind NAT accepts no connection, and neither does one that has just been killed.
 func TestSenderThatCannotBeVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gate{
+		g := &packetFilter{
 			ml:      memberlist.DefaultLANConfig(),
 			spawn:   func(f func()) bool { go f(); return true },
 			verify:  func(string, netip.AddrPort, time.Duration) error { return net.ErrClosed },

@@ -13,9 +13,9 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-// gate is a proxy at the advertised address of an agent. It forwards TCP and UDP to the agent, but
+// proxy listens at the advertised address of an agent. It forwards TCP and UDP to the agent, but
 // drops packets from selected senders. Packets from the agent do not pass through it.
-type gate struct {
+type proxy struct {
 	addr string
 
 	mu     sync.Mutex
@@ -24,23 +24,23 @@ type gate struct {
 	drops  atomic.Int64
 }
 
-// newGate returns a gate that forwards nothing yet. It closes at the end of the test.
-func newGate(t *testing.T) *gate {
+// newProxy returns a proxy that forwards nothing yet. It closes at the end of the test.
+func newProxy(t *testing.T) *proxy {
 	t.Helper()
 	addr := must(loopback.FreeAddr(harness.Loopback(9)))(t)
 	l := must(net.Listen("tcp", addr))(t)
 	in := must(net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(addr))))(t)
-	g := &gate{addr: addr}
+	p := &proxy{addr: addr}
 	var wg sync.WaitGroup
 	conns := map[net.Conn]bool{}
 	t.Cleanup(func() {
 		l.Close()
 		in.Close()
-		g.mu.Lock()
+		p.mu.Lock()
 		for c := range conns {
 			c.Close()
 		}
-		g.mu.Unlock()
+		p.mu.Unlock()
 		wg.Wait()
 	})
 	wg.Go(func() {
@@ -50,11 +50,11 @@ func newGate(t *testing.T) *gate {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			g.mu.Lock()
-			to, cut := g.to, g.banned.IsValid() && from == g.banned
-			g.mu.Unlock()
+			p.mu.Lock()
+			to, cut := p.to, p.banned.IsValid() && from == p.banned
+			p.mu.Unlock()
 			if cut {
-				g.drops.Add(1)
+				p.drops.Add(1)
 			} else if err == nil && to.IsValid() {
 				_, _ = in.WriteToUDPAddrPort(buf[:n], to) // packets may be lost
 			}
@@ -66,17 +66,17 @@ func newGate(t *testing.T) *gate {
 			if err != nil {
 				return
 			}
-			g.mu.Lock()
-			to := g.to
-			g.mu.Unlock()
+			p.mu.Lock()
+			to := p.to
+			p.mu.Unlock()
 			d, err := net.Dial("tcp", to.String())
 			if err != nil {
 				c.Close()
 				continue
 			}
-			g.mu.Lock()
+			p.mu.Lock()
 			conns[c], conns[d] = true, true
-			g.mu.Unlock()
+			p.mu.Unlock()
 			for _, way := range [][2]net.Conn{{c, d}, {d, c}} {
 				wg.Go(func() {
 					_, _ = io.Copy(way[1], way[0]) // either side may hang up
@@ -85,22 +85,22 @@ func newGate(t *testing.T) *gate {
 			}
 		}
 	})
-	return g
+	return p
 }
 
 // open starts to forward everything to the agent.
-func (g *gate) open(agent string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.to = netip.MustParseAddrPort(agent)
+func (p *proxy) open(agent string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.to = netip.MustParseAddrPort(agent)
 }
 
 // cut drops all further packets of the sender.
-func (g *gate) cut(sender string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.banned = netip.MustParseAddrPort(sender)
+func (p *proxy) cut(sender string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.banned = netip.MustParseAddrPort(sender)
 }
 
 // dropped returns how many packets were dropped.
-func (g *gate) dropped() int64 { return g.drops.Load() }
+func (p *proxy) dropped() int64 { return p.drops.Load() }

@@ -14,8 +14,8 @@ import (
 )
 
 // Every packet, even a probe, can carry members, and memberlist adds any member that it hears of. So
-// one packet between two clusters merges them. The gate holds packets until the other side is
-// verified (contact.go):
+// one packet between two clusters merges them. The packet filter holds packets until the other side
+// is verified (contact.go):
 //
 //   - packets from an address that no member has;
 //   - packets to a member that failed or left, because its address may have been reused;
@@ -33,7 +33,7 @@ const (
 	maxFormer      = 4096      // addresses without a live member
 )
 
-// address is what the gate knows of an address.
+// address is what the packet filter knows of an address.
 type address struct {
 	member   string    // the live member that has it, if any
 	former   string    // the last member that had it
@@ -49,8 +49,8 @@ type held struct {
 	bytes int
 }
 
-// gate decides which packets pass. A nil gate passes all. Safe for concurrent use.
-type gate struct {
+// packetFilter decides which packets pass. A nil one passes all. Safe for concurrent use.
+type packetFilter struct {
 	ml      *memberlist.Config // for the timing
 	spawn   func(func()) bool
 	verify  func(name string, addr netip.AddrPort, dialTimeout time.Duration) error
@@ -65,11 +65,11 @@ type gate struct {
 	silent  bool      // the members were marked as stale since then
 }
 
-func (g *Gossip) newGate() *gate {
+func (g *Gossip) newPacketFilter() *packetFilter {
 	if g.cfg.Recognize == nil {
 		return nil
 	}
-	return &gate{
+	return &packetFilter{
 		ml: g.ml, spawn: g.spawn, verify: g.verify,
 		deliver: func(p *memberlist.Packet) { g.filter.deliver(p) },
 		write:   func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
@@ -83,10 +83,10 @@ func unmapped(a netip.AddrPort) netip.AddrPort {
 
 func nodeAddr(n state.Node) netip.AddrPort { return unmapped(netip.AddrPortFrom(n.Addr, n.Port)) }
 
-func (t *gate) staleAfter() time.Duration { return staleProbes * t.ml.ProbeInterval }
+func (t *packetFilter) staleAfter() time.Duration { return staleProbes * t.ml.ProbeInterval }
 
 // entry returns the record of an address, and creates it if needed. The caller holds mu.
-func (t *gate) entry(addr netip.AddrPort) *address {
+func (t *packetFilter) entry(addr netip.AddrPort) *address {
 	a := t.addrs[addr]
 	if a == nil {
 		if len(t.addrs)-t.members >= maxFormer {
@@ -99,7 +99,7 @@ func (t *gate) entry(addr netip.AddrPort) *address {
 }
 
 // checkSilence marks all members as stale if no packet has arrived for a while. The caller holds mu.
-func (t *gate) checkSilence(now time.Time) {
+func (t *packetFilter) checkSilence(now time.Time) {
 	if t.silent || now.Sub(t.heard) < t.staleAfter() {
 		return
 	}
@@ -112,7 +112,7 @@ func (t *gate) checkSilence(now time.Time) {
 }
 
 // join notes a live member. A stale address stays so, because the report may be outdated.
-func (t *gate) join(n state.Node) {
+func (t *packetFilter) join(n state.Node) {
 	if t == nil || n.Name == t.ml.Name {
 		return
 	}
@@ -130,7 +130,7 @@ func (t *gate) join(n state.Node) {
 }
 
 // leave notes a member that failed or left. For a moment it can still be reached, to refute that.
-func (t *gate) leave(n state.Node) {
+func (t *packetFilter) leave(n state.Node) {
 	if t == nil {
 		return
 	}
@@ -145,10 +145,10 @@ func (t *gate) leave(n state.Node) {
 }
 
 // Admit lets packets pass to a member whose join the agent has accepted.
-func (g *Gossip) Admit(addr netip.AddrPort) { g.gate.accept(addr, nil) }
+func (g *Gossip) Admit(addr netip.AddrPort) { g.packetFilter.accept(addr, nil) }
 
-// accept opens the gate for an address, and for the members that its agent lists as alive.
-func (t *gate) accept(addr netip.AddrPort, alive []state.Node) {
+// accept opens the packet filter for an address, and for the members that its agent lists as alive.
+func (t *packetFilter) accept(addr netip.AddrPort, alive []state.Node) {
 	if t == nil {
 		return
 	}
@@ -166,7 +166,7 @@ func (t *gate) accept(addr netip.AddrPort, alive []state.Node) {
 }
 
 // release passes on the packets that wait for an address. The caller holds mu.
-func (t *gate) release(addr netip.AddrPort) {
+func (t *packetFilter) release(addr netip.AddrPort) {
 	h := t.held[addr]
 	if h == nil || h.bytes == 0 {
 		return
@@ -183,9 +183,9 @@ func (t *gate) release(addr netip.AddrPort) {
 	})
 }
 
-// reject closes the gate for an address. It returns the live member that had it, if any, and whether
-// the address was not rejected before.
-func (t *gate) reject(addr netip.AddrPort) (member string, first bool) {
+// reject drops the packets of an address. It returns the live member that had it, if any, and
+// whether the address was not rejected before.
+func (t *packetFilter) reject(addr netip.AddrPort) (member string, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.entry(unmapped(addr))
@@ -196,7 +196,7 @@ func (t *gate) reject(addr netip.AddrPort) (member string, first bool) {
 }
 
 // isRecent reports whether an address belongs to a live member, and is not stale.
-func (t *gate) isRecent(addr netip.AddrPort) bool {
+func (t *packetFilter) isRecent(addr netip.AddrPort) bool {
 	if t == nil {
 		return true
 	}
@@ -208,7 +208,7 @@ func (t *gate) isRecent(addr netip.AddrPort) bool {
 }
 
 // passesFrom reports whether packets from an address pass without a check.
-func (t *gate) passesFrom(from netip.AddrPort) bool {
+func (t *packetFilter) passesFrom(from netip.AddrPort) bool {
 	if t == nil {
 		return true
 	}
@@ -218,7 +218,7 @@ func (t *gate) passesFrom(from netip.AddrPort) bool {
 }
 
 // open is passesFrom. The caller holds mu.
-func (t *gate) open(from netip.AddrPort, now time.Time) bool {
+func (t *packetFilter) open(from netip.AddrPort, now time.Time) bool {
 	a := t.addrs[from]
 	if a == nil || !a.rejected.IsZero() {
 		return false
@@ -234,7 +234,7 @@ func (t *gate) open(from netip.AddrPort, now time.Time) bool {
 }
 
 // receive reports whether a packet passes now. Otherwise it is held or dropped.
-func (t *gate) receive(p *memberlist.Packet) bool {
+func (t *packetFilter) receive(p *memberlist.Packet) bool {
 	udp, ok := p.From.(*net.UDPAddr)
 	if t == nil || !ok {
 		return true
@@ -261,7 +261,7 @@ func (t *gate) receive(p *memberlist.Packet) bool {
 
 // checkSender verifies an unknown sender. If that is not possible, as behind NAT, its later packets
 // pass. Those so far do not: they may be the last ones of an agent of another cluster.
-func (t *gate) checkSender(from netip.AddrPort) {
+func (t *packetFilter) checkSender(from netip.AddrPort) {
 	time.Sleep(introduceWait)
 	if t.isRecent(from) {
 		t.accept(from, nil)
@@ -276,7 +276,7 @@ func (t *gate) checkSender(from netip.AddrPort) {
 }
 
 // send reports whether a packet may be sent now. Otherwise it is held or dropped.
-func (t *gate) send(packet []byte, addr string) bool {
+func (t *packetFilter) send(packet []byte, addr string) bool {
 	to, err := netip.ParseAddrPort(addr)
 	if t == nil || err != nil {
 		return true
@@ -303,7 +303,7 @@ func (t *gate) send(packet []byte, addr string) bool {
 
 // hold returns the queue of an address, and starts check if there is none. Packets that are still
 // there after the check are dropped. It returns nil if too many checks run. The caller holds mu.
-func (t *gate) hold(addr netip.AddrPort, check func()) *held {
+func (t *packetFilter) hold(addr netip.AddrPort, check func()) *held {
 	if h := t.held[addr]; h != nil || len(t.held) >= maxChecks {
 		return h
 	}
