@@ -10,8 +10,8 @@ import (
 // The messages are sent only directly to members with a delegate protocol of at least 6, and never
 // gossiped. A request gets one answer or none.
 //
-// The format is type, ID (8 bytes), kind or status (1 byte), flags (1 byte), then name and body,
-// each after its length as a varint. The rest is padding.
+// The format is type, ID (8 bytes), kind or status (1 byte), flags or capability (1 byte), then name
+// and body, each after its length as a varint. The rest is padding.
 const (
 	TypeRequest Type = 80
 	TypeAnswer  Type = 81
@@ -66,8 +66,10 @@ type Request struct {
 type Answer struct {
 	ID     uint64 // of the request
 	Status uint8
-	From   string // name of the sender
-	Body   []byte
+	// Capability is that of the sender. Releases without one send 0, and ignore the byte.
+	Capability uint8
+	From       string // name of the sender
+	Body       []byte
 }
 
 // IsPeerMessage reports whether a message is a request or an answer.
@@ -84,7 +86,7 @@ func (r *Request) Encode(length int) []byte {
 // Encode returns the message, padded to length if it is shorter. Compression cannot remove the
 // padding.
 func (a *Answer) Encode(length int) []byte {
-	return encodePeerMessage(TypeAnswer, a.ID, a.Status, 0, a.From, a.Body, length)
+	return encodePeerMessage(TypeAnswer, a.ID, a.Status, a.Capability, a.From, a.Body, length)
 }
 
 func encodePeerMessage(t Type, id uint64, kind, flags uint8, from string, body []byte, length int) []byte {
@@ -115,7 +117,7 @@ func DecodeRequest(raw []byte) (Request, error) {
 // DecodeAnswer decodes an answer. Its body shares memory with raw.
 func DecodeAnswer(raw []byte) (Answer, error) {
 	d, err := decodePeerMessage(TypeAnswer, raw)
-	return Answer{ID: d.id, Status: d.kind, From: d.from, Body: d.body}, err
+	return Answer{ID: d.id, Status: d.kind, Capability: d.flags, From: d.from, Body: d.body}, err
 }
 
 type peerMessage struct {

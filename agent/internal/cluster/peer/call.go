@@ -48,8 +48,8 @@ func (o Options) patience() time.Duration {
 func (p *Peer) AnswersStream(ctx context.Context, name string, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_, err := p.Ask(ctx, name, kindToken, nil, Options{Tries: 1, Wait: limit, ByStream: true, AnswerByStream: true})
-	return err == nil || errors.Is(err, ErrUnknownKind)
+	r, err := p.Ask(ctx, name, kindToken, nil, Options{Tries: 1, Wait: limit, ByStream: true, AnswerByStream: true})
+	return err == nil || Predates(r, err)
 }
 
 func (p *Peer) needsStream(name string) bool {

@@ -1,5 +1,16 @@
 package peer
 
+// Capability numbers the behaviour of an agent towards other agents. Each answer announces it, also
+// a refusal. It is not gossiped or remembered: a quick restart with another release causes no member
+// event, so only an answer is up to date.
+type Capability uint8
+
+// Current is the capability of this agent. Raise it once in each release that adds a request or
+// changes the meaning of one, and list the change here.
+//
+//	1: KindGate, KindClaim, KindComparePublic, KindLosses, KindRollout; protected keys
+const Current Capability = 1
+
 // The kinds of requests between gossip agents. Numbers are never reused.
 const (
 	KindReceipt uint8 = 1 // receipt of a user event: receipt.ID, api.EventReceipt
@@ -27,5 +38,6 @@ const (
 	KindClaim         uint8 = 22 // which store an agent has: origin.Claim in both directions
 	KindComparePublic uint8 = 23 // KindCompare for the entries that agents write for themselves
 
-	KindLosses uint8 = 24 // the members whose loss isolates the other agent: nothing, JSON
+	KindLosses  uint8 = 24 // the members whose loss isolates the other agent: nothing, JSON
+	KindRollout uint8 = 41 // what the other agent knows of a rollout or its key: package rollout
 )

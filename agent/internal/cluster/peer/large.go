@@ -54,10 +54,8 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 		p.mu.Unlock()
 		if token == "" {
 			r, err := ask(kindToken, nil, false)
-			if errors.Is(err, ErrUnknownKind) { // release 28bc16d has no tokens, and no long answers
-				return p.Ask(ctx, name, kind, body, Options{
-					Length: MaxPacket, Tries: 1, Wait: largeWait, ByStream: true, AnswerByStream: true,
-				})
+			if Predates(r, err) {
+				return p.askWithoutToken(ctx, name, kind, body)
 			}
 			if err != nil {
 				return r, err

@@ -45,6 +45,7 @@ var (
 	// ErrNoAnswer means that no answer arrived in time.
 	ErrNoAnswer = errors.New("no answer")
 	// ErrUnknownKind means that the member runs another version, which does not know the request.
+	// Test for it with Unsupported or Predates.
 	ErrUnknownKind = errors.New("the member's version of the agent does not answer this")
 	// ErrTooLong means that the answer does not fit into a packet: use AskLarge.
 	ErrTooLong = errors.New("the answer is too long")
@@ -306,7 +307,7 @@ func (p *Peer) sent(to string, err error) {
 
 // handle calls the handler.
 func (p *Peer) handle(req request) wire.Answer {
-	a := wire.Answer{ID: req.ID, From: p.cfg.Self}
+	a := wire.Answer{ID: req.ID, Capability: uint8(Current), From: p.cfg.Self}
 	if req.Flags&wire.FlagToken != 0 && !p.admitLarge(&req) {
 		a.Status = wire.StatusBadToken
 		return a
@@ -375,6 +376,8 @@ type Reply struct {
 	Received time.Time
 	Size     int  // bytes of the whole answer
 	NoUDP    bool // Call got no answer by UDP
+	// Capability is that of the member. A relaying member of an earlier release erases it.
+	Capability Capability
 }
 
 // Middle returns the estimated time at which the member answered.
@@ -431,14 +434,14 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 func (p *Peer) askSelf(kind uint8, body []byte) (Reply, error) {
 	h, ok := p.handlers[kind]
 	if !ok {
-		return Reply{}, ErrUnknownKind
+		return Reply{Capability: Current}, ErrUnknownKind
 	}
 	sent := time.Now()
 	out, err := h(p.cfg.Self, body, MaxPacket-wire.PeerOverhead-len(p.cfg.Self))
 	if err != nil {
-		return Reply{}, &RefusedError{err.Error()}
+		return Reply{Capability: Current}, &RefusedError{err.Error()}
 	}
-	return Reply{Body: out, Sent: sent, Received: time.Now(), Size: len(out)}, nil
+	return Reply{Body: out, Sent: sent, Received: time.Now(), Size: len(out), Capability: Current}, nil
 }
 
 // exchange sends a request, repeatedly if needed, and waits for the answer.
@@ -497,7 +500,7 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 			if a.From != name && a.From != to {
 				return wire.Answer{}, Reply{}, &WrongMemberError{Asked: name, Answered: a.From}
 			}
-			return a.Answer, Reply{Body: a.Body, Sent: sent, Received: a.at, Size: a.size}, nil
+			return a.Answer, Reply{Body: a.Body, Sent: sent, Received: a.at, Size: a.size, Capability: Capability(a.Capability)}, nil
 		case <-timer.C:
 		case <-ctx.Done():
 			return wire.Answer{}, Reply{}, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())

@@ -1,0 +1,87 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// Survey has the limits of AskAll. The zero value asks each member once.
+type Survey struct {
+	// Timeout applies to all members together. 0 leaves the limit to the context.
+	Timeout time.Duration
+	// AtOnce limits the members that are asked at the same time. 0 means as many as a Peer has
+	// requests in flight: more would queue in front of comparisons and crash detection.
+	AtOnce int
+	// Again returns the pause before a member that is not done is asked again. last is the previous
+	// pause, or 0, and waited is the time since the survey began. With nil, no member is asked again.
+	Again func(last, waited time.Duration) time.Duration
+	// Enough is called with the index of each member that is done, one call at a time. If it returns
+	// true, the open requests are cancelled, and no further member is asked.
+	Enough func(i int) bool
+}
+
+// AskAll is the one way to ask several members. It calls ask for each, and returns the indexes of
+// those that are not done. ask must return when its context ends. Unless Enough ends the survey, it is
+// called for each member even after that, so that it can record why there is no answer.
+//
+// Calls for the same member do not overlap, and none runs after AskAll. So ask needs no lock to store
+// its result at index i.
+func AskAll[M any](ctx context.Context, members []M, s Survey, ask func(ctx context.Context, i int, member M) (done bool)) (open []int) {
+	needed, enough := context.WithCancel(context.Background())
+	defer enough()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.Timeout > 0 {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, s.Timeout)
+		defer stop()
+	}
+	start, done := time.Now(), make([]bool, len(members))
+	slots := make(chan struct{}, cmp.Or(s.AtOnce, inFlight))
+	var counting sync.Mutex
+	// A member has no slot during its pauses, or slow members would keep the others from being asked.
+	attempt := func(i int, first bool) {
+		slots <- struct{}{}
+		defer func() { <-slots }()
+		if needed.Err() != nil || !first && ctx.Err() != nil {
+			return
+		}
+		done[i] = ask(ctx, i, members[i])
+		counting.Lock()
+		defer counting.Unlock()
+		if done[i] && s.Enough != nil && needed.Err() == nil && s.Enough(i) {
+			enough()
+			cancel()
+		}
+	}
+	var asking sync.WaitGroup
+	for i := range members {
+		asking.Go(func() {
+			attempt(i, true)
+			for pause := time.Duration(0); !done[i] && s.Again != nil; attempt(i, false) {
+				pause = s.Again(pause, time.Since(start))
+				if life.Sleep(ctx, pause) != nil {
+					return
+				}
+			}
+		})
+	}
+	asking.Wait()
+	for i := range members {
+		if !done[i] {
+			open = append(open, i)
+		}
+	}
+	return open
+}
+
+// Unsupported reports whether the error of a request means that the member cannot answer it, however
+// often it is asked: it runs Serf, or its release lacks the request.
+func Unsupported(err error) bool {
+	return errors.Is(err, ErrStock) || errors.Is(err, ErrUnknownKind)
+}
