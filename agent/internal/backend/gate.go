@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -37,21 +36,17 @@ func (s Session) Gate(ctx context.Context, req api.GateRequest) (api.GateRespons
 	defer context.AfterFunc(s.b.life, cancel)()
 
 	resp, known := api.GateResponse{Members: map[string]api.GateMember{}}, s.b.cfg.View.Load()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var names []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Nodes))) {
-		record := func(m api.GateMember) {
-			mu.Lock()
-			defer mu.Unlock()
-			resp.Members[name] = m
-		}
 		if _, ok := known.Member(name); ok {
-			asking.Go(func() { record(s.b.awaitGate(ctx, name, req, until)) })
+			names = append(names, name)
 		} else {
-			record(api.GateMember{Error: peer.ErrUnknownMember.Error()})
+			resp.Members[name] = api.GateMember{Error: peer.ErrUnknownMember.Error()}
 		}
 	}
-	asking.Wait()
+	for i, m := range s.b.awaitGates(ctx, names, req, until) {
+		resp.Members[names[i]] = *m
+	}
 	return resp, nil
 }
 
@@ -65,21 +60,20 @@ func checkGate(req api.GateRequest) error {
 	return nil
 }
 
-// awaitGate makes a member carry out the step, and reads its checks until they have results.
-func (b *Backend) awaitGate(ctx context.Context, member string, req api.GateRequest, until time.Time) api.GateMember {
-	req.Nodes = nil
-	m := b.askGate(ctx, member, req)
-	req.Step = api.GateRead
-	repeat(ctx, func() bool {
-		if !running(m.Instances) || !time.Now().Before(until) {
-			return true
+// awaitGates makes members carry out the step, and reads their checks until they have results.
+func (b *Backend) awaitGates(ctx context.Context, names []string, step api.GateRequest, until time.Time) []*api.GateMember {
+	step.Nodes = nil
+	read, members := step, make([]*api.GateMember, len(names))
+	read.Step = api.GateRead
+	peer.AskAll(ctx, names, peer.Survey{Again: backOff}, func(ctx context.Context, i int, name string) bool {
+		if members[i] == nil {
+			members[i] = new(b.askGate(ctx, name, step))
+		} else if next := b.askGate(ctx, name, read); next.Error == "" {
+			members[i].Instances = next.Instances
 		}
-		if next := b.askGate(ctx, member, req); next.Error == "" {
-			m.Instances = next.Instances
-		}
-		return !running(m.Instances)
+		return !running(members[i].Instances) || !time.Now().Before(until)
 	})
-	return m
+	return members
 }
 
 func running(instances []gate.Instance) bool {
@@ -95,7 +89,7 @@ func (b *Backend) askGate(ctx context.Context, member string, req api.GateReques
 		err = json.Unmarshal(reply.Body, &m)
 	}
 	switch {
-	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+	case peer.Unsupported(err):
 		return api.GateMember{Unsupported: true}
 	case err != nil:
 		return api.GateMember{Error: err.Error()}

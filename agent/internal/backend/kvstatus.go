@@ -3,7 +3,6 @@ package backend
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -61,7 +61,7 @@ func replaced(req api.KVStatusRequest, e *api.Entry) bool {
 type replica struct {
 	api.KVMember
 	has          entries.Holding
-	ignoresMarks bool // valid only if the key is that of a mark
+	ignoresMarks bool
 }
 
 // askEntries returns the states of members. The entries of this agent can change in the meantime.
@@ -75,12 +75,16 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 		replicas[i].Name = name
 	}
 	open := pointers(replicas)
-	repeat(ctx, func() bool {
-		askUntilDone(ctx, open, func(m *replica) bool { return b.askEntry(ctx, req, m) || over() })
+	for pause := firstPause; ; pause = backOff(pause, 0) {
+		peer.AskAll(ctx, open, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
+			return b.askEntry(ctx, req, m) || over()
+		})
 		own := b.cfg.Entries.Holding(req.Key)
 		open = slices.DeleteFunc(open, func(m *replica) bool { return m.Status != api.KVSame || own.Equals(m.has) })
-		return len(open) == 0 || over()
-	})
+		if len(open) == 0 || over() || life.Sleep(ctx, pause) != nil {
+			break
+		}
+	}
 	for _, m := range open {
 		m.Status = api.KVOther
 	}
@@ -96,7 +100,7 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *replica) (final bool) {
 	reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
-	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+	case peer.Unsupported(err):
 		m.Status = api.KVUnknown
 		return true
 	case err != nil:
@@ -108,7 +112,7 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 		m.Status = api.KVSilent
 		return true
 	}
-	m.has, m.ignoresMarks = theirs.Holding(req.Key), !theirs.Protects
+	m.has, m.ignoresMarks = theirs.Holding(req.Key), ignoresMarks(reply)
 	m.Failing, m.FailingKey, m.Unsaved, m.Problems = theirs.Failing, theirs.FailingKey, theirs.Unsaved, theirs.Problems
 	m.Conflict = theirs.Conflict
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil

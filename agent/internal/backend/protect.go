@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -49,8 +50,6 @@ const markWait = 2 * time.Second
 // confirmMark waits until the live members agree with this agent about the mark of a key. It returns
 // warnings about the others.
 func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, markWait)
-	defer cancel()
 	snap := b.cfg.View.Load()
 	var members []*replica
 	for _, m := range snap.Members {
@@ -59,7 +58,9 @@ func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []strin
 		}
 	}
 	req := api.KVStatusRequest{Key: kv.ProtectPrefix + key}
-	askUntilDone(ctx, members, func(m *replica) bool { return b.askEntry(ctx, req, m) || m.ignoresMarks })
+	peer.AskAll(ctx, members, peer.Survey{Timeout: markWait, Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
+		return b.askEntry(ctx, req, m) || m.ignoresMarks
+	})
 	var earlier, behind []string
 	for _, m := range members {
 		if m.ignoresMarks {
@@ -69,8 +70,7 @@ func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []strin
 		}
 	}
 	if len(earlier) > 0 && b.cfg.Entries.Protected(key) {
-		warnings = append(warnings, "members of an earlier release still accept writes of protected keys, and export no marks; upgrade "+
-			phrase.Some(earlier))
+		warnings = append(warnings, ignoredMarksWarning(earlier))
 	}
 	if len(behind) > 0 {
 		warnings = append(warnings, "these members have not confirmed the change of the mark, which applies there when it arrives: "+

@@ -3,11 +3,9 @@ package backend
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -60,28 +58,23 @@ func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 
 // askReasons returns a record for each member with the reason why it has not responded.
 func (b *Backend) askReasons(ctx context.Context, id receipt.ID, members []*view.Member) []api.QueryRecord {
-	ctx, cancel := context.WithTimeout(ctx, reasonsWait)
-	defer cancel()
 	records := make([]api.QueryRecord, len(members))
-	var asking sync.WaitGroup
-	for i, m := range members {
-		asking.Go(func() {
-			var r api.EventReceipt
-			reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindQueryReceipt, id.Encode(), peer.Options{Tries: 2})
-			if err == nil {
-				r, err = receipt.Decode(reply.Body)
-			}
-			records[i] = api.QueryRecord{Type: api.QueryRecordSilent, From: m.Name, Payload: []byte(silenceReason(r, err))}
-		})
-	}
-	asking.Wait()
+	peer.AskAll(ctx, members, peer.Survey{Timeout: reasonsWait}, func(ctx context.Context, i int, m *view.Member) bool {
+		var r api.EventReceipt
+		reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindQueryReceipt, id.Encode(), peer.Options{Tries: 2})
+		if err == nil {
+			r, err = receipt.Decode(reply.Body)
+		}
+		records[i] = api.QueryRecord{Type: api.QueryRecordSilent, From: m.Name, Payload: []byte(silenceReason(r, err))}
+		return true
+	})
 	return records
 }
 
 // silenceReason explains the receipt of a query without a response, or the error of asking for it.
 func silenceReason(r api.EventReceipt, err error) string {
 	switch {
-	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+	case peer.Unsupported(err):
 		return "Serf and earlier releases report no reason; see the log of the member"
 	case err != nil:
 		return "the member does not answer"

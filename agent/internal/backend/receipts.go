@@ -55,12 +55,12 @@ func (b *Backend) followEvent(
 			resp.Receipts = append(resp.Receipts, api.EventReceipt{Node: m.Name, Status: api.ReceiptSilent, Handlers: []api.HandlerRun{}})
 		}
 	}
-	id := receipt.IDOf(e)
+	id, receipts := receipt.IDOf(e), pointers(resp.Receipts)
 	finish := func(r *api.EventReceipt) {
 		r.Took = api.Duration(time.Since(start))
 		report(*r)
 	}
-	undone := askUntilDone(ctx, pointers(resp.Receipts), func(r *api.EventReceipt) bool {
+	open := peer.AskAll(ctx, receipts, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, r *api.EventReceipt) bool {
 		before := r.Status
 		final := b.askReceipt(ctx, id, start, r)
 		if final {
@@ -70,8 +70,8 @@ func (b *Backend) followEvent(
 		}
 		return final
 	})
-	for _, r := range undone {
-		finish(r)
+	for _, i := range open {
+		finish(receipts[i])
 	}
 	resp.Took = api.Duration(time.Since(start))
 	for _, r := range resp.Receipts {
@@ -113,7 +113,7 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 	age := time.Since(sent)
 	reply, err := b.cfg.Cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
-	case errors.Is(err, peer.ErrStock), errors.Is(err, peer.ErrUnknownKind):
+	case peer.Unsupported(err):
 		out.Status = api.ReceiptUnknown
 		return true
 	case err != nil:

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -23,24 +23,18 @@ func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.Undamp
 	if _, ok := snap.Member(resp.Node); !ok {
 		return resp, fmt.Errorf("there is no member %q", resp.Node)
 	}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for _, m := range snap.Members {
-		if !m.RunsGossip() || m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held {
-			continue
-		}
-		asking.Go(func() {
-			_, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				resp.Errors[m.Name] = err.Error()
-			} else {
-				resp.Cleared++
-			}
-		})
+	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
+		return !m.RunsGossip() || m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held
+	})
+	errs := make([]error, len(members))
+	failed := peer.AskAll(ctx, members, peer.Survey{}, func(ctx context.Context, i int, m *view.Member) bool {
+		_, errs[i] = b.cfg.Cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
+		return errs[i] == nil
+	})
+	resp.Cleared = len(members) - len(failed)
+	for _, i := range failed {
+		resp.Errors[members[i].Name] = errs[i].Error()
 	}
-	asking.Wait()
 	return resp, nil
 }
 

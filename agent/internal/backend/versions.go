@@ -3,7 +3,6 @@ package backend
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -23,28 +22,27 @@ func (s Session) Versions(ctx context.Context, req api.VersionsRequest) (api.Ver
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.VersionsResponse{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionsWait)
-	defer cancel()
 	wanted := make(map[string]bool, len(req.Nodes))
 	for _, name := range req.Nodes {
 		wanted[name] = true
 	}
-	resp := api.VersionsResponse{Versions: map[string]string{}}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var names []string
 	for _, m := range s.b.cfg.View.Load().Members {
-		if m.Status != view.StatusAlive || len(wanted) > 0 && !wanted[m.Name] {
-			continue
+		if m.Status == view.StatusAlive && (len(wanted) == 0 || wanted[m.Name]) {
+			names = append(names, m.Name)
 		}
-		asking.Go(func() {
-			if version := s.b.askVersion(ctx, m.Name); version != "" {
-				mu.Lock()
-				defer mu.Unlock()
-				resp.Versions[m.Name] = version
-			}
-		})
 	}
-	asking.Wait()
+	versions := make([]string, len(names))
+	peer.AskAll(ctx, names, peer.Survey{Timeout: versionsWait}, func(ctx context.Context, i int, name string) bool {
+		versions[i] = s.b.askVersion(ctx, name)
+		return true
+	})
+	resp := api.VersionsResponse{Versions: map[string]string{}}
+	for i, version := range versions {
+		if version != "" {
+			resp.Versions[names[i]] = version
+		}
+	}
 	return resp, nil
 }
 
@@ -57,7 +55,7 @@ func (b *Backend) askVersion(ctx context.Context, member string) string {
 	switch {
 	case errors.Is(err, peer.ErrStock):
 		return api.VersionSerf
-	case errors.Is(err, peer.ErrUnknownKind):
+	case peer.Unsupported(err):
 		return api.VersionEarlier
 	case err != nil:
 		return ""

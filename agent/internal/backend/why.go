@@ -2,10 +2,8 @@ package backend
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sort"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -42,11 +40,10 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 		}
 	}
 	histories := make([]memberHistory, len(observers))
-	var asking sync.WaitGroup
-	for i, name := range observers {
-		asking.Go(func() { histories[i] = b.askWhy(ctx, name, req.Node) })
-	}
-	asking.Wait()
+	peer.AskAll(ctx, observers, peer.Survey{}, func(ctx context.Context, i int, name string) bool {
+		histories[i] = b.askWhy(ctx, name, req.Node)
+		return true
+	})
 	if resp.Since.IsZero() && resp.Known {
 		resp.Since = lastChange(histories[0].entries)
 	}
@@ -90,7 +87,7 @@ func (b *Backend) askWhy(ctx context.Context, observer, node string) memberHisto
 		return reply.Body, err
 	}
 	r, err := history.Fetch(node, ask)
-	if errors.Is(err, history.ErrFormat) || errors.As(err, new(*peer.RefusedError)) {
+	if sendsPages(reply, err) {
 		r, err = history.FetchPages(node, ask)
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/netip"
 	"time"
 
@@ -45,7 +44,7 @@ func (c *Cluster) answerLosses(string, []byte, int) ([]byte, error) {
 // inheritLosses lists the lost members of another agent as failed, unless this agent knows them.
 func (c *Cluster) inheritLosses(ctx context.Context, member string) error {
 	reply, err := c.peers.Call(ctx, member, peer.KindLosses, nil, peer.Options{})
-	if errors.Is(err, peer.ErrUnknownKind) {
+	if peer.Unsupported(err) {
 		return nil
 	}
 	var list []loss

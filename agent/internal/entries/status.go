@@ -20,8 +20,6 @@ type Status struct {
 	Entries  int             // in its store
 	Digest   kv.Digest       // of its store
 	Handlers []HandlerStatus `json:",omitempty"`
-	// Protects is set for the key of a mark, unless the release does not enforce marks.
-	Protects bool `json:",omitzero"`
 
 	// Without a key; see api.KVMember.
 	Failing    int      `json:",omitzero"`
@@ -62,7 +60,6 @@ func (s *Store) Status(key string) Status {
 	}
 	e := s.kv.Get(key)
 	stamp := e.Stamp()
-	status.Protects = strings.HasPrefix(key, kv.ProtectPrefix)
 	status.Version, status.Sum, status.Deleted = stamp.Version, stamp.Sum, e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
 		switch {

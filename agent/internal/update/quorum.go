@@ -220,21 +220,23 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 			n.serving++
 		}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	unasked := slices.Collect(maps.Keys(listed)) // the random order spreads the load
-	answers := make(chan int, len(unasked))
-	for open := 0; n.serving < wanted && open+len(unasked) > 0; open-- {
-		for ; open < askAtOnce && len(unasked) > 0; open, unasked = open+1, unasked[1:] {
-			member, q := unasked[0], q
-			if part != nil {
-				q.IDs = listed[member]
-			}
-			go func() { answers <- u.updater.askServing(ctx, member, q, len(listed[member])) }()
-		}
-		confirmed := <-answers
-		n.serving, n.pending = n.serving+confirmed, n.pending-confirmed
+	if n.serving >= wanted {
+		return n
 	}
+	members := slices.Collect(maps.Keys(listed)) // the random order spreads the load
+	confirmed := make([]int, len(members))
+	survey := peer.Survey{AtOnce: askAtOnce, Enough: func(i int) bool {
+		n.serving, n.pending = n.serving+confirmed[i], n.pending-confirmed[i]
+		return n.serving >= wanted
+	}}
+	peer.AskAll(ctx, members, survey, func(ctx context.Context, i int, member string) bool {
+		q := q
+		if part != nil {
+			q.IDs = listed[member]
+		}
+		confirmed[i] = u.updater.askServing(ctx, member, q, len(listed[member]))
+		return true
+	})
 	return n
 }
 
@@ -242,7 +244,7 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 func (up *Updater) askServing(ctx context.Context, member string, q servingQuestion, listed int) int {
 	body, _ := json.Marshal(q)
 	reply, err := up.cfg.Call(ctx, member, peer.KindServing, body, peer.Options{Wait: 100 * time.Millisecond})
-	if errors.Is(err, peer.ErrUnknownKind) { // earlier releases have no updates
+	if peer.Unsupported(err) { // no update takes its instances out of traffic
 		return listed
 	}
 	var a servingAnswer

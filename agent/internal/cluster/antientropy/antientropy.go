@@ -125,7 +125,7 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 // CatchUp exchanges state with a member, unless both have the same live members.
 func (c *Comparer) CatchUp(ctx context.Context, member string) error {
 	reply, err := c.Peers.Call(ctx, member, c.Kind, wire.EncodeDigest(wire.DigestRequest{}), peer.Options{Wait: catchUpWait})
-	if errors.Is(err, peer.ErrUnknownKind) {
+	if lacksDigests(reply, err) {
 		return nil
 	}
 	if err != nil {
@@ -156,14 +156,14 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 		Tries: 1, Wait: c.Network.ProbeTimeout(),
 		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
 	})
-	if err == nil || errors.Is(err, peer.ErrUnknownKind) {
+	if err == nil || lacksDigests(reply, err) {
 		c.Answered(member, err == nil)
 	}
 	if errors.Is(err, peer.ErrNoAnswer) {
 		return MembersDiffer, false
 	}
 	if err != nil {
-		return Unsupported, errors.Is(err, peer.ErrUnknownKind)
+		return Unsupported, lacksDigests(reply, err)
 	}
 	d, err := wire.DecodeDigest[wire.Digest](reply.Body)
 	if err != nil {

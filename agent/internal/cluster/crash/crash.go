@@ -200,17 +200,17 @@ func (d *Detector) confirm(ctx context.Context, m *view.Member) (names []string,
 	snap := d.View.Load()
 	asked := snap.RandomPeers(Asked, func(p *view.Member) bool { return p.RunsGossip() && p.Name != m.Name })
 	outcomes := make([]outcome, len(asked))
-	var asking sync.WaitGroup
-	for i, p := range asked {
-		asking.Go(func() {
-			r, err := d.Peers.Ask(ctx, p.Name, d.Kind, []byte(m.Name), peer.Options{Tries: 1, Wait: d.Network.ProbeTimeout()})
-			if err == nil && len(r.Body) > 0 {
-				outcomes[i] = outcome(r.Body[0])
-			}
-		})
-	}
-	answered := d.Network.Ping(m.Name, m.AddrPort())
-	asking.Wait()
+	var answered bool
+	var pinging sync.WaitGroup
+	pinging.Go(func() { answered = d.Network.Ping(m.Name, m.AddrPort()) })
+	peer.AskAll(ctx, asked, peer.Survey{}, func(ctx context.Context, i int, p *view.Member) bool {
+		r, err := d.Peers.Ask(ctx, p.Name, d.Kind, []byte(m.Name), peer.Options{Tries: 1, Wait: d.Network.ProbeTimeout()})
+		if err == nil && len(r.Body) > 0 {
+			outcomes[i] = outcome(r.Body[0])
+		}
+		return true
+	})
+	pinging.Wait()
 	needed := min(Confirmations, snap.Count(view.StatusAlive)-2)
 	for i, o := range outcomes {
 		if o == refused && len(names) < needed {

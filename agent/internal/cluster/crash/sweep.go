@@ -2,7 +2,6 @@ package crash
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -28,31 +27,26 @@ func (d *Detector) Sweep(ctx context.Context) {
 	}
 	members := d.View.Roster().RandomPeers(maxChecks, func(*view.Member) bool { return true })
 	results := make([]result, len(members))
-	var running sync.WaitGroup
-	for i, m := range members {
-		running.Go(func() {
-			r := result{member: m}
-			r.incarnation, _ = d.Network.Incarnation(m.Name) // MarkFailed ignores an unknown member
-			r.answers = d.Network.Ping(m.Name, m.AddrPort())
-			r.reached = r.answers || outcomeOf(d.Network.Connect(m.AddrPort(), sweepTimeouts*d.Network.ProbeTimeout())) != unknown
-			results[i] = r
-		})
-	}
-	running.Wait()
+	peer.AskAll(ctx, members, peer.Survey{AtOnce: maxChecks}, func(_ context.Context, i int, m *view.Member) bool {
+		r := result{member: m}
+		r.incarnation, _ = d.Network.Incarnation(m.Name) // MarkFailed ignores an unknown member
+		r.answers = d.Network.Ping(m.Name, m.AddrPort())
+		r.reached = r.answers || outcomeOf(d.Network.Connect(m.AddrPort(), sweepTimeouts*d.Network.ProbeTimeout())) != unknown
+		results[i] = r
+		return true
+	})
 	var others []string
 	for _, r := range results {
 		if r.answers && r.member.RunsGossip() && len(others) < Confirmations {
 			others = append(others, r.member.Name)
 		}
 	}
-	for _, r := range results {
-		running.Go(func() {
-			if !r.reached && d.silentFor(ctx, others, r.member.Name) {
-				d.Network.MarkFailed(r.member.Name, r.incarnation, "most members do not answer, and its host accepts no connection")
-			}
-		})
-	}
-	running.Wait()
+	peer.AskAll(ctx, results, peer.Survey{AtOnce: maxChecks}, func(ctx context.Context, _ int, r result) bool {
+		if !r.reached && d.silentFor(ctx, others, r.member.Name) {
+			d.Network.MarkFailed(r.member.Name, r.incarnation, "most members do not answer, and its host accepts no connection")
+		}
+		return true
+	})
 }
 
 // silentFor reports whether each of some members has tried to connect to another one, without success.

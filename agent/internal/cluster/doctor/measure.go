@@ -53,17 +53,14 @@ const (
 func (t *Tester) Report(ctx context.Context, members []*view.Member, examineSelf func() Local) api.DoctorResponse {
 	start := time.Now()
 	measured := make([]Member, len(members))
-	slots := make(chan struct{}, atATime)
-	var testing sync.WaitGroup
-	for i, m := range members {
-		slots <- struct{}{}
-		testing.Go(func() {
-			defer func() { <-slots }()
-			measured[i] = t.test(ctx, m)
-		})
-	}
-	local := examineSelf()
-	testing.Wait()
+	var local Local
+	var examining sync.WaitGroup
+	examining.Go(func() { local = examineSelf() })
+	peer.AskAll(ctx, members, peer.Survey{AtOnce: atATime}, func(ctx context.Context, i int, m *view.Member) bool {
+		measured[i] = t.test(ctx, m)
+		return true
+	})
+	examining.Wait()
 
 	own := local.Examine(measured)
 	resp := api.DoctorResponse{Healthy: !Faulty(own), Local: own, Members: []api.Diagnosis{}}

@@ -62,19 +62,7 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 		q.Versions[id], entries = e.Version, append(entries, e.AppendMessage(nil, b.cfg.Self, entryRoom))
 	}
 	names := b.members(c.Service)
-	answers := make([]answer, len(names))
-	var reporting sync.Mutex
-	var asking sync.WaitGroup
-	for i, name := range names {
-		asking.Go(func() {
-			answers[i] = b.await(ctx, name, q, entries, c.SkipGone || c.Serving, func(text string) {
-				reporting.Lock()
-				defer reporting.Unlock()
-				c.Waiting(name + ": " + text)
-			})
-		})
-	}
-	asking.Wait()
+	answers := b.await(ctx, names, q, entries, c)
 	result, err := combine(names, answers, c)
 	if !c.Serving {
 		result.Warnings = append(result.Warnings, b.failoverWarnings(c.Service)...)
@@ -123,43 +111,51 @@ func unconfirmed(member, why string) string {
 		member, printable(why))
 }
 
-// await asks a member until it is done, its load balancers are lost, or ctx ends. It returns the last
-// answer.
-func (b *Balancers) await(ctx context.Context, member string, q question, entries [][]byte, skipGone bool, report func(string)) (last answer) {
-	reported := false
-	for start, present := time.Now(), time.Now(); ; {
-		a, silent := b.ask(ctx, member, q)
-		if !a.Gone {
-			present = time.Now()
-		}
-		// A member that is alive may only have missed a request.
-		skip := skipGone && (!silent || b.cfg.View.Load().Confidence.Isolated)
-		a.Lost = a.Gone && (a.Lost || skip || time.Since(present) >= returnTime)
-		switch {
-		case a.Waiting == "" || a.Lost:
-			return a
-		case ctx.Err() == nil || last.Waiting == "":
-			last = a
-		}
-		if q.Entries = nil; a.Behind {
-			q.Entries = entries
-		}
-		if !reported && time.Since(start) >= reportAfter {
-			reported = true
-			report(printable(last.Waiting))
-		}
-		select {
-		case <-pause(start):
-		case <-ctx.Done():
-			last.Lost = last.Gone && errors.Is(ctx.Err(), context.DeadlineExceeded)
-			return last
-		}
-	}
+// wait is the state of await for one member.
+type wait struct {
+	behind   bool      // it lacks the entries of the instances
+	present  time.Time // when its load balancers last were not gone
+	reported bool
 }
 
-func pause(start time.Time) <-chan time.Time {
-	return time.After(min(max(time.Since(start)/40, minPause), maxPause))
+// await asks members until each is done, its load balancers are lost, or ctx ends. It returns their last
+// answers.
+func (b *Balancers) await(ctx context.Context, members []string, q question, entries [][]byte, c Change) []answer {
+	start, last := time.Now(), make([]answer, len(members))
+	waits := slices.Repeat([]wait{{present: start}}, len(members))
+	var reporting sync.Mutex
+	open := peer.AskAll(ctx, members, peer.Survey{Again: pause}, func(ctx context.Context, i int, member string) bool {
+		w, q := &waits[i], q
+		if w.behind {
+			q.Entries = entries
+		}
+		a, silent := b.ask(ctx, member, q)
+		if !a.Gone {
+			w.present = time.Now()
+		}
+		// A member that is alive may only have missed a request.
+		skip := (c.SkipGone || c.Serving) && (!silent || b.cfg.View.Load().Confidence.Isolated)
+		a.Lost = a.Gone && (a.Lost || skip || time.Since(w.present) >= returnTime)
+		done := a.Waiting == "" || a.Lost
+		if done || ctx.Err() == nil || last[i].Waiting == "" {
+			last[i] = a
+		}
+		w.behind = a.Behind
+		if !done && !w.reported && time.Since(start) >= reportAfter {
+			w.reported = true
+			reporting.Lock()
+			defer reporting.Unlock()
+			c.Waiting(member + ": " + printable(last[i].Waiting))
+		}
+		return done
+	})
+	for _, i := range open {
+		last[i].Lost = last[i].Gone && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	}
+	return last
 }
+
+func pause(_, waited time.Duration) time.Duration { return min(max(waited/40, minPause), maxPause) }
 
 // HasTemplate reports whether a gossip-lbsync of this agent reads a key.
 func (b *Balancers) HasTemplate(entry string) bool {
@@ -186,7 +182,7 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 			return nil
 		}
 		select {
-		case <-pause(start):
+		case <-time.After(pause(0, time.Since(start))):
 		case <-ctx.Done():
 			return errors.New("a template was not applied in time: " + a.Waiting)
 		}
@@ -199,7 +195,7 @@ func (b *Balancers) ask(ctx context.Context, member string, q question) (a answe
 		return answer{Waiting: why, Gone: why != ""}, false
 	}
 	err := b.call(ctx, member, q, &a)
-	if errors.Is(err, peer.ErrUnknownKind) || errors.Is(err, peer.ErrStock) {
+	if peer.Unsupported(err) {
 		return answer{Waiting: "its member now runs Serf or an earlier release", Gone: true, Lost: true}, false
 	}
 	if err != nil {

@@ -4,16 +4,14 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 )
 
 // countTime limits the wait for counters, and so their age.
 const countTime = time.Second
-
-const cannotCount = "gossip-lbsync is of an earlier release, which counts no responses"
 
 // Responses are the counters of one load balancer for the servers of one member. They begin again
 // at 0 when gossip-lbsync starts or reloads its configuration.
@@ -34,15 +32,13 @@ type counts struct {
 // Responses returns the counters of all load balancers that count the responses of a service. They
 // are read during the call. problem is why some or all are missing, or "".
 func (b *Balancers) Responses(ctx context.Context, service string) (list []Responses, problem string) {
-	ctx, cancel := context.WithTimeout(ctx, countTime)
-	defer cancel()
 	members := b.members(service)
 	answers := make([][]counts, len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
-		asking.Go(func() { answers[i] = b.count(ctx, member, service) })
-	}
-	asking.Wait()
+	q := question{ID: rand.Uint64(), Service: service, Count: true}
+	peer.AskAll(ctx, members, peer.Survey{Timeout: countTime, Again: pause}, func(ctx context.Context, i int, member string) (done bool) {
+		answers[i], done = b.count(ctx, member, q, answers[i])
+		return done
+	})
 	var problems []string
 	for i, member := range members {
 		for _, c := range answers[i] {
@@ -61,37 +57,25 @@ func (b *Balancers) Responses(ctx context.Context, service string) (list []Respo
 	return list, enumerate(slices.Compact(problems))
 }
 
-// count asks a member until its load balancers have answered, or ctx ends.
-func (b *Balancers) count(ctx context.Context, member, service string) (last []counts) {
-	switch why, down := b.down(member, service); {
+// count asks a member, and reports whether all its load balancers have answered. last is the result of
+// the previous call.
+func (b *Balancers) count(ctx context.Context, member string, q question, last []counts) (_ []counts, done bool) {
+	switch why, down := b.down(member, q.Service); {
 	case why != "":
-		return []counts{{Problem: why}}
+		return []counts{{Problem: why}}, true
 	case down:
-		return nil
+		return nil, true
+	case !b.knowsCounts(member, q.Service):
+		return []counts{{Problem: "its agent or " + cannotCount}}, true
 	}
-	// An agent of an earlier release would take the question for that of a drain.
-	if !slices.ContainsFunc(b.keys(key(member, ""), api.BalancerQuestion{Service: service}), func(key string) bool {
-		return announcementOf(b.cfg.Store.Get(key)).Counts
-	}) {
-		return []counts{{Problem: "its agent or " + cannotCount}}
+	var next []counts
+	switch err := b.call(ctx, member, q, &next); {
+	case err == nil:
+		return next, !slices.ContainsFunc(next, func(c counts) bool { return c.Pending })
+	case last == nil:
+		return []counts{{Problem: "cannot ask its agent: " + err.Error()}}, false
 	}
-	q := question{ID: rand.Uint64(), Service: service, Count: true}
-	for start := time.Now(); ; {
-		var next []counts
-		switch err := b.call(ctx, member, q, &next); {
-		case err == nil && !slices.ContainsFunc(next, func(c counts) bool { return c.Pending }):
-			return next
-		case err == nil:
-			last = next
-		case last == nil:
-			last = []counts{{Problem: "cannot ask its agent: " + err.Error()}}
-		}
-		select {
-		case <-pause(start):
-		case <-ctx.Done():
-			return last
-		}
-	}
+	return last, false
 }
 
 // countLocal passes a question to the load balancers of this agent, and returns their latest answers.

@@ -10,7 +10,6 @@ package rollback
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -93,9 +92,9 @@ func (d *Detector) Run(ctx context.Context) {
 		case member := <-d.findings:
 			if d.owners[member] && d.probe(ctx, []string{member}) {
 				peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
-				each(len(peers), func(i int) {
-					// A member that misses the hint finds the change by its own comparisons.
-					_ = d.cfg.Ask(ctx, peers[i].Name, d.cfg.HintKind, []byte(member))
+				// A member that misses the hint finds the change by its own comparisons.
+				peer.AskAll(ctx, peers, peer.Survey{AtOnce: parallel}, func(ctx context.Context, _ int, m *view.Member) bool {
+					return d.cfg.Ask(ctx, m.Name, d.cfg.HintKind, []byte(member)) == nil
 				})
 			}
 		}
@@ -123,7 +122,10 @@ func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []str
 // probe asks members, and reports whether an answer has changed. Silence changes nothing.
 func (d *Detector) probe(ctx context.Context, members []string) (changed bool) {
 	errs := make([]error, len(members))
-	each(len(members), func(i int) { errs[i] = d.cfg.Ask(ctx, members[i], d.cfg.ProbeKind, nil) })
+	peer.AskAll(ctx, members, peer.Survey{AtOnce: parallel}, func(ctx context.Context, i int, member string) bool {
+		errs[i] = d.cfg.Ask(ctx, member, d.cfg.ProbeKind, nil)
+		return true
+	})
 	for i, err := range errs {
 		old := errors.Is(err, peer.ErrUnknownKind)
 		if (old || err == nil) && d.set(members[i], old) {
@@ -146,17 +148,4 @@ func (d *Detector) set(member string, rolledBack bool) (changed bool) {
 	d.found.Store(len(d.rolledBack) > 0)
 	d.cfg.View.SetUnmaintained(member, rolledBack)
 	return true
-}
-
-// each calls f for 0 to n-1, a few at a time, and waits for all calls.
-func each(n int, f func(int)) {
-	var running sync.WaitGroup
-	for first := range min(n, parallel) {
-		running.Go(func() {
-			for i := first; i < n; i += parallel {
-				f(i)
-			}
-		})
-	}
-	running.Wait()
 }
