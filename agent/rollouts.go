@@ -15,5 +15,6 @@ func (a *Agent) startRollouts() {
 		Call:      a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
 	})
 	a.life.OnStop("rollouts", a.rollouts.Stop)
-	a.cluster.Handle(peer.KindEntry, a.rollouts.Answer)
+	a.cluster.Handle(peer.KindRollout, a.rollouts.Answer)
+	a.cluster.Handle(peer.KindEntry, a.rollouts.AnswerEntry)
 }

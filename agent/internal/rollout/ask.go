@@ -1,14 +1,11 @@
 package rollout
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -16,10 +13,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/view"
 )
-
-// askPrefix marks a request of peer.KindEntry as a question. Earlier builds take it for a key that
-// they do not have.
-const askPrefix = prefix + "?"
 
 // askOptions make a silent member take about two seconds.
 var askOptions = peer.Options{Tries: 2, Wait: 250 * time.Millisecond, Length: 300}
@@ -32,8 +25,9 @@ type question struct {
 }
 
 type answer struct {
-	Supported bool `json:"rollouts"`
-	Gate      bool `json:"gate,omitempty"` // it uses package gate
+	// The asking agent derives these two from the release of the member.
+	Supported bool `json:"-"` // it takes part in rollouts
+	Gate      bool `json:"-"` // it uses package gate
 
 	Order uint64           `json:"order,omitempty"` // decide.Order.Seq
 	Phase api.RolloutPhase `json:"phase,omitempty"`
@@ -50,14 +44,10 @@ type answer struct {
 	Withheld bool `json:"withheld,omitempty"`
 }
 
-// Answer is the peer.Handler for peer.KindEntry.
-func (m *Manager) Answer(from string, body []byte, room int) ([]byte, error) {
-	text, ok := bytes.CutPrefix(body, []byte(askPrefix))
-	if !ok {
-		return m.cfg.Entries.AnswerStatus(from, body, room)
-	}
+// Answer is the peer.Handler for peer.KindRollout.
+func (m *Manager) Answer(_ string, body []byte, _ int) ([]byte, error) {
 	var q question
-	if err := json.Unmarshal(text, &q); err != nil {
+	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, err
 	}
 	return json.Marshal(m.answer(q))
@@ -98,33 +88,30 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 		return m.answer(q), true
 	}
 	text, _ := json.Marshal(q) // only strings
-	reply, err := m.cfg.Call(ctx, member, peer.KindEntry, append([]byte(askPrefix), text...), askOptions)
-	if errors.Is(err, peer.ErrUnknownKind) {
-		return a, true
+	reply, err := m.cfg.Call(ctx, member, peer.KindRollout, text, askOptions)
+	if peer.Predates(reply, err) {
+		return m.askEarlier(ctx, member, text)
 	}
-	return a, err == nil && json.Unmarshal(reply.Body, &a) == nil
+	if err != nil || json.Unmarshal(reply.Body, &a) != nil {
+		return answer{}, false
+	}
+	a.Supported, a.Gate = true, true
+	return a, true
 }
 
 // askAll asks members at the same time, until all have answered or are silent, or until enough,
 // which may be nil, accepts the answers.
 func (m *Manager) askAll(ctx context.Context, members []string, q question, enough func(map[string]answer) bool) map[string]answer {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	answers := map[string]answer{}
-	for _, member := range slices.Compact(slices.Sorted(slices.Values(members))) {
-		asking.Go(func() {
-			if a, ok := m.ask(ctx, member, q); ok {
-				mu.Lock()
-				defer mu.Unlock()
-				if answers[member] = a; enough != nil && enough(answers) {
-					cancel()
-				}
-			}
-		})
-	}
-	asking.Wait()
+	members = slices.Compact(slices.Sorted(slices.Values(members)))
+	list, answers := make([]answer, len(members)), map[string]answer{}
+	survey := peer.Survey{Enough: func(i int) bool {
+		answers[members[i]] = list[i]
+		return enough != nil && enough(answers)
+	}}
+	peer.AskAll(ctx, members, survey, func(ctx context.Context, i int, member string) (ok bool) {
+		list[i], ok = m.ask(ctx, member, q)
+		return ok
+	})
 	return answers
 }
 

@@ -260,11 +260,8 @@ func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) 
 	}
 	d.save(d.run)
 	r.Stable = uint64(d.store.Get(r.Plan.Key).Stamp().Version) // a plain write may have won
-	r.Progress = maps.Clone(r.Progress)
-	if r.Progress == nil {
-		r.Progress = map[string]decide.Progress{}
-	}
-	r.Progress[d.cfg.Self] = p // it has the warnings of the last watch
+	records, _ := d.loadOwn()
+	r.Progress = records.progress[r.Plan.ID] // with the warnings of the last watch
 	return d.timers.Decide(r, c).Progress
 }
 

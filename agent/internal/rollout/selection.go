@@ -77,9 +77,9 @@ func countNodes(snap *view.Snapshot, o api.RolloutOptions, matches func(service.
 	return counts
 }
 
-// selectedServers is countIntended for the services of some members.
-func selectedServers(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer) map[string]int {
-	all, counts := countIntended(snap, o, answers), map[string]int{}
+// selectedServers returns the counts of the services of some members.
+func selectedServers(chosen []*view.Member, o api.RolloutOptions, all map[string]int) map[string]int {
+	counts := map[string]int{}
 	for _, m := range chosen {
 		own, _ := instances(m, o)
 		for _, c := range own {
@@ -161,9 +161,9 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 	return chosen, nil
 }
 
-// describe adds what the members have answered.
-func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer) (list []decide.Selected) {
-	counts, intended := countServers(snap, o), countIntended(snap, o, answers)
+// describe adds what the members have answered. intended is the result of countIntended.
+func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer, intended map[string]int) (list []decide.Selected) {
+	counts := countServers(snap, o)
 	for _, m := range chosen {
 		own, _ := instances(m, o)
 		s := decide.Selected{Name: m.Name, Serves: len(serves(own)), Idle: !answers[m.Name].Reads}
@@ -252,18 +252,6 @@ func ignored(m *view.Member, i service.Instance, o api.RolloutOptions) (found bo
 		}
 	}
 	return found
-}
-
-// earlierGate is the note for a member whose release has rollouts, but not package gate.
-func earlierGate(o api.RolloutOptions) string {
-	note := "runs an earlier release, which does not judge single checks or pause for load balancers"
-	if len(o.IgnoreChecks) > 0 {
-		note += ", and cannot ignore a check"
-	}
-	if o.PauseAfter > 0 || o.MaxErrors != "" {
-		note += "; if it takes over as the driver, pause-after and max-errors have no effect"
-	}
-	return note
 }
 
 // members returns those of the plan, and after them those that have joined or returned since.

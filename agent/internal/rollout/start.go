@@ -99,13 +99,14 @@ func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest, undoes
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	plan, err := decide.Arrange(options, describe(snap, chosen, options, answers))
+	intended := countIntended(snap, options, answers)
+	plan, err := decide.Arrange(options, describe(snap, chosen, options, answers, intended))
 	if err != nil {
 		return api.Rollout{}, err
 	}
 	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
 	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
-	plan.Undoes, plan.Servers = undoes, selectedServers(snap, chosen, options, answers)
+	plan.Undoes, plan.Servers = undoes, selectedServers(chosen, options, intended)
 	away := m.awayWarnings(plan)
 	plan.Warnings, plan.Away = append(plan.Warnings, away...), len(away) > 0
 	var stable []byte

@@ -1,0 +1,92 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+type responder func(member string, kind uint8, body []byte) (peer.Reply, error)
+
+// asker returns a Manager without rollouts. All requests go to respond, also those for the local member a.
+func asker(respond responder) *Manager {
+	store, members := kv.New(kv.Config{}), view.NewStore("a")
+	members.Publish([]*view.Member{
+		{Name: "a", Status: view.StatusAlive, DelegateMax: view.GossipVersion},
+		{Name: "b", Status: view.StatusAlive, DelegateMax: view.GossipVersion},
+	})
+	call := func(_ context.Context, member string, kind uint8, body []byte, _ peer.Options) (peer.Reply, error) {
+		return respond(member, kind, body)
+	}
+	m := &Manager{cfg: Config{View: members, Call: call}, store: store, watcher: store.Watch("")}
+	m.read()
+	return m
+}
+
+// Each round of a survey asks all agents.
+func TestStartAsksRarelyWhileAMemberHasANewerVersion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		start, rounds := time.Now(), 0
+		m := asker(func(member string, _ uint8, _ []byte) (peer.Reply, error) {
+			if member == "a" {
+				return peer.Reply{Body: []byte("{}")}, nil
+			}
+			rounds++
+			return peer.Reply{Body: []byte(`{"stable":7}`)}, nil
+		})
+		_, err := m.survey(t.Context(), "id", question{Key: "k"})
+		if err == nil || !strings.Contains(err.Error(), `b has a newer version of "k"`) {
+			t.Errorf("got %v", err)
+		}
+		if took := time.Since(start); rounds > 20 || took < claimWait || took > claimWait+maxClaimPause {
+			t.Errorf("%d rounds in %v", rounds, took)
+		}
+	})
+}
+
+func TestAskEachRelease(t *testing.T) {
+	t.Parallel()
+	own, both := []uint8{peer.KindRollout}, []uint8{peer.KindRollout, peer.KindEntry}
+	for _, tt := range []struct {
+		release    string
+		capability peer.Capability
+		answers    map[string]string // by request
+		asked      []uint8
+		want       answer
+	}{
+		{"this one", peer.Current, map[string]string{`{"key":"k"}`: `{"stable":7}`}, own, answer{Supported: true, Gate: true, Stable: 7}},
+		{"478d30e4", peer.Before, map[string]string{`_rollout/?{"key":"k"}`: `{"rollouts":true,"stable":7}`}, both, answer{Supported: true, Stable: 7}},
+		{"384c772", peer.Before, map[string]string{`_rollout/?{"key":"k"}`: `{"Entries":3}`}, both, answer{}},
+		{"28bc16d", peer.Before, nil, both, answer{}},
+	} {
+		var asked []uint8
+		m := asker(func(_ string, kind uint8, body []byte) (peer.Reply, error) {
+			asked = append(asked, kind)
+			if text, ok := tt.answers[string(body)]; ok {
+				return peer.Reply{Body: []byte(text), Capability: tt.capability}, nil
+			}
+			return peer.Reply{Capability: tt.capability}, peer.ErrUnknownKind
+		})
+		if got, ok := m.ask(t.Context(), "b", question{Key: "k"}); !ok || got != tt.want || !slices.Equal(asked, tt.asked) {
+			t.Errorf("%s: got %+v, %v after the requests %v", tt.release, got, ok, asked)
+		}
+	}
+}
+
+func TestAnswerToRelease478(t *testing.T) {
+	t.Parallel()
+	text, err := asker(nil).AnswerEntry("b", []byte(`_rollout/?{"key":"k","id":"1"}`), peer.MaxPacket)
+	var a struct{ Rollouts bool }
+	if err != nil || json.Unmarshal(text, &a) != nil || !a.Rollouts {
+		t.Errorf("got %s, %v", text, err)
+	}
+}
