@@ -2,7 +2,6 @@ package agent_test
 
 import (
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -11,19 +10,14 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestServicesInDNS: an agent answers with the instances of another one, in both zones, and follows
 // their state.
 func TestServicesInDNS(t *testing.T) {
 	t.Parallel()
-	dig, err := exec.LookPath("dig")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("dig is not installed (Debian package bind9-dnsutils)")
-		}
-		t.Skip("dig is not installed (Debian package bind9-dnsutils)")
-	}
+	dig := harness.Program(t, "dig")
 	a := agenttest.Start(t, "dns-a", func(cfg *agent.Config) {
 		cfg.DNSAddr = "127.0.0.1:0"
 		cfg.DNS.AltZones = []string{"consul."}

@@ -15,7 +15,9 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // serverList returns the handlers of a Serf user who keeps HAProxy's servers in a file, and a function that reads
@@ -60,7 +62,7 @@ func TestServerListOfSerfScripts(t *testing.T) {
 	for _, h := range serfHandlers {
 		args = append(args, "-event-handler="+strings.TrimPrefix(h, "parallel,"))
 	}
-	seed := startSerf(t, "stock", args...)
+	seed := harness.StartSerf(t, "stock", loopback.Addr(t), args...).Bind
 	handlers, list := serverList(t)
 	lb := agenttest.Start(t, "ours", func(cfg *agent.Config) {
 		cfg.StartJoin, cfg.EventHandlers = []string{seed}, handlers

@@ -1,14 +1,12 @@
 package agent_test
 
 import (
-	"bytes"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // often sets a short interval for attempts to reach lost members.
@@ -129,24 +128,6 @@ func TestNameTaken(t *testing.T) {
 	}
 }
 
-// safeBuffer is a log that can be read while it is written.
-type safeBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *safeBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *safeBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
-}
-
 func TestOpenRPCIsWarnedOf(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -156,7 +137,7 @@ func TestOpenRPCIsWarnedOf(t *testing.T) {
 	}{{"0.0.0.0:0", "", 1}, {"0.0.0.0:0", "token", 0}, {"127.0.0.1:0", "", 0}} {
 		cfg := agenttest.Config("x")
 		cfg.RPCAddr, cfg.RPCAuth = tt.addr, tt.auth
-		log := &safeBuffer{}
+		log := &harness.Buffer{}
 		a, err := agent.New(cfg, agent.Options{LogOutput: log})
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
@@ -38,7 +39,7 @@ func (b *bubble) entries(at string) string {
 // same waits until all agents have these entries, and equal digests.
 func (b *bubble) same(want string, limit time.Duration) time.Duration {
 	b.t.Helper()
-	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	return harness.Within(b.t, limit, 100*time.Millisecond, func() error {
 		bad := ""
 		digests := map[kv.Digest]bool{}
 		for name, a := range b.agents {
@@ -47,13 +48,11 @@ func (b *bubble) same(want string, limit time.Duration) time.Duration {
 				bad = fmt.Sprintf("%s has\n%s\nwant\n%s", name, got, want)
 			}
 		}
-		if bad == "" && len(digests) == 1 {
-			return time.Since(start)
+		if bad != "" || len(digests) != 1 {
+			return fmt.Errorf("%d different digests; %s", len(digests), bad)
 		}
-		if time.Since(start) > limit {
-			b.t.Fatalf("after %v: %d different digests; %s", limit, len(digests), bad)
-		}
-	}
+		return nil
+	})
 }
 
 // newBubble returns a network without agents, in 2026. Virtual time begins in 2000, before the first version.

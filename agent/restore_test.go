@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestEventsDuringRestart: an agent that restarts handles each missed event once, no matter how it
@@ -95,7 +96,7 @@ func TestDataDirThatCannotBeUsed(t *testing.T) {
 	for name, path := range map[string]string{"x": file, "file": dir} {
 		cfg := agenttest.Config(name)
 		cfg.DataDir = path
-		log := &safeBuffer{}
+		log := &harness.Buffer{}
 		a, err := agent.New(cfg, agent.Options{LogOutput: log})
 		if err != nil {
 			t.Fatal(err)

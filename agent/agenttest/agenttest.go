@@ -5,11 +5,8 @@ package agenttest
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // timeout limits every wait. It is much longer than any operation takes, so that only errors exceed
@@ -54,7 +52,7 @@ func Start(t testing.TB, name string, change func(*agent.Config)) *agent.Agent {
 	if change != nil {
 		change(&cfg)
 	}
-	log := &logBuffer{}
+	log := &harness.Buffer{Limit: 1 << 20}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("log of agent %s:\n%s", name, log)
@@ -152,36 +150,7 @@ func WaitFor(t testing.TB, a *agent.Agent, what string, cond func([]api.Member) 
 // what, which describes the condition, and the result of state.
 func Poll(t testing.TB, what string, cond func() bool, state func() string) {
 	t.Helper()
-	limit := time.Now().Add(timeout)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		if time.Now().After(limit) {
-			t.Fatalf("timeout while waiting for: %s; %s", what, state())
-		}
-		<-tick.C
+	if err := harness.Poll(timeout, harness.Interval, harness.That(what, cond)); err != nil {
+		t.Fatalf("timeout while waiting for: %s; %s", what, state())
 	}
-}
-
-// logBuffer keeps the latest output, up to about 1 MiB.
-type logBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-var _ io.Writer = (*logBuffer)(nil)
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.b.Len() > 1<<20 {
-		l.b.Reset()
-	}
-	return l.b.Write(p)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }

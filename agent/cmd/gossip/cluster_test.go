@@ -5,16 +5,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // storeAgent is an agent process with a client.
 type storeAgent struct {
-	*running
+	*harness.Process
 	*client.Client
 	bind string
 }
@@ -22,16 +22,12 @@ type storeAgent struct {
 func startStoreAgent(t *testing.T, dir, name string, args ...string) storeAgent {
 	t.Helper()
 	line := []string{"agent", "-node", name, "-bind", "127.0.0.1:0", "-rpc-addr", "127.0.0.1:0", "-dns-addr", "127.0.0.1:0", "-data-dir", dir}
-	r, err := startProcess(dir, os.Environ(), "gossip", append(line, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(r.kill)
-	if err := within("the start", func() bool { return strings.Contains(r.out.String(), "Log data will now stream in") }); err != nil {
-		t.Fatal(err, r.out.String())
+	r := harness.Run(t, programIn(dir, os.Environ(), "gossip", append(line, args...)...))
+	if err := r.AwaitOutput("Log data will now stream in"); err != nil {
+		t.Fatal(err, r.Output())
 	}
 	addrs := map[string]string{}
-	for _, m := range bannerAddr.FindAllStringSubmatch(r.out.String(), -1) {
+	for _, m := range bannerAddr.FindAllStringSubmatch(r.Output(), -1) {
 		addrs[m[1]] = m[2]
 	}
 	cl, err := client.Dial(t.Context(), client.Config{Addr: addrs["RPC"]})
@@ -60,12 +56,12 @@ func (a storeAgent) fill(t *testing.T, prefix string) {
 func (a storeAgent) counts(t *testing.T) (n [2]int) {
 	t.Helper()
 	for i, prefix := range []string{"Staging/", "production/"} {
-		if err := within("a list", func() bool {
+		if err := harness.Until("a list", func() bool {
 			list, err := a.KVList(t.Context(), prefix, false)
 			n[i] = len(list)
 			return err == nil
 		}); err != nil {
-			t.Fatal(err, a.out.String())
+			t.Fatal(err, a.Output())
 		}
 	}
 	return n
@@ -105,9 +101,9 @@ func TestKillWhileConflictEnds(t *testing.T) {
 				seed.fill(t, "production/")
 				moved := startStoreAgent(t, dir, "moved", "-cluster", "staging")
 				moved.fill(t, "Staging/") // sorts before the ID
-				moved.kill()
+				moved.Kill()
 				moved = startStoreAgent(t, dir, "moved", "-join", seed.bind)
-				if err := within("the conflict", func() bool {
+				if err := harness.Until("the conflict", func() bool {
 					_, err := moved.ClusterMerge(t.Context(), api.ClusterRequest{Check: true})
 					return err == nil
 				}); err != nil {
@@ -128,9 +124,9 @@ func TestKillWhileConflictEnds(t *testing.T) {
 				}()
 				for ctx.Err() == nil && !reached(folder, old) { // a pause would miss the step
 				}
-				moved.kill()
+				moved.Kill()
 				there := seed.counts(t)
-				seed.kill()
+				seed.Kill()
 				if err := os.Remove(filepath.Join(folder, "snapshot")); err != nil { // so that it is ready alone
 					t.Fatal(err)
 				}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestContainer: as PID 1, the agent reaps orphans of handlers, and still gets the exit codes of
@@ -23,30 +24,23 @@ func TestContainer(t *testing.T) {
 	rpc := loopback.Addr(t)
 	cmd := exec.Command("gossip", "agent", "-data-dir=", "-node=a", "-bind=127.0.0.1:0", "-dns-addr=", "-rpc-addr="+rpc,
 		"-event-handler=user:x=sleep 0.01 & (exit 0) & exit 3")
-	var out syncBuffer
-	cmd.Stdout, cmd.Stderr = &out, &out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
-	if err := cmd.Start(); errors.Is(err, syscall.EPERM) {
+	p, err := harness.Start(cmd)
+	if errors.Is(err, syscall.EPERM) {
 		t.Skip("this system does not allow PID namespaces")
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("output of the agent:\n%s", out.String())
-		}
-	})
+	p.EndWith(t)
 	for range events {
-		if err := within("event", func() bool {
+		if err := harness.Until("event", func() bool {
 			return runProgram(t, "gossip", "event", "-rpc-addr", rpc, "-coalesce=false", "x").code == 0
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := within("the end of all handlers", func() bool {
-		return strings.Count(out.String(), "exit 3': exit status 3\n") == events
+	if err := harness.Until("the end of all handlers", func() bool {
+		return strings.Count(p.Output(), "exit 3': exit status 3\n") == events
 	}); err != nil {
 		t.Error(err)
 	}
@@ -57,7 +51,7 @@ func TestContainer(t *testing.T) {
 		}
 		return strings.TrimSpace(string(ids))
 	}
-	if err := within("an agent without child processes", func() bool { return children() == "" }); err != nil {
+	if err := harness.Until("an agent without child processes", func() bool { return children() == "" }); err != nil {
 		t.Error(err, "but", children())
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // lan has two network namespaces with a direct connection: "one" with the address 10.77.0.1, and
@@ -48,7 +50,7 @@ func lan(t *testing.T, setup ...string) (one, two string) {
 // or IPv6.
 func TestDiscover(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	routes := []string{"ip -n ONE route add default dev lan0", "ip -n TWO route add default dev lan0"}
 	for _, tt := range []struct {
 		name  string
@@ -66,22 +68,13 @@ func TestDiscover(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			one, two := lan(t, tt.setup...)
-			start := func(ns, program, name, ip string, args ...string) *running {
+			start := func(ns, program, name, ip string, args ...string) *harness.Process {
 				line := append([]string{"netns", "exec", ns, program, "agent", "-node", name, "-bind", ip, "-discover", "dc1", "-profile", "local"}, args...)
-				r, err := startProcess(t.TempDir(), os.Environ(), "ip", line...)
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(func() {
-					r.kill()
-					if t.Failed() {
-						t.Logf("output of %s:\n%s", name, r.out.String())
-					}
-				})
+				r := harness.Run(t, programIn(t.TempDir(), os.Environ(), "ip", line...))
 				return r
 			}
 			ours := append([]string{"-dns-addr="}, tt.args...)
-			agents := map[string]*running{
+			agents := map[string]*harness.Process{
 				"ours.a": start(one, "gossip", "ours.a", "10.77.0.1", ours...),
 				"ours b": start(two, "gossip", "ours b", "10.77.0.2", ours...),
 			}
@@ -90,8 +83,8 @@ func TestDiscover(t *testing.T) {
 			}
 			for name, a := range agents {
 				for other := range agents {
-					if err := within(name+" finds "+other, func() bool {
-						return strings.Contains(a.out.String(), "EventMemberJoin: "+other+" ")
+					if err := harness.Until(name+" finds "+other, func() bool {
+						return strings.Contains(a.Output(), "EventMemberJoin: "+other+" ")
 					}); err != nil {
 						t.Error(err)
 					}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestDoctor: two agents in separate namespaces, with one network fault each time.
@@ -35,23 +37,14 @@ func TestDoctor(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			one, two := lan(t)
-			start := func(ns, name, ip string, args ...string) *running {
+			start := func(ns, name, ip string, args ...string) *harness.Process {
 				line := append([]string{"netns", "exec", ns, "gossip", "agent", "-node", name, "-bind", ip, "-profile", "lan"}, args...)
-				r, err := startProcess(t.TempDir(), os.Environ(), "ip", line...)
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(func() {
-					r.kill()
-					if t.Failed() {
-						t.Logf("output of %s:\n%s", name, r.out.String())
-					}
-				})
+				r := harness.Run(t, programIn(t.TempDir(), os.Environ(), "ip", line...))
 				return r
 			}
 			start(two, "two", "10.77.0.2")
 			a := start(one, "one", "10.77.0.1", "-retry-join", "10.77.0.2", "-retry-interval", "1s")
-			if err := within("one finds two", func() bool { return strings.Contains(a.out.String(), "EventMemberJoin: two ") }); err != nil {
+			if err := a.AwaitOutput("EventMemberJoin: two "); err != nil {
 				t.Fatal(err)
 			}
 			for _, step := range tt.setup {
@@ -61,7 +54,7 @@ func TestDoctor(t *testing.T) {
 				}
 			}
 			var r ran // again and again: a busy host answers late, which is a fault of its own
-			err := within("the finding", func() bool {
+			err := harness.Until("the finding", func() bool {
 				r = runProgram(t, "ip", "netns", "exec", one, "gossip", "doctor", "two")
 				return r.code == tt.code && !slices.ContainsFunc(tt.want, func(want string) bool { return !strings.Contains(r.stdout, want) })
 			})
@@ -77,23 +70,14 @@ func TestDoctorOneWay(t *testing.T) {
 	t.Parallel()
 	names, _ := hosts(t, 3)
 	for i, ns := range names {
-		r, err := startProcess(t.TempDir(), os.Environ(), "ip", "netns", "exec", ns, "gossip", "agent", "-node", fmt.Sprint("n", i+1),
-			"-bind", fmt.Sprintf("10.78.0.%d", i+1), "-profile", "lan", "-retry-join", "10.78.0.3", "-retry-interval", "1s")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			r.kill()
-			if t.Failed() {
-				t.Logf("output of n%d:\n%s", i+1, r.out.String())
-			}
-		})
+		harness.Run(t, programIn(t.TempDir(), os.Environ(), "ip", "netns", "exec", ns, "gossip", "agent", "-node", fmt.Sprint("n", i+1),
+			"-bind", fmt.Sprintf("10.78.0.%d", i+1), "-profile", "lan", "-retry-join", "10.78.0.3", "-retry-interval", "1s"))
 	}
 	at := func(i int, args ...string) ran {
 		return runProgram(t, "ip", append([]string{"netns", "exec", names[i], "gossip"}, args...)...)
 	}
 	for i := range names {
-		if err := within("three members", func() bool { return strings.Count(at(i, "members").stdout, "alive") == 3 }); err != nil {
+		if err := harness.Until("three members", func() bool { return strings.Count(at(i, "members").stdout, "alive") == 3 }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,7 +91,7 @@ func TestDoctorOneWay(t *testing.T) {
 		{"packets to it are lost; packets from it arrive", "answers through n3", "n1: packets to it are lost (udp, tcp)."},
 	} {
 		var r ran
-		err := within("the direction", func() bool {
+		err := harness.Until("the direction", func() bool {
 			r = at(i, "doctor", fmt.Sprint("n", 2-i))
 			return r.code == 1 && !slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(r.stdout, text) })
 		})

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -13,11 +12,12 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // dnsAgent is an agent that answers DNS.
 type dnsAgent struct {
-	process        *running
+	process        *harness.Process
 	rpc, bind, dns string
 }
 
@@ -25,7 +25,7 @@ func startDNSAgent(t *testing.T, name string, args ...string) dnsAgent {
 	t.Helper()
 	line := []string{"agent", "-node", name, "-bind", "127.0.0.1:0", "-rpc-addr", "127.0.0.1:0", "-dns-addr", "127.0.0.1:0", "-profile", "local"}
 	a := dnsAgent{process: startUntil(t, "Log data will now stream in", "gossip", append(line, args...)...)}
-	for _, m := range bannerAddr.FindAllStringSubmatch(a.process.out.String(), -1) {
+	for _, m := range bannerAddr.FindAllStringSubmatch(a.process.Output(), -1) {
 		switch m[1] {
 		case "RPC":
 			a.rpc = m[2]
@@ -40,24 +40,12 @@ func startDNSAgent(t *testing.T, name string, args ...string) dnsAgent {
 
 // startUntil runs a program until the test ends. It waits until the program prints that it is
 // ready.
-func startUntil(t *testing.T, ready, program string, args ...string) *running {
+func startUntil(t *testing.T, ready, program string, args ...string) *harness.Process {
 	t.Helper()
-	r, err := startProcess(t.TempDir(), os.Environ(), program, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.kill()
-		if t.Failed() {
-			t.Logf("output of %s %s:\n%s", program, strings.Join(args, " "), r.out.String())
-		}
-	})
-	err = within(program+" is ready", func() bool {
-		_, ended := r.ended()
-		return ended || strings.Contains(r.out.String(), ready)
-	})
-	if _, ended := r.ended(); err != nil || ended {
-		t.Fatalf("%s does not run: %v\n%s", program, err, r.out.String())
+	r := harness.Run(t, programIn(t.TempDir(), os.Environ(), program, args...))
+	err := r.AwaitOutput(ready)
+	if _, ended := r.Ended(); err != nil || ended {
+		t.Fatalf("%s does not run: %v\n%s", program, err, r.Output())
 	}
 	return r
 }
@@ -82,7 +70,7 @@ func TestFailOver(t *testing.T) {
 		return strings.Join(ports, " ")
 	}
 	for _, a := range []dnsAgent{one, two, web} {
-		if err := within("the service at "+a.dns, func() bool { return ask(a.dns) == "80" }); err != nil {
+		if err := harness.Until("the service at "+a.dns, func() bool { return ask(a.dns) == "80" }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -121,20 +109,20 @@ forward-zone:
 		"--server=/gossip/127.0.0.1#"+port(one.dns), "--server=/gossip/127.0.0.1#"+port(two.dns))
 	for _, a := range []dnsAgent{one, two} {
 		r := startUntil(t, "Serving DNS at", "gossip", "dns", "serve", "-rpc-addr", a.rpc, "-dns-addr", "127.0.0.1:0")
-		clients["gossip dns at "+a.rpc] = servingAddr.FindStringSubmatch(r.out.String())[1]
+		clients["gossip dns at "+a.rpc] = servingAddr.FindStringSubmatch(r.Output())[1]
 	}
 	stale := clients["gossip dns at "+one.rpc]
 	for name, addr := range clients {
-		if err := within("the service from "+name, func() bool { return ask(addr) == "80" }); err != nil {
+		if err := harness.Until("the service from "+name, func() bool { return ask(addr) == "80" }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	socket := haproxySocket(t, write, one.dns, two.dns)
-	if err := within("HAProxy's server", func() bool { return strings.Contains(ports(socket), " 80 ") }); err != nil {
+	if err := harness.Until("HAProxy's server", func() bool { return strings.Contains(ports(socket), " 80 ") }); err != nil {
 		t.Fatal(err, ports(socket))
 	}
 
-	one.process.kill()
+	one.process.Kill()
 	for range 5 {
 		for name, addr := range clients {
 			if got := ask(addr); got != "80" {
@@ -154,11 +142,11 @@ forward-zone:
 		if addr == stale {
 			want = "80" // its agent is gone; a resolver that knows both asks the other as well
 		}
-		if err := within("news from "+name, func() bool { return ask(addr) == want }); err != nil {
+		if err := harness.Until("news from "+name, func() bool { return ask(addr) == want }); err != nil {
 			t.Error(err)
 		}
 	}
-	if err := within("news at HAProxy", func() bool { return strings.Contains(ports(socket), " 81 ") }); err != nil {
+	if err := harness.Until("news at HAProxy", func() bool { return strings.Contains(ports(socket), " 81 ") }); err != nil {
 		t.Error(err, ports(socket))
 	}
 }
@@ -193,19 +181,7 @@ resolvers gossip
 backend web
   server-template web 3 _web._tcp.service.gossip resolvers gossip resolve-prefer ipv4 init-addr none
 `, socket, one, two))
-	cmd := exec.Command("haproxy", "-db", "-f", file)
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("haproxy:\n%s", &out)
-		}
-	})
+	harness.Run(t, exec.Command("haproxy", "-db", "-f", file))
 	return socket
 }
 

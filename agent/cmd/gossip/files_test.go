@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/certificate"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -28,7 +29,7 @@ var saved = map[string]func(string) []byte{
 
 func runInProcess(t *testing.T, stdin []byte, args ...string) (code int, output string) {
 	t.Helper()
-	var out syncBuffer
+	var out harness.Buffer
 	c := &cli{stdin: bytes.NewReader(stdin), stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
 	code = c.run(t.Context(), args)
 	return code, out.String()

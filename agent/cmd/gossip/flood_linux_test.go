@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // floodQuery is a query for the address of the member a.
@@ -147,35 +148,24 @@ func TestFlood(t *testing.T) {
 	}
 	dir := t.TempDir()
 	rpc := map[string]string{}
-	agents := map[string]*running{}
+	agents := map[string]*harness.Process{}
 	seed := loopback.Addr(t)
 	for _, name := range []string{"a", "b", "c"} {
 		bind, dns := "127.0.0.1:0", ""
 		if name == "a" {
 			bind, dns = seed, "127.0.0.1:0"
 		}
-		r, err := startProcess(dir, os.Environ(), "gossip", "agent", "-node", name, "-bind", bind, "-rpc-addr", "127.0.0.1:0",
-			"-dns-addr", dns, "-dns-rate-exempt", "127.0.5.0/24", "-retry-join", seed, "-retry-interval", "1s")
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := harness.Run(t, programIn(dir, os.Environ(), "gossip", "agent", "-node", name, "-bind", bind, "-rpc-addr", "127.0.0.1:0",
+			"-dns-addr", dns, "-dns-rate-exempt", "127.0.5.0/24", "-retry-join", seed, "-retry-interval", "1s"))
 		agents[name] = r
-		t.Cleanup(func() {
-			r.kill()
-			if t.Failed() {
-				t.Logf("output of %s:\n%s", name, r.out.String())
-			}
-		})
-		if err := within(name+" runs", func() bool {
-			return strings.Contains(r.out.String(), "Log data will now stream in")
-		}); err != nil {
+		if err := r.AwaitOutput("Log data will now stream in"); err != nil {
 			t.Fatal(err)
 		}
-		for _, addr := range bannerAddr.FindAllStringSubmatch(r.out.String(), -1) {
+		for _, addr := range bannerAddr.FindAllStringSubmatch(r.Output(), -1) {
 			rpc[name+addr[1]] = addr[2]
 		}
 	}
-	server, pid := rpc["aDNS"], agents["a"].cmd.Process.Pid
+	server, pid := rpc["aDNS"], agents["a"].Pid()
 	alive := func(name string) bool {
 		var got struct{ Members []struct{ Status string } }
 		out := runProgram(t, "gossip", "members", "-rpc-addr", rpc[name+"RPC"], "-format", "json").stdout
@@ -190,7 +180,7 @@ func TestFlood(t *testing.T) {
 		return true
 	}
 	for name := range agents {
-		if err := within(name+" sees all", func() bool { return alive(name) }); err != nil {
+		if err := harness.Until(name+" sees all", func() bool { return alive(name) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -198,7 +188,7 @@ func TestFlood(t *testing.T) {
 	for i := range flooders {
 		flooders[i] = newAsker(t, fmt.Sprintf("127.0.%d.%d", 66+i%2, i+1), server)
 	}
-	if err := within("an answer", func() bool { return flooders[0].ask() && flooders[1].ask() }); err != nil {
+	if err := harness.Until("an answer", func() bool { return flooders[0].ask() && flooders[1].ask() }); err != nil {
 		t.Fatal(err)
 	}
 
@@ -257,12 +247,12 @@ func TestFlood(t *testing.T) {
 		t.Errorf("no reply was held back: %v", stats["dns"])
 	}
 	for name, r := range agents {
-		if !alive(name) || strings.Contains(r.out.String(), "EventMemberFailed") {
+		if !alive(name) || strings.Contains(r.Output(), "EventMemberFailed") {
 			t.Errorf("%s took a member for failed", name)
 		}
 	}
 	for _, i := range []int{0, 1} { // one of each network
-		if err := within("who flooded is answered again", flooders[i].ask); err != nil {
+		if err := harness.Until("who flooded is answered again", flooders[i].ask); err != nil {
 			t.Error(err)
 		}
 	}

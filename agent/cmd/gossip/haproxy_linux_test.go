@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
@@ -97,7 +98,7 @@ func TestHAProxyWithRemoteAgent(t *testing.T) {
 			servers := func() int { return strings.Count(ports(socket), " 80 \n") }
 			for _, size := range []int{3, 40, 150} {
 				writeMembers(t, members, size)
-				if err := within(fmt.Sprintf("%d servers", size), func() bool { return servers() == size }); err != nil {
+				if err := harness.Until(fmt.Sprintf("%d servers", size), func() bool { return servers() == size }); err != nil {
 					t.Fatalf("%v; there are %d", err, servers())
 				}
 			}

@@ -5,23 +5,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // agentOnHost starts an agent in a network namespace, on a host with a name.
-func agentOnHost(t *testing.T, ns, hostName string, args ...string) *running {
+func agentOnHost(t *testing.T, ns, hostName string, args ...string) *harness.Process {
 	t.Helper()
 	const script = `echo "$0" >/proc/sys/kernel/hostname && exec gossip agent "$@"`
 	line := []string{"netns", "exec", ns, "unshare", "--uts", "sh", "-c", script, hostName}
-	r, err := startProcess(t.TempDir(), os.Environ(), "ip", append(line, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.kill()
-		if t.Failed() {
-			t.Logf("output of %s %v:\n%s", hostName, args, r.out.String())
-		}
-	})
+	r := harness.Run(t, programIn(t.TempDir(), os.Environ(), "ip", append(line, args...)...))
 	return r
 }
 
@@ -36,12 +29,12 @@ func runIn(t *testing.T, ns, command string) string {
 }
 
 // awaitEnd waits until a program has ended with an exit code, and has printed a text.
-func awaitEnd(t *testing.T, r *running, code int, text string) {
+func awaitEnd(t *testing.T, r *harness.Process, code int, text string) {
 	t.Helper()
-	if err := within("the end", func() bool { _, ended := r.ended(); return ended }); err != nil {
+	if err := harness.Until("the end", func() bool { _, ended := r.Ended(); return ended }); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := r.ended(); got != code || !strings.Contains(r.out.String(), text) {
+	if got, _ := r.Ended(); got != code || !strings.Contains(r.Output(), text) {
 		t.Fatalf("exit code %d, want %d and %q", got, code, text)
 	}
 }
@@ -50,7 +43,7 @@ func awaitEnd(t *testing.T, r *running, code int, text string) {
 func awaitSaved(t *testing.T, dataDir, node string, members ...string) {
 	t.Helper()
 	for _, name := range members {
-		if err := within(name+" in the snapshot of "+node, func() bool {
+		if err := harness.Until(name+" in the snapshot of "+node, func() bool {
 			text, _ := os.ReadFile(filepath.Join(dataDir, node, "snapshot"))
 			return strings.Contains(string(text), "alive: "+name+" ")
 		}); err != nil {
@@ -75,9 +68,9 @@ func TestNewHostName(t *testing.T) {
 	}
 	awaitSaved(t, dir, "ip-1", "ip-1", "peer")
 	awaitSaved(t, peerDir, "peer", "ip-1")
-	peer.kill()
+	peer.Kill()
 	for _, name := range []string{"ip-2", "ip-1", "ip-3"} {
-		r.kill()
+		r.Kill()
 		r = agentOnHost(t, one, name, data)
 		awaitIn(t, one, "members -name="+name, "zone=a")
 		awaitIn(t, one, "kv export -stale", "app/db")
@@ -90,10 +83,10 @@ func TestNewHostName(t *testing.T) {
 	}
 
 	awaitSaved(t, dir, "ip-3", "ip-3")
-	r.kill()
+	r.Kill()
 	agentOnHost(t, one, "ip-4", data)
 	awaitIn(t, two, "members -status=alive", "ip-4")
-	if err := within("the old name to go", func() bool {
+	if err := harness.Until("the old name to go", func() bool {
 		return !strings.Contains(runIn(t, one, "gossip members")+runIn(t, two, "gossip members"), "ip-3")
 	}); err != nil {
 		t.Fatal(err)
@@ -107,7 +100,7 @@ func TestNewNodeName(t *testing.T) {
 	r := agentOnHost(t, one, "host", "-data-dir="+dir, "-node=a")
 	awaitIn(t, one, "members", "alive")
 	runIn(t, one, "gossip service maintenance on")
-	r.kill()
+	r.Kill()
 	agentOnHost(t, one, "host", "-data-dir="+dir, "-node=b")
 	awaitIn(t, one, "doctor", "This agent: data: no agent uses the data in "+dir+"/a")
 }
@@ -124,10 +117,10 @@ func TestSecondAddress(t *testing.T) {
 	r := agentOnHost(t, one, "one", "-data-dir=", "-retry-join=10.77.0.2", "-retry-interval=1s", "-advertise=10.77.0.1")
 	awaitIn(t, two, "members", "10.77.0.1:7946")
 	for _, addr := range []string{"10.77.0.11", "10.77.0.1"} {
-		r.kill()
+		r.Kill()
 		r = agentOnHost(t, one, "one", "-data-dir=", "-join=10.77.0.2", "-advertise="+addr)
 		awaitIn(t, two, "members -status=alive", addr+":7946")
-		if _, ended := r.ended(); ended || strings.Contains(r.out.String(), "name conflict resolution") {
+		if _, ended := r.Ended(); ended || strings.Contains(r.Output(), "name conflict resolution") {
 			t.Fatal("the agent called a vote against itself")
 		}
 	}
@@ -147,17 +140,17 @@ func TestLostVote(t *testing.T) {
 func TestAddressChanges(t *testing.T) {
 	t.Parallel()
 	one, _ := lan(t)
-	start := func(port string, args ...string) *running {
+	start := func(port string, args ...string) *harness.Process {
 		r := agentOnHost(t, one, "one", append(args, "-data-dir=", "-rpc-addr=127.0.0.1:"+port)...)
 		awaitIn(t, one, "members -rpc-addr=127.0.0.1:"+port, "alive")
 		return r
 	}
-	following := []*running{
+	following := []*harness.Process{
 		start("7301"),
 		start("7302", "-bind=0.0.0.0:7002", "-iface=lan0", "-advertise=192.0.2.1:7002"),
 		start("7303", "-bind=0.0.0.0:7003", `-advertise={{ GetPrivateIP }}:7003`),
 	}
-	fixed := []*running{
+	fixed := []*harness.Process{
 		start("7304", "-bind=0.0.0.0:7004", "-advertise=192.0.2.1:7004"),
 		start("7305", "-bind=0.0.0.0:7005", "-advertise=10.77.0.1:7005"),
 		start("7306", "-bind=10.77.0.1:7006"),
@@ -171,7 +164,7 @@ func TestAddressChanges(t *testing.T) {
 	}
 	awaitIn(t, one, "doctor -rpc-addr=127.0.0.1:7306", gone)
 	for i, r := range fixed {
-		if _, ended := r.ended(); ended {
+		if _, ended := r.Ended(); ended {
 			t.Errorf("agent %d with a fixed address has ended", i)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // hosts has network namespaces on one switch. Each has an interface lan0 with an address from
@@ -77,25 +79,16 @@ func TestCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, ns := range names {
-		r, err := startProcess(dir, os.Environ(), "ip", "netns", "exec", ns, "gossip", "agent", "-node", fmt.Sprint("n", i+1),
+		harness.Run(t, programIn(dir, os.Environ(), "ip", "netns", "exec", ns, "gossip", "agent", "-node", fmt.Sprint("n", i+1),
 			"-bind", fmt.Sprintf("10.78.0.%d", i+1), "-profile", "local", "-tag", "svc:web=80", "-retry-join", "10.78.0.1",
-			"-retry-interval", "1s", "-dns-addr", "127.0.0.1:8600", "-config-file", config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			r.kill()
-			if t.Failed() {
-				t.Logf("output of n%d:\n%s", i+1, r.out.String())
-			}
-		})
+			"-retry-interval", "1s", "-dns-addr", "127.0.0.1:8600", "-config-file", config))
 	}
 	at := func(i int, program string, args ...string) ran {
 		return runProgram(t, "ip", append([]string{"netns", "exec", names[i], program}, args...)...)
 	}
 	eventually := func(what string, cond func() bool) {
 		t.Helper()
-		if err := within(what, cond); err != nil {
+		if err := harness.Until(what, cond); err != nil {
 			t.Fatal(err)
 		}
 	}

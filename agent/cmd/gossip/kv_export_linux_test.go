@@ -20,11 +20,12 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 func dialKV(t *testing.T, rpc string) *client.Client {
 	t.Helper()
-	cl, err := client.Dial(t.Context(), client.Config{Addr: rpc, Timeout: patience})
+	cl, err := client.Dial(t.Context(), client.Config{Addr: rpc, Timeout: harness.Patience})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,12 +194,12 @@ func TestBackupAndRestore(t *testing.T) {
 			h.args = append([]string{"agent", "-node=" + h.name, "-dns-addr=", "-http-addr=", "-rpc-addr=" + rpc, "-data-dir=" + dir, "-keyring-file=" + dir + "/keyring"}, join...)
 			h.args = append(h.args, "-profile=wan") // 'kv verify' does not wait for a busy host that is taken for a failed one
 			h.start(t)
-			t.Cleanup(func() { h.kill() })
+			t.Cleanup(func() { h.Kill() })
 			hosts[rpc] = h
 		}
 		for rpc, h := range hosts {
 			cl := dialKV(t, rpc)
-			if err := within(h.name+" knows its cluster", func() bool {
+			if err := harness.Until(h.name+" knows its cluster", func() bool {
 				members, confidence, err := cl.View(t.Context())
 				return err == nil && len(members) == len(hosts) && confidence.Synced
 			}); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -31,10 +32,10 @@ func newKVAgent(t *testing.T, args ...string) (a *restartable, rpc string) {
 		"agent", "-node=kv", "-bind=" + loopback.Addr(t), "-dns-addr=", "-rpc-addr=" + rpc, "-data-dir=" + filepath.Join(dir, "data"), "-kv-write-rate=100000",
 	}, args...)}
 	t.Cleanup(func() {
-		if a.running != nil {
-			a.kill()
+		if a.Process != nil {
+			a.Kill()
 			if t.Failed() {
-				t.Logf("output of the agent:\n%s", a.out.String())
+				t.Logf("output of the agent:\n%s", a.Output())
 			}
 		}
 	})
@@ -72,7 +73,7 @@ func TestKVKill(t *testing.T) {
 				}
 			})
 		}
-		if err := within("some writes", func() bool {
+		if err := harness.Until("some writes", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return confirmed["0/49"] != "" && strings.HasPrefix(confirmed["3/10"], fmt.Sprint(round, "/"))
@@ -108,21 +109,16 @@ func TestKVFullDisk(t *testing.T) {
 		t.Skip("only root can mount a small disk")
 	}
 	rpc, web, disk := loopback.Addr(t), loopback.Addr(t), t.TempDir()
-	a, err := startProcess(t.TempDir(), os.Environ(), "unshare", "--mount", "sh", "-c", `mount -t tmpfs -o size=2m tmpfs "$0" || exit 77; exec "$@"`, disk,
-		"gossip", "agent", "-node=full", "-bind="+loopback.Addr(t), "-dns-addr=", "-rpc-addr="+rpc, "-http-addr="+web, "-data-dir="+disk)
+	a, err := harness.Start(programIn(t.TempDir(), os.Environ(), "unshare", "--mount", "sh", "-c", `mount -t tmpfs -o size=2m tmpfs "$0" || exit 77; exec "$@"`, disk,
+		"gossip", "agent", "-node=full", "-bind="+loopback.Addr(t), "-dns-addr=", "-rpc-addr="+rpc, "-http-addr="+web, "-data-dir="+disk))
 	if err != nil {
 		t.Skip(err)
 	}
-	t.Cleanup(func() {
-		a.kill()
-		if t.Failed() {
-			t.Logf("output of the agent:\n%s", a.out.String())
-		}
-	})
+	a.EndWith(t)
 	ended := false
-	if err := within("the start", func() bool {
-		_, ended = a.ended()
-		return ended || strings.Contains(a.out.String(), "Log data will now stream in")
+	if err := harness.Until("the start", func() bool {
+		_, ended = a.Ended()
+		return ended || strings.Contains(a.Output(), "Log data will now stream in")
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +132,7 @@ func TestKVFullDisk(t *testing.T) {
 		t.Errorf("with space: got %+v", r)
 	}
 	// Only the namespace of the process has the small disk. The test accesses it through /proc.
-	filler := fmt.Sprintf("/proc/%d/root%s/filler", a.cmd.Process.Pid, disk)
+	filler := fmt.Sprintf("/proc/%d/root%s/filler", a.Pid(), disk)
 	if err := os.WriteFile(filler, make([]byte, 4<<20), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
@@ -167,13 +163,13 @@ func TestKVFullDisk(t *testing.T) {
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
-	if err := within("saving again", func() bool { return strings.Contains(a.out.String(), "all entries are saved again") }); err != nil {
+	if err := a.AwaitOutput("all entries are saved again"); err != nil {
 		t.Error(err)
 	}
 	if r := put("last"); r.code != 0 || r.stderr != "" {
 		t.Errorf("with space again: got %+v", r)
 	}
-	if n := strings.Count(a.out.String(), "cannot save entries"); n != 1 {
+	if n := strings.Count(a.Output(), "cannot save entries"); n != 1 {
 		t.Errorf("the log has %d messages about the disk, want 1", n)
 	}
 }
@@ -211,7 +207,7 @@ func TestKVHostileMember(t *testing.T) {
 		}
 	}
 	evil := "evil\n2026/01/01 [INFO] forged \x1b]0;title\x07\x9b31m"
-	if err := within("the check of the sender", func() bool { // the agent drops its first packets
+	if err := harness.Until("the check of the sender", func() bool { // the agent drops its first packets
 		send("-rf", "evil")
 		text, _ := os.ReadFile(out)
 		return len(text) > 0
@@ -226,7 +222,7 @@ func TestKVHostileMember(t *testing.T) {
 		send(key, evil)
 		send(key, evil+"2") // a conflict, which is logged
 	}
-	if err := within("the handlers", func() bool {
+	if err := harness.Until("the handlers", func() bool {
 		text, _ := os.ReadFile(out)
 		for _, key := range keys {
 			if !bytes.Contains(text, []byte(key+"|")) {
@@ -243,7 +239,7 @@ func TestKVHostileMember(t *testing.T) {
 		t.Errorf("%d lines for %d keys:\n%q", n, len(keys), r.stdout)
 	}
 	conflict := runProgram(t, "gossip", "kv", "put", "-rpc-addr="+rpc, "-if-version=1", "-rf", "x")
-	for what, text := range map[string]string{"kv ls": r.stdout, "an error": conflict.stderr, "the log": a.out.String()} {
+	for what, text := range map[string]string{"kv ls": r.stdout, "an error": conflict.stderr, "the log": a.Output()} {
 		if strings.ContainsAny(text, "\x1b\x07\u009b") || strings.Contains(text, "\n2026/01/01 [INFO] forged") {
 			t.Errorf("%s contains control characters: %q", what, text)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestLogCannotBeWritten: an agent starts, works and stops even if it cannot write its log.
@@ -52,7 +53,7 @@ func TestLogCannotBeWritten(t *testing.T) {
 			go func() { ended <- cmd.Wait() }()
 			defer func() { _ = cmd.Process.Kill() }() // it may have ended
 			works := func() bool { return runProgram(t, "gossip", "members", "-rpc-addr", rpc).code == 0 }
-			if err := within("agent", works); err != nil {
+			if err := harness.Until("agent", works); err != nil {
 				t.Fatal(err)
 			}
 			for range 2000 { // more lines than a pipe holds

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // TestMetrics: a statsd server receives the metrics of an agent under Serf's names. SIGUSR1 does
@@ -32,18 +33,9 @@ func TestMetrics(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "c.json"), []byte(settings), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := startProcess(dir, os.Environ(), "gossip", "agent", "-config-file", "c.json", "-node", "a",
-		"-bind", "127.0.0.1:0", "-rpc-addr", rpc, "-dns-addr", dns, "-snapshot", "snapshot")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.kill()
-		if t.Failed() {
-			t.Logf("output of the agent:\n%s", r.out.String())
-		}
-	})
-	if err := within("the start", func() bool { return strings.Contains(r.out.String(), "Log data will now stream in") }); err != nil {
+	r := harness.Run(t, programIn(dir, os.Environ(), "gossip", "agent", "-config-file", "c.json", "-node", "a",
+		"-bind", "127.0.0.1:0", "-rpc-addr", rpc, "-dns-addr", dns, "-snapshot", "snapshot"))
+	if err := r.AwaitOutput("Log data will now stream in"); err != nil {
 		t.Fatal(err)
 	}
 	if got := runProgram(t, "gossip", "event", "-rpc-addr", rpc, "deploy"); got.code != 0 {
@@ -52,7 +44,7 @@ func TestMetrics(t *testing.T) {
 	if code := runProgram(t, "gossip", "resolve", "-dns-addr", dns, "a.node").code; code != 0 {
 		t.Errorf("gossip resolve: code %d", code)
 	}
-	if err := r.cmd.Process.Signal(syscall.SIGUSR1); err != nil {
+	if err := r.Signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
 	missing := []string{
@@ -62,7 +54,7 @@ func TestMetrics(t *testing.T) {
 		"serf-agent.gossip.dns.queries_udp:1.000000|c", "serf-agent.gossip.dns.replies_noerror:1.000000|c", "serf-agent.gossip.dns.type_a:1.000000|c",
 		"serf-agent.gossip.dns.changes:", "serf-agent." + host + ".gossip.dns.age:", "serf-agent." + host + ".gossip.dns.latency_p99:",
 	}
-	if err := statsd.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := statsd.SetReadDeadline(time.Now().Add(harness.Patience)); err != nil {
 		t.Fatal(err)
 	}
 	var got strings.Builder

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // findProgram also searches /usr/sbin. If the program is missing, the test is skipped. With
@@ -15,12 +17,7 @@ func findProgram(t *testing.T, names ...string) {
 	t.Helper()
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin")
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			if os.Getenv("CI") == "true" {
-				t.Fatalf("%s is not installed; run 'make deps'", name)
-			}
-			t.Skipf("%s is not installed", name)
-		}
+		harness.Program(t, name)
 	}
 }
 

@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
 // restartable is an agent that always starts with the same command line and addresses.
 type restartable struct {
-	*running
+	*harness.Process
 	name, dns, dir string
 	args           []string
 }
@@ -27,20 +28,20 @@ type restartable struct {
 // start starts the agent. If a port of the last run is still in use, it tries again.
 func (a *restartable) start(t *testing.T) {
 	t.Helper()
-	err := within(a.name+" runs", func() bool {
+	err := harness.Until(a.name+" runs", func() bool {
 		var err error
-		if a.running, err = startProcess(a.dir, os.Environ(), "gossip", a.args...); err != nil {
+		if a.Process, err = harness.Start(programIn(a.dir, os.Environ(), "gossip", a.args...)); err != nil {
 			t.Fatal(err)
 		}
 		ended := false
-		if err := within(a.name+" has started", func() bool {
-			_, ended = a.ended()
-			return ended || strings.Contains(a.out.String(), "Log data will now stream in")
+		if err := harness.Until(a.name+" has started", func() bool {
+			_, ended = a.Ended()
+			return ended || strings.Contains(a.Output(), "Log data will now stream in")
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if ended && !strings.Contains(a.out.String(), "address already in use") {
-			t.Fatalf("%s does not start:\n%s", a.name, a.out.String())
+		if ended && !strings.Contains(a.Output(), "address already in use") {
+			t.Fatalf("%s does not start:\n%s", a.name, a.Output())
 		}
 		return !ended
 	})
@@ -52,10 +53,10 @@ func (a *restartable) start(t *testing.T) {
 // stop sends a signal and waits for the end.
 func (a *restartable) stop(t *testing.T, sig os.Signal) {
 	t.Helper()
-	if err := a.cmd.Process.Signal(sig); err != nil {
+	if err := a.Signal(sig); err != nil {
 		t.Fatal(err)
 	}
-	<-a.done
+	a.Wait()
 }
 
 // lookup returns the answer of the agent's DNS server for a name, such as "NOERROR 2", or "" if
@@ -136,15 +137,15 @@ func TestRestarts(t *testing.T) {
 		t.Helper()
 		for _, a := range agents {
 			for _, other := range agents {
-				if err := within(a.name+" knows "+other.name, func() bool { return a.lookup(t.Context(), node(other)) == "NOERROR 1" }); err != nil {
-					t.Fatalf("%v; its log:\n%s", err, a.out.String())
+				if err := harness.Until(a.name+" knows "+other.name, func() bool { return a.lookup(t.Context(), node(other)) == "NOERROR 1" }); err != nil {
+					t.Fatalf("%v; its log:\n%s", err, a.Output())
 				}
 			}
 		}
 	}
 	for _, a := range agents {
 		a.start(t)
-		t.Cleanup(func() { a.kill() })
+		t.Cleanup(func() { a.Kill() })
 	}
 	known(agents...)
 
@@ -178,7 +179,7 @@ func TestRestarts(t *testing.T) {
 		a.start(t)
 		if i == 0 {
 			var got string
-			if err := within("an answer", func() bool { got = a.lookup(t.Context(), service); return got != "" }); err != nil || got != "SERVFAIL 0" {
+			if err := harness.Until("an answer", func() bool { got = a.lookup(t.Context(), service); return got != "" }); err != nil || got != "SERVFAIL 0" {
 				t.Errorf("the first agent answers %q for %s, want SERVFAIL", got, service)
 			}
 			continue
@@ -195,16 +196,12 @@ func TestJoinWithoutAnswer(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "snapshot"), []byte("alive: b "+absent+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := startProcess(dir, os.Environ(), "gossip", "agent", "-node=a", "-bind", loopback.Addr(t), "-rpc-addr", loopback.Addr(t), "-dns-addr=",
-		"-snapshot=snapshot", "-join", absent)
-	if err != nil {
-		t.Fatal(err)
+	r := harness.Run(t, programIn(dir, os.Environ(), "gossip", "agent", "-node=a", "-bind", loopback.Addr(t), "-rpc-addr", loopback.Addr(t), "-dns-addr=",
+		"-snapshot=snapshot", "-join", absent))
+	if err := r.AwaitOutput("Log data will now stream in"); err != nil {
+		t.Fatal(err, r.Output())
 	}
-	t.Cleanup(r.kill)
-	if err := within("the agent runs", func() bool { return strings.Contains(r.out.String(), "Log data will now stream in") }); err != nil {
-		t.Fatal(err, r.out.String())
-	}
-	if out := r.out.String(); strings.Contains(out, "Join completed") || !strings.Contains(out, "No member answers yet") {
+	if out := r.Output(); strings.Contains(out, "Join completed") || !strings.Contains(out, "No member answers yet") {
 		t.Error(out)
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,17 +8,13 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
-)
 
-// patience limits every wait. It is much longer than any operation takes, so that only errors
-// exceed it.
-const patience = 90 * time.Second
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
+)
 
 func TestMain(m *testing.M) {
 	_ = os.Unsetenv("GOGC") // agents must collect garbage as in production
@@ -46,7 +41,7 @@ func TestScripts(t *testing.T) {
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
-			env.Values["agents"] = map[string]*running{}
+			env.Values["agents"] = map[string]*harness.Process{}
 			env.Setenv("GORACE", os.Getenv("GORACE"))
 			env.Setenv("STATE_DIRECTORY", filepath.Join(env.WorkDir, "state"))
 			return nil
@@ -62,73 +57,12 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// running is an agent process.
-type running struct {
-	cmd  *exec.Cmd
-	out  syncBuffer
-	done chan struct{} // closed when it has ended
-	code int           // its exit code, then; -1 if it was killed
-}
-
-// syncBuffer is a buffer for several goroutines.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
-}
-
-// within polls a condition.
-func within(what string, cond func() bool) error {
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for limit := time.Now().Add(patience); !cond(); <-tick.C {
-		if time.Now().After(limit) {
-			return fmt.Errorf("timeout while waiting for: %s", what)
-		}
-	}
-	return nil
-}
-
-// startProcess runs a program in a directory and collects all that it prints.
-func startProcess(dir string, env []string, name string, args ...string) (*running, error) {
-	r := &running{cmd: exec.Command(name, args...), done: make(chan struct{})}
-	env = append([]string{"STATE_DIRECTORY=" + filepath.Join(dir, "state")}, env...) // the data of agents, unless env has another
-	r.cmd.Dir, r.cmd.Env, r.cmd.Stdout, r.cmd.Stderr = dir, env, &r.out, &r.out
-	if err := r.cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() {
-		defer close(r.done)
-		_ = r.cmd.Wait() // the code tells the same
-		r.code = r.cmd.ProcessState.ExitCode()
-	}()
-	return r, nil
-}
-
-func (r *running) kill() {
-	_ = r.cmd.Process.Kill() // it may have ended already
-	<-r.done
-}
-
-// ended reports the exit code without waiting.
-func (r *running) ended() (int, bool) {
-	select {
-	case <-r.done:
-		return r.code, true
-	default:
-		return 0, false
-	}
+// programIn returns the command for a program in a directory.
+func programIn(dir string, env []string, name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Dir = dir
+	cmd.Env = append([]string{"STATE_DIRECTORY=" + filepath.Join(dir, "state")}, env...) // the data of agents, unless env has another
+	return cmd
 }
 
 var bannerAddr = regexp.MustCompile(`(Bind|RPC|DNS) addr: '([^']+)'`)
@@ -141,18 +75,18 @@ func scriptServe(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	name := args[0]
 	line := append([]string{"dns", "serve", "-dns-addr", "127.0.0.1:0"}, args[1:]...)
-	r, err := startProcess(ts.Getenv("WORK"), append(os.Environ(), "HOME="+ts.Getenv("WORK")), "gossip", line...)
+	r, err := harness.Start(programIn(ts.Getenv("WORK"), append(os.Environ(), "HOME="+ts.Getenv("WORK")), "gossip", line...))
 	ts.Check(err)
-	agents, _ := ts.Value("agents").(map[string]*running)
+	agents, _ := ts.Value("agents").(map[string]*harness.Process)
 	agents[name] = r
 	ts.Defer(func() {
-		ts.Logf("output of DNS server %s:\n%s", name, r.out.String())
-		r.kill()
+		ts.Logf("output of DNS server %s:\n%s", name, r.Output())
+		r.Kill()
 	})
 	var m []string
-	ts.Check(within("DNS server "+name+" runs", func() bool {
-		m = servingAddr.FindStringSubmatch(r.out.String())
-		_, ended := r.ended()
+	ts.Check(harness.Until("DNS server "+name+" runs", func() bool {
+		m = servingAddr.FindStringSubmatch(r.Output())
+		_, ended := r.Ended()
 		return ended || m != nil
 	}))
 	if m == nil {
@@ -168,29 +102,26 @@ func scriptStart(ts *testscript.TestScript, neg bool, args []string) {
 	name := args[0]
 	line := append([]string{"agent", "-node", name, "-bind", "127.0.0.1:0", "-rpc-addr", "127.0.0.1:0",
 		"-dns-addr", "127.0.0.1:0", "-profile", "local"}, args[1:]...)
-	r, err := startProcess(ts.Getenv("WORK"), append(os.Environ(), "HOME="+ts.Getenv("WORK")), "gossip", line...)
+	r, err := harness.Start(programIn(ts.Getenv("WORK"), append(os.Environ(), "HOME="+ts.Getenv("WORK")), "gossip", line...))
 	ts.Check(err)
-	agents, _ := ts.Value("agents").(map[string]*running)
+	agents, _ := ts.Value("agents").(map[string]*harness.Process)
 	agents[name] = r
 	ts.Defer(func() {
-		ts.Logf("output of agent %s:\n%s", name, r.out.String())
-		r.kill()
+		ts.Logf("output of agent %s:\n%s", name, r.Output())
+		r.Kill()
 	})
-	ts.Check(within("agent "+name+" runs", func() bool {
-		_, ended := r.ended()
-		return ended || strings.Contains(r.out.String(), "Log data will now stream in")
-	}))
-	if code, ended := r.ended(); ended {
+	ts.Check(r.AwaitOutput("Log data will now stream in"))
+	if code, ended := r.Ended(); ended {
 		ts.Fatalf("agent %s ended with code %d", name, code)
 	}
-	ts.Setenv(name+"_pid", strconv.Itoa(r.cmd.Process.Pid))
-	for _, m := range bannerAddr.FindAllStringSubmatch(r.out.String(), -1) {
+	ts.Setenv(name+"_pid", strconv.Itoa(r.Pid()))
+	for _, m := range bannerAddr.FindAllStringSubmatch(r.Output(), -1) {
 		ts.Setenv(name+"_"+strings.ToLower(m[1]), m[2])
 	}
 }
 
-func agentOf(ts *testscript.TestScript, name string) *running {
-	agents, _ := ts.Value("agents").(map[string]*running)
+func agentOf(ts *testscript.TestScript, name string) *harness.Process {
+	agents, _ := ts.Value("agents").(map[string]*harness.Process)
 	r, ok := agents[name]
 	if !ok {
 		ts.Fatalf("no agent %s was started", name)
@@ -205,7 +136,7 @@ func scriptEnd(ts *testscript.TestScript, neg bool, args []string) {
 	r := agentOf(ts, args[0])
 	signals := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP, "KILL": os.Kill}
 	if sig, ok := signals[args[1]]; ok {
-		ts.Check(r.cmd.Process.Signal(sig))
+		ts.Check(r.Signal(sig))
 	}
 	if args[2] == "-" {
 		return
@@ -213,7 +144,7 @@ func scriptEnd(ts *testscript.TestScript, neg bool, args []string) {
 	want, err := strconv.Atoi(args[2])
 	ts.Check(err)
 	code := 0
-	ts.Check(within("end of agent "+args[0], func() (ended bool) { code, ended = r.ended(); return ended }))
+	ts.Check(harness.Until("end of agent "+args[0], func() (ended bool) { code, ended = r.Ended(); return ended }))
 	if code != want {
 		ts.Fatalf("agent %s ended with code %d, not %d", args[0], code, want)
 	}
@@ -227,17 +158,17 @@ func scriptLog(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	r := agentOf(ts, args[0])
 	if neg {
-		if re.MatchString(r.out.String()) {
+		if re.MatchString(r.Output()) {
 			ts.Fatalf("agent %s has printed %s", args[0], args[1])
 		}
 		return
 	}
 	ended := false
-	ts.Check(within(fmt.Sprintf("%q from agent %s", args[1], args[0]), func() bool {
-		_, ended = r.ended() // before the look at what it printed
-		return ended || re.MatchString(r.out.String())
+	ts.Check(harness.Until(fmt.Sprintf("%q from agent %s", args[1], args[0]), func() bool {
+		_, ended = r.Ended() // before the look at what it printed
+		return ended || re.MatchString(r.Output())
 	}))
-	if ended && !re.MatchString(r.out.String()) {
+	if ended && !re.MatchString(r.Output()) {
 		ts.Fatalf("agent %s has ended and never printed %q", args[0], args[1])
 	}
 }
@@ -249,7 +180,7 @@ func scriptPoll(ts *testscript.TestScript, neg bool, args []string) {
 	re, err := regexp.Compile("(?ms)" + args[0])
 	ts.Check(err)
 	out := ""
-	err = within("output that matches "+args[0], func() bool {
+	err = harness.Until("output that matches "+args[0], func() bool {
 		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Dir = ts.Getenv("WORK")
 		text, err := cmd.Output()

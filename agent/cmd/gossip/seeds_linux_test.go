@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // agentIn starts an agent in a network namespace, whose resolver is at 127.0.0.1 there.
-func agentIn(t *testing.T, ns string, args ...string) *running {
+func agentIn(t *testing.T, ns string, args ...string) *harness.Process {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "resolv.conf"), []byte("nameserver 127.0.0.1\n"), 0o644); err != nil {
@@ -17,16 +19,7 @@ func agentIn(t *testing.T, ns string, args ...string) *running {
 	}
 	// "ip netns exec" makes a mount namespace, too.
 	line := []string{"netns", "exec", ns, "sh", "-c", `mount --bind resolv.conf /etc/resolv.conf && exec gossip agent "$@"`, "sh"}
-	r, err := startProcess(dir, os.Environ(), "ip", append(line, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.kill()
-		if t.Failed() {
-			t.Logf("output of %v:\n%s", args, r.out.String())
-		}
-	})
+	r := harness.Run(t, programIn(dir, os.Environ(), "ip", append(line, args...)...))
 	return r
 }
 
@@ -34,7 +27,7 @@ func agentIn(t *testing.T, ns string, args ...string) *running {
 func awaitIn(t *testing.T, ns, command, want string) {
 	t.Helper()
 	var r ran
-	if err := within(want, func() bool {
+	if err := harness.Until(want, func() bool {
 		r = runProgram(t, "ip", strings.Fields("netns exec "+ns+" gossip "+command)...)
 		return strings.Contains(r.stdout, want)
 	}); err != nil {
@@ -49,8 +42,8 @@ func TestOnlyIPv6(t *testing.T) {
 		"ip -n ONE addr add 2a00:1::1/64 dev lan0", "ip -n TWO addr add 2a00:1::2/64 dev lan0",
 		"ip -n ONE link add docker0 up type bridge", "ip -n ONE addr add 172.17.0.1/16 dev docker0")
 	alone := agentIn(t, one, "-node=one")
-	if err := within("the refusal", func() bool { _, ended := alone.ended(); return ended }); err != nil ||
-		!strings.Contains(alone.out.String(), "-advertise, such as 2a00:1::1") {
+	if err := harness.Until("the refusal", func() bool { _, ended := alone.Ended(); return ended }); err != nil ||
+		!strings.Contains(alone.Output(), "-advertise, such as 2a00:1::1") {
 		t.Fatalf("without a seed, want a refusal: %v", err)
 	}
 	agentIn(t, two, "-node=two")

@@ -14,18 +14,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
-
-// needSerf skips the test if Serf is not installed. With CI=true, the test fails.
-func needSerf(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("serf"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("serf is not installed; run 'make deps'")
-		}
-		t.Skip("serf is not installed: its output cannot be compared with ours")
-	}
-}
 
 // ran has the output and the exit code of a command.
 type ran struct {
@@ -55,22 +45,10 @@ func startAgent(t *testing.T, program, name string, args ...string) (rpc, bind s
 	if program == "gossip" {
 		line = append(line, "-dns-addr=")
 	}
-	r, err := startProcess(t.TempDir(), os.Environ(), program, line...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.kill()
-		if t.Failed() {
-			t.Logf("output of %s agent %s:\n%s", program, name, r.out.String())
-		}
-	})
-	err = within(program+" agent "+name+" runs", func() bool {
-		_, ended := r.ended()
-		return ended || strings.Contains(r.out.String(), "Log data will now stream in")
-	})
-	if _, ended := r.ended(); err != nil || ended {
-		t.Fatalf("%s agent %s does not run: %v\n%s", program, name, err, r.out.String())
+	r := harness.Run(t, programIn(t.TempDir(), os.Environ(), program, line...))
+	err := r.AwaitOutput("Log data will now stream in")
+	if _, ended := r.Ended(); err != nil || ended {
+		t.Fatalf("%s agent %s does not run: %v\n%s", program, name, err, r.Output())
 	}
 	return rpc, bind
 }
@@ -79,14 +57,14 @@ func startAgent(t *testing.T, program, name string, args ...string) (rpc, bind s
 // then a gossip agent. It compares the output and the exit codes.
 func TestSameAsSerf(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	const key1, key2 = "T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=", "5K9OtfP7efFrNKe5WCQvXvnaXJ5cWP0SvXiwe0kkjM4="
 	for _, program := range []string{"serf", "gossip"} {
 		t.Run(program+" agent", func(t *testing.T) {
 			t.Parallel()
 			rpc, bind := startAgent(t, program, "alpha", "-encrypt", key1, "-tag", "role=web", "-event-handler", "query:load=echo 0.5")
 			startAgent(t, program, "beta", "-encrypt", key1, "-tag", "note=a<b c", "-event-handler", "query:load=echo 0.5", "-join", bind)
-			err := within("both are there", func() bool {
+			err := harness.Until("both are there", func() bool {
 				return strings.Count(runProgram(t, "gossip", "members", "-rpc-addr", rpc).stdout, "alive") == 2
 			})
 			if err != nil {
@@ -228,7 +206,7 @@ func sameWords(a, b string) bool {
 // TestUsageCodesAreSerfs compares the exit codes of commands that need no agent.
 func TestUsageCodesAreSerfs(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	for _, line := range [][]string{
 		{}, {"nope"}, {"--help"}, {"-h"}, {"members", "-h"}, {"members", "--help"}, {"members", "-nope"}, {"event"}, {"event", "a", "b", "c"},
 		{"query"}, {"join"}, {"force-leave"}, {"force-leave", "a", "b"}, {"rtt"}, {"rtt", "a", "b", "c"}, {"tags"}, {"tags", "-set", "x"},
@@ -247,7 +225,7 @@ func TestUsageCodesAreSerfs(t *testing.T) {
 // protocol version makes both exit after they have read the file.
 func TestFilesLikeSerf(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	file := filepath.Join(t.TempDir(), "c.json")
 	for _, text := range []string{
 		`{}`, `null`, `[]`, ``, `{"node_name": "a"} x`, `{"node_name": "a",}`, `{"NODE_NAME": "a"}`, `{"NodeName": "a"}`, `{"_comment": "x"}`,
@@ -283,11 +261,11 @@ func TestReachabilityIsEarly(t *testing.T) {
 
 func TestSerfMembersHaveNoVersionAndNoReason(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	rpc, bind := startAgent(t, "gossip", "new")
 	startAgent(t, "serf", "old", "-join", bind)
 	both := regexp.MustCompile(`^new .*  Agent: v\S+\nold .*  Agent: serf\n$`)
-	if err := within("both versions", func() bool {
+	if err := harness.Until("both versions", func() bool {
 		return both.MatchString(runProgram(t, "gossip", "members", "-detailed", "-rpc-addr", rpc).stdout)
 	}); err != nil {
 		t.Fatal(err)

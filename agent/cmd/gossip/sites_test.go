@@ -3,12 +3,14 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // Serf closes the connection on unknown commands, and ignores the datacenter of a request.
 func TestSitesWithSerf(t *testing.T) {
 	t.Parallel()
-	needSerf(t)
+	harness.Program(t, "serf")
 	rpc, _ := startAgent(t, "serf", "alpha", "-tag", "role=web")
 	if got := runProgram(t, "gossip", "why", "-rpc-addr", rpc, "-service", "web"); got.code != 0 || !strings.Contains(got.stdout, "1 of 1 instances") {
 		t.Errorf("why: %+v", got)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // sudoHost runs gossip as the user nobody, who may use sudo in a mount namespace of the process.
@@ -43,23 +44,15 @@ func (h *sudoHost) read(name string) string {
 	return strings.Join(strings.Fields(string(content)), " ")
 }
 
-func (h *sudoHost) start(args ...string) *running {
+func (h *sudoHost) start(args ...string) *harness.Process {
 	h.t.Helper()
 	const script = `mount --bind sudoers /etc/sudoers && exec setsid setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups ./gossip "$@"`
-	r, err := startProcess(h.dir, os.Environ(), "unshare", append([]string{"--mount", "sh", "-c", script, "sh"}, args...)...)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.t.Cleanup(func() {
-		_ = os.Remove(filepath.Join(h.dir, "job"))
-		if r.kill(); h.t.Failed() {
-			h.t.Logf("output of %v:\n%s", args, r.out.String())
-		}
-	})
+	r := harness.Run(h.t, programIn(h.dir, os.Environ(), "unshare", append([]string{"--mount", "sh", "-c", script, "sh"}, args...)...))
+	h.t.Cleanup(func() { _ = os.Remove(filepath.Join(h.dir, "job")) }) // before the process is killed
 	return r
 }
 
-func (h *sudoHost) agent(args ...string) *running {
+func (h *sudoHost) agent(args ...string) *harness.Process {
 	h.t.Helper()
 	r := h.start(append([]string{"agent", "-node=a", "-bind=127.0.0.1:0", "-dns-addr=", "-http-addr=", "-rpc-addr=" + h.rpc, "-data-dir=data"}, args...)...)
 	h.awaitOutput("alive", "members")
@@ -75,7 +68,7 @@ func (h *sudoHost) run(command string, args ...string) string {
 func (h *sudoHost) await(want string, get func() string) {
 	h.t.Helper()
 	var got string
-	if err := within(want, func() bool { got = get(); return strings.Contains(got, want) }); err != nil {
+	if err := harness.Until(want, func() bool { got = get(); return strings.Contains(got, want) }); err != nil {
 		h.t.Fatalf("%v; got %s", err, got)
 	}
 }
@@ -140,7 +133,7 @@ func TestSudoHandlerSurvivesAgent(t *testing.T) {
 			h.run("kv put", "release", "v2")
 			h.awaitFile("started", "v2:")
 			h.awaitOutput(tt.before, "kv status", "release")
-			first.kill()
+			first.Kill()
 			h.agent(handler, "-handler-timeout="+tt.second)
 			h.run("kv put", "release", "v3")
 			h.awaitOutput(tt.after, "kv status", "release")
@@ -161,7 +154,7 @@ func TestSudoJobOfKilledUpdate(t *testing.T) {
 	h.run("service register", "-name=web", "-port=80")
 	update := h.start("service", "update", "-rpc-addr="+h.rpc, "-min-healthy=0", "-drain=0s", "web", "--", "sudo", "./job")
 	h.awaitFile("started", "yes")
-	if err := update.cmd.Process.Kill(); err != nil {
+	if err := update.Signal(os.Kill); err != nil {
 		t.Fatal(err)
 	}
 	h.awaitFile("signal", "TERM")

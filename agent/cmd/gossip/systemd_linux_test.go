@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 func TestAgentNotifiesSystemd(t *testing.T) {
@@ -19,17 +20,13 @@ func TestAgentNotifiesSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	agent, err := startProcess(dir, append(os.Environ(), "NOTIFY_SOCKET="+path), "gossip", "agent", "-node=a",
-		"-bind="+loopback.Addr(t), "-rpc-addr=127.0.0.1:0", "-dns-addr=", "-http-addr=")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer agent.kill()
+	agent := harness.Run(t, programIn(dir, append(os.Environ(), "NOTIFY_SOCKET="+path), "gossip", "agent", "-node=a",
+		"-bind="+loopback.Addr(t), "-rpc-addr=127.0.0.1:0", "-dns-addr=", "-http-addr="))
 	if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	buf := make([]byte, 64)
 	if n, err := conn.Read(buf); err != nil || string(buf[:n]) != "READY=1" {
-		t.Errorf("the agent sent %q, %v; want READY=1\n%s", buf[:n], err, agent.out.String())
+		t.Errorf("the agent sent %q, %v; want READY=1\n%s", buf[:n], err, agent.Output())
 	}
 }

@@ -74,9 +74,9 @@ func TestOnlyImporters(t *testing.T) {
 			"readers read views: nobody else can reach the writer"},
 		{module + "/internal/cluster/core", []string{"internal/cluster"},
 			"only the cluster drives the core"},
-		{module + "/internal/simulation", nil, "simulations are for tests and measurements"},
+		{module + "/internal/simulation", []string{"agenttest"}, "simulations are for tests and measurements"},
 		{module + "/cmd", nil, "nothing imports a command"},
-		{module + "/agenttest", nil, "test doubles are imported by tests alone"},
+		{module + "/agenttest", []string{"internal/simulation/harness"}, "test doubles are imported by tests alone"},
 	}
 	pkgs := packages(t)
 	for _, r := range rules {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -173,19 +174,14 @@ func (a *agent) write(t *testing.T, key, value string) {
 // converge returns the time until all stores are equal.
 func (c *cluster) converge(t *testing.T, limit time.Duration) time.Duration {
 	t.Helper()
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	return harness.Within(t, limit, 10*time.Millisecond, harness.That("equal stores", func() bool {
 		synctest.Wait() // otherwise, stores change while they are compared
 		equal := true
 		for _, a := range c.agents {
 			equal = equal && a.store.Digest() == c.agents[0].store.Digest()
 		}
-		if took := time.Since(start); equal || took > limit {
-			if !equal {
-				t.Errorf("the stores still differ after %v", limit)
-			}
-			return took
-		}
-	}
+		return equal
+	}))
 }
 
 func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *cluster)) {

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -167,18 +168,14 @@ func (f *fleet) kill(i int) {
 // seesFailed waits until an agent lists some hosts as failed, and trusts that.
 func (f *fleet) seesFailed(observer int, hosts ...int) {
 	f.t.Helper()
-	for until := time.Now().Add(45 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	what := fmt.Sprintf("%s lists %v as failed", name(observer), hosts)
+	harness.Within(f.t, 45*time.Second, 100*time.Millisecond, harness.That(what, func() bool {
 		snap := f.hosts[observer].agent.View().Load()
-		if snap.Confidence.Distrust() == "" && !slices.ContainsFunc(hosts, func(i int) bool {
+		return snap.Confidence.Distrust() == "" && !slices.ContainsFunc(hosts, func(i int) bool {
 			m, _ := snap.Member(name(i))
 			return m.Status.String() != api.StatusFailed
-		}) {
-			return
-		}
-		if time.Now().After(until) {
-			f.t.Fatalf("%s does not list %v as failed", name(observer), hosts)
-		}
-	}
+		})
+	}))
 }
 
 func (f *fleet) partition(hosts ...int) {
@@ -400,11 +397,12 @@ func (f *fleet) settles(release string, limit int) {
 		return strings.Join(f.drained(), " drains; ")
 	}
 	time.Sleep(3 * time.Second)
-	for until := time.Now().Add(2 * time.Minute); problem() != ""; time.Sleep(time.Second) {
-		if time.Now().After(until) {
-			f.t.Fatalf("want %q and no drain: %s", release, problem())
+	harness.Within(f.t, 2*time.Minute, time.Second, func() error {
+		if p := problem(); p != "" {
+			return fmt.Errorf("want %q and no drain: %s", release, p)
 		}
-	}
+		return nil
+	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.maxDrained > limit {

@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -155,22 +156,18 @@ func (nd *node) count(s view.Status) (n int) {
 // await returns the time until all nodes except one meet a condition.
 func (c *cluster) await(what string, limit time.Duration, without int, ok func(*node) bool) time.Duration {
 	c.t.Helper()
-	start := time.Now()
-	for {
+	return harness.Within(c.t, limit, 5*time.Millisecond, func() error {
 		bad := 0
 		for i, nd := range c.nodes {
 			if i != without && !ok(nd) {
 				bad++
 			}
 		}
-		if bad == 0 {
-			return time.Since(start)
+		if bad > 0 {
+			return fmt.Errorf("%s: not at %d of %d", what, bad, len(c.nodes))
 		}
-		if time.Since(start) > limit {
-			c.t.Fatalf("%s: not at %d of %d after %v", what, bad, len(c.nodes), limit)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func (c *cluster) converge() {

@@ -4,38 +4,20 @@ import (
 	"errors"
 	"log"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
-
-// lockedLog is a log for several goroutines.
-type lockedLog struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (l *lockedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lockedLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
 
 // TestNamesAreChecked: a node with an invalid name does not become a member. The log contains this
 // once, however often the node is reported.
 func TestNamesAreChecked(t *testing.T) {
 	t.Parallel()
-	out := &lockedLog{}
+	out := &harness.Buffer{}
 	strict, inStrict := startNode(t, "strict", func(cfg *Config) {
 		cfg.CheckName = func(name string) error {
 			if strings.Contains(name, "_") {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/dnsserver"
@@ -291,8 +292,7 @@ func TestMistakesAreLoggedOnce(t *testing.T) {
 // eventually repeats a query until the answer is want.
 func eventually(t *testing.T, b *Bridge, name, want string) {
 	t.Helper()
-	var got string
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+	harness.Within(t, 10*time.Second, time.Millisecond, func() error {
 		a, err := dnsclient.Lookup(t.Context(), b.Addr(), name, "A")
 		if err != nil {
 			t.Fatal(err)
@@ -302,11 +302,11 @@ func eventually(t *testing.T, b *Bridge, name, want string) {
 			data = append(data, r.Data)
 		}
 		slices.Sort(data)
-		if got = strings.TrimSpace(a.Rcode + " " + strings.Join(data, ",")); got == want {
-			return
+		if got := strings.TrimSpace(a.Rcode + " " + strings.Join(data, ",")); got != want {
+			return fmt.Errorf("%s: got %q, want %q", name, got, want)
 		}
-	}
-	t.Fatalf("%s: got %q, want %q", name, got, want)
+		return nil
+	})
 }
 
 func TestServesTheNewestView(t *testing.T) {

@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
@@ -28,30 +30,13 @@ type rig struct {
 	dir    string
 	events *event.Log
 	runner *handler.Runner
-	out    *buffer
-}
-
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
+	out    *harness.Buffer
 }
 
 // start runs specs in which DIR stands for the test's directory.
 func start(t *testing.T, change func(*handler.Config), specs ...string) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), events: event.NewLog(0), out: &buffer{}}
+	r := &rig{t: t, dir: t.TempDir(), events: event.NewLog(0), out: &harness.Buffer{}}
 	cfg := handler.Config{
 		Events: r.events,
 		Self:   func() handler.Self { return handler.Self{Name: "alpha", Tags: map[string]string{"role": "web"}} },

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 // echo answers with the body. PUT needs the level Write, and /v1/public none.
@@ -382,11 +383,7 @@ func TestClientCertificates(t *testing.T) {
 	if err := os.Rename(nextCA, ca); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); status("GET", next.Certificates) != 200; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the new authority is not accepted")
-		}
-	}
+	harness.Within(t, time.Minute, 50*time.Millisecond, harness.That("the new authority", func() bool { return status("GET", next.Certificates) == 200 }))
 	if got := status("GET", old.Certificates); got != 0 {
 		t.Errorf("the removed authority: got status %d", got)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
 func dial(t testing.TB, s *testServer, authKey string) *client.Client {
@@ -326,11 +327,7 @@ func TestCloseEndsRequestsInProgress(t *testing.T) {
 		_, err := c.Join(context.Background(), []string{"x"}, false)
 		joined <- err
 	}()
-	for deadline := time.Now().Add(time.Minute); len(b.Calls()) == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the backend was never asked to join")
-		}
-	}
+	harness.Eventually(t, harness.That("the join in the backend", func() bool { return len(b.Calls()) > 0 }))
 	s.Close()
 	var remote *client.RemoteError
 	if err := <-joined; !errors.As(err, &remote) {

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/api/frame"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -344,16 +345,7 @@ func testConnectionLimit(t *testing.T) {
 		t.Errorf("above the limit: got the error %q", got)
 	}
 	_ = first.conn.Close()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		if handshake() == "" {
-			return // the freed place was taken
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the place of a closed connection stays taken")
-		}
-		time.Sleep(5 * time.Millisecond) // a flood of connections gets no answers
-	}
+	harness.Eventually(t, harness.That("the place of the closed connection", func() bool { return handshake() == "" }))
 }
 
 // These are the time limits, in virtual time.

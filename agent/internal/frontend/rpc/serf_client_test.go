@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,84 +17,29 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
-
-func needSerf(t *testing.T) string {
-	t.Helper()
-	path, err := exec.LookPath("serf")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("serf is not installed; CI needs it")
-		}
-		t.Skip("serf is not installed")
-	}
-	return path
-}
 
 // serfAgent is a real Serf agent with the name alpha, on the loopback address.
 type serfAgent struct {
-	t          *testing.T
-	bind, rpc  string
-	args       []string
-	cmd        *exec.Cmd
-	transcript bytes.Buffer
+	*harness.Serf
+	t *testing.T
 }
 
 func startSerf(t *testing.T, args ...string) *serfAgent {
 	t.Helper()
-	needSerf(t)
-	s := &serfAgent{t: t, bind: loopback.Addr(t), rpc: loopback.Addr(t), args: args}
-	s.start()
-	t.Cleanup(s.kill)
-	return s
-}
-
-func (s *serfAgent) start() {
-	s.t.Helper()
-	args := append([]string{"agent", "-node=alpha", "-profile=local", "-bind=" + s.bind, "-rpc-addr=" + s.rpc, "-log-level=debug"}, s.args...)
-	s.cmd = exec.Command("serf", args...)
-	s.cmd.Stdout = &s.transcript
-	s.cmd.Stderr = &s.transcript
-	if err := s.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *serfAgent) kill() {
-	if s.cmd.ProcessState == nil {
-		_ = s.cmd.Process.Kill() // it may have ended by itself
-		_ = s.cmd.Wait()
-	}
-	if s.t.Failed() {
-		s.t.Logf("serf said:\n%s", s.transcript.String())
-		s.transcript.Reset()
-	}
+	return &serfAgent{harness.StartSerf(t, "alpha", loopback.Addr(t), args...), t}
 }
 
 func (s *serfAgent) dial(authKey string) *client.Client {
 	s.t.Helper()
 	var c *client.Client
-	eventually(s.t, func() (err error) {
-		c, err = client.Dial(s.t.Context(), client.Config{Addr: s.rpc, AuthKey: authKey})
+	harness.Eventually(s.t, func() (err error) {
+		c, err = client.Dial(s.t.Context(), client.Config{Addr: s.RPC, AuthKey: authKey})
 		return err
 	})
 	s.t.Cleanup(func() { _ = c.Close() })
 	return c
-}
-
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
 }
 
 // This runs all commands with a real Serf agent.
@@ -110,7 +54,7 @@ func TestClientWithSerf(t *testing.T) {
 	c := s.dial("secret")
 	ctx := t.Context()
 
-	if _, err := client.Dial(ctx, client.Config{Addr: s.rpc, AuthKey: "wrong"}); !errors.Is(err, client.ErrAuth) {
+	if _, err := client.Dial(ctx, client.Config{Addr: s.RPC, AuthKey: "wrong"}); !errors.Is(err, client.ErrAuth) {
 		t.Errorf("wrong token: %v", err)
 	}
 	unauthorised := s.dial("")
@@ -138,7 +82,7 @@ func TestClientWithSerf(t *testing.T) {
 
 	members, err := c.Members(ctx)
 	if err != nil || len(members) != 1 || members[0].Name != "alpha" || members[0].Tags["role"] != "web" ||
-		members[0].Status != "alive" || !strings.HasPrefix(s.bind, members[0].Addr.String()+":") || members[0].DelegateCur != 5 {
+		members[0].Status != "alive" || !strings.HasPrefix(s.Bind, members[0].Addr.String()+":") || members[0].DelegateCur != 5 {
 		t.Errorf("members: %+v, %v", members, err)
 	}
 	if members, err = c.MembersFiltered(ctx, api.MembersFilteredRequest{Name: "b.*"}); err != nil || members == nil || len(members) != 0 {
@@ -150,7 +94,7 @@ func TestClientWithSerf(t *testing.T) {
 	if n, err := c.Join(ctx, []string{loopback.Addr(t)}, false); n != 0 || err == nil {
 		t.Errorf("joining nobody: %d, %v", n, err)
 	}
-	if n, err := c.Join(ctx, []string{s.bind}, true); n != 1 || err != nil {
+	if n, err := c.Join(ctx, []string{s.Bind}, true); n != 1 || err != nil {
 		t.Errorf("joining itself: %d, %v", n, err)
 	}
 	if err := c.ForceLeave(ctx, "nobody", true); err != nil {
@@ -254,7 +198,7 @@ func TestClientWithSerf(t *testing.T) {
 func TestWatcherWithSerf(t *testing.T) {
 	t.Parallel()
 	s := startSerf(t, "-tag", "generation=1")
-	w := client.NewWatcher(client.WatcherConfig{Client: client.Config{Addr: s.rpc}})
+	w := client.NewWatcher(client.WatcherConfig{Client: client.Config{Addr: s.RPC}})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
@@ -289,13 +233,12 @@ func TestWatcherWithSerf(t *testing.T) {
 		t.Fatal(err)
 	}
 	see("event", generation("2"))
-	s.kill()
+	s.Kill()
 	down := see("loss", func(v client.View) bool { return !v.Connected })
 	if len(down.Members) != 1 || down.Err == nil {
 		t.Errorf("while down: %+v", down)
 	}
-	s.args = []string{"-tag", "generation=3"}
-	s.start()
+	s.Start("-tag", "generation=3")
 	see("restart", generation("3"))
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/frontend/rpc"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -31,7 +32,7 @@ func TestServerAnswersAsSerf(t *testing.T) {
 	b.Records = []api.QueryRecord{{Type: api.QueryRecordAck, From: "alpha"}, {Type: api.QueryRecordDone}}
 	ours := serve(t, rpc.Config{}, b)
 
-	theirConn, err := net.Dial("tcp", s.rpc)
+	theirConn, err := net.Dial("tcp", s.RPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func ofNobody(value []byte) bool {
 // These tests run the serf command against a gossip agent.
 func TestSerfCommandLine(t *testing.T) {
 	t.Parallel()
-	path := needSerf(t)
+	path := harness.Program(t, "serf")
 	b := newBackend(
 		newMember("alpha", "10.0.0.1", "role", "web", "dc", "east"),
 		newMember("beta", "::ffff:10.0.0.2", "role", "db"),
@@ -210,7 +211,7 @@ func TestSerfCommandLine(t *testing.T) {
 	for _, want := range []string{
 		"[INFO] agent.ipc: Accepted client", "line 1 of the log", "member-join", "deploy",
 	} {
-		eventually(t, func() error {
+		harness.Eventually(t, func() error {
 			log.Logger("agent").Info("line 1 of the log")
 			events.Append(&event.Member{Kind: event.TypeMemberJoin, Members: []*view.Member{newMember("gamma", "10.0.0.3")}})
 			events.Append(&event.User{Name: "deploy", Payload: []byte("v1")})

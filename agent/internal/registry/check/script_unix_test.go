@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -68,9 +69,5 @@ func TestScriptChildren(t *testing.T) {
 		stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 		return syscall.Kill(pid, 0) != nil || err == nil && strings.Contains(string(stat), ") Z") // a zombie waits for its new parent
 	}
-	for limit := time.Now().Add(time.Minute); !ended(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatal("the child still runs")
-		}
-	}
+	harness.Within(t, time.Minute, harness.Interval, harness.That("the end of the child", ended))
 }
