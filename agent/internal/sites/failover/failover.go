@@ -65,6 +65,14 @@ func Parse(key string, value []byte) (r api.FailoverRule, err error) {
 	return r, err
 }
 
+// Validate checks an entry that a client writes.
+func Validate(key string, value []byte) error {
+	if _, err := Parse(key, value); err != nil {
+		return fmt.Errorf("%q is not a failover rule: %w", key, err)
+	}
+	return nil
+}
+
 // Rules are by service.
 type Rules map[string]api.FailoverRule
 
