@@ -41,6 +41,9 @@ type KVWriteRequest struct {
 	Writes []KVWrite
 	// Force also writes to a frozen store and to protected keys. It needs the same permission as a freeze.
 	Force bool
+	// Warned has keys for which the response needs no warning about past rollouts, because the client
+	// has shown one. See KVRoomResponse.
+	Warned []string
 }
 
 // KVWrite changes one entry, or with Prefix deletes all whose keys begin with Key.

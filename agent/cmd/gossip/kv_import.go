@@ -295,11 +295,9 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, 
 	var warnings []string
 	defer func() { c.warnAbout(slices.Compact(slices.Sorted(slices.Values(warnings)))) }()
 	for batch := range batches(plan.writes) {
-		resp, err := writeBatch(ctx, cl, batch, force)
-		printed := backend.RolledOutWarning(slices.DeleteFunc(slices.Clone(plan.rolledOut), func(key string) bool {
-			return !slices.ContainsFunc(batch, func(e api.Entry) bool { return e.Key == key })
-		}))
-		if warnings = append(warnings, slices.DeleteFunc(resp.Warnings, func(text string) bool { return text == printed })...); err != nil {
+		resp, err := writeBatch(ctx, cl, batch, api.KVWriteRequest{Force: force, Warned: plan.rolledOut})
+		warnings = append(warnings, resp.Warnings...)
+		if err != nil {
 			return failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(plan.writes), batch[0].Key), err)
 		}
 		c.warnSuperseded(resp.Superseded)
@@ -312,9 +310,9 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, 
 	return c.printf("Imported %d entries%s\n", len(plan.writes), plan.equalText())
 }
 
-// writeBatch writes the entries with values in one step, and then the marks of keys without a value.
-func writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, force bool) (api.KVWriteResponse, error) {
-	req := api.KVWriteRequest{Force: force}
+// writeBatch adds the entries with values to req and sends it. Then it writes the marks of keys without
+// a value.
+func writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	for _, e := range batch {
 		if !e.Deleted {
 			req.Writes = append(req.Writes, api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected})

@@ -9,8 +9,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/catalog/external"
-	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 )
 
 // UnavailableError means that a valid request cannot be carried out now.
@@ -52,27 +50,11 @@ func (s Session) ChangeExternal(ctx context.Context, req external.Request) error
 	}
 	err := cmp.Or(s.b.checkExternalName(change), invalid)
 	if err == nil {
-		err = s.b.writeInternal(ctx, s.b.cfg.Externals.CatchUp, change.Writes...)
+		err = s.b.writeInternal(ctx, change.Writes...)
 	} else if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the node or the service
 		err = UnavailableError{unready}
 	}
 	return s.changed(operation, err, append([]string{change.Node}, change.Services...)...)
-}
-
-// writeInternal saves entries that have a meaning for the agent. catchUp waits until they have taken effect.
-func (b *Backend) writeInternal(ctx context.Context, catchUp func(), writes ...api.KVWrite) error {
-	cfg := b.cfg
-	if err := cfg.Entries.Ready(); err != nil {
-		return UnavailableError{err}
-	}
-	resp, err := cfg.Entries.Write(ctx, api.KVWriteRequest{Writes: writes})
-	if catchUp(); err == nil && resp.Unsaved != "" {
-		err = fmt.Errorf("%w: %s", atomicfile.ErrNotSaved, resp.Unsaved)
-	}
-	if err != nil {
-		return UnavailableError{err}
-	}
-	return nil
 }
 
 // checkExternalName refuses a change of a member. An external node that a member hides can be removed.
@@ -86,20 +68,4 @@ func (b *Backend) checkExternalName(change external.Change) error {
 		}
 	}
 	return nil
-}
-
-// allowExternalEntry checks a write that changes external services directly, as an import does.
-func (s Session) allowExternalEntry(w api.KVWrite) error {
-	if !reaches(w, external.Prefix) {
-		return nil
-	}
-	if err := s.allow(access.Change, access.Services, ""); err != nil || w.Delete {
-		return err
-	}
-	return external.Validate(w.Key, w.Value)
-}
-
-// reaches reports whether a write can change keys below an internal prefix.
-func reaches(w api.KVWrite, prefix string) bool {
-	return strings.HasPrefix(w.Key, prefix) || w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(prefix, w.Key)
 }

@@ -82,59 +82,6 @@ func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []strin
 	return warnings
 }
 
-// writeEntries is a plain write, which wins over rollouts. The response names the keys of rollouts
-// that it has changed.
-func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	rollouts, unmarked, marked := b.cfg.Rollouts.Keys(), map[string]bool{}, ""
-	for _, w := range req.Writes {
-		if w.Protect {
-			unmarked[w.Key], marked = !b.cfg.Entries.Protected(w.Key), w.Key
-		}
-	}
-	resp, err := b.cfg.Entries.Write(ctx, req)
-	if err != nil {
-		return resp, err
-	}
-	if slices.ContainsFunc(resp.Entries, func(e api.Entry) bool { return kv.Internal(e.Key) }) {
-		b.cfg.Externals.CatchUp()
-	}
-	var forced, rolledOut []string
-	for _, e := range resp.Entries {
-		if slices.Contains(resp.Unchanged, e.Key) {
-			continue
-		}
-		running, known := rollouts[e.Key]
-		if running != "" {
-			resp.Superseded = append(resp.Superseded, e.Key)
-		}
-		if req.Force && !unmarked[e.Key] && b.cfg.Entries.Protected(e.Key) {
-			forced = append(forced, e.Key)
-		} else if known && running == "" {
-			rolledOut = append(rolledOut, e.Key)
-		}
-	}
-	if len(forced) > 0 {
-		overridden := "the protection of " + phrase.Quoted(forced)
-		if b.cfg.Entries.Frozen() {
-			overridden = "the freeze and " + overridden
-		}
-		resp.Warnings = append(resp.Warnings, "this write has overridden "+overridden+"; all members get the change at once")
-	}
-	if len(rolledOut) > 0 {
-		resp.Warnings = append(resp.Warnings, RolledOutWarning(rolledOut))
-	}
-	if marked != "" {
-		resp.Warnings = append(resp.Warnings, b.confirmMark(ctx, marked)...)
-	}
-	return resp, nil
-}
-
-// RolledOutWarning is the warning for a plain write of keys that have no mark, but have had rollouts.
-func RolledOutWarning(keys []string) string {
-	return "all members get this change at once, although rollouts have changed " + phrase.Quoted(slices.Sorted(slices.Values(keys))) +
-		" before; use 'gossip rollout start', and prevent such writes with 'gossip kv protect'"
-}
-
 // describeKeys adds the protection and the rollout of their keys to entries.
 func (b *Backend) describeKeys(list []api.Entry) {
 	if len(list) == 0 {

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -35,53 +34,6 @@ func (s Session) allowRead(key string, prefix bool) error {
 
 func (s Session) visibleEntries(list []api.Entry) []api.Entry {
 	return slices.DeleteFunc(list, func(e api.Entry) bool { return !s.sees(kindOf(e.Key), e.Key) })
-}
-
-// KVWrite changes entries, all or none.
-func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	if len(req.Writes) == 0 {
-		return api.KVWriteResponse{Entries: []api.Entry{}}, s.allowSome(access.Change, access.Entries, "")
-	}
-	keys, operation := make([]string, len(req.Writes)), writeName(req.Writes[0])
-	for i, w := range req.Writes {
-		if keys[i] = w.Key; writeName(w) != operation {
-			operation = "kv-write"
-		}
-	}
-	if err := s.allowWrite(keys, req.Force); err != nil {
-		return api.KVWriteResponse{}, err
-	}
-	for _, w := range req.Writes {
-		if w.Prefix {
-			if err := s.allowAll(access.Change, access.Entries, w.Key); err != nil {
-				return api.KVWriteResponse{}, err
-			}
-		}
-		if err := cmp.Or(s.allowExternalEntry(w), s.allowRuleEntry(w)); err != nil {
-			return api.KVWriteResponse{}, err
-		}
-	}
-	resp, err := s.b.writeEntries(ctx, req)
-	return resp, s.changed(operation, err, keys...)
-}
-
-func writeName(w api.KVWrite) string {
-	switch {
-	case w.Prefix:
-		return "kv-delete-prefix"
-	case w.Delete:
-		return "kv-delete"
-	default:
-		return "kv-put"
-	}
-}
-
-// allowWrite checks keys, and that a caller who writes despite a freeze or a mark could also end a freeze.
-func (s Session) allowWrite(keys []string, force bool) error {
-	if err := s.allow(access.Change, access.Entries, keys...); err != nil || !force {
-		return err
-	}
-	return s.allow(access.Change, access.Store, "")
 }
 
 // KVRoom checks whether writes would be accepted.

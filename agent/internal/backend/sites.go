@@ -15,7 +15,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
-	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/failover"
 	"github.com/gossip/gossip/agent/internal/sites/record"
@@ -233,7 +232,7 @@ func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp a
 	}
 	value, err := json.Marshal(resp.Rule)
 	if err == nil {
-		err = s.b.writeInternal(ctx, s.b.cfg.Sites.CatchUp, api.KVWrite{Key: failover.Key(rule.Service), Value: value})
+		err = s.b.writeInternal(ctx, api.KVWrite{Key: failover.Key(rule.Service), Value: value})
 	}
 	state := s.b.cfg.Sites.Load()
 	resp.Unknown = state.Missing(resp.Rule)
@@ -255,23 +254,9 @@ func (s Session) FailoverDelete(ctx context.Context, req api.FailoverDeleteReque
 	if e := s.b.cfg.Entries.Stored(key); e == nil || e.Deleted {
 		err = cmp.Or(s.b.cfg.Entries.Ready(), fmt.Errorf("there is no failover rule for %.64q", req.Service))
 	} else {
-		err = s.b.writeInternal(ctx, s.b.cfg.Sites.CatchUp, api.KVWrite{Key: key, Delete: true})
+		err = s.b.writeInternal(ctx, api.KVWrite{Key: key, Delete: true})
 	}
 	return api.Done{}, s.changed("failover-delete", err, req.Service)
-}
-
-// allowRuleEntry checks a write that changes failover rules directly, as an import does.
-func (s Session) allowRuleEntry(w api.KVWrite) error {
-	if !reaches(w, kv.FailoverPrefix) {
-		return nil
-	}
-	if err := s.allowRule(api.AnyService); err != nil || w.Delete {
-		return err
-	}
-	if _, err := failover.Parse(w.Key, w.Value); err != nil {
-		return fmt.Errorf("%q is not a failover rule: %w", w.Key, err)
-	}
-	return nil
 }
 
 // collectSites adds the metrics of other sites and of failover rules, if there are any.

@@ -1,0 +1,58 @@
+package backend
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/catalog/external"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
+)
+
+// An owner is the part that gives meaning to a kind of internal keys that clients may write, as an
+// import does.
+type owner struct {
+	prefix   string      // of its row in package kv
+	access   access.Kind // a writer must be allowed to change all of these
+	validate func(key string, value []byte) error
+	catchUp  func(*Config) // returns when the part has applied the present entries
+}
+
+var owners = []owner{
+	{kv.ExternalPrefix, access.Services, external.Validate, func(c *Config) { c.Externals.CatchUp() }},
+	{kv.FailoverPrefix, access.Failover, failover.Validate, func(c *Config) { c.Sites.CatchUp() }},
+}
+
+// concerns reports whether a write can change keys of the owner. A prefix includes internal keys only
+// if it is internal itself.
+func (o owner) concerns(w api.KVWrite) bool {
+	return kv.KindOf(w.Key).Prefix == o.prefix || w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(o.prefix, w.Key)
+}
+
+// askOwners checks the caller and the value of a write for the owners that it concerns.
+func (s Session) askOwners(w api.KVWrite) error {
+	for _, o := range owners {
+		if !o.concerns(w) {
+			continue
+		}
+		err := s.allow(access.Change, o.access, "")
+		if err == nil && !w.Delete {
+			err = o.validate(w.Key, w.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitOwners returns when the owners that writes concern have applied them.
+func (b *Backend) awaitOwners(writes []api.KVWrite) {
+	for _, o := range owners {
+		if slices.ContainsFunc(writes, o.concerns) {
+			o.catchUp(&b.cfg)
+		}
+	}
+}
