@@ -64,9 +64,9 @@ the one with the most. Sites that are not up are skipped.
 				return r.run(ctx, "Error setting the rule", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.FailoverSet(ctx, rule)
 					if err == nil && resp.Check != nil {
-						c.printWarnings(resp.Check.Problems)
+						c.warnAbout(resp.Check.Problems)
 					} else if err == nil && len(resp.Unknown) > 0 { // from an earlier release
-						c.printWarnings([]string{failover.MissingProblem(resp.Unknown)})
+						c.warnAbout([]string{failover.MissingProblem(resp.Unknown)})
 					}
 					return resp, fmt.Sprintf("%s fails over to %s\n", clean(resp.Rule.Service), ruleSites(resp.Rule)), err
 				})
@@ -106,7 +106,7 @@ func failoverListCommand() *command {
 				return r.run(ctx, "Error listing the rules", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.FailoverList(ctx)
 					for _, check := range resp.Checks {
-						c.printWarnings(check.Warnings())
+						c.warnAbout(check.Warnings())
 					}
 					return resp, c.failoverText(resp), err
 				})
@@ -132,12 +132,6 @@ func (st style) failoverText(resp api.FailoverListResponse) string {
 		fmt.Fprintf(&b, "%s is in %s: %s\n", clean(f.Service), clean(f.Site), healthyCounts(f))
 	}
 	return b.String()
-}
-
-func (c *cli) printWarnings(warnings []string) {
-	for _, text := range warnings {
-		fmt.Fprintf(c.stderr, "Warning: %s\n", clean(text))
-	}
 }
 
 func failoverCheckCommand() *command {

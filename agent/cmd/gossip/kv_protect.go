@@ -77,7 +77,7 @@ func protectedText(key string) string {
 
 func (c *cli) warnAbout(warnings []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(c.stderr, "warning: %s\n", clean(text))
+		fmt.Fprintf(c.stderr, "Warning: %s\n", clean(text))
 	}
 }
 

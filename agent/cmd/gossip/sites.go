@@ -34,7 +34,7 @@ If a failover rule has problems, print a warning. If a site is not up, the exit 
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error listing sites", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.Sites(ctx)
-					c.printWarnings(append(tokenWarnings(resp.Sites), resp.Warnings...))
+					c.warnAbout(append(tokenWarnings(resp.Sites), resp.Warnings...))
 					if err == nil && slices.ContainsFunc(resp.Sites, func(s api.Site) bool { return s.State != api.SiteUp }) {
 						err = errSilent
 					}
