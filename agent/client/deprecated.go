@@ -2,13 +2,6 @@ package client
 
 import "github.com/gossip/gossip/agent/api"
 
-// checksKeys reports whether an agent has api.CommandCheckKey. A trial would close the connection
-// of a Serf agent or of release 28bc16d. All later releases have the command, and the section "kv".
-func checksKeys(stats api.Stats) bool {
-	_, ok := stats["kv"]
-	return ok
-}
-
 // The stream filter for lost events, and its record.
 const filterDropped = api.FilterDropped //nolint:staticcheck // still supported
 

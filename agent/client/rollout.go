@@ -26,11 +26,6 @@ func (c *Client) RolloutStart(ctx context.Context, req api.RolloutStartRequest) 
 	return call[api.Rollout](ctx, c, api.CommandRolloutStart, req)
 }
 
-// hasNewOptions reports whether options are set that agents of release 478d30e4 do not know.
-func hasNewOptions(o api.RolloutOptions) bool {
-	return len(o.IgnoreChecks) > 0 || o.PauseAfter != 0 || o.MaxErrors != "" || o.Force
-}
-
 // RolloutUndo starts a rollout of the value that a key had before its latest promotion.
 func (c *Client) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (api.Rollout, error) {
 	return call[api.Rollout](ctx, c, api.CommandRolloutUndo, req)
