@@ -221,6 +221,9 @@ func TestRollouts(t *testing.T) {
 		awaitMembers(t, hosts)
 		h.cli("rollout", "start", "app/done", "v3", "-service=web", "-drain=0s", "-watch=0s").ok(t)
 		hosts[1].await("kv get app/done", "v3")
+		// A member that the driver cannot ask is skipped, and gets the value too.
+		status := decode[struct{ Members []struct{ Phase string } }](t, h.cli("rollout", "status", "-format=json", "app/done").ok(t))
+		same(t, "the phases of the members", "[{updated} {updated}]", fmt.Sprint(status.Members))
 	})
 }
 
