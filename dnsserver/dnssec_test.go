@@ -335,13 +335,7 @@ func TestUnsignedZones(t *testing.T) {
 // TestDelv validates signed answers with BIND's delv, from the DS record alone.
 func TestDelv(t *testing.T) {
 	t.Parallel()
-	path, err := exec.LookPath("delv")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("delv is not installed (Debian package bind9-dnsutils)")
-		}
-		t.Skip("delv is not installed (Debian package bind9-dnsutils)")
-	}
+	path := program(t, "delv", "bind9-dnsutils")
 	for _, a := range []dnssec.Algorithm{dnssec.ECDSAP256, dnssec.Ed25519} {
 		k := newKey(t, "gossip", a)
 		z := testZone(t, 100, zone.OrderRandom)

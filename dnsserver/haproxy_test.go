@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/dnsserver/internal/harness"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 
@@ -159,20 +160,20 @@ func TestHAProxy(t *testing.T) {
 	// filled waits until every backend has all servers except the missing ones.
 	filled := func(missing int) map[string]string {
 		t.Helper()
-		var got map[string]int
 		var weights map[string]string
-		for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		harness.Eventually(t, func() error {
+			var got map[string]int
 			got, weights = p.servers()
 			done := len(got) == len(want)
 			for name, n := range want {
 				done = done && got[name] == n-missing
 			}
-			if done {
-				return weights
+			if !done {
+				return fmt.Errorf("got %v\nwant %v less %d", got, want, missing)
 			}
-		}
-		t.Fatalf("got %v\nwant %v less %d", got, want, missing)
-		return nil
+			return nil
+		})
+		return weights
 	}
 	weights := filled(0)
 	for i := range 100 {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/gossip/gossip/dnsserver/internal/harness"
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 
@@ -128,14 +129,6 @@ func TestCertificateIsReadAgain(t *testing.T) {
 		},
 	})
 	// becomes polls the condition, as files are checked once a second.
-	becomes := func(what string, cond func() bool) {
-		t.Helper()
-		for deadline := time.Now().Add(time.Minute); !cond(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal(what)
-			}
-		}
-	}
 	if got := nameOf(t, s.TLSAddr()); got != "first.example" {
 		t.Fatalf("got %s", got)
 	}
@@ -148,11 +141,11 @@ func TestCertificateIsReadAgain(t *testing.T) {
 		t.Errorf("after a reload: %s", got)
 	}
 	writeCert(t, dir, "a-longer-name.example")
-	becomes("the new certificate is not served", func() bool { return nameOf(t, s.TLSAddr()) == "a-longer-name.example" })
+	harness.Until(t, "the new certificate", func() bool { return nameOf(t, s.TLSAddr()) == "a-longer-name.example" })
 	if err := os.WriteFile(certFile, []byte("nonsense"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	becomes("no error was reported", func() bool { nameOf(t, s.TLSAddr()); return reports.Load() > 0 })
+	harness.Until(t, "an error report", func() bool { nameOf(t, s.TLSAddr()); return reports.Load() > 0 })
 	if got := nameOf(t, s.TLSAddr()); got != "a-longer-name.example" {
 		t.Errorf("with a broken file: %s", got)
 	}

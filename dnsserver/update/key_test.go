@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/gossip/gossip/dnsserver/internal/harness"
 	"github.com/gossip/gossip/dnsserver/tsig"
 )
 
@@ -98,16 +99,6 @@ func (p *locked) count() int {
 	return p.taken
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !cond(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("never came: ", what)
-		}
-	}
-}
-
 func newKey(t *testing.T, secret string) *tsig.Key {
 	t.Helper()
 	key, err := tsig.NewKey("k", "hmac-sha256", secret)
@@ -135,15 +126,15 @@ func TestSetKey(t *testing.T) {
 	u.Start()
 	t.Cleanup(u.Close)
 	wrong := func() bool { return strings.Contains(u.Stats().Error, "have the same secret") }
-	eventually(t, "a refusal", func() bool { return u.Stats().Failures > 1 && wrong() })
+	harness.Until(t, "a refusal", func() bool { return u.Stats().Failures > 1 && wrong() })
 	u.SetKey(bad) // unchanged
 	u.SetKey(good)
-	eventually(t, "the nodes", func() bool { return p.count() > 3 && u.Stats().Error == "" })
+	harness.Until(t, "the nodes", func() bool { return p.count() > 3 && u.Stats().Error == "" })
 	u.SetKey(bad)
 	before := p.count()
 	z.Store(members(t, 4).Load())
 	u.Changed()
-	eventually(t, "another refusal", wrong)
+	harness.Until(t, "another refusal", wrong)
 	if n := p.count(); n != before {
 		t.Errorf("%d records, with a key that is wrong", n-before)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
@@ -114,21 +116,9 @@ func TestAgentBootstrapForReal(t *testing.T) {
 		_ = second.Process.Kill() // it may be gone
 		_ = second.Wait()         // killed
 	})
-	client := agenttest.Dial(t, first)
-	for deadline := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		members, err := client.Members(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range members {
-			if m.Name == "second" && m.Tags["svc:web"] == "8080" {
-				return
-			}
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the agent did not join within %s: %v", patience, members)
-		}
-	}
+	agenttest.WaitFor(t, first, "the second agent with its service", func(members []api.Member) bool {
+		return slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == "second" && m.Tags["svc:web"] == "8080" })
+	})
 }
 
 // Keys, tokens and write-only payloads are neither in the state nor in the plan, the log or the

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/plancheck"
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 
+	"github.com/gossip/gossip/agent/agenttest"
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
@@ -96,16 +97,21 @@ func (s *serf) start(t *testing.T, token string) {
 	})
 	t.Cleanup(s.stop)
 	agent := session.New(session.Config{Addrs: []string{s.rpc}, Token: token, Timeout: 10 * time.Second})
-	until(t, "serf answers", func() bool {
+	agenttest.Poll(t, "serf answers", func() bool {
 		select {
 		case <-ended:
-			said, _ := os.ReadFile(s.log)
-			t.Fatalf("serf ended at its start:\n%s", said)
+			t.Fatalf("serf ended at its start:\n%s", s.output())
 		default:
 		}
 		_, err := agent.View(t.Context())
 		return err == nil
-	})
+	}, s.output)
+}
+
+// output returns what the agent has printed.
+func (s *serf) output() string {
+	text, _ := os.ReadFile(s.log)
+	return string(text)
 }
 
 // keyChanges returns the key requests in the agent's log, in order. Repeated requests count once.
@@ -120,16 +126,6 @@ func (s *serf) keyChanges(t *testing.T) []string {
 		changes = append(changes, m[1])
 	}
 	return slices.Compact(changes)
-}
-
-// until polls a condition, with a timeout for slow machines.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within a minute: %s", what)
-		}
-	}
 }
 
 func TestAccStockSerf(t *testing.T) {
@@ -161,10 +157,10 @@ resource "gossip_event" "deploy" {
 	handled := func(want string) resource.TestCheckFunc {
 		return func(*terraform.State) error {
 			for _, s := range []*serf{first, second} {
-				until(t, "handler saw "+want, func() bool {
+				agenttest.Poll(t, "handler saw "+want, func() bool {
 					text, err := os.ReadFile(s.events)
 					return err == nil && string(text) == want
-				})
+				}, first.output)
 			}
 			return nil
 		}
