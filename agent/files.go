@@ -10,11 +10,15 @@ import (
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/nodedir"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // lockFiles makes sure that no other agent writes the files that this agent keeps up to date. The keyring file is not among
 // them: agents that share one write the same keys.
 func (a *Agent) lockFiles() error {
+	if a.cfg.KeyringFile != "" {
+		safefile.RemoveLeftovers(a.cfg.KeyringFile) // they have keys
+	}
 	for _, file := range []struct{ setting, path string }{
 		{"snapshot_path", a.cfg.SnapshotPath},
 		{"tags_file", a.cfg.TagsFile},
@@ -33,6 +37,7 @@ func (a *Agent) lockFiles() error {
 			a.log.Warn("another agent that uses the same file would not be noticed", "setting", file.setting, "err", err)
 			continue
 		}
+		safefile.RemoveLeftovers(file.path)
 		a.life.OnStop("lock of "+file.setting, func(context.Context) error { return lock.Release() })
 	}
 	return nil

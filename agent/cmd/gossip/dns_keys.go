@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver/dnssec"
 )
@@ -34,6 +35,9 @@ agents and servers of the zone need the same key.`,
 					return err
 				}
 				base, err := key.Save(*dir)
+				if err == nil {
+					err = safefile.SyncDir(base)
+				}
 				if err != nil {
 					return err
 				}

@@ -7,10 +7,10 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -61,16 +61,13 @@ func (c *cli) initKeyring(path, key string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	safefile.RemoveLeftovers(path)
+	err = safefile.Create(path, text, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return failed("Error creating keyring file", fmt.Errorf("%s exists already, and was not changed", path))
 	}
 	if err != nil {
 		return failed("Error creating keyring file", err)
-	}
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return failed("Error creating keyring file", errors.Join(err, os.Remove(path)))
 	}
 	return c.printf("==> Created %s. Copy it to every host and start all agents with -keyring-file.\n", path)
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -88,7 +88,8 @@ func write(path string, tokens []Token) error {
 	for _, t := range tokens {
 		fmt.Fprintf(&text, "%s %s %x\n", t.label, t.stored, t.hash)
 	}
-	return atomicfile.Write(path, text.Bytes(), 0o600)
+	safefile.RemoveLeftovers(path)
+	return safefile.Write(path, text.Bytes(), safefile.Options{})
 }
 
 // ReadFile returns the tokens in a file, in their order.

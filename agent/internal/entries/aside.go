@@ -10,7 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/export"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // asideReason is why entries leave the store although no client has deleted them here.
@@ -46,7 +46,7 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 	})
 	path := filepath.Join(s.cfg.Dir, reason.prefix+s.cfg.Now().UTC().Format("20060102-150405.000")+".json")
 	if err == nil {
-		err = atomicfile.Write(path, data.Bytes(), 0o600)
+		err = safefile.Write(path, data.Bytes(), safefile.Options{})
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot save entries that %s: %w", reason.text, err)

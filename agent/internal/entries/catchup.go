@@ -11,8 +11,8 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 const (
@@ -185,7 +185,7 @@ func (c *CatchUp) save() {
 	if c.behind {
 		content = strconv.AppendUint(nil, uint64(c.oldest), 10)
 	}
-	if err := atomicfile.Write(c.path, content, 0o600); err != nil {
+	if err := safefile.Write(c.path, content, safefile.Options{}); err != nil {
 		c.store.log.Warn("cannot save whether the entry handlers have caught up", "err", err)
 	}
 	c.touch(time.Unix(0, 0))

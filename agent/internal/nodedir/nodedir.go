@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/filelock"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // ErrUnusable means that the folder cannot be created or locked, and that no other agent has it.
@@ -51,8 +51,7 @@ func Open(cfg Config) (*Dir, error) {
 	_, missing := os.Lstat(cfg.Path)
 	err := os.MkdirAll(cfg.Path, 0o700)
 	if err == nil && missing != nil { // data_dir may be new, too
-		atomicfile.SyncDir(cfg.Path)
-		atomicfile.SyncDir(filepath.Dir(cfg.Path))
+		err = errors.Join(safefile.SyncDir(cfg.Path), safefile.SyncDir(filepath.Dir(cfg.Path)))
 	}
 	if err == nil {
 		err = patiently(func() (err error) {
@@ -66,7 +65,7 @@ func Open(cfg Config) (*Dir, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
 	}
-	atomicfile.RemoveLeftovers(cfg.Path)
+	safefile.RemoveLeftovers(cfg.Path)
 	if err := d.claim(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -136,9 +135,9 @@ func (d *Dir) remedy() string {
 // rename moves a locked folder.
 func (d *Dir) rename(f folder, unlock func()) error {
 	err := f.recordName()
-	if err == nil && atomicfile.Rename(f.path, d.cfg.Path) != nil {
+	if err == nil && safefile.Rename(f.path, d.cfg.Path) != nil {
 		unlock() // Windows does not rename a folder with open files
-		err = atomicfile.Rename(f.path, d.cfg.Path)
+		err = safefile.Rename(f.path, d.cfg.Path)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot take over the data of the former host name %q: %w; %s", f.node, err, d.remedy())

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/format"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 const recordFile, recordFormat = "node.json", 1
@@ -37,7 +37,7 @@ func (r record) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(filepath.Join(dir, recordFile), append(data, '\n'), 0o600)
+	return safefile.Write(filepath.Join(dir, recordFile), append(data, '\n'), safefile.Options{})
 }
 
 // next returns the record after the start of an agent.

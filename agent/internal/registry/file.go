@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -85,7 +84,7 @@ func read[T any](file *atomicfile.Keeper, remedy string) T {
 
 // write saves content, or deletes the file if that is empty.
 func write(file *atomicfile.Keeper, content any, empty bool) error {
-	if empty || file.Path == "" {
+	if empty || file.Path == "" && file.Unusable == nil {
 		return file.Save(nil)
 	}
 	data, err := json.Marshal(content)
@@ -98,6 +97,7 @@ func write(file *atomicfile.Keeper, content any, empty bool) error {
 // load reads the files.
 func (r *Registry) load() {
 	if r.cfg.Path == "" {
+		r.files.services.Unusable = r.cfg.Unusable
 		return
 	}
 	r.files = files{
@@ -152,8 +152,8 @@ func (r *Registry) save() error {
 	r.mu.Lock()
 	now, checks := r.clone(), r.results()
 	r.mu.Unlock()
-	if r.cfg.Unusable != nil && len(now.registered)+len(now.runtimeChecks)+len(now.states) > 0 {
-		return fmt.Errorf("%w: %w", atomicfile.ErrNotSaved, r.cfg.Unusable)
+	if r.cfg.Path == "" && len(now.registered)+len(now.runtimeChecks)+len(now.states) == 0 {
+		return nil // a restart loses nothing that a client has set
 	}
 	reports := map[string]report{}
 	for _, c := range checks {

@@ -1,6 +1,5 @@
-// Package atomicfile replaces files. A reader, or a crash, sees either the old or the new content,
-// never a part. The new content is written to a temporary file in the same directory first, so that
-// a program can check exactly what will be installed.
+// Package atomicfile adds to package safefile what the files of a load balancer need: a configured
+// owner, backups, and files that are mounted into a container.
 package atomicfile
 
 import (
@@ -10,8 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"runtime"
 	"syscall"
+
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // Options say how to replace a file. The zero value keeps the mode and owner of the old file.
@@ -24,67 +25,22 @@ type Options struct {
 	InPlace bool
 }
 
-// reached is called before each change on disk. Tests simulate a crash there.
-var reached = func(string) {}
-
 // Staged is new content in a temporary file.
 type Staged struct {
-	dest string // the file to replace, with symbolic links resolved
-	temp string
+	file *safefile.Staged
 	data []byte
 	opts Options
-	done bool
 }
 
-// Stage writes data to a temporary file in the directory of dest. Its name begins with a dot, so
-// that patterns such as conf.d/*.conf do not match it. If dest is a symbolic link, the file that it
-// points to will be replaced. Stage removes temporary files of crashed processes, so only one
-// process may stage a file at a time. Call Commit or Discard afterwards.
+// Stage is safefile.Stage. It removes temporary files of crashed processes, so only one process may
+// stage a file at a time. Call Commit or Discard afterwards.
 func Stage(dest string, data []byte, opts Options) (*Staged, error) {
-	if resolved, err := filepath.EvalSymlinks(dest); err == nil {
-		dest = resolved
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("cannot follow %s: %w", dest, err)
-	}
-	old, err := os.Stat(dest)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		old = nil
-	case err != nil:
-		return nil, err
-	case !old.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is not a regular file", dest)
-	}
-	if opts.Mode == 0 {
-		opts.Mode = 0o644
-		if old != nil {
-			opts.Mode = old.Mode().Perm()
-		}
-	}
-	removeLeftovers(dest)
-
-	// CreateTemp uses mode 0600, so that others cannot read the content before its mode and owner are
-	// set.
-	reached("create")
-	f, err := os.CreateTemp(filepath.Dir(dest), "."+filepath.Base(dest)+".*.tmp")
+	safefile.RemoveLeftovers(dest)
+	file, err := safefile.Stage(dest, data, safefile.Options{NewMode: 0o644, Mode: opts.Mode, Chown: opts.chown})
 	if err != nil {
-		var cause *fs.PathError
-		if errors.As(err, &cause) { // the name of the temporary file does not help users
-			err = cause.Err
-		}
-		return nil, fmt.Errorf("cannot create a file in the directory of %s: %w", dest, err)
-	}
-	s := &Staged{dest: dest, temp: f.Name(), data: data, opts: opts}
-	if err := fill(f, data, opts, old); err != nil {
-		_ = f.Close()
-		s.Discard()
 		return nil, err
 	}
-	if err := f.Close(); err != nil {
-		s.Discard()
-		return nil, err
-	}
-	return s, nil
+	return &Staged{file, data, opts}, nil
 }
 
 // Obstacle returns why dest cannot be replaced, without changing anything: the directory, the user
@@ -99,46 +55,8 @@ func Obstacle(dest string, opts Options) error {
 	return nil
 }
 
-// removeLeftovers removes temporary files for dest of crashed processes.
-func removeLeftovers(dest string) {
-	entries, err := os.ReadDir(filepath.Dir(dest))
-	if err != nil {
-		return // creating the temporary file reports it
-	}
-	for _, e := range entries {
-		middle, isTemp := strings.CutPrefix(e.Name(), "."+filepath.Base(dest)+".")
-		middle, ends := strings.CutSuffix(middle, ".tmp")
-		if isTemp && ends && middle != "" && strings.Trim(middle, "0123456789") == "" {
-			_ = os.Remove(filepath.Join(filepath.Dir(dest), e.Name()))
-		}
-	}
-}
-
-func fill(f *os.File, data []byte, opts Options, old fs.FileInfo) error {
-	reached("own")
-	if err := own(f, opts, old); err != nil {
-		return fmt.Errorf("cannot set the owner of the file: %w", err)
-	}
-	reached("mode")
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if info.Mode().Perm() != opts.Mode { // only the owner may change it, and InPlace may write a file of another owner
-		if err := f.Chmod(opts.Mode); err != nil && !noFileModes(err) {
-			return err
-		}
-	}
-	reached("write")
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	reached("sync")
-	return f.Sync()
-}
-
 // Path is the path of the temporary file until Commit.
-func (s *Staged) Path() string { return s.temp }
+func (s *Staged) Path() string { return s.file.Path() }
 
 // Commit replaces the file and makes the change durable. After an error, the old file is still
 // there, unless only the last step failed.
@@ -146,8 +64,7 @@ func (s *Staged) Commit() error {
 	if err := s.Rename(); err != nil {
 		return err
 	}
-	reached("sync directory")
-	return syncDir(filepath.Dir(s.dest))
+	return safefile.SyncDir(s.file.Target())
 }
 
 // Rename replaces the file. After a crash of the machine, the old content may be back.
@@ -162,30 +79,39 @@ func (s *Staged) Rename() error {
 			return err
 		}
 	}
-	reached("rename")
-	err := os.Rename(s.temp, s.dest)
+	err := s.file.Rename()
 	if errors.Is(err, syscall.EBUSY) {
 		err = fmt.Errorf("%w: it is a mount point; mount its directory instead, or set allow_inplace = true", err)
 	}
-	if err != nil {
-		s.Discard()
-		return err
-	}
-	s.done = true
-	return nil
+	return err
 }
 
 // overwrite writes the content into the old file.
 func (s *Staged) overwrite() error {
-	f, err := os.OpenFile(s.dest, os.O_WRONLY, 0)
+	f, err := os.OpenFile(s.file.Target(), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	err = fill(f, s.data, s.opts, nil)
-	if err == nil {
-		err = f.Truncate(int64(len(s.data)))
+	return errors.Join(s.fill(f), f.Close())
+}
+
+func (s *Staged) fill(f *os.File) error {
+	if err := s.opts.chown(f); err != nil {
+		return fmt.Errorf("cannot set the owner of the file: %w", err)
 	}
-	return errors.Join(err, f.Close())
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if mode := s.opts.Mode; mode != 0 && mode != info.Mode().Perm() { // only the owner may set it
+		if err := f.Chmod(mode); err != nil && runtime.GOOS != "windows" {
+			return err
+		}
+	}
+	if _, err := f.Write(s.data); err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(int64(len(s.data))), f.Sync())
 }
 
 // backup renames each backup to the next number, and keeps the current file as the first.
@@ -193,24 +119,22 @@ func (s *Staged) backup() error {
 	if s.opts.Backups == 0 {
 		return nil
 	}
-	if _, err := os.Stat(s.dest); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(s.file.Target()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	name := func(i int) string { return fmt.Sprintf("%s.%d", s.dest, i) }
+	name := func(i int) string { return fmt.Sprintf("%s.%d", s.file.Target(), i) }
 	for i := s.opts.Backups; i > 1; i-- {
-		reached("shift backup")
-		if err := os.Rename(name(i-1), name(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := safefile.Rename(name(i-1), name(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	reached("keep backup")
 	if err := os.Remove(name(1)); err != nil && !errors.Is(err, fs.ErrNotExist) { // exists if Backups is 1
 		return err
 	}
-	if os.Link(s.dest, name(1)) == nil {
+	if os.Link(s.file.Target(), name(1)) == nil {
 		return nil
 	}
-	return copyFile(s.dest, name(1)) // if hard links are not possible, for example for a mount point
+	return copyFile(s.file.Target(), name(1)) // if hard links are not possible, for example for a mount point
 }
 
 func copyFile(from, to string) error {
@@ -232,12 +156,7 @@ func copyFile(from, to string) error {
 }
 
 // Discard removes the temporary file unless it was committed.
-func (s *Staged) Discard() {
-	if !s.done {
-		s.done = true
-		_ = os.Remove(s.temp)
-	}
-}
+func (s *Staged) Discard() { s.file.Discard() }
 
 // Write replaces a file.
 func Write(dest string, data []byte, opts Options) error {

@@ -1,94 +1,37 @@
-package atomicfile
+package atomicfile_test
 
 import (
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
+	"strconv"
 	"testing"
+
+	"github.com/gossip/gossip/agent/agenttest/crash"
+	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 )
 
-// TestCrash simulates a crash before each step that changes the disk. It is not parallel, because
-// it replaces a variable of the package.
 func TestCrash(t *testing.T) {
-	t.Cleanup(func() { reached = func(string) {} })
-	var steps []string
-	reached = func(step string) { steps = append(steps, step) }
-	opts := Options{Backups: 3}
-	path := filepath.Join(t.TempDir(), "f")
-	for _, text := range []string{"0", "1", "2", "3"} {
-		if err := Write(path, []byte(text), opts); err != nil {
-			t.Fatal(err)
-		}
-	}
-	steps = steps[slices.Index(steps, "shift backup"):]
-	steps = steps[slices.Index(steps, "create"):]
-	steps = steps[:slices.Index(steps, "sync directory")+1]
-	if len(steps) < 10 {
-		t.Fatalf("only the steps %q", steps)
-	}
-	for at := range steps {
-		dir := t.TempDir()
-		path := filepath.Join(dir, "f")
-		reached = func(string) {}
-		for _, text := range []string{"0", "1", "old"} {
-			if err := Write(path, []byte(text), opts); err != nil {
+	t.Parallel()
+	opts := atomicfile.Options{Backups: 2}
+	crash.Test(t, func(dir string, confirm func()) {
+		for i := range 4 {
+			if err := atomicfile.Write(filepath.Join(dir, "f"), []byte(strconv.Itoa(i+1)), opts); err != nil {
 				t.Fatal(err)
 			}
+			confirm()
 		}
-		n := 0
-		reached = func(string) {
-			if n++; n == at+1 {
-				panic("crash")
-			}
-		}
-		func() {
-			defer func() { _ = recover() }()
-			_ = Write(path, []byte("new"), opts)
-			t.Errorf("step %d was not reached", at)
-		}()
+	}, func(t *testing.T, im crash.Image) {
+		path := filepath.Join(im.Dir, "f")
 		text, err := os.ReadFile(path)
-		if want := map[bool]string{true: "new", false: "old"}[steps[at] == "sync directory"]; err != nil || string(text) != want {
-			t.Errorf("a crash before %q: the file holds %q, %v", steps[at], text, err)
+		if n, _ := strconv.Atoi(string(text)); n < im.Confirmed || n == 0 && err == nil {
+			t.Errorf("the file has %q, %v", text, err)
 		}
-		reached = func(string) {}
-		if err := Write(path, []byte("newer"), opts); err != nil {
-			t.Errorf("after a crash before %q: %v", steps[at], err)
-		}
-		entries, err := os.ReadDir(dir)
-		if err != nil {
+		if err := atomicfile.Write(path, []byte("later"), opts); err != nil {
 			t.Fatal(err)
 		}
-		for _, e := range entries {
-			if strings.HasPrefix(e.Name(), ".") {
-				t.Errorf("after a crash before %q there is a leftover %s", steps[at], e.Name())
-			}
+		content(t, path, "later")
+		if left, _ := filepath.Glob(filepath.Join(im.Dir, ".*")); len(left) > 0 {
+			t.Errorf("leftovers: %q", left)
 		}
-		if text, err := os.ReadFile(path); err != nil || string(text) != "newer" {
-			t.Errorf("after a crash before %q and another write: %q, %v", steps[at], text, err)
-		}
-	}
-}
-
-// TestLeftovers: only temporary files of this file are removed.
-func TestLeftovers(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	mine, others := ".f.123.tmp", []string{".f.x.123.tmp", ".f.tmp", ".f..tmp", "f.123.tmp", ".g.123.tmp"}
-	for _, name := range append(others, mine) {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := Write(filepath.Join(dir, "f"), nil, Options{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(filepath.Join(dir, mine)); err == nil {
-		t.Error("the leftover is there")
-	}
-	for _, name := range others {
-		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			t.Errorf("a foreign file is gone: %v", err)
-		}
-	}
+	})
 }

@@ -3,17 +3,14 @@
 package atomicfile
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"os/user"
 	"strconv"
 	"syscall"
 )
 
-// own sets the owner and group of f to those in the options, or else to those of the old file. If
-// the process may not do that and the options have none, f keeps its owner.
-func own(f *os.File, opts Options, old fs.FileInfo) error {
+// chown sets the owner and group that the options have.
+func (o Options) chown(f *os.File) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -22,25 +19,11 @@ func own(f *os.File, opts Options, old fs.FileInfo) error {
 	if !ok {
 		return nil
 	}
-	uid, gid := int(have.Uid), int(have.Gid)
-	if old != nil {
-		if was, ok := old.Sys().(*syscall.Stat_t); ok {
-			uid, gid = int(was.Uid), int(was.Gid)
-		}
-	}
-	if uid, gid, err = opts.owner(uid, gid); err != nil {
+	uid, gid, err := o.owner(int(have.Uid), int(have.Gid))
+	if err != nil || uid == int(have.Uid) && gid == int(have.Gid) {
 		return err
 	}
-	if uid == int(have.Uid) && gid == int(have.Gid) {
-		return nil
-	}
-	err = f.Chown(uid, gid)
-	if errors.Is(err, fs.ErrPermission) && opts.User == "" {
-		if err = f.Chown(-1, gid); opts.Group == "" && errors.Is(err, fs.ErrPermission) {
-			return nil
-		}
-	}
-	return err
+	return f.Chown(uid, gid)
 }
 
 // owner returns the owner and group in the options, or else the given ones.
@@ -81,15 +64,4 @@ func id(text string, lookup func(string) (string, error)) (int, error) {
 		return 0, err
 	}
 	return strconv.Atoi(number)
-}
-
-func noFileModes(error) bool { return false }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }()
-	return d.Sync()
 }

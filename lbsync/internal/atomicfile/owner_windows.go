@@ -2,14 +2,11 @@ package atomicfile
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 )
 
-// Windows has no such owners, no modes of open files, and no sync of directories.
-
-func own(_ *os.File, opts Options, _ fs.FileInfo) error {
-	_, _, err := opts.owner(0, 0)
+func (o Options) chown(*os.File) error {
+	_, _, err := o.owner(0, 0)
 	return err
 }
 
@@ -19,7 +16,3 @@ func (o Options) owner(uid, gid int) (int, int, error) {
 	}
 	return uid, gid, nil
 }
-
-func noFileModes(error) bool { return true }
-
-func syncDir(string) error { return nil }

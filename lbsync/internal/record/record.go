@@ -19,6 +19,7 @@ import (
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 )
@@ -85,6 +86,7 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory: %w; set state_dir to a directory that this user can write to", err)
 	}
+	safefile.RemoveLeftovers(dir)
 	s := &Store{dir: dir, lock: f, held: map[string]*filelock.Lock{}}
 	if err := s.salvage(); err != nil {
 		return nil, errors.Join(fmt.Errorf("state directory: %w", err), s.Close())
@@ -173,7 +175,7 @@ func (s *Store) salvage() error {
 		}
 	}
 	for _, path := range s.damaged {
-		if err := os.Rename(path, path+".damaged"); err != nil {
+		if err := safefile.Rename(path, path+".damaged"); err != nil {
 			return err
 		}
 	}
@@ -350,7 +352,9 @@ func (s *Store) saveAs(name string, v any, mode fs.FileMode) error {
 		return fmt.Errorf("state directory %s: %w", s.dir, err)
 	}
 	staged, err := atomicfile.Stage(filepath.Join(s.dir, name+".json"), append(data, '\n'), atomicfile.Options{Mode: mode})
-	if err == nil {
+	if err == nil && name == Overrides { // only the operator could repeat them
+		err = errors.Join(staged.Commit(), safefile.SyncDir(filepath.Clean(s.dir)))
+	} else if err == nil {
 		// After a crash of the machine, an old record may be back. Then the load balancer has
 		// crashed, too, and has a new process, whose state counts as unknown. So do not delay the
 		// update of servers for a sync to disk.

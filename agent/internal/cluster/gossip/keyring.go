@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -129,7 +130,7 @@ func (k *Keyring) save() error {
 	if err != nil {
 		return fmt.Errorf("encode keyring: %w", err)
 	}
-	return atomicfile.Write(k.path, data, 0o600)
+	return safefile.Write(k.path, data, safefile.Options{})
 }
 
 // Replaced reports whether the file has another key that encrypts than the keyring, which reads it only once.

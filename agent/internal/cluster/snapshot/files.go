@@ -5,6 +5,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // fileMode is the mode of a new snapshot, as in Serf.
@@ -41,6 +43,9 @@ func (osFS) Append(path string, size int64) (File, error) {
 	if err == nil && info.Size() > size {
 		err = f.Truncate(size)
 	}
+	if err == nil && size == 0 { // the file may be new
+		err = safefile.SyncDir(path)
+	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -51,4 +56,4 @@ func (osFS) Create(path string) (File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, fileMode)
 }
 
-func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
+func (osFS) Rename(from, to string) error { return safefile.Rename(from, to) }

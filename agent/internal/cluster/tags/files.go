@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
 )
 
@@ -34,7 +35,7 @@ func (s *Set) Restore(dir string, unusable error) error {
 	if s.cfg.File != "" {
 		return nil
 	}
-	if s.unusable = unusable; dir == "" {
+	if s.file.Unusable = unusable; dir == "" {
 		return nil
 	}
 	path := filepath.Join(dir, fileName)
@@ -76,9 +77,6 @@ func (s *Set) saveChanges() error {
 	maps.DeleteFunc(changes, func(_ string, c change) bool { return same(c.Value, c.Setting) })
 	if len(changes) == 0 {
 		return s.file.Save(nil)
-	}
-	if s.unusable != nil {
-		return fmt.Errorf("%w: %w", atomicfile.ErrNotSaved, s.unusable)
 	}
 	data, err := json.Marshal(saved{formatVersion, changes})
 	if err != nil {
@@ -128,7 +126,7 @@ func (s *Set) writeTagsFile(tags map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("failed to encode tags: %w", err)
 	}
-	if err := atomicfile.Write(s.cfg.File, data, 0o600); err != nil {
+	if err := safefile.Write(s.cfg.File, data, safefile.Options{}); err != nil {
 		return fmt.Errorf("failed to write tags file: %w", err)
 	}
 	return nil

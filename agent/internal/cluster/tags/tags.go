@@ -34,7 +34,6 @@ type Set struct {
 	mu         sync.Mutex // serialises changes, from the check to the announcement
 	configured map[string]string
 	changes    map[string]change
-	unusable   error // see Restore
 
 	now atomic.Pointer[map[string]string] // for readers, which must not wait for an announcement
 }

@@ -19,7 +19,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // minSize is the size of the smallest file that bbolt accepts.
@@ -179,8 +179,10 @@ func (f *File) open() (*bbolt.DB, error) {
 		}
 		return nil, fmt.Errorf("cannot open the file of entries %s: %w", f.cfg.Path, err)
 	}
-	if missing != nil {
-		atomicfile.SyncDir(f.cfg.Path)
+	if err := safefile.SyncDir(f.cfg.Path); err != nil { // also if a killed agent has created the file
+		_ = guard(f.db.Close)
+		f.db = nil
+		return nil, fmt.Errorf("cannot save the file of entries %s: %w", f.cfg.Path, err)
 	}
 	return f.db, nil
 }
@@ -214,7 +216,7 @@ func (f *File) setAside(damaged *bbolt.DB, damage error) error {
 		return f.broken
 	}
 	aside := f.DamagedPath()
-	if err := os.Rename(f.cfg.Path, aside); err != nil {
+	if err := safefile.Rename(f.cfg.Path, aside); err != nil {
 		f.broken = fmt.Errorf("the file is damaged (%w) and cannot be renamed; delete it, and restart the agent: %w", damage, err)
 		return f.broken
 	}

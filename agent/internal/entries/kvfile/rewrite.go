@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // Hold stops the saving of entries. When it returns, no save is in progress.
@@ -82,7 +82,7 @@ func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 	if old != nil { // Windows does not replace a file that is open
 		_ = guard(old.Close)
 	}
-	if err = atomicfile.Rename(f.nextPath(), f.cfg.Path); err == nil {
+	if err = safefile.Rename(f.nextPath(), f.cfg.Path); err == nil {
 		f.complete.Store(true)
 	}
 	_, openErr := f.open()

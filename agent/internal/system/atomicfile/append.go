@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // Append adds data to a file, which it creates if needed. With durable, the whole file survives a
@@ -12,7 +14,9 @@ func Append(path string, data []byte, perm fs.FileMode, durable bool) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, perm)
 	if errors.Is(err, fs.ErrNotExist) {
 		if file, err = os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, perm); err == nil {
-			SyncDir(path)
+			if err := safefile.SyncDir(path); err != nil {
+				return errors.Join(err, file.Close())
+			}
 		}
 	}
 	if err != nil {

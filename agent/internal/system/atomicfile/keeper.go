@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 // ErrNotSaved is wrapped by the errors of Keeper.Save.
@@ -21,6 +23,8 @@ const retryInterval = time.Second
 // succeeds. Set its fields before the first call. Safe for concurrent use.
 type Keeper struct {
 	Path string // "" saves nothing
+	// Unusable is why there is no Path although one is configured. Save then reports it.
+	Unusable error
 	// NoSync does not wait for the disk. The file survives a crash of the process, but a power
 	// failure can damage it.
 	NoSync bool
@@ -45,6 +49,8 @@ func (k *Keeper) Save(data []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
+	case k.Unusable != nil && len(data) > 0:
+		return fmt.Errorf("%w: %w", ErrNotSaved, k.Unusable)
 	case k.Path == "":
 		return nil
 	case k.closed:
@@ -63,12 +69,12 @@ func (k *Keeper) flush() (err error) {
 	switch {
 	case hash == k.saved:
 	case len(k.pending) > 0:
-		err = write(k.Path, k.pending, 0o600, !k.NoSync)
+		err = safefile.Write(k.Path, k.pending, safefile.Options{NoSync: k.NoSync})
 	default:
 		if err = os.Remove(k.Path); errors.Is(err, fs.ErrNotExist) {
 			err = nil
-		} else if !k.NoSync {
-			SyncDir(k.Path)
+		} else if err == nil && !k.NoSync {
+			err = safefile.SyncDir(k.Path)
 		}
 	}
 	switch {
@@ -117,5 +123,5 @@ func (k *Keeper) Close() {
 func (k *Keeper) SetAside(damage error, remedy string) {
 	aside := k.Path + ".damaged"
 	k.Log.Error("cannot read a file; "+remedy, "file", k.Path, "renamed to", aside,
-		"err", errors.Join(damage, os.Rename(k.Path, aside)))
+		"err", errors.Join(damage, safefile.Rename(k.Path, aside)))
 }

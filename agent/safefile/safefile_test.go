@@ -1,4 +1,4 @@
-package atomicfile_test
+package safefile_test
 
 import (
 	"os"
@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 func TestWrite(t *testing.T) {
@@ -23,14 +23,14 @@ func TestWrite(t *testing.T) {
 			t.Fatalf("mode: got %v, %v, want %v", info.Mode(), err, mode)
 		}
 	}
-	if err := atomicfile.Write(path, []byte("one"), 0o600); err != nil {
+	if err := safefile.Write(path, []byte("one"), safefile.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	check("one", 0o600)
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if err := atomicfile.Write(path, []byte("two"), 0o600); err != nil {
+	if err := safefile.Write(path, []byte("two"), safefile.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	check("two", 0o640)
@@ -49,7 +49,7 @@ func TestWriteFollowsLinks(t *testing.T) {
 	if err := os.Symlink(real, link); err != nil {
 		t.Skip("no symbolic links here:", err)
 	}
-	if err := atomicfile.Write(link, []byte("new"), 0o600); err != nil {
+	if err := safefile.Write(link, []byte("new"), safefile.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := os.ReadFile(real); string(got) != "new" {
@@ -67,7 +67,7 @@ func TestWriteErrorLeavesOldFile(t *testing.T) {
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := atomicfile.Write(path, []byte("x"), 0o600); err == nil {
+	if err := safefile.Write(path, []byte("x"), safefile.Options{}); err == nil {
 		t.Fatal("want an error")
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {

@@ -1,6 +1,6 @@
 //go:build unix
 
-package atomicfile
+package safefile
 
 import (
 	"errors"
@@ -17,7 +17,7 @@ func TestRootKeepsOwner(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "tokens")
 	var stat syscall.Stat_t
-	err := errors.Join(Write(path, nil, 0o600), os.Chown(path, 12, 34), Write(path, nil, 0o600), syscall.Stat(path, &stat))
+	err := errors.Join(Write(path, nil, Options{}), os.Chown(path, 12, 34), Write(path, nil, Options{}), syscall.Stat(path, &stat))
 	if err != nil || stat.Uid != 12 || stat.Gid != 34 {
 		t.Errorf("got owner %d:%d and error %v, want 12:34", stat.Uid, stat.Gid, err)
 	}

@@ -1,0 +1,31 @@
+package safefile
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+)
+
+func tempPattern(path string) string { return "." + filepath.Base(path) + ".*.tmp" }
+
+// tempName matches the names of tempPattern, and those that agents up to release 478d30e4 gave to
+// JSON files. Only the former have the name of their file in the group.
+var tempName = regexp.MustCompile(`^\.(?:(.+)\.[0-9]+\.tmp|.+\.json\.[0-9]+)$`)
+
+// RemoveLeftovers removes the temporary files that killed processes have left for a file. If path is
+// a folder, it does so for all files in it. A write of such a file that is in progress fails.
+func RemoveLeftovers(path string) {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	dir, name := filepath.Dir(path), filepath.Base(path)
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		dir, name = path, ""
+	}
+	files, _ := os.ReadDir(dir) // they only take space
+	for _, f := range files {
+		if m := tempName.FindStringSubmatch(f.Name()); m != nil && f.Type().IsRegular() && (name == "" || name == m[1]) {
+			_ = os.Remove(filepath.Join(dir, f.Name()))
+		}
+	}
+}
