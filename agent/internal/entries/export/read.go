@@ -164,7 +164,7 @@ func (p *parser) entry() (e api.Entry, err error) {
 			return e, fmt.Errorf("the field %q is missing", name)
 		}
 	}
-	if key, isMark := strings.CutPrefix(e.Key, kv.ProtectPrefix); isMark {
+	if key, isMark := kv.Marked(e.Key); isMark {
 		if len(e.Value) > 0 || e.Flags != 0 {
 			return e, errors.New("the mark of a protected key has no value and no flags")
 		}
@@ -209,7 +209,7 @@ func (p *parser) checkKey(raw json.RawMessage) (string, error) {
 		return "", errors.New("the key must be a string")
 	case !utf8.Valid(raw) || hasLoneSurrogate(raw): // the decoder replaces these silently
 		return "", errors.New("the key is not valid Unicode; save the file as UTF-8")
-	case kv.Reserved(key) && !strings.HasPrefix(key, kv.ProtectPrefix):
+	case !kv.Imported(key):
 		return "", errors.New("keys that begin with _ are reserved for the agent")
 	case twice:
 		return "", fmt.Errorf("the key is already in line %d", lineAt(p.text, first))

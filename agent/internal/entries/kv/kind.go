@@ -34,6 +34,7 @@ type Kind struct {
 	Pace      Pace
 
 	id     bool // it identifies the store
+	mark   bool // it protects the key that follows its prefix
 	budget budget
 }
 
@@ -54,7 +55,7 @@ var kinds = [...]Kind{
 	{Prefix: BalancerPrefix, Reserved: true, Public: true, budget: ofAgents},
 	{Prefix: RolloutPrefix, Reserved: true, budget: ofAgents},
 	{Prefix: clusterPrefix, Reserved: true, id: true, budget: ofAgents},
-	{Prefix: ProtectPrefix, Reserved: true, budget: ofAgents},
+	{Prefix: ProtectPrefix, Reserved: true, mark: true, budget: ofAgents},
 	{Prefix: FreezeKey, Reserved: true, Previewed: true, budget: ofAgents},
 	// No agent could write these again, so they are kept like entries of users.
 	{Prefix: ExternalPrefix, Previewed: true, budget: ofUsers},
@@ -89,3 +90,14 @@ func Public(key string) bool { return KindOf(key).Public }
 
 // IsID reports whether a key is that of an ID.
 func IsID(key string) bool { return KindOf(key).id }
+
+// Marked returns the key that a mark protects. ok is false for other kinds of keys.
+func Marked(mark string) (key string, ok bool) {
+	if k := KindOf(mark); k.mark {
+		return mark[len(k.Prefix):], true
+	}
+	return "", false
+}
+
+// Imported reports whether an export may contain a key.
+func Imported(key string) bool { k := KindOf(key); return !k.Reserved || k.mark }
