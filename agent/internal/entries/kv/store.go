@@ -40,6 +40,7 @@ type Store struct {
 	public       [Buckets]uint64 // the same for public entries
 	operators    operators
 	used         [budgets]usage
+	namesakes    namesakes
 	arrivals     arrivals
 	presence     Presence
 	peerPresence peerPresence // the latest that had forgotten tombstones which this agent missed
@@ -262,6 +263,9 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 				m.Lost = append(m.Lost, e)
 				s.supersede(e)
 			}
+			continue
+		}
+		if s.postponed(now, old, e) {
 			continue
 		}
 		if !s.fits(old, e) && (Reserved(e.Key) || !s.makeRoom(now, e.size()) || !s.fits(s.get(e.Key), e)) {
