@@ -22,6 +22,8 @@ type Presence struct {
 	Forgot Version
 	// Expired is the newest forgotten tombstone of any key.
 	Expired Version
+	// Ahead is the newest version that was far ahead of the clock; see ahead.go. It is not sent.
+	Ahead Version
 }
 
 // Presence returns what SetPresence and the comparisons since have set.

@@ -79,10 +79,10 @@ func (e *FullError) Error() string {
 // free returns the bytes that are left for writes of users.
 func (s *Store) free() int { return max(0, s.cfg.Limit-s.used[ofUsers].size) }
 
-// room is free with the tombstones that may be forgotten. It stops counting at need.
+// room is free with the tombstones that may be forgotten or are spared. It stops counting at need.
 func (s *Store) room(now time.Time, need int) int {
 	_, freed := s.forgettable(now, need+s.used[ofUsers].size-s.cfg.Limit)
-	return max(0, s.cfg.Limit-s.used[ofUsers].size+freed)
+	return max(0, s.cfg.Limit-s.used[ofUsers].size+freed+s.spared(now, freed))
 }
 
 func (s *Store) fullError(now time.Time, need int) *FullError {
@@ -113,8 +113,12 @@ func (s *Store) fits(old, e *Entry) bool {
 	switch b := KindOf(e.Key).budget; {
 	case need <= 0:
 		return true
-	case b == ofUsers:
-		return s.used[ofUsers].size+need-s.cfg.Limit <= s.cfg.Limit
+	case b == ofUsers: // the writer may have spared tombstones, also if this agent has never been ahead
+		tombs := s.used[ofUsers].tombsSize
+		if e.Deleted {
+			tombs += need
+		}
+		return s.used[ofUsers].size+need-min(tombs, aheadLimit)-s.cfg.Limit <= s.cfg.Limit
 	case b == ofCopies:
 		return s.used[ofCopies].size+need <= copiesLimit
 	case old == nil || old.Deleted:

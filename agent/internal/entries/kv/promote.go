@@ -32,7 +32,7 @@ func (s *Store) Admits(now time.Time, w Write) error {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if need := growth(s.get(w.Key), &Entry{Key: w.Key, Value: w.Value}); need > s.free() && need > s.room(now, need) {
+	if need := s.need(now, s.get(w.Key), &Entry{Key: w.Key, Value: w.Value}); need > s.free() && need > s.room(now, need) {
 		return s.fullError(now, need)
 	}
 	return nil

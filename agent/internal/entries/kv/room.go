@@ -20,7 +20,7 @@ func (s *Store) Growth(now time.Time, key string, size int) (int, error) {
 	if old != nil && old.Deleted && old.Version <= s.oldest(now, 0) {
 		old = nil // Free has counted it
 	}
-	return growth(old, &Entry{Key: key}) + size, nil
+	return s.need(now, old, &Entry{Key: key}) + size, nil
 }
 
 // Free returns how many bytes the writes of users can still take, with the room of tombstones that may
@@ -29,5 +29,5 @@ func (s *Store) Free(now time.Time) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	_, old := s.forgettable(now, s.used[ofUsers].size)
-	return s.cfg.Limit - s.used[ofUsers].size + old
+	return s.cfg.Limit - s.used[ofUsers].size + old + s.spared(now, old)
 }

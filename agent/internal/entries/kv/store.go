@@ -154,7 +154,9 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 		if need > s.room(now, need) {
 			return nil, s.fullError(now, need)
 		}
-		s.makeRoom(now, need+s.used[ofUsers].size-s.cfg.Limit)
+		if !s.makeRoom(now, need+s.used[ofUsers].size-s.cfg.Limit) {
+			break // the rest is spared
+		}
 		entries, need, err = s.prepare(now, writes) // a forgotten tombstone may be of one of the keys
 	}
 	for _, e := range entries {
@@ -189,7 +191,7 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 			e.Value, e.Flags, e.omitted = w.Value, w.Flags, s.omitted(now, old, w)
 		}
 		if !Reserved(e.Key) {
-			need += growth(old, e)
+			need += s.need(now, old, e)
 		} else if !s.fits(old, e) {
 			return nil, 0, ErrReservedFull
 		}

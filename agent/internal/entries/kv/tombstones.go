@@ -35,8 +35,9 @@ type arrival struct {
 	upTo Version
 }
 
-// noteArrivals records new reserved tombstones, and which ones have been kept long enough.
+// noteArrivals records what versions cannot show about the age of tombstones.
 func (s *Store) noteArrivals(now time.Time) {
+	s.noteAhead(now)
 	a := &s.arrivals
 	for len(a.young) > 0 && now.Sub(a.young[0].at) >= s.cfg.TombstoneTTL {
 		a.aged, a.young = a.young[0].upTo, a.young[1:]

@@ -17,6 +17,7 @@ var (
 	presenceKey = []byte("presence") // since, synced
 	absenceKey  = []byte("absence")  // current, forgot
 	expiredKey  = []byte("expired")
+	aheadKey    = []byte("ahead")
 	originKey   = []byte("origin") // see Config.Origin
 	// commitKey has the ID of the latest transaction of this release. If the file has a later one, an
 	// earlier release has written it since.
@@ -48,6 +49,7 @@ func (m meta) save(tx *bbolt.Tx) error {
 		b.Put(presenceKey, encodeTime(encodeTime(nil, m.Since), m.Synced)),
 		b.Put(absenceKey, binary.BigEndian.AppendUint64(encodeTime(nil, m.Current), uint64(m.Forgot))),
 		b.Put(expiredKey, binary.BigEndian.AppendUint64(nil, uint64(m.Expired))),
+		b.Put(aheadKey, binary.BigEndian.AppendUint64(nil, uint64(m.Ahead))),
 		b.Put(originKey, m.origin))
 }
 
@@ -66,6 +68,10 @@ func loadMeta(b getter, tx uint64, store *kv.Store) (origin []byte, current bool
 	}
 	if p, expired := store.Presence(), b.Get(expiredKey); len(expired) == 8 {
 		p.Expired = kv.Version(binary.BigEndian.Uint64(expired))
+		store.SetPresence(p)
+	}
+	if p, ahead := store.Presence(), b.Get(aheadKey); len(ahead) == 8 {
+		p.Ahead = kv.Version(binary.BigEndian.Uint64(ahead))
 		store.SetPresence(p)
 	}
 	return bytes.Clone(b.Get(originKey)), current

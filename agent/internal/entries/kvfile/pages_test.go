@@ -140,3 +140,18 @@ func TestExpiryIsSaved(t *testing.T) {
 		t.Errorf("got %d, want %d", got, thaw[0].Version)
 	}
 }
+
+func TestAheadIsSaved(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := open(t, path)
+	fast, err := kv.New(kv.Config{Writer: "fast", Limit: 1 << 20}).Write(time.Now().Add(24*time.Hour), kv.Write{Key: "k"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.store.Merge(time.Now(), fast...)
+	a.stop()
+	if got := open(t, path).store.Presence().Ahead; got != fast[0].Version {
+		t.Errorf("got %d, want %d", got, fast[0].Version)
+	}
+}
