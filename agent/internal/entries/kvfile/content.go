@@ -21,6 +21,7 @@ var (
 	entriesBucket = []byte("entries") // key: encoded entry
 	sumsBucket    = []byte("sums")    // key: version and checksum of the encoded entry
 	handledBucket = []byte("handled") // for each handler a bucket with key: version
+	unusedBucket  = []byte("unused")  // handler: days without it, and when the last one was counted
 	metaBucket    = []byte("meta")
 	historyBucket = []byte("history")       // see history
 	orderBucket   = []byte("history_order") // see history

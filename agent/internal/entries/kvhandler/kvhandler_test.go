@@ -23,11 +23,12 @@ type host struct {
 	fail  map[string]bool // by value
 	took  time.Duration
 
-	mu      sync.Mutex
-	handled map[string]kv.Stamp
-	saved   uint64 // changes of the store
-	unready error
-	ran     []string
+	mu       sync.Mutex
+	handled  map[string]kv.Stamp
+	saved    uint64 // changes of the store
+	unready  error
+	retained [][]string
+	ran      []string
 }
 
 func newHost() *host {
@@ -56,6 +57,13 @@ func (h *host) Unmark(_ string, keys ...string) error {
 	for _, key := range keys {
 		delete(h.handled, key)
 	}
+	return nil
+}
+
+func (h *host) Retain(_ time.Time, handlers []string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.retained = append(h.retained, handlers)
 	return nil
 }
 
@@ -340,6 +348,24 @@ func TestChangedHandlerWaits(t *testing.T) {
 		expect(t, "second", h.scripts(time.Minute), "a=2")
 		if err := r.Stop(t.Context()); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestMarksLearnOfConfiguredHandlers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		r := h.start(t, "entry:app/=apply")
+		time.Sleep(retainInterval + time.Minute)
+		r.Replace(nil)
+		time.Sleep(time.Minute)
+		if err := r.Stop(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * retainInterval)
+		if got := fmt.Sprint(h.retained); got != "[[entry:app/=apply] [entry:app/=apply] []]" {
+			t.Errorf("got %s", got)
 		}
 	})
 }

@@ -22,6 +22,8 @@ type Marks interface {
 	// SetHandled saves a mark. The zero mark means that a script was started and has not succeeded.
 	SetHandled(handler, key string, mark kv.Stamp) error
 	Unmark(handler string, keys ...string) error
+	// Retain names the configured handlers. The marks of others are removed after weeks.
+	Retain(now time.Time, handlers []string) error
 	// Flush waits until the present entries of the store are saved.
 	Flush(ctx context.Context) error
 }
@@ -31,6 +33,7 @@ type noMarks struct{}
 func (noMarks) Handled(string) (map[string]kv.Stamp, error) { return map[string]kv.Stamp{}, nil }
 func (noMarks) SetHandled(string, string, kv.Stamp) error   { return nil }
 func (noMarks) Unmark(string, ...string) error              { return nil }
+func (noMarks) Retain(time.Time, []string) error            { return nil }
 func (noMarks) Flush(context.Context) error                 { return nil }
 
 // Store has the entries. Get returns nil for a key that it does not have. If keys disappear without
@@ -76,7 +79,8 @@ type Runner struct {
 	mu      sync.Mutex
 	stopped bool
 	running map[string]*worker // by Spec.Text
-	removed []*worker          // whose scripts may still run
+	retain  *time.Timer
+	removed []*worker // whose scripts may still run
 }
 
 // Start starts the handlers.
@@ -93,6 +97,26 @@ func Start(cfg Config, specs []Spec) *Runner {
 	return r
 }
 
+// retainInterval is the time between two calls of Marks.Retain.
+const retainInterval = 3 * time.Hour
+
+// retainMarks calls Marks.Retain after a delay, and then regularly. The caller holds mu.
+func (r *Runner) retainMarks(delay time.Duration) {
+	if r.retain != nil {
+		r.retain.Stop()
+	}
+	r.retain = time.AfterFunc(delay, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.stopped {
+			return
+		}
+		handlers := slices.Collect(maps.Keys(r.running))
+		r.workers.Go(func() { _ = r.cfg.Marks.Retain(time.Now(), handlers) }) // marks only stay longer
+		r.retainMarks(retainInterval)
+	})
+}
+
 // Replace sets the handlers. New handlers get all entries. A script that runs for a removed handler is not interrupted.
 // A new handler with the same command waits for it.
 func (r *Runner) Replace(specs []Spec) {
@@ -102,6 +126,7 @@ func (r *Runner) Replace(specs []Spec) {
 		return
 	}
 	defer r.cfg.changes.notify()
+	r.retainMarks(0)
 	for text, w := range r.running {
 		if !slices.ContainsFunc(specs, func(s Spec) bool { return s.Text == text }) {
 			w.stop()
@@ -132,6 +157,7 @@ func (r *Runner) Replace(specs []Spec) {
 func (r *Runner) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.stopped = true
+	r.retain.Stop()
 	for _, w := range r.running {
 		w.stop()
 	}

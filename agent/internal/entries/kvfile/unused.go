@@ -1,0 +1,68 @@
+package kvfile
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+// unusedDays is on how many days a handler must be missing before its marks are removed. Days are
+// counted one by one, so neither a jump of the clock nor a long stop of the agent uses them up.
+const unusedDays = 30
+
+// Retain notes which handlers are configured, and removes the marks of those that have been missing
+// for long. Call it after each change of the handlers, and several times a day.
+func (f *File) Retain(now time.Time, handlers []string) error {
+	f.marking.Lock()
+	defer f.marking.Unlock()
+	return f.update(func(db *bbolt.DB) error {
+		var changes map[string][]byte
+		err := db.View(func(tx *bbolt.Tx) (err error) {
+			changes, err = countUnused(tx, now, handlers)
+			return err
+		})
+		if err != nil || len(changes) == 0 {
+			return err
+		}
+		return f.commit(db, func(tx *bbolt.Tx) error { return saveUnused(tx, changes) })
+	}, false)
+}
+
+// countUnused returns the records of unusedBucket that change, and nil for those to remove.
+func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]byte, error) {
+	changes, handled, unused := map[string][]byte{}, tx.Bucket(handledBucket), bucketOf(tx, unusedBucket)
+	if handled == nil {
+		return changes, nil
+	}
+	return changes, handled.ForEachBucket(func(name []byte) error {
+		switch record := unused.Get(name); {
+		case slices.Contains(handlers, string(name)):
+			if record != nil {
+				changes[string(name)] = nil
+			}
+		case len(record) != 9:
+			changes[string(name)] = encodeTime([]byte{0}, now)
+		case now.Sub(decodeTime(record[1:])).Abs() >= 24*time.Hour:
+			changes[string(name)] = encodeTime([]byte{record[0] + 1}, now)
+		}
+		return nil
+	})
+}
+
+func saveUnused(tx *bbolt.Tx, changes map[string][]byte) error {
+	unused, err := tx.CreateBucketIfNotExists(unusedBucket)
+	for name, record := range changes {
+		switch key := []byte(name); {
+		case err != nil:
+		case record == nil:
+			err = unused.Delete(key)
+		case record[0] >= unusedDays:
+			err = errors.Join(unused.Delete(key), tx.Bucket(handledBucket).DeleteBucket(key))
+		default:
+			err = unused.Put(key, record)
+		}
+	}
+	return err
+}

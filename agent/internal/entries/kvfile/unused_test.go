@@ -1,0 +1,47 @@
+package kvfile
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+func TestMarksOfRemovedHandlersExpire(t *testing.T) {
+	t.Parallel()
+	path, now := filepath.Join(t.TempDir(), "kv.db"), time.Now()
+	o := open(t, path)
+	for _, handler := range []string{"kept", "removed"} {
+		if err := o.SetHandled(handler, "k", kv.Stamp{Version: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tt := range []struct {
+		name     string
+		calls    int
+		interval time.Duration
+		handlers []string
+		marks    int // of "removed"
+	}{
+		{"many reloads", 100, time.Minute, []string{"kept"}, 1},
+		{"a jump of the clock", 1, 300 * 24 * time.Hour, []string{"kept"}, 1},
+		{"20 days", 40, 12 * time.Hour, []string{"kept"}, 1},
+		{"its return", 1, time.Minute, []string{"kept", "removed"}, 1},
+		{"29 days", 58, 12 * time.Hour, []string{"kept"}, 1},
+		{"2 more days", 4, 12 * time.Hour, []string{"kept"}, 0},
+	} {
+		for range tt.calls {
+			now = now.Add(tt.interval)
+			if err := o.Retain(now, tt.handlers); err != nil {
+				t.Fatal(err)
+			}
+		}
+		o.stop()
+		o = open(t, path)
+		kept, _ := o.Handled("kept")
+		if removed, err := o.Handled("removed"); err != nil || len(kept) != 1 || len(removed) != tt.marks {
+			t.Fatalf("after %s: got %v and %v, %v", tt.name, kept, removed, err)
+		}
+	}
+}
