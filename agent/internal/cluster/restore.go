@@ -132,11 +132,12 @@ func (l savedMembers) known(now, isolated time.Time, timeout time.Duration) []tr
 	return known
 }
 
-// addrs returns the addresses of the members that did not leave.
+// addrs returns the addresses of the members that did not leave. As in a run, old failures count
+// only for an agent that was alone.
 func (l savedMembers) addrs() map[string]netip.AddrPort {
-	addrs := make(map[string]netip.AddrPort, len(l))
+	addrs, alone := make(map[string]netip.AddrPort, len(l)), !l.has(view.StatusAlive)
 	for _, m := range l {
-		if m.status != view.StatusLeft {
+		if m.status != view.StatusLeft && (alone || time.Since(m.lost) <= state.AbsentAge) {
 			addrs[m.name] = m.addr
 		}
 	}

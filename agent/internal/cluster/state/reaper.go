@@ -32,6 +32,7 @@ func (s *State) reap() {
 		}
 	}
 	s.expireTombstones()
+	s.expireAbsent()
 	s.dropOverdue()
 }
 

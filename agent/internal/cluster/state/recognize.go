@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
@@ -14,6 +15,9 @@ import (
 
 // maxAbsent limits the failed members that are remembered after their removal from the list.
 const maxAbsent = 1024
+
+// AbsentAge is how long they are remembered. No agent looks for a member for longer.
+const AbsentAge = 30 * 24 * time.Hour
 
 // Contact is the state of a peer that was read without merging it.
 type Contact struct {
@@ -121,9 +125,22 @@ func (s *State) rememberAbsent(m *view.Member) {
 	}
 	s.removed = slices.DeleteFunc(s.removed, func(name string) bool { _, absent := s.absent[name]; return !absent || name == m.Name })
 	s.absent[m.Name], s.removed = m.AddrPort(), append(s.removed, m.Name)
+	delete(s.absentAt, m.Name)
 	if len(s.removed) > maxAbsent {
 		delete(s.absent, s.removed[0])
 		s.removed = s.removed[1:]
+	}
+}
+
+// expireAbsent forgets old names. An agent that is alone keeps them: it needs them to recognise its cluster.
+func (s *State) expireAbsent() {
+	maps.DeleteFunc(s.absentAt, func(name string, _ time.Time) bool { _, absent := s.absent[name]; return !absent })
+	for name := range s.absent {
+		if since, seen := s.absentAt[name]; !seen {
+			s.absentAt[name] = s.now
+		} else if s.now.Sub(since) > AbsentAge && s.members.counts.Alive > 1 {
+			delete(s.absent, name)
+		}
 	}
 }
 

@@ -87,3 +87,27 @@ func TestNewestRemovedMembersAreRemembered(t *testing.T) {
 		t.Errorf("remembers %d members, from %v", len(got), got[:min(1, len(got))])
 	}
 }
+
+func TestAbsentNamesExpire(t *testing.T) {
+	t.Parallel()
+	for _, alone := range []bool{false, true} {
+		s, now := state.New(state.DefaultConfig(), host("me")), time.Unix(1e9, 0)
+		after := func(days time.Duration, inputs ...state.Input) (absent int) {
+			now = now.Add(days * 24 * time.Hour)
+			for _, in := range append(inputs, state.Tick{}) {
+				if _, err := s.Step(now, in); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return len(s.LocalState().Absent)
+		}
+		if !alone {
+			after(0, state.NodeJoin{Node: host("peer")})
+		}
+		after(0, state.NodeJoin{Node: host("failed")}, state.NodeLeave{Node: host("failed")})
+		after(2, state.Recall{Members: map[string]netip.AddrPort{"saved": netip.MustParseAddrPort("192.0.2.1:7946")}})
+		if young, old := after(29), after(2); young != 2 || (old == 2) != alone || old == 1 {
+			t.Errorf("alone: %t; remembers %d members after 29 days, and %d after 31", alone, young, old)
+		}
+	}
+}

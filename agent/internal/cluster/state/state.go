@@ -54,6 +54,7 @@ type State struct {
 	tombstones map[string]tombstone      // of members that left and are forgotten
 	quarantine map[string]*quarantined   // members that left and may be back
 	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
+	absentAt   map[string]time.Time      // when expireAbsent first saw each
 	removed    []string                  // the latter, oldest first
 	former     map[string]netip.AddrPort // the members of the last run, if that may have been in another cluster
 	withheld   bool                      // absent lacks the members of the last run
@@ -88,6 +89,7 @@ func New(cfg Config, local Node) *State {
 		prunes:     make(map[string]time.Time),
 		tombstones: make(map[string]tombstone),
 		quarantine: make(map[string]*quarantined),
+		absentAt:   make(map[string]time.Time),
 		absent:     make(map[string]netip.AddrPort),
 		events:     NewEventRing(cfg.EventBuffer),
 		queries:    newQueryRing(cfg.QueryBuffer),
