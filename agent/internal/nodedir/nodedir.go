@@ -66,6 +66,8 @@ func Open(cfg Config) (*Dir, error) {
 		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
 	}
 	safefile.RemoveLeftovers(cfg.Path)
+	// A killed agent may not have synced the name of a file. Saves report a disk that fails.
+	_ = safefile.SyncDir(filepath.Join(cfg.Path, lockedFile))
 	if err := d.claim(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}

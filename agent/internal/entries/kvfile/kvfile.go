@@ -179,10 +179,13 @@ func (f *File) open() (*bbolt.DB, error) {
 		}
 		return nil, fmt.Errorf("cannot open the file of entries %s: %w", f.cfg.Path, err)
 	}
-	if err := safefile.SyncDir(f.cfg.Path); err != nil { // also if a killed agent has created the file
+	if missing != nil {
+		err = safefile.SyncDir(f.cfg.Path)
+	}
+	if err != nil {
 		_ = guard(f.db.Close)
 		f.db = nil
-		return nil, fmt.Errorf("cannot save the file of entries %s: %w", f.cfg.Path, err)
+		return nil, errors.Join(fmt.Errorf("cannot create the file of entries: %w", err), os.Remove(f.cfg.Path))
 	}
 	return f.db, nil
 }
