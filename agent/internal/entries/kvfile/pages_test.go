@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/metrics"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,18 +60,44 @@ func reopen(t *testing.T, path string, content []byte) (loaded kv.Stats, damaged
 	return loaded, false
 }
 
+// limit ends the process if it needs too much memory, or one case too much time: a loop in bbolt
+// cannot be interrupted. Call begin before each case.
+func limit(t *testing.T) (begin func(name string)) {
+	const maxMemory, maxTime = 256 << 20, 30 * time.Second
+	type running struct {
+		name  string
+		since time.Time
+	}
+	var current atomic.Pointer[running]
+	begin = func(name string) { current.Store(&running{name, time.Now()}) }
+	begin("the start")
+	go func() {
+		memory := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+		for tick := time.Tick(10 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			metrics.Read(memory)
+			if c, used := current.Load(), memory[0].Value.Uint64(); used > maxMemory || time.Since(c.since) > maxTime {
+				panic(fmt.Sprintf("%s: %d MiB after %v", c.name, used>>20, time.Since(c.since)))
+			}
+		}
+	}()
+	return begin
+}
+
 // No changed bit of a header or a branch hangs the agent, stops its saves, or loses an entry silently.
 func TestEachBitOfHeadersAndBranches(t *testing.T) {
 	t.Parallel()
 	whole, store := branched(t)
 	path, size, branches := filepath.Join(t.TempDir(), "kv.db"), os.Getpagesize(), 0
+	begin := limit(t)
 	for page := 0; page < len(whole); page += size {
 		length := pageHeaderSize
 		if native.Uint16(whole[page+8:]) == branchPage {
-			length += elementSize * int(native.Uint16(whole[page+10:]))
+			last := pageHeaderSize + elementSize*(int(native.Uint16(whole[page+10:]))-1)
+			length = last + int(native.Uint32(whole[page+last:])+native.Uint32(whole[page+last+4:])) // to the end of its key
 			branches++
 		}
 		for bit := range 8 * length {
+			begin(fmt.Sprintf("page %d, bit %d", page/size, bit))
 			changed := bytes.Clone(whole)
 			changed[page+bit/8] ^= 1 << (bit % 8)
 			if loaded, damaged := reopen(t, path, changed); !damaged && loaded.Digest != store.Digest() {
