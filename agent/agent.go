@@ -30,6 +30,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
+	"github.com/gossip/gossip/agent/internal/storesync"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
@@ -80,6 +81,7 @@ type Agent struct {
 	handlers  *handler.Runner
 	receipts  *receipt.Store // results of recent user events
 	kv        *entries.Store
+	identity  *storesync.Identity
 	catchUp   *entries.CatchUp // nil without await_entry_handlers
 	catalog   *catalog.Catalog
 	externals *catalog.Externals

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/rollout"
+	"github.com/gossip/gossip/agent/internal/storesync"
 )
 
 // openKV loads the key-value store.
@@ -19,11 +20,13 @@ func (a *Agent) openKV() error {
 	if err != nil {
 		return err
 	}
-	a.kv, err = entries.Open(a.life, entries.Config{
+	log := a.logs.Logger("kv")
+	var saved []byte
+	a.kv, saved, err = entries.Open(a.life, entries.Config{
 		Self: a.cfg.NodeName, Dir: a.dataDir, Unusable: a.unusable, Limit: a.cfg.KVLimit << 20, WriteRate: a.cfg.KVWriteRate,
 		TombstoneTTL: a.cfg.KVTombstoneTTL, Handlers: specs, HandlerGrace: handlerGrace,
 		HandlerTimeout: a.cfg.HandlerTimeout, Direction: rollout.Direction,
-		Candidates: rollout.Candidates, Rollouts: rollout.Unfinished,
+		Candidates: rollout.Candidates,
 		Run: func(ctx context.Context, command string, env []string, input []byte) (string, error) {
 			script := handler.Script{
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
@@ -33,18 +36,25 @@ func (a *Agent) openKV() error {
 			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)
 		},
-		View: a.View(), Network: a.cluster, Cluster: a.cluster, Adopt: a.cfg.KVConflict == config.ConflictAdopt,
-		Now: a.host.Now, Log: a.logs.Logger("kv"),
+		View: a.View(), Network: a.cluster, Repairs: a.cluster.EntryRepairs(), Now: a.host.Now, Log: log,
 	})
 	if err != nil {
 		return err
 	}
 	a.life.OnStop("entries", a.kv.Stop)
-	a.cluster.Handle(peer.KindCompare, a.kv.AnswerUnnamed)
-	a.cluster.Handle(peer.KindCompareIn, a.kv.AnswerIn)
-	a.cluster.Handle(peer.KindComparePublic, a.kv.AnswerPublic)
-	a.cluster.Handle(peer.KindClaim, a.kv.AnswerClaim)
-	a.cluster.Handle(peer.KindOrigin, a.kv.AnswerOrigin)
+	comparisons := storesync.Start(a.life, storesync.Config{
+		Self: a.cfg.NodeName, Store: a.kv, Saved: saved, Repairs: a.cluster.EntryRepairs(), View: a.View(), Cluster: a.cluster,
+		Adopt: a.cfg.KVConflict == config.ConflictAdopt, Rollouts: rollout.Unfinished, Now: a.host.Now, Log: log,
+	})
+	a.life.OnStop("comparisons", comparisons.Stop)
+	a.identity = comparisons.Identity()
+	replicator := a.kv.Replicator()
+	a.cluster.HandleEntries(replicator.Receive)
+	a.cluster.Handle(peer.KindCompare, replicator.AnswerUnnamed)
+	a.cluster.Handle(peer.KindCompareIn, replicator.AnswerIn)
+	a.cluster.Handle(peer.KindComparePublic, replicator.AnswerPublic)
+	a.cluster.Handle(peer.KindClaim, a.identity.AnswerClaim)
+	a.cluster.Handle(peer.KindOrigin, a.identity.AnswerOrigin)
 	a.catalog = catalog.New(catalog.Config{
 		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
 	})

@@ -356,7 +356,7 @@ func TestReplacementInPair(t *testing.T) {
 		f.put(3, "b=1")
 		f.run(p.with(1, 3), 1)
 		f.one("a=1 b=1", 1, 3)
-		if ids := f.nth(3).kv.IDs(); len(ids) != 1 {
+		if ids := f.nth(3).identity.State().IDs; len(ids) != 1 {
 			f.t.Errorf("got the IDs %v", ids)
 		}
 	})

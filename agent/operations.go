@@ -31,7 +31,7 @@ func (a *Agent) HasSnapshot() bool {
 
 // Confidence returns how reliable the view of this agent is now.
 func (a *Agent) Confidence() api.Confidence {
-	return a.cluster.Confidence().Confidence
+	return a.View().Confidence().Confidence
 }
 
 // UpdateTags changes the tags of this agent and announces them. Tags are deleted first, then set.

@@ -81,12 +81,12 @@ func (a *Agent) publisher() func([]service.Instance) {
 	}
 }
 
-// prelude is cluster.Hooks.Prelude. Without it, the old instances of this agent would get traffic.
+// prelude is cluster.SavedStore.Prelude. Without it, the old instances of this agent would get traffic.
 func (a *Agent) prelude() [][]byte {
 	if !a.services.Outdated() && (a.catchUp == nil || !a.catchUp.HeldAtStart()) {
 		return nil
 	}
-	return a.kv.Messages(a.catalog.Newest())
+	return a.kv.Replicator().Messages(a.catalog.Newest())
 }
 
 // startUpdates lets clients and rollouts update the services of this agent.

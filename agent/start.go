@@ -169,7 +169,7 @@ func (a *Agent) openCluster() error {
 			Transport: a.host.Transport, DNS: a.host.DNS, DialService: a.host.DialService,
 		},
 		cluster.Hooks{
-			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames, Prelude: a.prelude,
+			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
 			Sites: func() (func(string) bool, bool) {
 				state := a.sites.Load()
 				return state.CanFailOver, state.AnyUp()
@@ -183,7 +183,7 @@ func (a *Agent) openCluster() error {
 func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
-		Cluster: a.cluster, View: a.View(), Entries: a.kv, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
+		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
 		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,
@@ -210,7 +210,9 @@ func (a *Agent) listen() error {
 	}
 	a.life.OnStop("cluster", a.cluster.Stop) // again, so that it stops before these parts
 	a.life.OnStop("listeners", a.frontend.Stop)
-	if err := a.cluster.Listen(a.kv); err != nil {
+	saved := a.identity.Saved()
+	saved.Prelude = a.prelude()
+	if err := a.cluster.Listen(saved, a.identity.State); err != nil {
 		return err
 	}
 	if err := a.frontend.StartRPC(); err != nil {
@@ -233,7 +235,7 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	if s := a.host.Sockets; s != nil {
 		cfg.Server.PacketConn, cfg.Server.Listener = s.ListenPacket(a.addrs.DNS), s.Listen(a.addrs.DNS)
 	}
-	cfg.Confidence, cfg.Sites = a.cluster.Confidence, a.sites
+	cfg.Confidence, cfg.Sites = a.View().Confidence, a.sites
 	if coordinates := a.cluster.Coordinates(); coordinates != nil {
 		cfg.RTT = coordinates.Distances
 	}

@@ -80,7 +80,6 @@ func TestOneFunctionAsksMembers(t *testing.T) {
 		"/internal/rollout.dispatch":    "one goroutine for each rollout",
 		"/internal/cluster/doctor.many": "several packets to one member",
 		"/internal/cluster/crash.Run":   "one goroutine for each refused connection",
-		"/internal/entries.inquireAll":  "its requests cannot be cancelled",
 	}
 	fset := token.NewFileSet()
 	for dir, files := range askers(t, fset) {
@@ -126,9 +125,9 @@ func TestOneFunctionAsksMembers(t *testing.T) {
 func TestOnlyEarlierFilesDetectReleases(t *testing.T) {
 	t.Parallel()
 	fset := token.NewFileSet()
-	for dir, files := range askers(t, fset) {
+	for _, files := range askers(t, fset) {
 		for _, file := range files {
-			if filepath.Base(fset.Position(file.Pos()).Filename) == "earlier.go" || dir == "/internal/entries" {
+			if filepath.Base(fset.Position(file.Pos()).Filename) == "earlier.go" {
 				continue
 			}
 			for n := range ast.Preorder(file) {

@@ -19,7 +19,9 @@ func TestLayers(t *testing.T) {
 		{"backend", "frontend rpc consulapi webapi", "backend knows no protocol"},
 		{"catalog", "backend registry cluster", "catalog connects the store and the view"},
 		{"entries", "backend catalog registry service", "only catalog knows the keys of services"},
-		{"cluster", "backend catalog registry entries kv", "a membership knows neither entries nor services"},
+		{"entries", "storesync origin cluster config seed gossip", "the store knows peers and messages, but no seeds, names or keys"},
+		{"storesync", "backend catalog registry rollout", "storesync connects the membership and the store"},
+		{"cluster", "backend catalog registry entries kv storesync origin", "a membership knows neither entries nor services"},
 	} {
 		for name := range strings.FieldsSeq(r.from) {
 			i := slices.IndexFunc(pkgs, func(p pkg) bool { return filepath.Base(p.ImportPath) == name })
@@ -47,6 +49,49 @@ func TestNothingImportsUpwards(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestSeamOfClusterAndStore: an interface or a hook would hide a call from the rules for imports. The
+// cluster gets one signal from the store, and the store gets only the network from the cluster.
+func TestSeamOfClusterAndStore(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string]string{
+		"../cluster": "Hooks.Compared Hooks.Emit Hooks.Forget Hooks.Quit Hooks.Renamed Hooks.Sites Place.DialService",
+		"../entries": "Config.Candidates Config.Direction Config.Now Config.Run " +
+			"Network.Call Network.DirectPeers Network.EntryRoom Network.Overloaded Network.PushEntries Network.PushEntry " +
+			"Start.Record Traffic.EndHold Traffic.Hold",
+	} {
+		if got := strings.Join(callbacks(t, dir), " "); got != want {
+			t.Errorf("%s can call %s\nwant %s", dir, got, want)
+		}
+	}
+}
+
+// callbacks lists the methods of the exported interfaces of a package, and the exported fields that are functions.
+func callbacks(t *testing.T, dir string) (list []string) {
+	t.Helper()
+	names, _ := filepath.Glob(dir + "/*.go")
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n := range ast.Preorder(file) {
+			spec, ok := n.(*ast.TypeSpec)
+			if !ok || !spec.Name.IsExported() {
+				continue
+			}
+			for n := range ast.Preorder(spec.Type) {
+				if field, ok := n.(*ast.Field); ok && len(field.Names) > 0 && field.Names[0].IsExported() {
+					if _, isFunc := field.Type.(*ast.FuncType); isFunc {
+						list = append(list, spec.Name.Name+"."+field.Names[0].Name)
+					}
+				}
+			}
+		}
+	}
+	slices.Sort(list)
+	return list
 }
 
 // TestNoPartHoldsTheAgent: the parts cannot import the root package, so they could get an Agent only

@@ -27,6 +27,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/sites"
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
+	"github.com/gossip/gossip/agent/internal/storesync"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -45,6 +46,7 @@ type Config struct {
 	Cluster   *cluster.Cluster
 	View      *view.Store
 	Entries   *entries.Store
+	Identity  *storesync.Identity
 	Externals *catalog.Externals
 	Sites     *sites.Directory
 	Gateway   *gateway.Gateway

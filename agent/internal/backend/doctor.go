@@ -111,7 +111,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		Name: b.cfg.Self, Addr: status.Addr, RPCAddr: rpc.addr, RPCAuth: rpc.restricted, Queues: queueDepths(status),
 		Score: status.Score, Alive: snap.Count(view.StatusAlive), Failed: snap.Count(view.StatusFailed),
 		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, b.cfg.Self, status.Addr),
-		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.openToUsers,
+		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.openToUsers, Unready: snap.Confidence.Unready(),
 	}
 	l.Host.LostAddress = b.cfg.Cluster.LostAddress()
 	if b.cfg.Folders != nil {

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"runtime"
@@ -12,12 +11,19 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Ready returns why the view or the store is not reliable, or nil. Every client may know that.
+// Ready returns nil, or the first reason why the agent is not ready, and in a second line all that it
+// waits for. Every client may know that.
 func (b *Backend) Ready() error {
-	if c := b.cfg.View.Load().Confidence; c.Distrust() != "" && (!c.Remaining || !c.Synced) {
-		return errors.New(c.Distrust())
+	c := &b.cfg.View.Load().Confidence
+	waits := c.Waits()
+	if len(waits) == 0 {
+		return nil
 	}
-	return cmp.Or(b.cfg.Entries.Conflict(), b.cfg.Entries.Space())
+	why := waits[0].Reason
+	if !c.Synced || c.Isolated && !c.Remaining {
+		why = c.Distrust()
+	}
+	return errors.New(why + "\n" + c.Unready())
 }
 
 // collect adds the metrics that docs/monitoring.md lists.

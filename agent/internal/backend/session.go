@@ -115,8 +115,8 @@ func (s Session) Leave(ctx context.Context) error {
 	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
 		return err
 	}
-	s.b.cfg.Entries.Leaving()
-	return s.changed("leave", s.b.leave(ctx))
+	unsaved := s.b.cfg.Identity.Leaving() // a host with a broken disk must still be able to leave
+	return s.changed("leave", errors.Join(s.b.leave(ctx), unsaved))
 }
 
 // LeaveToStop is Leave for the program of the agent. That leaves at each stop, so it says nothing about

@@ -14,7 +14,7 @@ func (s Session) ClusterAdopt(ctx context.Context, req api.ClusterRequest) (api.
 	if err := s.allow(access.Change, access.Store, ""); err != nil {
 		return api.ClusterAdoptResponse{}, err
 	}
-	resp, err := s.b.cfg.Entries.Adopt(ctx, req)
+	resp, err := s.b.cfg.Identity.Adopt(ctx, req)
 	if req.Check {
 		return resp, err
 	}
@@ -26,7 +26,7 @@ func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.
 	if err := s.allow(access.Change, access.Store, ""); err != nil {
 		return api.ClusterMergeResponse{}, err
 	}
-	resp, err := s.b.cfg.Entries.Merge(ctx, req)
+	resp, err := s.b.cfg.Identity.Merge(ctx, req)
 	if req.Check {
 		return resp, err
 	}
@@ -44,7 +44,7 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	if n == 0 {
 		return resp, err
 	}
-	joined := b.cfg.Cluster.MembersAt(ctx, addrs, len(b.cfg.Entries.IDs()) > 0)
+	joined := b.cfg.Cluster.MembersAt(ctx, addrs, len(b.cfg.Identity.State().IDs) > 0)
 	var newcomers []string
 	for _, m := range b.cfg.View.Roster().Members {
 		if was, ok := before.Member(m.Name); m.Status == view.StatusAlive && (!ok || was.Status != view.StatusAlive) {
@@ -55,7 +55,7 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 		joined = newcomers
 	}
 	separate := !slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
-	resp.Entries = b.cfg.Entries.Joined(joined, before.Count(view.StatusAlive) > 1, separate && len(newcomers) > 1)
+	resp.Entries = b.cfg.Identity.Joined(joined, before.Count(view.StatusAlive) > 1, separate && len(newcomers) > 1)
 	return resp, err
 }
 
@@ -67,7 +67,7 @@ func (b *Backend) markOtherStores(members []api.KVMember) {
 			differing = append(differing, m.Name)
 		}
 	}
-	stores := b.cfg.Entries.OtherStores(differing)
+	stores := b.cfg.Identity.OtherStores(differing)
 	for i, m := range members {
 		if store, ok := stores[m.Name]; ok {
 			members[i].OtherStore = &store

@@ -34,17 +34,6 @@ type member struct {
 	renamed atomic.Bool
 }
 
-type noData struct{}
-
-func (noData) Receive([]byte)                                  {}
-func (noData) Sum() uint64                                     { return 0 }
-func (noData) Differs(string)                                  {}
-func (noData) Wake()                                           {}
-func (noData) Changed() (ids []string, renamed, reseeded bool) { return nil, false, false }
-func (noData) Decided() (decided, conflict bool)               { return true, false }
-func (noData) IDs() []string                                   { return nil }
-func (noData) Review([]*view.Member, bool, *view.Confidence)   {}
-
 func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort, cfg config.Config, former ...string) *member {
 	tb.Helper()
 	must := func(_ any, err error) {
@@ -66,7 +55,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },
 	}
 	must(nil, c.Open(Place{Addrs: config.Addresses{Bind: addr}, Dir: cfg.DataDir, Transport: endpoint, DNS: zone, FormerNames: former}, hooks))
-	must(nil, c.Listen(noData{}))
+	must(nil, c.Listen(SavedStore{}, func() StoreState { return StoreState{Decided: true} }))
 	must(c.JoinSeeds(tb.Context()))
 	return m
 }

@@ -51,8 +51,6 @@ type Place struct {
 
 // Hooks connect a cluster to its owner. They must not block.
 type Hooks struct {
-	// Prelude returns messages of PushEntry that the members should have before they learn of this start. Optional.
-	Prelude func() [][]byte
 	// Emit receives the events, in order.
 	Emit func(event.Event)
 	// Forget is called when a member is removed from the list.
@@ -67,35 +65,32 @@ type Hooks struct {
 	Quit func(reason error)
 }
 
-// Replica is data that the members replicate; see package entries. Its methods must not block.
-type Replica interface {
-	// Receive processes a message of PushEntry.
-	Receive(raw []byte)
-	// Sum is equal on members with equal data. Differs reports a member with another one.
-	Sum() uint64
-	Differs(member string)
-	// Wake reports that changes may be missing: members have joined, or no packets arrive.
-	Wake()
-	// Review can lower the confidence in a list of members.
-	Review(members []*view.Member, joining bool, c *view.Confidence)
-	// Changed returns the IDs of the data that operators have written, and whether it was saved with
-	// another name or key, and with other seeds.
-	Changed() (ids []string, renamed, reseeded bool)
-	// Decided reports whether the data was compared with that of the seeds, and whether they conflict.
-	Decided() (decided, conflict bool)
-	// IDs identify the data of this agent's cluster. There are none if operators have written nothing.
-	IDs() []string
+// StoreState is the one signal that a membership gets from the store of its agent.
+type StoreState struct {
+	Digest uint64   // equal on members with equal entries
+	IDs    []string // of the cluster's store; none if operators have written nothing
+	// Decided means that the store was compared with those of the seeds, and Conflict that they differ.
+	Decided, Conflict bool
+}
+
+// SavedStore describes the store with which an agent starts.
+type SavedStore struct {
+	IDs []string // none if operators have written nothing
+	// Whether it was saved with another name or key, and with other seeds.
+	Renamed, Reseeded bool
+	// Prelude has messages of PushEntry that the members should have before they learn of this start.
+	Prelude [][]byte
 }
 
 // Cluster is one membership. Safe for concurrent use.
 type Cluster struct {
-	cfg     config.Config
-	place   Place
-	hooks   Hooks
-	replica Replica
-	logs    *logs.Log
-	log     hclog.Logger
-	life    *life.Group
+	cfg   config.Config
+	place Place
+	hooks Hooks
+	store func() StoreState
+	logs  *logs.Log
+	log   hclog.Logger
+	life  *life.Group
 
 	view          *view.Store
 	core          *core.Core
@@ -115,6 +110,8 @@ type Cluster struct {
 	detector      *crash.Detector
 	refusals      crash.Refusals
 	eventRepair   *antientropy.Repairer[hint]
+	entryRepair   *antientropy.Repairer[string]
+	entryMessage  func(raw []byte)
 	metricNames   metricNames
 	replacing     atomic.Bool // this agent announces its new address
 	lostAddress   atomic.Pointer[netip.Addr]
@@ -131,6 +128,7 @@ func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error
 		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
 		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
 		refusals: crash.NewRefusals(), eventRepair: antientropy.NewRepairer[hint](),
+		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
 		seeds:   newSeeds(cfg),
 		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
@@ -141,7 +139,7 @@ func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error
 		c.healer.plan = heal.New(heal.Config{Interval: cfg.HealInterval})
 	}
 	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Log: log.Logger("peer")})
-	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced })
+	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced }, c.addWaits)
 	c.view.SetAssessor(c.trustTracker)
 	var err error
 	if c.keyring, err = openKeyring(cfg); err != nil {

@@ -54,7 +54,7 @@ func TestCrashIsDetected(t *testing.T) {
 					}
 					time.Sleep(2 * time.Second)
 				}
-				if c := b.agents[nthName(0)].Confidence(); c.Isolated && tt.change == nil {
+				if c := b.agents[nthName(0)].view.Confidence(); c.Isolated && tt.change == nil {
 					t.Errorf("the last agent is isolated: %s", c.Evidence)
 				}
 			})

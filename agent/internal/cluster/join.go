@@ -212,8 +212,7 @@ func (c *Cluster) retryJoin(seeds []string) {
 
 // recognize reports whether a peer belongs to this cluster.
 func (c *Cluster) recognize(peer state.Contact) (ok bool) {
-	decided, _ := c.replica.Decided() // until then, the peer may be a member of its seeds
-	peer.OtherStore = decided && c.storeDiffers(peer)
+	peer.OtherStore = c.store().Decided && c.storeDiffers(peer) // until then, it may be a member of the seeds
 	c.core.Inspect(func(s *state.State) { ok = s.Recognize(peer) })
 	return ok
 }

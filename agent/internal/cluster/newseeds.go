@@ -40,13 +40,12 @@ func (c *Cluster) saved() savedMembers {
 
 // hasNewSeeds reports whether the seeds may lead to another cluster than the saved members. With the
 // name or key of the last run, both belong to this one.
-func (c *Cluster) hasNewSeeds() bool {
-	ids, renamed, reseeded := c.replica.Changed()
-	mayMove := renamed || c.anonymous() || c.cfg.KVConflict == config.ConflictAdopt
-	if len(ids) == 0 || len(c.last) == 0 || len(c.seeds.all) == 0 || !mayMove {
+func (c *Cluster) hasNewSeeds(store SavedStore) bool {
+	mayMove := store.Renamed || c.anonymous() || c.cfg.KVConflict == config.ConflictAdopt
+	if len(store.IDs) == 0 || len(c.last) == 0 || len(c.seeds.all) == 0 || !mayMove {
 		return false
 	}
-	if reseeded {
+	if store.Reseeded {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(c.life, seedLookup)
@@ -65,12 +64,12 @@ func (c *Cluster) hasNewSeeds() bool {
 func (c *Cluster) awaitSeeds() {
 	c.log.Info("the seeds have changed; contacting them before the members of the last run")
 	for pause := decisionPoll; ; {
-		decided, conflict := c.replica.Decided()
-		if conflict && pause == decisionPoll {
+		store := c.store()
+		if store.Conflict && pause == decisionPoll {
 			pause = conflictPoll
 			c.advance(savedReleased) // the agent answers with the members of its seeds
 		}
-		if seeds, pending, _ := c.SeedMembers(); !conflict && (decided || !pending && len(seeds) == 0) {
+		if seeds, pending, _ := c.SeedMembers(); !store.Conflict && (store.Decided || !pending && len(seeds) == 0) {
 			break
 		}
 		select {

@@ -12,8 +12,8 @@ import (
 func (c *Cluster) comparer() *antientropy.Comparer {
 	return &antientropy.Comparer{
 		View: c.view, Core: c.core, Network: c.gossip, Peers: c.peers, Kind: peer.KindDigest,
-		Entries:       c.replica.Sum,
-		EntriesDiffer: c.replica.Differs,
+		Entries:       func() uint64 { return c.store().Digest },
+		EntriesDiffer: c.entryRepair.Differs,
 		EventsDiffer:  c.eventsDiffer,
 		Answered:      c.hooks.Compared,
 	}
@@ -50,6 +50,13 @@ func (c *Cluster) findPeer(name string) (peer.Member, bool) {
 // Handle registers the handler for a kind of request. Call it before Listen.
 func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 
+// HandleEntries registers the handler for messages of PushEntry, which must not block. Call it before Listen.
+func (c *Cluster) HandleEntries(h func(raw []byte)) { c.entryMessage = h }
+
+// EntryRepairs returns the queue of members whose entries differ. It also wakes its reader when changes
+// may be missing: members have joined, or no packets arrive.
+func (c *Cluster) EntryRepairs() *antientropy.Repairer[string] { return c.entryRepair }
+
 // Call is peer.Peer.Call.
 func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error) {
 	return c.peers.Call(ctx, member, kind, body, o)
@@ -67,7 +74,7 @@ func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
 	return c.core.Sync(ctx)
 }
 
-// PushEntry sends a message to the Replica of a few random members.
+// PushEntry sends a message to a few random members.
 func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
 
 // PushEntries is PushEntry for many messages, which all go to the same members.

@@ -16,21 +16,24 @@ const (
 	preludeLead = 300 * time.Millisecond
 )
 
-// sendPrelude sends the messages of Hooks.Prelude to members of the last run, which forward them.
-// Otherwise they would see this agent alive a moment before they have its present entries.
-func (c *Cluster) sendPrelude() {
-	if c.hooks.Prelude == nil {
+// sendPrelude sends messages to members of the last run, which forward them. Otherwise they would see
+// this agent alive a moment before they have its present entries. While the members are withheld, the
+// seeds get the messages; the agent joins these next, so they need no verification.
+func (c *Cluster) sendPrelude(msgs [][]byte, withheld bool) {
+	if len(msgs) == 0 {
 		return
 	}
-	msgs, members := c.hooks.Prelude(), c.saved().contacts()
-	if len(msgs) == 0 || len(members) == 0 {
+	ctx, cancel := context.WithTimeout(c.life, preludeWait)
+	defer cancel()
+	receivers := c.preludeReceivers(ctx, withheld)
+	if len(receivers) == 0 {
 		return
 	}
 	sent := make(chan struct{})
 	done := sync.OnceFunc(func() { close(sent) })
-	for _, m := range members[:min(len(members), rejoinBatch)] {
+	for _, m := range receivers {
 		c.life.Go(func() {
-			if c.gossip.Verify(m.name, m.addr) == nil {
+			if withheld || c.gossip.Verify(m.name, m.addr) == nil {
 				c.gossip.SendEntries(m.addr, m.name, msgs)
 				done()
 			}
@@ -39,28 +42,20 @@ func (c *Cluster) sendPrelude() {
 	select {
 	case <-sent:
 		_ = life.Sleep(c.life, preludeLead)
-	case <-time.After(preludeWait):
-	case <-c.life.Done():
+	case <-ctx.Done():
 	}
 }
 
-// sendPreludeToSeeds is sendPrelude for an agent that may not contact the members of the last run yet.
-// It joins the seeds next, so they need no verification.
-func (c *Cluster) sendPreludeToSeeds() {
-	if c.hooks.Prelude == nil {
-		return
+func (c *Cluster) preludeReceivers(ctx context.Context, withheld bool) (list savedMembers) {
+	if !withheld {
+		list = c.saved().contacts()
+		return list[:min(len(list), rejoinBatch)]
 	}
-	msgs := c.hooks.Prelude()
-	if len(msgs) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(c.life, preludeWait)
-	defer cancel()
 	for _, seed := range c.seeds.all {
 		addrs := slices.DeleteFunc(slices.Clone(c.peekSeed(ctx, seed)), c.isOwn)
 		for _, addr := range addrs[:min(len(addrs), rejoinBatch)] {
-			c.gossip.SendEntries(addr, "", msgs)
+			list = append(list, savedMember{addr: addr})
 		}
 	}
-	_ = life.Sleep(c.life, preludeLead)
+	return list
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "time"
+import (
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
 
 // joinProgress is how far an agent is in finding its cluster. It is a pure state machine.
 type joinProgress struct {
@@ -50,6 +54,21 @@ func (p joinProgress) resumed() bool { return !p.resumedAt.IsZero() }
 // isJoining reports whether members that appear are found by this agent, so that it needs their entries.
 func (p joinProgress) isJoining(now time.Time) bool {
 	return p.joins > 0 || p.resumed() && (!p.met() || now.Sub(p.metAt) < rejoinGrace)
+}
+
+// missing returns what an agent that is not synced waits for.
+func (p joinProgress) missing(now time.Time) (view.Wait, string) {
+	switch {
+	case p.refused:
+		return view.WaitAcceptance, view.RefusedText
+	case p.withheld:
+		return view.WaitSeeds, "its seeds have changed, and it has not compared its store with theirs"
+	case p.met():
+		return view.WaitSavedMembers, "it is still contacting the members of its last run"
+	case now.Before(p.waitUntil), p.seeded && !p.waitUntil.IsZero():
+		return view.WaitSavedMembers, "no member of its last run has answered"
+	}
+	return view.WaitSeeds, "no seed has answered"
 }
 
 // step returns the next state. Time alone changes it at waitUntil, rejoinGrace after metAt, and

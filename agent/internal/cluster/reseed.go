@@ -188,7 +188,7 @@ func (c *Cluster) anonymous() bool {
 // storeDiffers reports whether this agent and a peer have entries of operators, and no common ID. With
 // a name or a key, that does not matter for members.
 func (c *Cluster) storeDiffers(peer state.Contact) bool {
-	mine, theirs := c.replica.IDs(), peer.State.Stores
+	mine, theirs := c.store().IDs, peer.State.Stores
 	return c.anonymous() && len(mine) > 0 && len(theirs) > 0 &&
 		!slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) })
 }

@@ -82,25 +82,6 @@ func (c *Cluster) survived() bool {
 	return c.last.has(view.StatusFailed) && (!c.isolatedSince.IsZero() || !c.last.has(view.StatusAlive))
 }
 
-// doubtAlone keeps a survivor from denying anything until rejoinLimit after it has lost its last member,
-// or until that one is removed: the members may have returned while it was down.
-func (c *Cluster) doubtAlone(members []*view.Member, confidence *view.Confidence) {
-	if p := c.progress(); !p.resumed() || p.met() || confidence.Isolated {
-		return
-	}
-	var last savedMember
-	for _, m := range c.last {
-		if m.status != view.StatusLeft && m.lost.After(last.lost) {
-			last = m
-		}
-	}
-	failed := slices.ContainsFunc(members, func(m *view.Member) bool { return m.Name == last.name && m.Status == view.StatusFailed })
-	if failed && time.Since(last.lost) < rejoinLimit {
-		confidence.Isolated = true
-		confidence.Evidence = "no member has answered since its start; if they are gone for good, remove them with 'gossip force-leave NAME'"
-	}
-}
-
 // contacts returns the members to contact after a restart: in random order those that were alive, then
 // the last ones that failed or left.
 func (l savedMembers) contacts() savedMembers {

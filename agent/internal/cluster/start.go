@@ -11,7 +11,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
-	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -53,7 +52,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		EventsSkipped: c.recordSkipped,
 		Reaped:        c.forget,
 		Departed:      c.depart,
-		Stores:        func() []string { return c.replica.IDs() },
+		Stores:        func() []string { return c.store().IDs },
 		Quit:          c.loseName,
 		Probe:         c.probe,
 		Metric:        c.recordMetric,
@@ -107,7 +106,7 @@ func (c *Cluster) newGossip() error {
 		Ping:          ping,
 		Dialed:        dialed,
 		PeerMessage:   c.peers.Receive,
-		Entry:         func(raw []byte) { c.replica.Receive(raw) },
+		Entry:         func(raw []byte) { c.entryMessage(raw) },
 		Recognize:     recognize,
 		Tried:         c.joinTried,
 		Resolve:       c.resolveForJoin,
@@ -123,20 +122,12 @@ func (c *Cluster) newGossip() error {
 }
 
 // Listen opens the gossip port and contacts the members of the last run. When it returns, the view
-// contains this agent. All handlers must be registered before.
-func (c *Cluster) Listen(replica Replica) error {
-	c.replica = replica
-	c.trustTracker.setReview(func(members []*view.Member, confidence *view.Confidence) {
-		c.doubtAlone(members, confidence)
-		replica.Review(members, c.progress().isJoining(time.Now()), confidence)
-		if !confidence.Synced && c.progress().refused {
-			confidence.Evidence = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
-		}
-	})
-	withheld := c.hasNewSeeds()
+// contains this agent. All handlers must be registered before. signal must not block.
+func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
+	c.store = signal
+	withheld := c.hasNewSeeds(saved)
 	if withheld {
-		ids, _, _ := c.replica.Changed()
-		c.core.Post(state.Withhold{Members: c.last.addrs(), Stores: ids})
+		c.core.Post(state.Withhold{Members: c.last.addrs(), Stores: saved.IDs})
 		c.advance(savedWithheld)
 	} else {
 		c.recall()
@@ -158,11 +149,7 @@ func (c *Cluster) Listen(replica Replica) error {
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.judgeLosses)
-	if withheld {
-		c.sendPreludeToSeeds()
-	} else {
-		c.sendPrelude()
-	}
+	c.sendPrelude(saved.Prelude, withheld)
 	c.life.Go(c.repairEvents)
 	if c.cfg.HealInterval > 0 {
 		c.life.Go(c.reseed)
@@ -258,7 +245,7 @@ func (c *Cluster) emit(e event.Event) {
 			for _, m := range e.Members {
 				c.gossip.Admit(m.AddrPort())
 			}
-			c.replica.Wake()
+			c.entryRepair.Wake()
 		}
 		c.seeds.notify()
 	}

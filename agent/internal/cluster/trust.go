@@ -31,7 +31,8 @@ const (
 
 // trustTracker is the tracker of package trust with a lock and a clock.
 type trustTracker struct {
-	synced func() bool
+	synced   func() bool
+	addWaits func([]*view.Member, *view.Confidence)
 	// poll and judge wake pollMembers and judgeLosses after a new loss.
 	poll, judge chan struct{}
 
@@ -39,16 +40,15 @@ type trustTracker struct {
 	tracker *trust.Tracker
 	heard   func() time.Time // when a packet last came; nil before there is gossip
 	members []*view.Member
-	review  func([]*view.Member, *view.Confidence) // may be nil
 }
 
 var _ view.Assessor = (*trustTracker)(nil)
 
-func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
+func newTrustTracker(cfg config.Config, synced func() bool, addWaits func([]*view.Member, *view.Confidence)) *trustTracker {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
-		synced: synced, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
+		synced: synced, addWaits: addWaits, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
 		tracker: trust.New(trust.Config{Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit}, cfg.NodeName),
 	}
 }
@@ -63,7 +63,14 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 		wake(j.poll)
 		wake(j.judge)
 	}
-	return j.assess(now) // the ticks of watchTrust end the holds
+	if j.heard != nil {
+		if at := j.heard(); !at.IsZero() {
+			j.tracker.Contact(at, "")
+		}
+	}
+	assessment := j.tracker.Assess(now, j.synced()) // the ticks of watchTrust end the holds
+	j.addWaits(members, &assessment.Confidence)
+	return assessment
 }
 
 // with calls f with the lock held.
@@ -76,34 +83,6 @@ func (j *trustTracker) with(f func(*trust.Tracker)) {
 func (j *trustTracker) doubt() (d trust.Doubt) {
 	j.with(func(t *trust.Tracker) { d = t.Doubt() })
 	return d
-}
-
-// assess returns the assessment; the caller holds mu.
-func (j *trustTracker) assess(now time.Time) view.Assessment {
-	if j.heard != nil {
-		if at := j.heard(); !at.IsZero() {
-			j.tracker.Contact(at, "")
-		}
-	}
-	assessment := j.tracker.Assess(now, j.synced())
-	if j.review != nil {
-		j.review(j.members, &assessment.Confidence)
-	}
-	return assessment
-}
-
-// setReview sets a function that can lower the confidence.
-func (j *trustTracker) setReview(review func([]*view.Member, *view.Confidence)) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.review = review
-}
-
-// confidence returns the current confidence.
-func (j *trustTracker) confidence() view.Confidence {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.assess(time.Now()).Confidence
 }
 
 // restore adds the members of the last run that are not in the list.
@@ -216,7 +195,7 @@ func (c *Cluster) watchTrust() {
 		confidence := snap.Confidence
 		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
 		if silent { // no pushes arrive; comparisons fetch the changes, or show that they cannot
-			c.replica.Wake()
+			c.entryRepair.Wake()
 		}
 		if silent || !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
 			tick.Reset(quiet / ticksPerQuiet)
@@ -250,12 +229,9 @@ func gauge(b bool) float32 {
 	return 0
 }
 
-// Confidence returns how reliable the view of this agent is now.
-func (c *Cluster) Confidence() view.Confidence { return c.trustTracker.confidence() }
-
 // ViewStats returns the confidence for `gossip info`.
 func (c *Cluster) ViewStats() map[string]string {
-	confidence := c.trustTracker.confidence()
+	confidence := c.view.Confidence()
 	suppressed := len(c.view.Load().Marks.Suppressed())
 	contact := "never"
 	if !confidence.LastContact.IsZero() {

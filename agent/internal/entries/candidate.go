@@ -44,14 +44,14 @@ func (s *Store) Admits(key string, value []byte) error {
 	if kv.Internal(key) && !kv.Reserved(key) {
 		return fmt.Errorf("%w %q: external services and failover rules cannot be rolled out", kv.ErrKey, key)
 	}
-	return cmp.Or(s.usable(), s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value}))
+	return cmp.Or(s.admission.Usable(), s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value}))
 }
 
 // Promote makes a candidate the stable entry on all agents. It keeps its version, so nothing changes
 // for the readers and handlers that see it already.
 func (s *Store) Promote(e *kv.Entry) error {
-	entries, err := s.change(func() ([]*kv.Entry, error) { return s.kv.Promote(s.cfg.Now(), *e) })
-	s.spread(entries...)
+	entries, err := s.admission.change(func() ([]*kv.Entry, error) { return s.kv.Promote(s.cfg.Now(), *e) })
+	s.replicator.Spread(entries...)
 	return err
 }
 

@@ -26,6 +26,10 @@ const (
 	// maxOwnPause, while other members write, too.
 	peersPerRound = 6
 	maxOwnPause   = time.Second
+	// repairTime is how long after the rounds comparisons still find what those have lost.
+	repairTime = 14 * time.Second
+	// userTime is how long an entry of a user keeps comparisons frequent during rounds.
+	userTime = 8 * time.Second
 	// roundSize limits the burst of packets. Further entries wait for the next round.
 	roundSize = 1024
 	// maxCollected limits the entries that wait, in each direction. Comparisons bring the others.
@@ -144,14 +148,14 @@ func (c *collector) userChanged() {
 func (c *collector) onlyMembers() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.busy && time.Since(c.userChange) > 2*stormInterval
+	return c.busy && time.Since(c.userChange) > userTime
 }
 
 // recent reports whether rounds are running, or have ended so recently that losses are still repaired.
 func (c *collector) recent() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.busy || time.Since(c.ended) < futileRounds*busyInterval
+	return c.busy || time.Since(c.ended) < repairTime
 }
 
 func (c *collector) isBusy() bool {
@@ -164,17 +168,17 @@ func (c *collector) isBusy() bool {
 func inRounds(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.InRounds }
 
 // collect keeps new entries for the next round if the load is high. It returns those to send at once.
-func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
+func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 	if len(entries) == 0 {
 		return nil
 	}
 	if slices.ContainsFunc(entries, func(e *kv.Entry) bool { return !inRounds(e) }) {
-		s.noteUsers(entries)
+		rep.noteUsers(entries)
 		return entries
 	}
-	kept, start := s.collector.send(s.cfg.Self, entries)
+	kept, start := rep.collector.send(rep.cfg.Self, entries)
 	if start {
-		s.life.Go(s.rounds)
+		rep.life.Go(rep.rounds)
 	}
 	if kept {
 		return nil
@@ -183,65 +187,65 @@ func (s *Store) collect(entries []*kv.Entry) []*kv.Entry {
 }
 
 // noteUsers keeps comparisons frequent if a user has changed one of the entries.
-func (s *Store) noteUsers(entries []*kv.Entry) {
+func (rep *Replicator) noteUsers(entries []*kv.Entry) {
 	if slices.ContainsFunc(entries, func(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.Urgent }) {
-		s.collector.userChanged()
+		rep.collector.userChanged()
 	}
 }
 
 // compared sends on the new entries of a comparison, during rounds and shortly after. Either they have
 // overtaken their messages, which this agent will no longer forward, or a whole round was lost.
-func (s *Store) compared(gained []*kv.Entry) {
-	if !s.collector.recent() {
+func (rep *Replicator) compared(gained []*kv.Entry) {
+	if !rep.collector.recent() {
 		return
 	}
 	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
-	s.noteUsers(gained)
-	if len(members) > roundSize || s.strained() { // this agent was behind
+	rep.noteUsers(gained)
+	if len(members) > roundSize || rep.strained() { // this agent was behind
 		return
 	}
-	if s.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
-		now := s.cfg.Now()
+	if rep.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
+		now := rep.cfg.Now()
 		members = slices.DeleteFunc(members, func(e *kv.Entry) bool { return now.Sub(e.Version.Time()).Abs() < maxOwnPause+roundPause })
 	}
-	s.pushTogether(members, false)
+	rep.pushTogether(members, false)
 }
 
-func (s *Store) pushTogether(entries []*kv.Entry, own bool) {
+func (rep *Replicator) pushTogether(entries []*kv.Entry, own bool) {
 	if len(entries) == 0 {
 		return
 	}
 	msgs := make([][]byte, len(entries))
 	for i, e := range entries {
-		msgs[i] = s.message(e)
+		msgs[i] = rep.message(e)
 	}
-	s.cfg.Network.PushEntries(msgs, own)
+	rep.cfg.Network.PushEntries(msgs, own)
 }
 
 // rounds merges and sends collected entries until the load is low.
-func (s *Store) rounds() {
-	c := &s.collector
-	s.Wake()
-	defer s.Wake()
+func (rep *Replicator) rounds() {
+	c := &rep.collector
+	rep.cfg.Repairs.Wake()
+	defer rep.cfg.Repairs.Wake()
 	period := roundPause
 	pause := time.NewTicker(period)
 	defer pause.Stop()
 	var ownDue <-chan time.Time // nil: in each round
 	for due := time.Now(); ; {
-		s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), c.take(&c.received, maxCollected)...))...)
-		s.pushTogether(c.take(&c.unsent, roundSize), false)
+		rep.Spread(rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), c.take(&c.received, maxCollected)...))...)
+		rep.pushTogether(c.take(&c.unsent, roundSize), false)
 		if ownDue == nil {
 			own := c.take(&c.own, roundSize)
-			s.pushTogether(own, true)
-			if wait := c.ownPause(s.cfg.Network.DirectPeers(), s.strain.slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
+			rep.pushTogether(own, true)
+			if wait := c.ownPause(rep.cfg.Network.DirectPeers(), rep.strain.slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
 				ownDue = time.After(wait)
 			}
 		}
 		count("rounds", 1)
-		if s.strain.note(time.Now(), time.Since(due)); s.strained() {
-			s.cfg.Network.Overloaded()
+		if rep.strain.note(time.Now(), time.Since(due)); rep.strained() {
+			rep.cfg.Network.Overloaded()
 		}
-		if next := min(s.stretched(roundPause), maxOwnPause); next != period {
+		if next := min(rep.stretched(roundPause), maxOwnPause); next != period {
 			period = next
 			pause.Reset(period)
 		}
@@ -252,7 +256,7 @@ func (s *Store) rounds() {
 		case due = <-pause.C:
 		case due = <-ownDue:
 			ownDue = nil
-		case <-s.life.Done():
+		case <-rep.life.Done():
 			return
 		}
 	}

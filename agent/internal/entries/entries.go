@@ -1,6 +1,6 @@
-// Package entries owns the key-value store of an agent: its file, its handlers, its replication, and
-// the question whether it is complete. Each method that changes an entry also sends it to the other
-// members.
+// Package entries owns the key-value store of an agent: its file, its handlers and its replication.
+// Each method that changes an entry also sends it to the other members. It knows peers and messages,
+// but not which cluster they are: package storesync decides that, and whether the store is complete.
 //
 // An agent sends a new entry to a few random members, which forward it if they did not have it
 // (eager push). Lost messages are repaired by comparing stores, more often after a change. Under
@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -45,8 +44,6 @@ type Network interface {
 	EntryRoom() int
 	// Call is peer.Peer.Call.
 	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
-	// FetchMembers returns when the view has the live members that a member knows.
-	FetchMembers(ctx context.Context, member string) error
 }
 
 // Config sets up a Store.
@@ -67,85 +64,104 @@ type Config struct {
 	Direction func(self string, stable kv.Reader, e *kv.Entry) string
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
-	// Rollouts returns the keys whose rollouts in a store have not ended. It may be nil.
-	Rollouts func(kv.Reader) []string
-	// View has the members. Its assessor must call Store.Review.
-	View    *view.Store
-	Network Network
-	Cluster Cluster
-	// Adopt ends a conflict without the operator, by taking the store of the seeds.
-	Adopt bool
-	Now   func() time.Time // the wall clock
-	Log   hclog.Logger
+	View       *view.Store
+	Network    Network
+	// Repairs receives the requests for comparisons, with the member if that is known.
+	Repairs *antientropy.Repairer[string]
+	Now     func() time.Time // the wall clock
+	Log     hclog.Logger
 }
 
-// Store is the replicated store. Safe for concurrent use.
+// Store is the replicated store, as clients and the other parts of the agent use it. Safe for
+// concurrent use.
 type Store struct {
 	kv.Reader
-	cfg       Config
-	log       hclog.Logger
-	life      *life.Group
-	kv        *kv.Store
-	file      *kvfile.File // nil without a directory
-	handlers  *kvhandler.Runner
-	repairer  *antientropy.Repairer[string]
-	keys      indexes
-	prefixes  indexes
-	identity  identity
-	earlier   earlierPeers
-	kinships  kinships
-	collector collector
-	strain    strain
-	inbox     inbox
-	loading   atomic.Bool // the first entries are being fetched; followers get them together afterwards
-	run       uint64      // identifies this run of the agent for clients that watch
-	volatile  sync.Once   // for the warning that entries are only in memory
+	cfg        Config
+	log        hclog.Logger
+	life       *life.Group
+	kv         *kv.Store
+	file       *kvfile.File // nil without a directory
+	record     func() []byte
+	handlers   *kvhandler.Runner
+	admission  *Admission
+	replicator *Replicator
+	followers  followers
+	keys       indexes
+	prefixes   indexes
+	run        uint64    // identifies this run of the agent for clients that watch
+	volatile   sync.Once // for the warning that entries are only in memory
 
-	mu        sync.Mutex
-	readiness readiness
-	followers []func()
-	fetching  map[string]kv.Version
-	writes    rate.Bucket
-	delayed   uint64    // writes above the rate
-	rejected  uint64    // writes
-	warned    time.Time // about writes above the rate
+	mu       sync.Mutex
+	writes   rate.Bucket
+	delayed  uint64    // writes above the rate
+	rejected uint64    // writes
+	warned   time.Time // about writes above the rate
 }
 
 // writeBurst is how many times kv_write_rate may be written at once.
 const writeBurst = 5
 
-// Open loads the store and starts its handlers, which also handle what has changed while the agent
-// was down. Replication runs from the first member in the view until ctx ends. Call Stop.
-func Open(ctx context.Context, cfg Config) (*Store, error) {
+// Open loads the store. saved is the last Start.Record, or nil. Call Start, and Stop at the end.
+func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 	limit := float64(cfg.WriteRate)
 	s := &Store{
 		cfg: cfg, log: cfg.Log, life: life.New(ctx), run: rand.Uint64(),
-		repairer: antientropy.NewRepairer[string](), readiness: newReadiness(cfg.Self),
-		inbox:    inbox{wake: make(chan struct{}, 1)},
-		fetching: map[string]kv.Version{}, writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
+		writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
+	}
+	s.admission = &Admission{store: s, decided: make(chan struct{})}
+	s.replicator = &Replicator{
+		cfg: &s.cfg, log: s.log, life: s.life, admission: s.admission, followers: &s.followers,
+		inbox: inbox{wake: make(chan struct{}, 1)}, fetching: map[string]kv.Version{},
 	}
 	s.kv = kv.New(kv.Config{
-		Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.partial,
+		Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.replicator.Partial,
 		Preserve: func(dropped []*kv.Entry) error {
 			_, err := s.setAside(longAbsence, dropped)
 			return err
 		},
 	})
-	s.Reader = s.kv.Local()
+	s.Reader, s.replicator.kv = s.kv.Local(), s.kv
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
+	if cfg.Dir == "" {
+		return s, nil, nil
+	}
+	s.file, err = kvfile.Open(kvfile.Config{
+		Path: filepath.Join(cfg.Dir, "kv.db"), Store: s.kv, Origin: func() []byte { return s.record() }, Log: s.log,
+	})
+	if err != nil {
+		return nil, nil, errors.Join(err, s.Stop(ctx))
+	}
+	s.kv.DiscardOutdated(cfg.Now())
+	return s, s.file.Origin(), nil
+}
+
+// Start is what a store must know before it runs.
+type Start struct {
+	// Record returns what to save besides the entries.
+	Record func() []byte
+	// Shared is the last value of Admission.Shared.
+	Shared bool
+	// Doubt is the error for clients until the first phase ends, or nil if they may use the entries.
+	Doubt error
+}
+
+// Start begins to save the store, which must have an ID by now. It starts the handlers, which also
+// handle what has changed while the agent was down.
+func (s *Store) Start(start Start) {
+	cfg := s.cfg
+	s.record, s.admission.shared, s.admission.doubt = start.Record, start.Shared, start.Doubt
 	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Dir: cfg.Dir, Timeout: cfg.HandlerTimeout, Log: cfg.Log}
 	if cfg.Direction != nil {
 		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
-	handlers.Paused = func() bool { return s.usable() != nil }
+	handlers.Paused = func() bool { return s.admission.Usable() != nil }
 	handlers.OnTrial = s.hasCandidate // a repetition would restart the service without a drain
-	if cfg.Dir != "" {
-		if err := s.openFile(); err != nil {
-			return nil, errors.Join(err, s.Stop(ctx))
-		}
+	if s.file != nil {
 		handlers.Marks = s.file
-	} else {
-		s.openIdentity(nil)
+		s.save()
+		saving := life.New(context.Background()) // outlives the handlers, which save their progress
+		saving.Go(func() { s.file.Run(saving) })
+		s.life.OnStop("file", saving.Stop)
 	}
 	s.restoreCandidates()
 	s.handlers = kvhandler.Start(handlers, cfg.Handlers)
@@ -157,25 +173,15 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		}
 		return nil
 	})
-	s.life.Go(func() { s.repairer.Run(s.life, &comparisons{store: s}) })
-	s.life.Go(s.mergeReceived)
+	s.life.Go(s.replicator.mergeReceived)
 	s.life.Every(tickInterval, s.tick)
-	return s, nil
 }
 
-func (s *Store) openFile() (err error) {
-	s.file, err = kvfile.Open(kvfile.Config{Path: filepath.Join(s.cfg.Dir, "kv.db"), Store: s.kv, Origin: s.savedRecord, Log: s.log})
-	if err != nil {
-		return err
-	}
-	s.kv.DiscardOutdated(s.cfg.Now())
-	s.openIdentity(s.file.Origin())
-	s.save()
-	saving := life.New(context.Background()) // outlives the handlers, which save their progress
-	saving.Go(func() { s.file.Run(saving) })
-	s.life.OnStop("file", saving.Stop)
-	return nil
-}
+// Admission returns the part of the store that checks IDs.
+func (s *Store) Admission() *Admission { return s.admission }
+
+// Replicator returns the part of the store that talks to other members.
+func (s *Store) Replicator() *Replicator { return s.replicator }
 
 // Stop saves the store and waits for all that it runs.
 func (s *Store) Stop(ctx context.Context) error { return s.life.Stop(ctx) }
@@ -191,57 +197,11 @@ func (s *Store) Saved() (wanted bool, err error) {
 	return true, s.file.Err()
 }
 
-// Follow calls apply with the entries below a prefix, and then with their changes; see kv.Watcher.
-// Calls do not overlap. The store is not ready until apply has received the cluster's entries.
-// catchUp returns when apply has received all present ones.
-func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func()) {
-	var mu sync.Mutex
-	var used atomic.Bool // there are entries below the prefix
-	watcher := s.Watch(prefix)
-	catchUp = func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if changes, all := watcher.Poll(); all || len(changes) > 0 {
-			used.Store(used.Load() || len(changes) > 0)
-			apply(changes, all)
-		}
-	}
-	s.mu.Lock()
-	s.followers = append(s.followers, catchUp)
-	s.mu.Unlock()
-	first := s.Watch(prefix)
-	first.Continue(s.Changes())
-	catchUp()
-	s.life.Go(func() {
-		if !used.Load() && first.Wait(s.life) != nil { // a feature that is not in use costs no wake-ups
-			return
-		}
-		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
-		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
-			if w.Continue(s.Changes()); !s.loading.Load() {
-				catchUp()
-			}
-		}
-	})
-	return catchUp
-}
-
-// catchUp returns when all followers have the present entries.
-func (s *Store) catchUp() {
-	s.mu.Lock()
-	followers := s.followers
-	s.mu.Unlock()
-	for _, catchUp := range followers {
-		catchUp()
-	}
-}
-
 // tickInterval is the time between two removals of old tombstones, and updates of metrics.
 const tickInterval = 10 * time.Second
 
 func (s *Store) tick(time.Time) {
 	s.kv.Expire(s.cfg.Now())
-	s.confirmHome()
 	s.save()
 	stats := s.Stats()
 	metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
@@ -256,7 +216,7 @@ func (s *Store) save() {
 
 // Info returns the section of `gossip info`.
 func (s *Store) Info() map[string]string {
-	store, id, conflict := s.Stats(), s.id(), s.Conflict()
+	store, id, conflict := s.Stats(), s.admission.ID(), s.Conflict()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := map[string]string{

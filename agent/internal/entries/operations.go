@@ -1,7 +1,6 @@
 package entries
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -29,7 +28,7 @@ const (
 // Write changes entries and sends the changes to the other members. It waits until they are saved
 // on this host.
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
-	if err := s.awaitUsable(ctx); err != nil {
+	if err := s.admission.awaitUsable(ctx); err != nil {
 		return resp, err
 	}
 	var writes []kv.Write
@@ -58,7 +57,7 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	if err != nil {
 		return resp, err
 	}
-	s.spread(entries...)
+	s.replicator.Spread(entries...)
 	resp = s.results(writes, entries)
 	if s.file == nil && len(entries) > 0 {
 		s.volatile.Do(func() {
@@ -136,7 +135,7 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 
 // Room checks writes without applying them.
 func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
-	if err := s.usable(); err != nil {
+	if err := s.admission.Usable(); err != nil {
 		return resp, err
 	}
 	now := s.cfg.Now()
@@ -197,7 +196,7 @@ func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool)
 		write = s.kv.Repair
 	}
 	if err = s.awaitTurn(ctx, writes); err == nil {
-		entries, err = s.change(func() ([]*kv.Entry, error) { return write(s.cfg.Now(), writes...) })
+		entries, err = s.admission.change(func() ([]*kv.Entry, error) { return write(s.cfg.Now(), writes...) })
 	}
 	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
 		s.mu.Lock()
@@ -266,7 +265,7 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 // List reads entries. Until the store is ready, it returns only single entries that exist. An
 // isolated agent also returns lists, unless they are empty.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	if err := s.readable(req.Key); err != nil && (!req.Stale || !req.Export && errors.Is(err, api.ErrStoreConflict)) {
+	if err := s.admission.readable(req.Key); err != nil && (!req.Stale || !req.Export && errors.Is(err, api.ErrStoreConflict)) {
 		return api.KVListResponse{}, err
 	}
 	req.Stable = req.Stable || req.Export
@@ -281,7 +280,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	case unready != nil && req.Prefix:
 		err = unready
 	case (req.Prefix || missing) && !kv.Reserved(req.Key):
-		err = s.Space()
+		err = s.space()
 	}
 	if err != nil {
 		return api.KVListResponse{}, err
@@ -331,7 +330,7 @@ func (s *Store) listIndex(req api.KVListRequest) uint64 {
 
 // Await waits for changes.
 func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
-	if err := s.readable(req.Prefix); err != nil {
+	if err := s.admission.readable(req.Prefix); err != nil {
 		return api.KVWatchResponse{}, err
 	}
 	resp := api.KVWatchResponse{Agent: s.run, Position: s.kv.Changes()}
@@ -366,7 +365,7 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 // History returns the latest versions of an entry.
 func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
 	resp := api.KVHistoryResponse{Entries: []api.Entry{}}
-	if err := s.readable(req.Key); err != nil {
+	if err := s.admission.readable(req.Key); err != nil {
 		return resp, err
 	}
 	if err := s.current(); err != nil && s.kv.Get(req.Key) == nil {
@@ -391,7 +390,7 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 	if err := s.Ready(); err != nil {
 		return resp, err
 	}
-	entries, err := s.change(func() ([]*kv.Entry, error) {
+	entries, err := s.admission.change(func() ([]*kv.Entry, error) {
 		if req.Frozen {
 			return s.kv.Freeze(s.cfg.Now(), req.Reason)
 		}
@@ -404,7 +403,7 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 }
 
 func (s *Store) spreadAndSave(ctx context.Context, entries []*kv.Entry) error {
-	s.spread(entries...)
+	s.replicator.Spread(entries...)
 	if err := s.awaitDisk(ctx); err != nil {
 		return fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
 	}
@@ -416,11 +415,11 @@ func (s *Store) WriteReserved(writes ...kv.Write) (err error) {
 	write := func() ([]*kv.Entry, error) { return s.kv.WriteReserved(s.cfg.Now(), writes...) }
 	var entries []*kv.Entry
 	if slices.ContainsFunc(writes, func(w kv.Write) bool { return !kv.Public(w.Key) }) {
-		entries, err = s.change(write)
+		entries, err = s.admission.change(write)
 	} else {
 		entries, err = write()
 	}
-	s.spread(entries...)
+	s.replicator.Spread(entries...)
 	return err
 }
 
@@ -429,15 +428,7 @@ func (s *Store) WriteReserved(writes ...kv.Write) (err error) {
 func (s *Store) Bury(prefix string) { s.kv.Bury(s.cfg.Now(), prefix) }
 
 // Resend pushes an entry that others would otherwise get only by a comparison.
-func (s *Store) Resend(e *kv.Entry) { s.spread(e) }
+func (s *Store) Resend(e *kv.Entry) { s.replicator.Spread(e) }
 
-// current returns an error unless a key that this agent lacks does not exist in the cluster.
-func (s *Store) current() error { return cmp.Or(s.reachable(), s.Space()) }
-
-// whole is current without regard to isolation.
-func (s *Store) whole() error {
-	if err := s.Ready(); err != nil {
-		return err
-	}
-	return s.Space()
-}
+// Receive takes the message of an entry that a member has sent in an answer.
+func (s *Store) Receive(raw []byte) { s.replicator.Receive(raw) }

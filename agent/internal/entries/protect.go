@@ -3,7 +3,6 @@ package entries
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -12,7 +11,7 @@ import (
 
 // Protect sets or removes the mark of a key. It waits until that is saved on this host.
 func (s *Store) Protect(ctx context.Context, req api.KVProtectRequest) (changed bool, err error) {
-	if err := s.awaitUsable(ctx); err != nil {
+	if err := s.admission.awaitUsable(ctx); err != nil {
 		return false, err
 	}
 	if err := s.canDecide(api.KVWrite{Key: kv.ProtectPrefix + req.Key, Delete: req.Remove}); err != nil {
@@ -21,7 +20,7 @@ func (s *Store) Protect(ctx context.Context, req api.KVProtectRequest) (changed 
 	if err := s.awaitTurn(ctx, []kv.Write{{Key: req.Key}}); err != nil {
 		return false, err
 	}
-	entries, err := s.change(func() ([]*kv.Entry, error) { return s.kv.Protect(s.cfg.Now(), req.Key, !req.Remove) })
+	entries, err := s.admission.change(func() ([]*kv.Entry, error) { return s.kv.Protect(s.cfg.Now(), req.Key, !req.Remove) })
 	if err != nil {
 		return false, err
 	}
@@ -44,18 +43,4 @@ func explainProtection(err *kv.ProtectedError) error {
 	return fmt.Errorf("%w: %s; nothing was changed; use 'gossip rollout start %s VALUE -service NAME'; "+
 		"an operator can change all members at once with the option -force of 'gossip kv'",
 		api.ErrProtected, phrase.Quoted(err.Keys), phrase.Argument(err.Keys[0], "KEY"))
-}
-
-// protectedChanges describes the protected keys among the changes of a merge, if there are any.
-func protectedChanges(changes ...[]api.KeyChange) []string {
-	var keys []string
-	for _, c := range slices.Concat(changes...) {
-		if c.Protected {
-			keys = append(keys, c.Key)
-		}
-	}
-	if len(keys) == 0 {
-		return nil
-	}
-	return []string{"the merge would change protected keys without 'gossip rollout start': " + phrase.Quoted(keys)}
 }

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/entries/origin"
 )
 
 // The goroutine that reads entries from the network also reads probes and their answers. It must not
@@ -46,20 +45,20 @@ func (b *inbox) take() (waiting []received) {
 	return waiting
 }
 
-// Receive takes a message that another agent sent with spread. It neither blocks nor retains raw.
-func (s *Store) Receive(raw []byte) {
-	r, err := s.decode(raw)
+// Receive takes a message that another agent sent with Spread. It neither blocks nor retains raw.
+func (rep *Replicator) Receive(raw []byte) {
+	r, err := rep.decode(raw)
 	switch {
 	case err != nil:
 		count("damaged", 1)
-	case r.from == "" && inRounds(r.Entry) && s.collector.receive(r.Entry):
-	case !s.inbox.put(r):
+	case r.from == "" && inRounds(r.Entry) && rep.collector.receive(r.Entry):
+	case !rep.inbox.put(r):
 		count("dropped", 1)
-		s.Wake()
+		rep.cfg.Repairs.Wake()
 	}
 }
 
-func (s *Store) decode(raw []byte) (r received, err error) {
+func (rep *Replicator) decode(raw []byte) (r received, err error) {
 	if r.Entry, r.from, err = kv.DecodeMessage(raw); err != nil {
 		return r, err
 	}
@@ -76,40 +75,40 @@ func (s *Store) decode(raw []byte) (r received, err error) {
 }
 
 // mergeBound merges an entry of an operator if it is of this store.
-func (s *Store) mergeBound(r received) {
-	if !s.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, r.Entry) && s.kv.Blank() {
-		s.Differs(r.from)
+func (rep *Replicator) mergeBound(r received) {
+	if !rep.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, r.Entry) && rep.kv.Blank() {
+		rep.cfg.Repairs.Differs(r.from)
 	}
 }
 
 // mergeUnder merges and forwards entries if the store has an ID that match accepts.
-func (s *Store) mergeUnder(match func(kv.ID) bool, from string, entries ...*kv.Entry) (matches bool) {
-	return s.under(match, func() {
-		if s.phase() != origin.InConflict {
-			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), entries...))...)
+func (rep *Replicator) mergeUnder(match func(kv.ID) bool, from string, entries ...*kv.Entry) (matches bool) {
+	return rep.admission.under(match, func() {
+		if rep.admission.Phase() != kv.InConflict {
+			rep.Spread(rep.merged(from, rep.kv.Merge(rep.cfg.Now(), entries...))...)
 		}
 	})
 }
 
 // mergeReceived merges and forwards received entries until the store stops.
-func (s *Store) mergeReceived() {
+func (rep *Replicator) mergeReceived() {
 	for {
 		select {
-		case <-s.inbox.wake:
-		case <-s.life.Done():
+		case <-rep.inbox.wake:
+		case <-rep.life.Done():
 			return
 		}
-		for _, r := range s.inbox.take() {
+		for _, r := range rep.inbox.take() {
 			switch e := r.Entry; {
 			case r.tag != 0:
-				s.mergeBound(r)
+				rep.mergeBound(r)
 			case r.from != "":
-				s.fetch(e, r.from)
+				rep.fetch(e, r.from)
 			case !kv.Public(e.Key): // an ID that an earlier release forwards
-				s.Wake()
-			case inRounds(e) && s.collector.receive(e): // rounds have begun since
+				rep.cfg.Repairs.Wake()
+			case inRounds(e) && rep.collector.receive(e): // rounds have begun since
 			default:
-				s.spread(s.merged("a member", s.kv.Merge(s.cfg.Now(), e))...)
+				rep.Spread(rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), e))...)
 			}
 		}
 	}

@@ -2,66 +2,99 @@ package entries
 
 import (
 	"errors"
+	"sync"
+	"sync/atomic"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
+
+// Replicator exchanges entries with other members: it pushes new ones, merges those that arrive, and
+// compares stores. Package storesync decides when to compare, and with which member. Safe for
+// concurrent use.
+type Replicator struct {
+	cfg       *Config
+	log       hclog.Logger
+	life      *life.Group
+	kv        *kv.Store
+	admission *Admission
+	followers *followers
+
+	earlier   earlierPeers
+	collector collector
+	strain    strain
+	inbox     inbox
+	// See SetProgress.
+	complete, full atomic.Bool
+
+	mu       sync.Mutex
+	fetching map[string]kv.Version
+}
+
+// SetProgress sets whether the store has been compared with a complete one, and whether entries of
+// other members did not fit. Answers report that to other members.
+func (rep *Replicator) SetProgress(complete, full bool) {
+	rep.full.Store(full)
+	rep.complete.Store(complete)
+}
+
+// Partial reports whether the store may lack entries of its cluster.
+func (rep *Replicator) Partial() bool { return !rep.complete.Load() || rep.full.Load() }
 
 // maxPushes limits the burst of packets for one request. Comparisons bring the other entries.
 const maxPushes = 256
 
-// spread sends new entries to a few random members: at once, or under load in the next round.
-func (s *Store) spread(entries ...*kv.Entry) {
-	entries = s.collect(entries)
+// Spread sends new entries to a few random members: at once, or under load in the next round.
+func (rep *Replicator) Spread(entries ...*kv.Entry) {
+	entries = rep.collect(entries)
 	for _, e := range entries[:min(len(entries), maxPushes)] {
-		s.cfg.Network.PushEntry(s.message(e))
+		rep.cfg.Network.PushEntry(rep.message(e))
 	}
 	if len(entries) > 0 {
-		s.Wake()
+		rep.cfg.Repairs.Wake()
 	}
 }
 
 // message returns the message for an entry.
-func (s *Store) message(e *kv.Entry) []byte {
+func (rep *Replicator) message(e *kv.Entry) []byte {
 	const head = 96 // usually enough for the versions, the tag and the names
-	room := s.cfg.Network.EntryRoom()
+	room := rep.cfg.Network.EntryRoom()
 	b := make([]byte, 0, head+min(len(e.Key)+len(e.Value), room))
 	if kv.Public(e.Key) {
-		return e.AppendMessage(b, s.cfg.Self, room)
+		return e.AppendMessage(b, rep.cfg.Self, room)
 	}
-	return e.AppendBound(b, s.id(), s.cfg.Self, room)
+	return e.AppendBound(b, rep.admission.ID(), rep.cfg.Self, room)
 }
 
 // Messages returns the messages that push these entries to members that cannot fetch from this agent yet.
 // These may have buried the earlier versions.
-func (s *Store) Messages(list []*kv.Entry) (msgs [][]byte) {
+func (rep *Replicator) Messages(list []*kv.Entry) (msgs [][]byte) {
 	for _, e := range list {
-		msgs = append(msgs, s.message(e.Whole(s.cfg.Network.EntryRoom())))
+		msgs = append(msgs, rep.message(e.Whole(rep.cfg.Network.EntryRoom())))
 	}
 	return msgs
 }
 
-// Wake shortens the time between comparisons. Call it when changes may be missing.
-func (s *Store) Wake() { s.repairer.Wake() }
-
 // merged logs and counts the result of a merge, fetches incomplete entries, and returns the new ones.
-func (s *Store) merged(from string, m kv.Merged) []*kv.Entry {
+func (rep *Replicator) merged(from string, m kv.Merged) []*kv.Entry {
 	for _, e := range m.Incomplete {
-		s.fetch(e, e.Writer)
+		rep.fetch(e, e.Writer)
 	}
 	if len(m.Lost) > 0 {
 		e := m.Lost[0]
-		s.log.Warn("two agents changed an entry at the same time; the newer value wins, see 'gossip kv history'",
+		rep.log.Warn("two agents changed an entry at the same time; the newer value wins, see 'gossip kv history'",
 			"key", e.Key, "overwritten version", uint64(e.Version), "written by", e.Writer, "other entries", len(m.Lost)-1)
 	}
 	if m.Rejected > 0 {
-		s.log.Error("entries of other members do not fit into the store; set the same kv_limit on all agents",
+		rep.log.Error("entries of other members do not fit into the store; set the same kv_limit on all agents",
 			"from", from, "entries", m.Rejected)
 	}
 	if len(m.Future) > 0 {
 		e := m.Future[0]
-		s.log.Error("rejected an entry from the future; set the clocks of this host and of the writer, then delete kv.db below the writer's data_dir",
+		rep.log.Error("rejected an entry from the future; set the clocks of this host and of the writer, then delete kv.db below the writer's data_dir",
 			"key", e.Key, "writer", e.Writer, "time", e.Version.Time(), "other entries", len(m.Future)-1)
 	}
 	count("merged", len(m.New))
@@ -81,48 +114,42 @@ func count(what string, n int) {
 const maxFetches = 16
 
 // fetch gets the value of an entry in the background. Messages contain only small values.
-func (s *Store) fetch(e *kv.Entry, from string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (rep *Replicator) fetch(e *kv.Entry, from string) {
+	rep.mu.Lock()
+	defer rep.mu.Unlock()
 	switch {
-	case s.fetching[e.Key] >= e.Version:
+	case rep.fetching[e.Key] >= e.Version:
 		return
-	case len(s.fetching) >= maxFetches:
-		s.Wake()
+	case len(rep.fetching) >= maxFetches:
+		rep.cfg.Repairs.Wake()
 		return
 	}
-	s.fetching[e.Key] = e.Version
-	s.life.Go(func() {
-		err := s.fetchValue(e, from)
-		s.mu.Lock()
-		if s.fetching[e.Key] == e.Version {
-			delete(s.fetching, e.Key)
+	rep.fetching[e.Key] = e.Version
+	rep.life.Go(func() {
+		err := rep.fetchValue(e, from)
+		rep.mu.Lock()
+		if rep.fetching[e.Key] == e.Version {
+			delete(rep.fetching, e.Key)
 		}
-		s.mu.Unlock()
-		if errors.Is(err, errOtherStore) {
-			s.Differs(from)
+		rep.mu.Unlock()
+		if errors.Is(err, ErrOtherStore) {
+			rep.cfg.Repairs.Differs(from)
 		} else if err != nil {
-			s.log.Debug("cannot fetch an entry", "key", e.Key, "from", from, "err", err)
-			s.Wake()
+			rep.log.Debug("cannot fetch an entry", "key", e.Key, "from", from, "err", err)
+			rep.cfg.Repairs.Wake()
 		}
 	})
 }
 
-func (s *Store) fetchValue(e *kv.Entry, from string) error {
+func (rep *Replicator) fetchValue(e *kv.Entry, from string) error {
 	if kv.Public(e.Key) {
-		return s.kv.Fetch([]*kv.Entry{e}, s.askPublic(from, new(bool)), func(full []*kv.Entry) bool {
-			s.spread(s.merged(from, s.kv.Merge(s.cfg.Now(), full...))...)
+		return rep.kv.Fetch([]*kv.Entry{e}, rep.connect(rep.life, from).askPublic(), func(full []*kv.Entry) bool {
+			rep.Spread(rep.merged(from, rep.kv.Merge(rep.cfg.Now(), full...))...)
 			return true
 		})
 	}
-	id := s.id().Name
-	return s.kv.Fetch([]*kv.Entry{e}, s.askIn(from, id, new(bool)), func(full []*kv.Entry) bool {
-		return s.mergeUnder(named(id), from, full...)
+	id := rep.admission.ID().Name
+	return rep.kv.Fetch([]*kv.Entry{e}, rep.connect(rep.life, from).askIn(id), func(full []*kv.Entry) bool {
+		return rep.mergeUnder(named(id), from, full...)
 	})
 }
-
-// Differs starts a comparison with a member that has other entries. It never blocks.
-func (s *Store) Differs(member string) { s.repairer.Differs(member) }
-
-// Sum returns the digest that members exchange.
-func (s *Store) Sum() uint64 { return uint64(s.Digest()) }

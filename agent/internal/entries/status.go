@@ -141,3 +141,15 @@ func (s *Store) Stored(key string) *api.Entry {
 
 // Frozen reports whether the writes of users are stopped.
 func (s *Store) Frozen() bool { return s.kv.Frozen() != nil }
+
+// Own describes the store of this agent.
+func (s *Store) Own() api.Store {
+	own := api.Store{Member: s.cfg.Self, ID: s.admission.ID().Name, Entries: s.kv.Stats().Entries}
+	if last := s.kv.LastWrite(); last > 1 {
+		own.LastWrite = last.Time()
+	}
+	return own
+}
+
+// Differs starts a comparison with a member that has other entries. It never blocks.
+func (s *Store) Differs(member string) { s.cfg.Repairs.Differs(member) }

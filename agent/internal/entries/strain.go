@@ -44,9 +44,21 @@ func (s *strain) slowdown(now time.Time) int {
 	return min(1+int(s.at(now)/lagStep), maxSlowdown)
 }
 
-// stretched returns a pause for the present strain.
-func (s *Store) stretched(pause time.Duration) time.Duration {
-	return pause * time.Duration(s.strain.slowdown(time.Now()))
+// Load is how busy the replication is. Comparisons adapt their pace to it.
+type Load struct {
+	Rounds      bool // entries are sent in rounds
+	OnlyMembers bool // and no entry of a user has changed recently
+	Slowdown    int  // the factor for pauses; 1 unless the host lacks processor time
 }
 
-func (s *Store) strained() bool { return s.strain.slowdown(time.Now()) > 1 }
+// Load returns the present load.
+func (rep *Replicator) Load() Load {
+	return Load{rep.collector.isBusy(), rep.collector.onlyMembers(), rep.strain.slowdown(time.Now())}
+}
+
+// stretched returns a pause for the present strain.
+func (rep *Replicator) stretched(pause time.Duration) time.Duration {
+	return pause * time.Duration(rep.strain.slowdown(time.Now()))
+}
+
+func (rep *Replicator) strained() bool { return rep.strain.slowdown(time.Now()) > 1 }

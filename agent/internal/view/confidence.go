@@ -21,6 +21,8 @@ type Confidence struct {
 	Remaining bool
 	// LastContact is when a packet from another member last arrived. Zero means never.
 	LastContact time.Time
+
+	waits [waitCount]string // the reason of each; see Await
 }
 
 // Mark is information about a member that is not in its record.

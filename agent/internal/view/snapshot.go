@@ -16,7 +16,7 @@ type Snapshot struct {
 	// Members of every status, sorted by name.
 	Members []*Member
 	// Confidence is how reliable the view was at publication. A new snapshot is published whenever
-	// Synced, Isolated, Evidence, Stale, Lapsed or Remaining changes, but not for the other fields.
+	// Synced, Isolated, Evidence, Stale, Lapsed, Remaining or a wait changes, but not for the other fields.
 	Confidence Confidence
 	// Marks have further information about members.
 	Marks Marks

@@ -15,6 +15,7 @@ type Store struct {
 	deferred int                       // members that were replaced since roster
 	mu       sync.Mutex                // serialises Publish, Register and Reassess
 	assessor Assessor
+	review   func([]*Member, *Confidence) // may be nil
 	catalog  catalog
 	filter   *filter   // see Only
 	external []*Member // sorted by name; immutable
@@ -30,6 +31,21 @@ func NewStore(local string) *Store {
 
 // SetAssessor sets the Assessor of all further snapshots. Call it before the first Publish.
 func (st *Store) SetAssessor(j Assessor) { st.assessor = j }
+
+// SetReview sets a function that can add waits to each assessment. It must not block. Call it before
+// the first Publish.
+func (st *Store) SetReview(review func([]*Member, *Confidence)) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.review = review
+}
+
+// Confidence assesses the members now. That of a snapshot has older figures.
+func (st *Store) Confidence() Confidence {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.assess(st.Roster().Members).Confidence
+}
 
 // Load returns the newest snapshot, never nil.
 func (st *Store) Load() *Snapshot { return st.load().snapshot() }
@@ -115,7 +131,8 @@ func (st *Store) Reassess() bool {
 	v := st.assess(snap.Members)
 	if v.Confidence.Synced == snap.Confidence.Synced && v.Confidence.Isolated == snap.Confidence.Isolated &&
 		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale &&
-		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Confidence.Remaining == snap.Confidence.Remaining && v.Marks.Equal(snap.Marks) {
+		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Confidence.Remaining == snap.Confidence.Remaining &&
+		v.Confidence.waits == snap.Confidence.waits && v.Marks.Equal(snap.Marks) {
 		return false
 	}
 	st.publish(st.Load().Members, v)
@@ -126,7 +143,11 @@ func (st *Store) assess(members []*Member) Assessment {
 	if st.assessor == nil {
 		return Assessment{}
 	}
-	return st.assessor.Assess(members)
+	a := st.assessor.Assess(members)
+	if st.review != nil {
+		st.review(members, &a.Confidence)
+	}
+	return a
 }
 
 func (st *Store) publish(members []*Member, v Assessment) *Snapshot {

@@ -141,6 +141,7 @@ type Local struct {
 	Failed   int
 	Isolated bool
 	Distrust string // why the member list may be wrong
+	Unready  string // what the agent waits for
 	Dropped  uint64 // events that were dropped since the start
 	Waiting  int    // events that wait for handlers
 	DNSAddr  string // "" if it is off
@@ -330,6 +331,9 @@ func (m *Member) view(self Local) api.Finding {
 // Examine returns the findings about this agent. others are the members that were tested.
 func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
+	if l.Unready != "" {
+		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Text: l.Unready, Remedy: `see "Not ready" in docs/failures.md`})
+	}
 	if l.OpenToUsers {
 		found = append(found, api.Finding{
 			Check: "access", Level: api.LevelWarn, Text: "every user of this host can start handlers on all members",

@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -52,8 +53,6 @@ type alone struct{}
 func (alone) Call(context.Context, string, uint8, []byte, peer.Options) (peer.Reply, error) {
 	return peer.Reply{}, peer.ErrStock
 }
-
-func (alone) FetchMembers(context.Context, string) error { return nil }
 
 func (alone) PushEntry([]byte) {}
 
@@ -94,13 +93,15 @@ func newFixture(t testing.TB) *fixture {
 	t.Cleanup(func() { _ = checks.Stop(context.Background()) })
 	services.Start(checks)
 	var err error
-	f.entries, err = entries.Open(t.Context(), entries.Config{
-		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{}, Cluster: alone{},
+	f.entries, _, err = entries.Open(t.Context(), entries.Config{
+		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{}, Repairs: antientropy.NewRepairer[string](),
 		Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	f.entries.Admission().Entries().SetID(kv.ID{Name: "store"})
+	f.entries.Start(entries.Start{})
 	t.Cleanup(func() { _ = f.entries.Stop(context.Background()) })
 	group := life.New(t.Context())
 	t.Cleanup(func() { _ = group.Stop(context.Background()) })
@@ -520,13 +521,3 @@ func BenchmarkCatalog10000(b *testing.B) {
 		c.update(snap)
 	}
 }
-
-func (alone) Settings() (name string, keys [][]byte, seeds []string, self string) { return }
-
-func (alone) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
-
-func (alone) Seeks() bool { return false }
-
-func (alone) Refused() bool { return false }
-
-func (alone) Moved() {}

@@ -24,6 +24,8 @@ type View struct {
 	Revision uint64 `json:"revision"`
 	// Distrust is why members may wrongly appear as failed, or "".
 	Distrust string `json:"doubt,omitempty"`
+	// Waits are the reasons why the agent is not ready.
+	Waits []view.Waiting `json:"waits,omitempty"`
 	// Members are all members. In a change, they are those that have changed, and Removed those that are gone.
 	Members []Member `json:"members"`
 	Removed []string `json:"removed,omitempty"`
@@ -117,7 +119,7 @@ func present(m *view.Member) *view.Member {
 // change returns what differs between two snapshots. A change of one member can change the traffic
 // of others.
 func change(old, next decided) View {
-	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Members: []Member{}}
+	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Waits: next.Confidence.Waits(), Members: []Member{}}
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
 		was, m = present(was), present(m)

@@ -34,7 +34,7 @@ export function overview() {
     fill(head, {status, down, instances, common, failing, troubled, apart, sites, doubt: state.doubt, services: found.length}, headline);
     const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
       .sort(([a], [b]) => compare(b, a));
-    fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt}, summary);
+    fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt, waits: state.waits}, summary);
     problems.update(list);
     const changes = recentChanges();
     fill(chart, buckets(changes), histogram);
@@ -77,7 +77,7 @@ function meter(counts, order) {
   return [bar, countList(counts, order)];
 }
 
-function summary({status, instances, versions, services, node, doubt}) {
+function summary({status, instances, versions, services, node, doubt, waits}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);
   return [
     el('a.tile.card', {href: link('members'), title: versions.map(([name, n]) => `${name}: ${n}`).join(', ')},
@@ -91,7 +91,8 @@ function summary({status, instances, versions, services, node, doubt}) {
       services ? meter(instances, states)
         : el('p.counts', null, 'No member offers a service.')),
     el('a.tile.card', {href: link('members', node)}, el('h2', null, 'As seen by'), el('strong', null, node),
-      el('p.counts', null, doubt ? statusLabel('warn', 'Its list may be wrong') : statusLabel('ok', 'Its list is reliable'))),
+      el('p.counts', null, doubt ? statusLabel('warn', 'Its list may be wrong') : statusLabel('ok', 'Its list is reliable')),
+      waits.map(({name, reason}) => el('p.counts', {title: reason}, statusLabel('warn', `Not ready: waits for ${name}`)))),
   ];
 }
 

@@ -15,7 +15,7 @@ export const state = {
   link: 'connecting', // or live, lost, paused, denied
   problem: '',        // why the link is lost or denied
   contact: 0,         // when the agent last sent something
-  level: 'read', info: {}, node: '', doubt: '',
+  level: 'read', info: {}, node: '', doubt: '', waits: [],
   members: new Map(),
   external: new Map(), // the hosts of external services, in the form of members
   changes: [],        // of members and services in the last hour, oldest first
@@ -122,13 +122,14 @@ export const nodes = () => [...state.members.values(), ...state.external.values(
 const receive = {
   view(data) {
     const members = new Map(data.members.map(m => [m.name, m]));
-    Object.assign(state, {node: data.node, doubt: data.doubt ?? '', members, external: new Map()});
+    Object.assign(state, {node: data.node, doubt: data.doubt ?? '', waits: data.waits ?? [], members, external: new Map()});
     receiveExternal(data);
     const since = data.members.flatMap(m => m.services.filter(s => s.since).map(s => serviceChange(m, s)));
     state.changes = state.changes.concat(since).sort((a, b) => a.time - b.time);
   },
   change(data) {
     state.doubt = data.doubt ?? '';
+    state.waits = data.waits ?? [];
     receiveExternal(data);
     for (const m of data.members) {
       record(state.members.get(m.name), m);

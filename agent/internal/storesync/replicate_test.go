@@ -1,4 +1,4 @@
-package entries
+package storesync
 
 import (
 	"context"
@@ -13,14 +13,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// cluster connects agents in memory.
-type cluster struct {
+// fleet connects agents in memory.
+type fleet struct {
 	agents []*agent
 	loss   float64
 
@@ -33,39 +35,40 @@ type cluster struct {
 }
 
 type agent struct {
-	*cluster
+	*fleet
 	index int
 	store *kv.Store
-	sync  *Store
+	sync  *Sync
 }
 
 const latency = time.Millisecond
 
-func newCluster(ctx context.Context, size int, loss float64) *cluster {
-	c := &cluster{loss: loss, random: rand.New(rand.NewPCG(1, uint64(size)))}
+func newCluster(ctx context.Context, size int, loss float64) *fleet {
+	c := &fleet{loss: loss, random: rand.New(rand.NewPCG(1, uint64(size)))}
 	for range size {
 		c.add(ctx)
 	}
 	first := c.agents[0].sync
 	for _, a := range c.agents {
-		a.store.SetID(first.id())
+		a.store.SetID(first.admission.ID())
 	}
 	first.record(first.cfg.Self, kv.Compared{}, nil) // no assessor finds it complete
 	return c
 }
 
-func (c *cluster) add(ctx context.Context) *agent {
-	a := &agent{cluster: c, index: len(c.agents)}
-	var err error
-	a.sync, err = Open(ctx, Config{
-		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: view.NewStore(a.name()), Network: a,
-		Cluster: a, Now: time.Now, Log: hclog.NewNullLogger(),
+func (c *fleet) add(ctx context.Context) *agent {
+	a := &agent{fleet: c, index: len(c.agents)}
+	seen, repairs := view.NewStore(a.name()), antientropy.NewRepairer[string]()
+	store, _, err := entries.Open(ctx, entries.Config{
+		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: seen, Network: a, Repairs: repairs,
+		Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
 		panic(err)
 	}
-	a.store = a.sync.kv
-	a.sync.settle()
+	a.sync = Start(ctx, Config{Self: a.name(), Store: store, Repairs: repairs, View: seen, Cluster: a, Now: time.Now, Log: hclog.NewNullLogger()})
+	a.store = a.sync.identity.kv
+	a.sync.identity.settle()
 	c.mu.Lock()
 	c.agents = append(c.agents, a)
 	c.mu.Unlock()
@@ -76,7 +79,7 @@ func (c *cluster) add(ctx context.Context) *agent {
 	slices.SortFunc(members, func(a, b *view.Member) int { return strings.Compare(a.Name, b.Name) })
 	for _, other := range c.agents {
 		other.sync.cfg.View.Publish(members)
-		other.sync.Wake()
+		other.sync.cfg.Repairs.Wake()
 	}
 	return a
 }
@@ -109,6 +112,8 @@ func (a *agent) Seeks() bool { return true }
 
 func (a *agent) Refused() bool { return false }
 
+func (a *agent) Joining() bool { return false }
+
 func (a *agent) Moved() {}
 
 func (a *agent) EntryRoom() int { return 1300 }
@@ -128,7 +133,7 @@ func (a *agent) PushEntries(msgs [][]byte, _ bool) {
 		if a.arrives(to) {
 			time.AfterFunc(latency, func() {
 				for _, msg := range msgs {
-					to.sync.Receive(msg)
+					to.sync.replicator.Receive(msg)
 				}
 			})
 		}
@@ -146,7 +151,7 @@ func (a *agent) Call(_ context.Context, member string, kind uint8, question []by
 		if a.arrives(to) && to.arrives(a) {
 			time.Sleep(2 * latency)
 			answer, err := map[uint8]peer.Handler{
-				peer.KindCompareIn: to.sync.AnswerIn, peer.KindComparePublic: to.sync.AnswerPublic, peer.KindClaim: to.sync.AnswerClaim,
+				peer.KindCompareIn: to.sync.replicator.AnswerIn, peer.KindComparePublic: to.sync.replicator.AnswerPublic, peer.KindClaim: to.sync.identity.AnswerClaim,
 			}[kind](a.name(), question, kv.MaxAnswer)
 			if err != nil {
 				err = &peer.RefusedError{Reason: err.Error()}
@@ -168,11 +173,11 @@ func (a *agent) write(t *testing.T, key, value string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.sync.spread(entries...)
+	a.sync.replicator.Spread(entries...)
 }
 
 // converge returns the time until all stores are equal.
-func (c *cluster) converge(t *testing.T, limit time.Duration) time.Duration {
+func (c *fleet) converge(t *testing.T, limit time.Duration) time.Duration {
 	t.Helper()
 	return harness.Within(t, limit, 10*time.Millisecond, harness.That("equal stores", func() bool {
 		synctest.Wait() // otherwise, stores change while they are compared
@@ -184,7 +189,7 @@ func (c *cluster) converge(t *testing.T, limit time.Duration) time.Duration {
 	}))
 }
 
-func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *cluster)) {
+func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *fleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // versions have no time before 2025
@@ -197,7 +202,7 @@ func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *cluster)
 }
 
 func TestLoss(t *testing.T) {
-	test(t, 30, 0.1, func(t *testing.T, c *cluster) {
+	test(t, 30, 0.1, func(t *testing.T, c *fleet) {
 		for i := range 200 {
 			c.agents[i%30].write(t, fmt.Sprint("key", i%150), fmt.Sprint(i))
 			time.Sleep(5 * time.Millisecond)
@@ -210,7 +215,7 @@ func TestLoss(t *testing.T) {
 }
 
 func TestPartition(t *testing.T) {
-	test(t, 30, 0, func(t *testing.T, c *cluster) {
+	test(t, 30, 0, func(t *testing.T, c *fleet) {
 		c.agents[0].write(t, "both", "old")
 		c.cut = true
 		for i := range 100 {
@@ -233,7 +238,7 @@ func TestPartition(t *testing.T) {
 }
 
 func TestLargeValues(t *testing.T) {
-	test(t, 30, 0, func(t *testing.T, c *cluster) {
+	test(t, 30, 0, func(t *testing.T, c *fleet) {
 		for i := range 5 {
 			c.agents[i].write(t, fmt.Sprint("file", i), strings.Repeat("x", kv.MaxValue))
 		}
@@ -249,7 +254,7 @@ func TestLargeValues(t *testing.T) {
 }
 
 func TestNewMember(t *testing.T) {
-	test(t, 5, 0, func(t *testing.T, c *cluster) {
+	test(t, 5, 0, func(t *testing.T, c *fleet) {
 		for i := range 5000 {
 			e, err := c.agents[0].store.Write(time.Now(), kv.Write{Key: fmt.Sprint("key", i), Value: make([]byte, 800)})
 			if err != nil {
@@ -268,7 +273,7 @@ func TestNewMember(t *testing.T) {
 
 // TestIdle: equal stores cost one short question a minute.
 func TestIdle(t *testing.T) {
-	test(t, 10, 0, func(t *testing.T, c *cluster) {
+	test(t, 10, 0, func(t *testing.T, c *fleet) {
 		c.agents[0].write(t, "key", "value")
 		time.Sleep(time.Minute)
 		c.mu.Lock()
@@ -286,7 +291,7 @@ func TestIdle(t *testing.T) {
 func (a *agent) report(t *testing.T, check, status int) {
 	t.Helper()
 	key := fmt.Sprintf("_service/%d/%d", a.index, check)
-	if err := a.sync.WriteReserved(kv.Write{Key: key, Value: fmt.Append(nil, status)}); err != nil {
+	if err := a.sync.cfg.Store.WriteReserved(kv.Write{Key: key, Value: fmt.Append(nil, status)}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -297,7 +302,7 @@ func TestStorm(t *testing.T) {
 	const agents, seconds = 30, 10
 	for loss, limit := range map[float64]time.Duration{0: 2 * time.Second, 0.1: 10 * time.Second} {
 		t.Run(fmt.Sprint("loss ", loss), func(t *testing.T) {
-			test(t, agents, loss, func(t *testing.T, c *cluster) {
+			test(t, agents, loss, func(t *testing.T, c *fleet) {
 				single := func(status int) {
 					time.Sleep(30 * time.Second)
 					if c.agents[3].report(t, 0, status); loss == 0 {
@@ -334,8 +339,8 @@ func TestStorm(t *testing.T) {
 
 // TestImportDuringStorm: entries of users that were not pushed do not wait for the slow comparisons.
 func TestImportDuringStorm(t *testing.T) {
-	const agents, keys = 12, 2 * maxPushes
-	test(t, agents, 0, func(t *testing.T, c *cluster) {
+	const agents, keys = 12, 512 // twice as many as one request pushes
+	test(t, agents, 0, func(t *testing.T, c *fleet) {
 		storm := func(seconds int) {
 			for i := range seconds * 100 {
 				c.agents[i%agents].report(t, 0, i)
@@ -351,7 +356,7 @@ func TestImportDuringStorm(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.agents[0].sync.spread(entries...)
+		c.agents[0].sync.replicator.Spread(entries...)
 		storm(9)
 		for _, a := range c.agents {
 			if got := a.store.Stats().Entries; got != keys {
@@ -363,7 +368,7 @@ func TestImportDuringStorm(t *testing.T) {
 
 // TestTailWithoutStart: an agent that has missed a definition fetches it with the next status.
 func TestTailWithoutStart(t *testing.T) {
-	test(t, 2, 0, func(t *testing.T, c *cluster) {
+	test(t, 2, 0, func(t *testing.T, c *fleet) {
 		definition := strings.Repeat("d", 100)
 		write := func(status string) kv.Write {
 			return kv.Write{Key: "_service/0/web", Value: []byte(definition + status), Stable: len(definition)}
@@ -372,7 +377,7 @@ func TestTailWithoutStart(t *testing.T) {
 		if _, err := c.agents[0].store.WriteReserved(time.Now().Add(-time.Minute), write("passing")); err != nil { // is not sent
 			t.Fatal(err)
 		}
-		if err := c.agents[0].sync.WriteReserved(write("critical")); err != nil {
+		if err := c.agents[0].sync.cfg.Store.WriteReserved(write("critical")); err != nil {
 			t.Fatal(err)
 		}
 		c.converge(t, 20*latency)
@@ -382,7 +387,7 @@ func TestTailWithoutStart(t *testing.T) {
 // Members with two stores exchange their services, and nothing that operators wrote: neither by pushes
 // of small, large or earlier forms, nor by comparisons.
 func TestTwoStoresStayApart(t *testing.T) {
-	test(t, 4, 0, func(t *testing.T, c *cluster) {
+	test(t, 4, 0, func(t *testing.T, c *fleet) {
 		time.Sleep(10 * time.Second)
 		for i, a := range c.agents {
 			a.store.ReplaceID(kv.ID{Name: fmt.Sprint("store", i/2)})
@@ -392,7 +397,7 @@ func TestTwoStoresStayApart(t *testing.T) {
 			a.write(t, "large"+a.name(), strings.Repeat("x", 2000))
 			a.report(t, 0, 1)
 			for _, to := range c.agents {
-				to.sync.Receive(a.store.Get("small"+a.name()).AppendMessage(nil, a.name(), 1300))
+				to.sync.replicator.Receive(a.store.Get("small"+a.name()).AppendMessage(nil, a.name(), 1300))
 			}
 		}
 		time.Sleep(10 * time.Minute)

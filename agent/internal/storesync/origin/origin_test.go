@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 // claim reads words: IDs are single letters. A store is settled, has entries, seeds and has had a peer, unless
@@ -12,15 +14,15 @@ import (
 func claim(text string) Claim {
 	words := strings.Fields(text)
 	has := func(word string) bool { return slices.Contains(words, word) }
-	c := Claim{Phase: Settled, Blank: has("blank"), Shared: !has("lone"), Frozen: has("frozen"), Seeks: !has("seedless"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
+	c := Claim{Phase: kv.Settled, Blank: has("blank"), Shared: !has("lone"), Frozen: has("frozen"), Seeks: !has("seedless"), Renamed: has("renamed"), Inherited: has("inherited"), Earlier: has("earlier")}
 	for _, word := range words {
 		switch {
 		case len(word) == 1:
 			c.IDs = append(c.IDs, word)
 		case word == "starting":
-			c.Phase = Starting
+			c.Phase = kv.Starting
 		case word == "conflict":
-			c.Phase = InConflict
+			c.Phase = kv.InConflict
 		case strings.HasPrefix(word, "born"):
 			c.Origins = append(c.Origins, word)
 		}

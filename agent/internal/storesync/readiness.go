@@ -1,11 +1,12 @@
-package entries
+package storesync
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -61,13 +62,13 @@ func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true
 
 // compared records the result of a comparison. crowded means that the store is above its limit.
 func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
-	storeless := storeless(err)
+	storeless := peer.Unsupported(err)
 	if !r.complete {
 		r.fetched[member] = r.fetched[member] || err == nil || storeless
 		r.storeless[member] = storeless
 	}
 	switch {
-	case storeless, errors.Is(err, errStarting):
+	case storeless, errors.Is(err, entries.ErrStarting):
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
@@ -120,11 +121,14 @@ func (r *readiness) next(snap *view.Snapshot) (member string, untried bool) {
 	return "", false
 }
 
-// review is Store.Review. While refused, only a complete store makes this one complete.
+// review adds the waits of the store to a confidence. While refused, only a complete store makes this one complete.
 func (r *readiness) review(now time.Time, members []*view.Member, joining, refused bool, c *view.Confidence) {
 	r.stalled = r.manyFail(members) && r.stalled
-	if r.stalled && (!c.Isolated || c.Remaining) {
-		c.Isolated, c.Remaining, c.Evidence = true, false, stalledEvidence
+	if r.stalled {
+		c.Await(view.WaitComparison, stalledEvidence)
+	}
+	if r.full {
+		c.Await(view.WaitSpace, entries.ErrNoSpace.Error())
 	}
 	if r.complete {
 		return
@@ -137,15 +141,16 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 	switch {
 	case !c.Synced:
 	case refused && !r.conflict && !r.founder && r.metStores(): // they may be new agents that are refused, too
-		c.Synced = false
+		c.Await(view.WaitAcceptance, view.RefusedText)
 	case missing == 0 && peers == 0 && others && joining && !r.founder && now.Sub(r.onlySeeds) < seedWait:
-		c.Synced = false // the first members run Serf, but the seeds may bring others
+		c.Await(view.WaitSeeds, "its first members run Serf, and the seeds may bring others")
 	case missing == 0 && peers == 0:
 		r.founder = true
 	case missing == 0 && (!joining || now.Sub(r.onlySeeds) >= seedWait):
 		r.finish()
 	case missing > 0 && joining || !r.founder:
-		r.founder, c.Synced, c.Evidence = false, false, cmp.Or(c.Evidence, loadingEvidence)
+		r.founder = false
+		c.Await(view.WaitEntries, loadingEvidence)
 	}
 }
 

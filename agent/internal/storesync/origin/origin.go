@@ -8,22 +8,14 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
 // NewID returns the ID of a new store. IDs sort by age, so that a new host takes that of its cluster.
 func NewID(now time.Time, random uint64) string {
 	return fmt.Sprintf("%011x-%016x", max(0, now.UnixMilli()), random)
 }
-
-// Phase is how far an agent is in comparing its store with those of its seeds.
-type Phase uint8
-
-// The values are sent to other agents.
-const (
-	Starting   Phase = iota // it has not asked its seeds yet
-	Settled                 // it has; only an operator ends this
-	InConflict              // its seeds have another store
-)
 
 // MaxIDs limits the size of a Claim.
 const MaxIDs = 16
@@ -33,7 +25,7 @@ type Claim struct {
 	// IDs has more than one after a merge. Only stores of earlier releases can have none.
 	IDs   []string `json:",omitempty"`
 	Birth string   `json:",omitempty"` // of the first ID; see Settings.Birth
-	Phase Phase    `json:",omitzero"`
+	Phase kv.Phase `json:",omitzero"`
 	// Blank means that the store has nothing that an operator wrote or deleted.
 	Blank bool `json:",omitzero"`
 	// Shared means that the store has had a peer.
@@ -120,9 +112,9 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 		return Take
 	case theirs.Blank:
 		return Give
-	case theirs.Phase == Starting, mine.Phase == Starting && !f.Seed:
+	case theirs.Phase == kv.Starting, mine.Phase == kv.Starting && !f.Seed:
 		return Wait
-	case theirs.Phase == InConflict, mine.Phase == InConflict && !f.Seed:
+	case theirs.Phase == kv.InConflict, mine.Phase == kv.InConflict && !f.Seed:
 		return Apart
 	case mine.Blank:
 		return Take
@@ -130,7 +122,7 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 		return merge(mine, theirs)
 	case f.Seed && f.Adopt:
 		return Adopt
-	case f.Seed && mine.Phase != Settled:
+	case f.Seed && mine.Phase != kv.Settled:
 		return Conflict
 	}
 	return Apart
@@ -140,7 +132,7 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 func mayMerge(mine, theirs Claim, f Facts) bool {
 	// A store without an ID that adds nothing is outdated, but only beside one that is at home here.
 	outdated := func(c, other Claim) bool {
-		return (c.unmatched() || len(c.IDs) == 0) && other.Phase == Settled && !other.Renamed
+		return (c.unmatched() || len(c.IDs) == 0) && other.Phase == kv.Settled && !other.Renamed
 	}
 	kin := f.CommonVersion || f.MineAddsNothing && outdated(mine, theirs) || f.TheirsAddsNothing && outdated(theirs, mine)
 	switch {

@@ -1,0 +1,242 @@
+package entries
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// Admission decides who may use the entries of operators: members that name an ID of the store, and
+// clients unless the store may be of another cluster. It only enforces that. Package storesync
+// changes the IDs and the phase, one change at a time. Safe for concurrent use.
+type Admission struct {
+	store *Store
+
+	// idLock is read-locked from the check of an ID until entries are read or merged under it, and
+	// locked to change the IDs or the phase. It comes before mu.
+	idLock sync.RWMutex
+	// saving means that the result of an adoption or a merge is not on the disk yet. It requires idLock.
+	saving bool
+
+	mu       sync.Mutex
+	phase    kv.Phase
+	decided  chan struct{} // closed when the phase is no longer Starting
+	doubt    error         // see Start.Doubt
+	shared   bool
+	other    api.Store // in a conflict
+	conflict error
+}
+
+// Entries returns the entries without any check, to describe them and to change their IDs.
+func (a *Admission) Entries() *kv.Store { return a.store.kv }
+
+// ID returns the first ID of the store.
+func (a *Admission) ID() kv.ID { return a.store.kv.IDs()[0] }
+
+// HasID reports whether the store has an ID.
+func (a *Admission) HasID(name string) bool {
+	return slices.ContainsFunc(a.store.kv.IDs(), named(name))
+}
+
+func named(name string) func(kv.ID) bool { return func(id kv.ID) bool { return id.Name == name } }
+
+// ChangeIDs calls change while no entries are read or merged under an ID.
+func (a *Admission) ChangeIDs(change func()) {
+	a.idLock.Lock()
+	defer a.idLock.Unlock()
+	change()
+}
+
+// under calls f if the store has an ID that match accepts. The IDs do not change until f returns.
+func (a *Admission) under(match func(kv.ID) bool, f func()) bool {
+	a.idLock.RLock()
+	defer a.idLock.RUnlock()
+	if a.saving || !slices.ContainsFunc(a.store.kv.IDs(), match) {
+		return false
+	}
+	a.Share()
+	f()
+	return true
+}
+
+// Shared reports whether another agent has had an ID of the store.
+func (a *Admission) Shared() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.shared
+}
+
+// Share notes that another agent has an ID of the store, so that it is never given up.
+func (a *Admission) Share() {
+	a.mu.Lock()
+	first := !a.shared
+	a.shared = true
+	a.mu.Unlock()
+	if !first {
+		return
+	}
+	if !a.store.kv.Blank() {
+		a.store.kv.AddID()
+	}
+	a.SaveSoon()
+}
+
+// SaveSoon saves the store and Start.Record in the background.
+func (a *Admission) SaveSoon() { a.store.life.Go(a.store.save) }
+
+// SaveRecord saves Start.Record, also in a conflict. No Resolve may be in progress.
+func (a *Admission) SaveRecord() error {
+	s := a.store
+	if s.file == nil {
+		return nil
+	}
+	s.save()
+	if a.Phase() == kv.InConflict {
+		return s.file.SaveOrigin()
+	}
+	return s.file.Err()
+}
+
+// Phase returns the phase.
+func (a *Admission) Phase() kv.Phase {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.phase
+}
+
+// Other returns the store that this one is in conflict with.
+func (a *Admission) Other() api.Store {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.other
+}
+
+// setPhase returns the phase until then.
+func (a *Admission) setPhase(phase kv.Phase, other api.Store, conflict error) (was kv.Phase) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	was = a.phase
+	a.phase, a.other, a.conflict, a.doubt = phase, other, conflict, nil
+	if was == kv.Starting {
+		close(a.decided)
+	}
+	return was
+}
+
+// Settle ends the start or a conflict.
+func (a *Admission) Settle() {
+	if a.setPhase(kv.Settled, api.Store{}, nil) == kv.InConflict && a.store.file != nil {
+		a.store.file.Release()
+	}
+	a.SaveSoon()
+}
+
+// Suspend keeps the entries as they are, in memory and in the file, because a member has another store.
+func (a *Admission) Suspend(other api.Store) (was kv.Phase) {
+	s := a.store
+	if s.file != nil {
+		s.file.Hold()
+	}
+	a.idLock.Lock()
+	defer a.idLock.Unlock()
+	conflict := fmt.Errorf("%w: this agent has the store %v, but %s has %v; %s",
+		api.ErrStoreConflict, s.Own(), other.Member, other, api.StoreRemedy)
+	if was = a.setPhase(kv.InConflict, other, conflict); was == kv.Starting {
+		s.kv.ForgetOthers()
+	}
+	return was
+}
+
+// SetAside exports the entries of operators from a suspended store. It returns the path of the file.
+func (a *Admission) SetAside() (path string, err error) {
+	own := slices.DeleteFunc(a.store.kv.Private(), func(e *kv.Entry) bool { return e.Deleted || kv.Reserved(e.Key) })
+	return a.store.setAside(otherCluster, own)
+}
+
+// Resolve changes a suspended store, and saves it in one step. No member gets an entry before that, so
+// a kill leaves the old store beside the other one, or the new store. Call Settle afterwards.
+func (a *Admission) Resolve(change func()) (unsaved error) {
+	s := a.store
+	a.ChangeIDs(func() {
+		a.saving = true
+		change()
+	})
+	a.Share()
+	if s.file != nil {
+		s.file.Release()
+		s.save()
+		unsaved = s.file.Err()
+	}
+	a.ChangeIDs(func() { a.saving = false })
+	s.followers.catchUp()
+	return unsaved
+}
+
+// Conflict returns an error while the cluster has another store.
+func (a *Admission) Conflict() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.conflict
+}
+
+// Usable returns an error while the entries of operators may be those of another cluster.
+func (a *Admission) Usable() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return cmp.Or(a.conflict, a.doubt)
+}
+
+// readable is Usable for a key or a prefix.
+func (a *Admission) readable(key string) error {
+	if kv.Public(key) {
+		return nil
+	}
+	return a.Usable()
+}
+
+// decisionWait is how long a write waits for the first comparison with the cluster.
+const decisionWait = 2 * time.Second
+
+// awaitUsable is Usable for writes, which boot scripts send right after the start. A blank store waits
+// until it has the ID of its cluster: otherwise several hosts would each create a store.
+func (a *Admission) awaitUsable(ctx context.Context) error {
+	s := a.store
+	if a.Phase() == kv.Settled && !s.kv.Blank() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, decisionWait)
+	defer cancel()
+	if a.Usable() != nil {
+		select {
+		case <-a.decided:
+		case <-ctx.Done():
+		}
+	}
+	for s.kv.Blank() && ctx.Err() == nil {
+		snap, changed := s.cfg.View.Watch()
+		if snap.Confidence.Synced {
+			break
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return a.Usable()
+}
+
+// change calls a function that writes entries of operators, unless they are not usable.
+func (a *Admission) change(write func() ([]*kv.Entry, error)) ([]*kv.Entry, error) {
+	a.idLock.RLock()
+	defer a.idLock.RUnlock()
+	if err := a.Usable(); err != nil {
+		return nil, err
+	}
+	return write()
+}

@@ -1,0 +1,45 @@
+package entries
+
+import (
+	"cmp"
+	"errors"
+)
+
+// ErrNoSpace means that the store lacks entries because of its limit.
+var ErrNoSpace = errors.New("entries of other members do not fit into the store of this agent; raise its kv_limit")
+
+// Ready returns an error until the store has the entries of its cluster.
+func (s *Store) Ready() error { return cmp.Or(s.Conflict(), s.Synced()) }
+
+// Conflict returns an error while the cluster has another store.
+func (s *Store) Conflict() error { return s.admission.Conflict() }
+
+// Synced is Ready for the entries that agents write for themselves, which a conflict does not affect.
+func (s *Store) Synced() error {
+	if c := &s.cfg.View.Load().Confidence; !c.Synced {
+		return errors.New(c.Distrust())
+	}
+	return nil
+}
+
+// reachable is Synced, and also returns an error while the agent is isolated.
+func (s *Store) reachable() error {
+	if why := s.cfg.View.Load().Confidence.Distrust(); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// space returns an error while entries of other members do not fit into the store.
+func (s *Store) space() error {
+	if s.replicator.full.Load() {
+		return ErrNoSpace
+	}
+	return nil
+}
+
+// current returns an error unless a key that this agent lacks does not exist in the cluster.
+func (s *Store) current() error { return cmp.Or(s.reachable(), s.space()) }
+
+// whole is current without regard to isolation.
+func (s *Store) whole() error { return cmp.Or(s.Ready(), s.space()) }

@@ -1,0 +1,229 @@
+package storesync
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/storesync/origin"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Mean times between two comparisons.
+const (
+	// idleInterval only keeps kv.Presence current: digests find differences sooner, see Differs.
+	idleInterval = time.Minute
+	busyInterval = 700 * time.Millisecond // after a change
+	// stormInterval applies while only collected entries change. Stores then always differ by those that
+	// are on their way, so more comparisons would only add to the load.
+	stormInterval = 4 * time.Second
+	// startingInterval applies while this agent, or a member that it needs, waits for its seeds.
+	startingInterval = 100 * time.Millisecond
+	conflictInterval = 2 * time.Second
+	firstDelay       = 20 * time.Millisecond // lets a member learn of this agent
+)
+
+// equalRounds is the number of consecutive comparisons of equal stores after which the store is idle
+// again. futileRounds is the same for comparisons that find a difference but do not change this
+// store: the other agent lacks entries, and will ask.
+const (
+	equalRounds  = 5
+	futileRounds = 20
+)
+
+// comparisons is the store as antientropy.Data.
+type comparisons struct {
+	sync          *Sync
+	equal, futile int
+	waiting       bool // the last round or repair ended with entries.ErrStarting
+}
+
+func (c *comparisons) Pace(changed bool) time.Duration {
+	if changed {
+		c.equal, c.futile = 0, 0
+	}
+	_, untried, urgent := c.sync.wanted()
+	load := c.sync.replicator.Load()
+	switch {
+	case untried && !c.waiting:
+		return firstDelay
+	case c.waiting:
+		return startingInterval
+	case c.sync.admission.Phase() == kv.InConflict:
+		return conflictInterval
+	case !urgent && load.OnlyMembers:
+		return stormInterval * time.Duration(load.Slowdown)
+	case urgent || c.equal < equalRounds && c.futile < futileRounds:
+		return busyInterval * time.Duration(load.Slowdown)
+	}
+	return idleInterval
+}
+
+// begin asks the seeds if that is due. It reports whether comparisons may follow. The caller holds
+// identity.changing.
+func (c *comparisons) begin() bool {
+	s := c.sync
+	c.waiting = false
+	if s.admission.Phase() != kv.Settled {
+		if source := s.identity.askSeeds(); source != "" {
+			c.compare(source)
+		}
+	}
+	starting := s.admission.Phase() == kv.Starting
+	c.waiting = c.waiting || starting && len(s.identity.peers()) > 0
+	return !starting
+}
+
+func (c *comparisons) Round() {
+	c.sync.identity.changing.Lock()
+	defer c.sync.identity.changing.Unlock()
+	if !c.begin() {
+		return
+	}
+	member, _, _ := c.sync.wanted()
+	if member == "" {
+		picked := c.sync.pickPeer()
+		if len(picked) == 0 {
+			c.equal = equalRounds
+			return
+		}
+		member = picked[0].Name
+	}
+	for untried := true; untried && c.sync.life.Err() == nil; member, untried, _ = c.sync.wanted() {
+		c.compare(member)
+	}
+}
+
+func (c *comparisons) Repair(member string) {
+	s := c.sync
+	s.identity.changing.Lock()
+	defer s.identity.changing.Unlock()
+	if !c.begin() {
+		return
+	}
+	if load := s.replicator.Load(); !load.Rounds && load.Slowdown == 1 || s.replicator.Partial() {
+		c.compare(member)
+	}
+}
+
+func (c *comparisons) compare(member string) {
+	id := c.sync.admission.ID()
+	result, err := c.sync.compare(member)
+	switch {
+	case errors.Is(err, entries.ErrStarting):
+		c.waiting = c.sync.replicator.Partial()
+	case result.Rejected > 0:
+		c.futile = futileRounds // there is no space for the difference
+	case result.Gained() || result.NoUDP || id != c.sync.admission.ID(): // without UDP, only comparisons bring changes
+		c.equal, c.futile = 0, 0
+	case result.Equal:
+		c.equal++
+	default:
+		c.futile++
+	}
+}
+
+// compare copies the entries of a member that are missing or older in this store. If the member has
+// another store, these are only the public ones. The caller holds identity.changing.
+func (s *Sync) compare(member string) (c entries.Compared, err error) {
+	err = entries.ErrOtherStore
+	if s.admission.Phase() == kv.Settled {
+		c, err = s.replicator.CompareAll(s.life, member, s.admission.ID().Name)
+	}
+	if errors.Is(err, entries.ErrOtherStore) {
+		c, err = s.compareOther(member)
+	}
+	if err == nil && s.completes(member, c.Compared) { // that member may have known no others when this agent met it
+		err = s.cfg.Cluster.FetchMembers(s.life, member)
+	}
+	if s.life.Err() == nil {
+		s.record(member, c.Compared, err)
+	}
+	return c, err
+}
+
+// compareOther is compare for a member that lacks the first ID of this store, or in a conflict.
+func (s *Sync) compareOther(member string) (entries.Compared, error) {
+	e, verdict, err := s.identity.meet(member)
+	switch {
+	case err != nil:
+		return entries.Compared{}, err
+	case verdict == origin.Wait:
+		return entries.Compared{}, entries.ErrStarting
+	case verdict <= origin.Merge && s.admission.Phase() == kv.Settled:
+		return s.replicator.CompareAll(s.life, member, cmp.Or(origin.Common(s.identity.claim(), e.theirs), s.admission.ID().Name))
+	}
+	s.identity.noteEarlier(e, verdict == origin.Same || verdict == origin.Give && s.admission.Phase() == kv.Settled)
+	c, err := s.replicator.ComparePublic(s.life, member)
+	// The other store may be complete, and still lack the services of this one's members.
+	c.Partial = c.Partial || verdict != origin.Same && !(e.theirs.Blank && s.identity.kv.Blank())
+	return c, err
+}
+
+// record updates the readiness with the result of a comparison.
+func (s *Sync) record(member string, c kv.Compared, err error) {
+	if err != nil {
+		s.log.Debug("cannot compare entries with a member", "member", member, "err", err)
+	}
+	stats := s.cfg.Store.Stats()
+	s.mu.Lock()
+	r := &s.readiness
+	complete, full, was := r.complete, r.full, r.stalled
+	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, err)
+	s.replicator.SetProgress(r.complete, r.full)
+	stalled, unchanged := r.stalled, complete && full == r.full
+	s.mu.Unlock()
+	switch {
+	case stalled && !was:
+		s.log.Error(stalledEvidence+"; run 'gossip doctor'", "member", member, "err", err)
+	case was && !stalled:
+		s.log.Info("entries and services are compared with other members again")
+	case unchanged:
+		return
+	}
+	s.cfg.View.Reassess()
+}
+
+// wanted returns a member whose entries the store waits for, or "". urgent means that the store
+// is incomplete or cannot be compared.
+func (s *Sync) wanted() (member string, untried, urgent bool) {
+	refused := s.cfg.Cluster.Refused()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	member, untried = s.readiness.next(s.cfg.View.Roster())
+	return member, untried, member != "" || len(s.readiness.failed) > 0 || refused && !s.readiness.complete
+}
+
+// pickPeer returns at most one random gossip agent. It prefers those with which no comparison has
+// failed, so that a stall is detected in a bounded time.
+func (s *Sync) pickPeer() []*view.Member {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	snap := s.cfg.View.Roster()
+	if picked := snap.RandomPeers(1, func(m *view.Member) bool { return m.RunsGossip() && !s.readiness.failed[m.Name] }); len(picked) > 0 {
+		return picked
+	}
+	return snap.RandomPeers(1, (*view.Member).RunsGossip)
+}
+
+// awaitsOthers reports whether the store is incomplete, and members besides one were not asked yet.
+func (s *Sync) awaitsOthers(besides string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := &s.readiness
+	return !r.complete && slices.ContainsFunc(s.cfg.View.Load().Members, func(m *view.Member) bool {
+		_, tried := r.fetched[m.Name]
+		return r.isPeer(m) && m.Name != besides && !tried
+	})
+}
+
+// completes reports whether a successful comparison can make the store complete.
+func (s *Sync) completes(member string, c kv.Compared) bool {
+	s.mu.Lock()
+	complete := s.readiness.complete
+	s.mu.Unlock()
+	return !complete && (!c.Partial || !s.awaitsOthers(member))
+}

@@ -1,0 +1,223 @@
+package storesync
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/cluster"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/storesync/origin"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Identity applies package origin to a store: it decides which IDs that has, and whether it is in
+// conflict with the seeds. Safe for concurrent use.
+type Identity struct {
+	cfg        *Config
+	log        hclog.Logger
+	life       *life.Group
+	store      *entries.Store
+	kv         *kv.Store
+	admission  *entries.Admission
+	replicator *entries.Replicator
+
+	// settings are those of the start. A store stays in its cluster, however the keys are rotated while
+	// its agent runs.
+	settings origin.Settings
+	// doubtful means that the agent has started with a store that its seeds may not have.
+	doubtful bool
+	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
+	changing turn
+	kinships kinships
+	unnamed  unnamedPeers
+
+	mu     sync.Mutex
+	record origin.Record // Admission has its field Shared
+	moved  bool          // origin.Record.Moved at the start, until the store is known to be at home
+}
+
+// turn is a lock that is held across requests to members. A goroutine that waits for a sync.Mutex
+// would stop the virtual time of tests.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }
+
+func (d *Identity) present() origin.Settings { return origin.NewSettings(d.cfg.Cluster.Settings()) }
+
+// open reads what the file has saved besides the entries, and gives the store an ID if it has none.
+func (d *Identity) open(saved []byte) entries.Start {
+	d.settings = d.present()
+	if json.Unmarshal(saved, &d.record) != nil || d.kv.Blank() {
+		d.record = origin.Record{Shared: !d.kv.Blank()}.Home(d.settings)
+	}
+	start := entries.Start{Record: d.savedRecord, Shared: d.record.Shared}
+	switch {
+	case d.kv.Blank():
+		d.kv.SetID(d.newID(d.settings.Birth()))
+		d.record = d.record.Settle(d.settings)
+		return start
+	case len(d.kv.IDs()) == 0:
+		d.kv.SetID(d.newID(origin.InheritedBirth))
+		start.Shared = false
+	}
+	d.record = d.record.Start(d.settings)
+	d.moved = d.record.Moved(d.settings)
+	renamed := d.record.Renamed(d.settings)
+	d.doubtful = d.settings.HasSeeds() && (d.cfg.Adopt || renamed || d.record.Reseeded(d.settings))
+	if d.doubtful && (start.Shared || renamed || d.adopts()) {
+		start.Doubt = errUndecided
+	}
+	return start
+}
+
+// savedRecord returns what the file saves besides the entries.
+func (d *Identity) savedRecord() []byte {
+	record := d.currentRecord()
+	if !record.Renamed(d.settings) {
+		record = record.Home(d.present())
+	}
+	data, _ := json.Marshal(record) //nolint:errchkjson // texts only
+	return data
+}
+
+func (d *Identity) currentRecord() origin.Record {
+	d.mu.Lock()
+	record := d.record
+	d.mu.Unlock()
+	record.Shared = d.admission.Shared()
+	return record
+}
+
+// claim describes the store.
+func (d *Identity) claim() origin.Claim {
+	c, record := describe(d.kv), d.currentRecord()
+	var births []string
+	for _, id := range d.kv.IDs() {
+		births = append(births, id.Birth)
+	}
+	c.Origins, c.Seeks = d.present().Origins(births), d.cfg.Cluster.Seeks()
+	confidence := &d.cfg.View.Load().Confidence
+	c.Ready = confidence.Synced && !confidence.Awaits(view.WaitSpace)
+	c.Phase, c.Shared, c.Renamed = d.admission.Phase(), record.Shared, record.Renamed(d.settings)
+	if c.Phase != kv.Settled && (record.Left != nil || d.cfg.Adopt) {
+		c.Origins = nil // the operator moves the host, and equal settings can lead to another cluster
+	}
+	return c
+}
+
+func (d *Identity) newID(birth string) kv.ID {
+	return kv.ID{Name: origin.NewID(d.cfg.Now(), rand.Uint64()), Birth: birth}
+}
+
+// describe returns the part of a claim that the entries tell.
+func describe(store *kv.Store) origin.Claim {
+	c := origin.Claim{Blank: store.Blank(), Frozen: store.Frozen() != nil, Entries: store.Stats().Entries, LastWrite: uint64(store.LastWrite())}
+	if ids := store.IDs(); len(ids) > 0 {
+		c.IDs, c.Birth = firstIDs(ids), ids[0].Birth
+		c.Inherited = slices.ContainsFunc(ids, func(id kv.ID) bool { return id.Birth == origin.InheritedBirth })
+	}
+	return c
+}
+
+func toStore(member string, c origin.Claim) api.Store {
+	store := api.Store{Member: member, Entries: c.Entries}
+	if len(c.IDs) > 0 {
+		store.ID = c.IDs[0]
+	}
+	if c.LastWrite > 1 {
+		store.LastWrite = kv.Version(c.LastWrite).Time()
+	}
+	return store
+}
+
+// settle ends the start or a conflict.
+func (d *Identity) settle() {
+	d.mu.Lock()
+	d.record = d.record.Settle(d.settings)
+	d.mu.Unlock()
+	d.admission.Settle()
+}
+
+// endConflict is settle outside an assessment of the view. It returns when the view shows the end.
+func (d *Identity) endConflict() {
+	d.settle()
+	d.cfg.View.Reassess()
+}
+
+// atHome notes that the store belongs to the cluster with the present name and keys.
+func (d *Identity) atHome() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.record.Renamed(d.settings) {
+		d.admission.SaveSoon()
+	}
+	d.record, d.moved = d.record.Home(d.settings), false
+}
+
+// adopts is origin.Facts.Adopt.
+func (d *Identity) adopts() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.cfg.Adopt || d.moved
+}
+
+var errUndecided = errors.New("the agent has not joined its cluster yet: its name, key or seeds have changed, and it has not compared its store with theirs")
+
+// Leaving saves that the operator takes this host out of its cluster.
+func (d *Identity) Leaving() error {
+	settings := d.present()
+	d.mu.Lock()
+	d.record.Left, d.record.Returned = &settings.Credentials, false
+	d.mu.Unlock()
+	if d.admission.Phase() == kv.InConflict {
+		d.changing.Lock() // no adoption may be half done
+		defer d.changing.Unlock()
+	}
+	if err := d.admission.SaveRecord(); err != nil && !d.kv.Blank() {
+		return fmt.Errorf("the agent leaves, but cannot save that; in another cluster, it will wait for 'gossip cluster adopt': %w", err)
+	}
+	return nil
+}
+
+// Saved describes the store at the start, for the cluster.
+func (d *Identity) Saved() cluster.SavedStore {
+	record := d.currentRecord()
+	return cluster.SavedStore{IDs: d.writtenIDs(), Renamed: record.Renamed(d.settings), Reseeded: record.Reseeded(d.settings)}
+}
+
+// State is the signal for the cluster.
+func (d *Identity) State() cluster.StoreState {
+	phase := d.admission.Phase()
+	state := cluster.StoreState{Digest: uint64(d.kv.Digest()), Decided: phase != kv.Starting, Conflict: phase == kv.InConflict}
+	if d.admission.Usable() != nil { // matches no other store while the agent does not know its cluster
+		state.IDs = []string{d.admission.Other().ID}
+	} else {
+		state.IDs = d.writtenIDs()
+	}
+	return state
+}
+
+// writtenIDs returns the first IDs of the store, or none if it is blank.
+func (d *Identity) writtenIDs() []string {
+	if d.kv.Blank() {
+		return nil
+	}
+	return firstIDs(d.kv.IDs())
+}
+
+func firstIDs(ids []kv.ID) (names []string) {
+	for _, id := range ids[:min(len(ids), origin.MaxIDs)] {
+		names = append(names, id.Name)
+	}
+	return names
+}

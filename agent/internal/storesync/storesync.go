@@ -1,0 +1,116 @@
+// Package storesync makes the store of an agent that of its cluster. It is the only package that knows
+// both: the seeds, name and keys of package cluster, and the IDs of package entries.
+//
+// Identity decides which store that is, by the rule of package origin. Sync schedules the comparisons
+// with other members, and decides when the store is complete.
+package storesync
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Cluster is the membership; see package cluster. Its methods do not block, except the last three.
+type Cluster interface {
+	// Settings returns the cluster name, the gossip keys, the sorted seeds, and the agent's own address.
+	Settings() (name string, keys [][]byte, seeds []string, self string)
+	// SeedMembers returns the other live gossip agents that are seeds. pending means that the first
+	// attempt to join the seeds may bring more. none means that the agent has no seed but itself.
+	SeedMembers() (names []string, pending, none bool)
+	// Seeks reports whether the agent has other seeds than itself, or looks for members in another way.
+	Seeks() bool
+	// Refused reports whether the agent remembers no member, and a seed has another name or key.
+	Refused() bool
+	// Joining reports whether members that appear are found by this agent, so that it needs their entries.
+	Joining() bool
+	// Moved is called before the store is set aside, because the host is in another cluster.
+	Moved()
+	// Call is peer.Peer.Call.
+	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
+	// FetchMembers returns when the view has the live members that a member knows.
+	FetchMembers(ctx context.Context, member string) error
+}
+
+// Config sets up a Sync.
+type Config struct {
+	Self string
+	// Store and Saved are the results of entries.Open.
+	Store *entries.Store
+	Saved []byte
+	// Repairs is entries.Config.Repairs.
+	Repairs *antientropy.Repairer[string]
+	View    *view.Store
+	Cluster Cluster
+	// Adopt ends a conflict without the operator, by taking the store of the seeds.
+	Adopt bool
+	// Rollouts returns the keys whose rollouts in a store have not ended. It may be nil.
+	Rollouts func(kv.Reader) []string
+	Now      func() time.Time // the wall clock
+	Log      hclog.Logger
+}
+
+// Sync compares a store with those of other members. Safe for concurrent use.
+type Sync struct {
+	cfg        Config
+	log        hclog.Logger
+	life       *life.Group
+	identity   *Identity
+	admission  *entries.Admission
+	replicator *entries.Replicator
+
+	mu        sync.Mutex
+	readiness readiness
+}
+
+// homeInterval is the time between two attempts to confirm a new name or key.
+const homeInterval = 10 * time.Second
+
+// Start starts the store, and adds its waits to the view. Comparisons run from the first member in the
+// view until ctx ends. Call Stop before that of the store.
+func Start(ctx context.Context, cfg Config) *Sync {
+	s := &Sync{
+		cfg: cfg, log: cfg.Log, life: life.New(ctx), readiness: newReadiness(cfg.Self),
+		admission: cfg.Store.Admission(), replicator: cfg.Store.Replicator(),
+	}
+	s.identity = &Identity{
+		cfg: &s.cfg, log: s.log, life: s.life, changing: make(turn, 1),
+		store: cfg.Store, kv: s.admission.Entries(), admission: s.admission, replicator: s.replicator,
+	}
+	cfg.Store.Start(s.identity.open(cfg.Saved))
+	cfg.View.SetReview(s.review)
+	s.life.Go(func() { cfg.Repairs.Run(s.life, &comparisons{sync: s}) })
+	s.life.Every(homeInterval, func(time.Time) { s.identity.confirmHome() })
+	return s
+}
+
+// Stop ends the comparisons.
+func (s *Sync) Stop(ctx context.Context) error { return s.life.Stop(ctx) }
+
+// Identity returns the identity of the store.
+func (s *Sync) Identity() *Identity { return s.identity }
+
+// review adds what the store waits for to the confidence in a list of members.
+func (s *Sync) review(members []*view.Member, c *view.Confidence) {
+	joining, refused, conflict := s.cfg.Cluster.Joining(), s.cfg.Cluster.Refused(), s.admission.Conflict()
+	s.mu.Lock()
+	s.readiness.conflict = conflict != nil
+	s.readiness.review(time.Now(), members, joining, refused, c)
+	s.replicator.SetProgress(s.readiness.complete, s.readiness.full)
+	s.mu.Unlock()
+	if conflict != nil {
+		c.Await(view.WaitDecision, conflict.Error())
+	}
+	if c.Synced && s.admission.Phase() == kv.Starting { // there is no member to ask
+		s.identity.settle()
+	}
+}

@@ -1,0 +1,91 @@
+package view
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Wait is something that an agent needs before it is ready.
+type Wait uint8
+
+// The waits, in the order in which they are reported.
+const (
+	WaitAcceptance   Wait = iota // a seed that accepts its name and key
+	WaitSeeds                    // an answer of its seeds
+	WaitSavedMembers             // an answer of a member of its last run
+	WaitEntries                  // the entries and services of its cluster
+	WaitMajority                 // the members that it has lost
+	WaitComparison               // a comparison of entries that succeeds
+	WaitDecision                 // an operator who chooses between two stores
+	WaitSpace                    // room for the entries of its cluster
+	waitCount
+)
+
+// effect is what a wait means for readers of the view.
+type effect uint8
+
+const (
+	unsynced effect = iota // the list of members or services is incomplete
+	isolated               // members that appear as failed may be alive
+	unready                // the view is reliable, but the entries are not
+)
+
+var waitTable = [waitCount]struct {
+	name   string
+	effect effect
+}{
+	WaitAcceptance:   {"acceptance", unsynced},
+	WaitSeeds:        {"seeds", unsynced},
+	WaitSavedMembers: {"saved-members", unsynced},
+	WaitEntries:      {"entries", unsynced},
+	WaitMajority:     {"majority", isolated},
+	WaitComparison:   {"comparison", isolated},
+	WaitDecision:     {"decision", unready},
+	WaitSpace:        {"space", unready},
+}
+
+// RefusedText is the reason for WaitAcceptance.
+const RefusedText = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
+
+// Await adds a wait with its reason, and sets the fields that follow from it. The first reason that
+// affects readers becomes the evidence.
+func (c *Confidence) Await(w Wait, reason string) {
+	c.waits[w] = cmp.Or(c.waits[w], reason)
+	switch effect := waitTable[w].effect; {
+	case effect == unsynced:
+		c.Synced, c.Evidence = false, cmp.Or(c.Evidence, reason)
+	case effect == isolated && (!c.Isolated || c.Remaining):
+		c.Isolated, c.Remaining, c.Evidence = true, false, reason
+	}
+}
+
+// Awaits reports whether the agent has a wait.
+func (c *Confidence) Awaits(w Wait) bool { return c.waits[w] != "" }
+
+// Waiting is a wait for users.
+type Waiting struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// Waits returns all that the agent waits for. It is ready if there is nothing.
+func (c *Confidence) Waits() (list []Waiting) {
+	for w, reason := range c.waits {
+		if reason != "" {
+			list = append(list, Waiting{waitTable[w].name, reason})
+		}
+	}
+	return list
+}
+
+// Unready returns "waits for" and the names of the waits, or "" if the agent is ready.
+func (c *Confidence) Unready() string {
+	var names []string
+	for _, w := range c.Waits() {
+		names = append(names, w.Name)
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "waits for: " + strings.Join(names, ", ")
+}
