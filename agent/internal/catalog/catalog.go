@@ -49,6 +49,7 @@ type Catalog struct {
 	parser    Parser
 	members   map[string][]service.Instance // by name; sorted by ID, and shared with the view
 	disputed  map[string]time.Time          // by key: until when a buried instance is kept
+	unknown   map[string]time.Time          // by owner of a buried node: until when it may answer; zero while it is away
 	orphans   map[string]time.Time          // by owner: when to bury its entries
 	own       map[string][]byte             // by key; nil until the first Publish
 	published []service.Instance            // what own was made from, sorted by ID
@@ -62,7 +63,7 @@ type Catalog struct {
 func New(cfg Config) *Catalog {
 	c := &Catalog{
 		cfg: cfg, members: map[string][]service.Instance{},
-		disputed: map[string]time.Time{}, orphans: map[string]time.Time{},
+		disputed: map[string]time.Time{}, orphans: map[string]time.Time{}, unknown: map[string]time.Time{},
 	}
 	c.catchUp = cfg.Store.Follow(Prefix, c.apply)
 	return c
@@ -91,6 +92,9 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 		}
 		if ok && e.Writer == node && !c.dispute(node, id, e) {
 			c.set(changed, node, id, e)
+		}
+		if ok && id == "" && node != c.cfg.Self {
+			c.setUnknown(changed, node, e.Buried())
 		}
 	}
 	c.register(changed)
@@ -174,6 +178,11 @@ func (c *Catalog) set(changed *edits, node, id string, e *kv.Entry) {
 // register publishes changes in one revision of the view.
 func (c *Catalog) register(changed *edits) {
 	changed.flush()
+	for node, list := range changed.lists {
+		if _, unknown := c.unknown[node]; unknown && c.find(node, "") == nil {
+			changed.lists[node] = slices.Concat([]service.Instance{unknownNode}, list)
+		}
+	}
 	c.cfg.View.Register(changed.lists)
 }
 

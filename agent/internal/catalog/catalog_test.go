@@ -115,3 +115,43 @@ func TestAdmit(t *testing.T) {
 		t.Error("an instance that is too large holds back another one")
 	}
 }
+
+// A member that was forgotten returns with a service in its tags. It may still be in maintenance.
+func TestBuriedNodeGetsNoTrafficUntilItAnswers(t *testing.T) {
+	t.Parallel()
+	maintenance := []service.Instance{{Name: "node", Status: service.Maintenance}}
+	for owner, want := range map[string][2]bool{"objects": {false, false}, "confirms": {true, true}, "is silent": {false, true}} {
+		a, b := newMember("a", "ab"), newMember("b", "bc")
+		a.Publish(maintenance)
+		b.pull(a)
+		b.Forget("a")
+		b.Sweep(time.Now())
+		b.catchUp()
+		b.Sweep(time.Now().Add(time.Minute))
+		b.cfg.View.Publish([]*view.Member{
+			{Name: "a", Status: view.StatusAlive, DelegateMax: view.GossipVersion, Tags: map[string]string{"svc:web": "80"}},
+		})
+		traffic := func() bool {
+			m, _ := b.cfg.View.Load().Member("a")
+			instances, _ := m.Instances()
+			return instances[0].Available()
+		}
+		if traffic() {
+			t.Errorf("the owner %s: it gets traffic before that", owner)
+		}
+		if owner == "confirms" {
+			a = newMember("a", "ab")
+			a.Publish(nil)
+		}
+		if owner != "is silent" {
+			a.pull(b)
+			b.pull(a)
+		}
+		soon := traffic()
+		b.Sweep(time.Now().Add(2 * time.Minute))
+		b.Sweep(time.Now().Add(3 * time.Minute))
+		if got := [2]bool{soon, traffic()}; got != want {
+			t.Errorf("the owner %s: traffic at once and later is %v, want %v", owner, got, want)
+		}
+	}
+}

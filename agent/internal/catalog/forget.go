@@ -5,6 +5,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 const (
@@ -41,6 +42,24 @@ func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
 	return true
 }
 
+// unknownNode stands for the buried entry of a node. The tags of a member arrive before its entries, so
+// their services would otherwise get traffic although the member is still in maintenance.
+var unknownNode = service.Instance{Name: "node", Status: service.Critical, Output: "the member was forgotten, and has not reported its state since"}
+
+// setUnknown notes whether the entry of a node is buried.
+func (c *Catalog) setUnknown(changed *edits, node string, buried bool) {
+	if _, was := c.unknown[node]; was == buried {
+		return
+	}
+	if buried {
+		c.unknown[node] = time.Time{}
+	} else {
+		delete(c.unknown, node)
+	}
+	changed.flush()
+	changed.lists[node] = c.members[node]
+}
+
 // Sweep does the work that depends on time.
 func (c *Catalog) Sweep(now time.Time) {
 	c.mu.Lock()
@@ -63,6 +82,14 @@ func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 		case !listed || now.After(until):
 			delete(c.disputed, key)
 			changed.remove(node, id)
+		}
+	}
+	for node, until := range c.unknown {
+		switch m, listed := snap.Member(node); {
+		case c.cfg.Store.Get(serviceKey(node, "")) == nil, !until.IsZero() && now.After(until):
+			c.setUnknown(changed, node, false)
+		case until.IsZero() && listed && m.Status == view.StatusAlive:
+			c.unknown[node] = now.Add(disputeTime)
 		}
 	}
 	c.register(changed)
