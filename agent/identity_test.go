@@ -705,3 +705,19 @@ func TestFirstWritesWaitForTheCluster(t *testing.T) {
 		})
 	}
 }
+
+// The only seed loses its entries in a power cut, starts first, and a boot script writes there.
+func TestWriteAtSeedThatHasLostItsEntries(t *testing.T) {
+	eachGuard(t, func(_ *testing.T, f fleet, p place) {
+		f.run(p, 0)
+		f.run(p.with(0), 1, 2)
+		f.put(1, "a=1")
+		f.down(0, 1, 2)
+		f.must(os.Remove(filepath.Join(f.dir, nthName(0), "kv.db")))
+		f.run(p, 0)
+		f.put(0, "b=1")
+		f.run(p.with(0), 1, 2)
+		time.Sleep(5 * time.Second)
+		f.one("a=1 b=1", 0, 1, 2)
+	})
+}

@@ -71,6 +71,9 @@ func (c *Cluster) Seeks() bool {
 	return len(addrs) > 0 || unknown || c.cfg.Discover != "" || c.seeds.asked.Load()
 }
 
+// Remembers reports whether this agent had members in its last run that have not left.
+func (c *Cluster) Remembers() bool { return len(c.last.addrs()) > 0 }
+
 // MembersAt returns the other live gossip agents at the addresses of a join. With wait, it gives a
 // member that is listed as left or failed a moment to prove that it is back.
 func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []string {

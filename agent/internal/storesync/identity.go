@@ -35,6 +35,9 @@ type Identity struct {
 	settings origin.Settings
 	// doubtful means that the agent has started with a store that its seeds may not have.
 	doubtful bool
+	// emptied means that the agent has started with a blank store, although it remembers members. What is
+	// written before they return belongs to their store.
+	emptied bool
 	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
 	changing turn
 	kinships kinships
@@ -64,7 +67,7 @@ func (d *Identity) open(saved []byte) entries.Start {
 	switch {
 	case d.kv.Blank():
 		d.kv.SetID(d.newID(d.settings.Birth()))
-		d.record = d.record.Settle(d.settings)
+		d.record, d.emptied = d.record.Settle(d.settings), d.cfg.Cluster.Remembers()
 		return start
 	case len(d.kv.IDs()) == 0:
 		d.kv.SetID(d.newID(origin.InheritedBirth))
@@ -105,7 +108,7 @@ func (d *Identity) claim() origin.Claim {
 	for _, id := range d.kv.IDs() {
 		births = append(births, id.Birth)
 	}
-	c.Origins, c.Seeks = d.present().Origins(births), d.cfg.Cluster.Seeks()
+	c.Origins, c.Seeks = d.present().Origins(births), d.emptied || d.cfg.Cluster.Seeks()
 	confidence := &d.cfg.View.Load().Confidence
 	c.Ready = confidence.Synced && !confidence.Awaits(view.WaitSpace)
 	c.Phase, c.Shared, c.Renamed = d.admission.Phase(), record.Shared, record.Renamed(d.settings)

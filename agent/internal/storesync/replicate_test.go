@@ -114,6 +114,8 @@ func (a *agent) Refused() bool { return false }
 
 func (a *agent) Joining() bool { return false }
 
+func (a *agent) Remembers() bool { return false }
+
 func (a *agent) Moved() {}
 
 func (a *agent) EntryRoom() int { return 1300 }

@@ -29,6 +29,8 @@ type Cluster interface {
 	SeedMembers() (names []string, pending, none bool)
 	// Seeks reports whether the agent has other seeds than itself, or looks for members in another way.
 	Seeks() bool
+	// Remembers reports whether the agent had members in its last run that have not left.
+	Remembers() bool
 	// Refused reports whether the agent remembers no member, and a seed has another name or key.
 	Refused() bool
 	// Joining reports whether members that appear are found by this agent, so that it needs their entries.
