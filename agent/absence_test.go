@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/host"
-	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -17,7 +16,7 @@ func TestFormerPrimaryReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const others = 4
 		b, dir := newBubble(t), t.TempDir()
-		defer b.end()
+		defer b.End()
 		must := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -26,18 +25,13 @@ func TestFormerPrimaryReturns(t *testing.T) {
 		}
 		boot := func(check func(string) service.Status) {
 			cfg := DefaultConfig()
-			cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = nthName(others), nthAddr(others).String(), dir, "ERR"
+			cfg.NodeName, cfg.DataDir, cfg.LogLevel = nthName(others), dir, "ERR"
 			cfg.RetryJoin = []string{nthAddr(0).String()}
-			a, err := New(cfg, Options{})
-			must(err)
-			endpoint, err := b.net.Listen(nthAddr(others))
-			must(err)
-			must(a.Start(host.With(t.Context(), host.Host{Transport: endpoint, Sockets: new(simnet.Loopback), Check: check})))
-			b.agents[cfg.NodeName] = a
+			b.Agents[cfg.NodeName] = startSimulated(t, b.Net, nthAddr(others), cfg, host.Host{Check: check})
 		}
 		var listed atomic.Int64
 		for i := range others {
-			b.startNth(i, nil)
+			b.StartNth(i, nil)
 			eachRevision(b.nth(i), func(snap *view.Snapshot) {
 				if m, ok := snap.Member(nthName(others)); ok && m.Status == view.StatusAlive && len(m.Registered) > 0 && m.Registered[0].Available() {
 					listed.Add(1)
@@ -47,7 +41,7 @@ func TestFormerPrimaryReturns(t *testing.T) {
 		boot(func(string) service.Status { return service.Passing })
 		must(b.register(others, `{"name": "web", "check": {"tcp": "127.0.0.1:80", "interval": "10s", "failures_before_critical": 3}}`))
 		time.Sleep(15 * time.Second)
-		b.stop(nthName(others))
+		b.Stop(nthName(others))
 		time.Sleep(20 * time.Second)
 		if listed.Swap(0) == 0 {
 			t.Fatal("the primary was never listed")
@@ -56,7 +50,7 @@ func TestFormerPrimaryReturns(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			return service.Critical
 		})
-		b.sees(others+1, func(string) bool { return true }, 10*time.Second)
+		b.Sees(others+1, func(string) bool { return true }, 10*time.Second)
 		time.Sleep(30 * time.Second)
 		if n := listed.Load(); n > 0 {
 			t.Errorf("%d revisions list the former primary", n)
@@ -68,17 +62,17 @@ func TestFormerPrimaryReturns(t *testing.T) {
 func TestFailedMemberKeepsTagsAcrossRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, dir := newBubble(t), t.TempDir()
-		defer b.end()
+		defer b.End()
 		saving := func(cfg *Config) { cfg.DataDir = dir }
-		b.startNth(0, saving)
+		b.StartNth(0, saving)
 		for i := 1; i < 3; i++ {
-			b.startNth(i, func(cfg *Config) { cfg.Tags = map[string]string{"svc:gossip": "8500"} })
+			b.StartNth(i, func(cfg *Config) { cfg.Tags = map[string]string{"svc:gossip": "8500"} })
 		}
-		b.sees(3, func(string) bool { return true }, 10*time.Second)
-		b.stop(nthName(2))
-		b.sees(2, func(string) bool { return true }, time.Minute)
-		b.stop(nthName(0))
-		b.startNth(0, saving)
+		b.Sees(3, func(string) bool { return true }, 10*time.Second)
+		b.Stop(nthName(2))
+		b.Sees(2, func(string) bool { return true }, time.Minute)
+		b.Stop(nthName(0))
+		b.StartNth(0, saving)
 		time.Sleep(time.Second)
 		if m, ok := b.nth(0).View().Load().Member(nthName(2)); !ok || m.Status != view.StatusFailed || m.Tags["svc:gossip"] != "8500" {
 			t.Errorf("got %+v", m)

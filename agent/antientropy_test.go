@@ -13,23 +13,23 @@ var idleAgents = flag.Int("idle-agents", 40, "number of agents in TestIdleTraffi
 func TestIdleTraffic(t *testing.T) {
 	n := *idleAgents
 	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
-		if err := b.agents[nthName(0)].UserEvent("deploy", nil, false); err != nil {
+		if err := b.Agents[nthName(0)].UserEvent("deploy", nil, false); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.agents[nthName(1)].Leave(t.Context()); err != nil {
+		if err := b.Agents[nthName(1)].Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		b.stop(nthName(1))
-		b.stop(nthName(2))
+		b.Stop(nthName(1))
+		b.Stop(nthName(2))
 		time.Sleep(time.Minute)
-		b.startNth(n, nil)
-		b.startNth(n+1, nil)
+		b.StartNth(n, nil)
+		b.StartNth(n+1, nil)
 		time.Sleep(time.Minute)
 
 		const span = 3 * time.Minute
-		before := b.net.Counters()
+		before := b.Net.Counters()
 		time.Sleep(span)
-		after := b.net.Counters()
+		after := b.Net.Counters()
 		const packetHeaders, connectionHeaders = 28, 400
 		dials := after.Dials - before.Dials
 		bytes := after.PacketBytes - before.PacketBytes + packetHeaders*(after.Packets-before.Packets) +
@@ -45,10 +45,10 @@ func TestIdleTraffic(t *testing.T) {
 // A comparison spreads an entry whose pushes were lost.
 func TestLostEntryIsFetched(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testing.T, b *bubble) {
-		b.net.Loss(1)
+		b.Net.Loss(1)
 		b.write(nthName(0), "key", "value")
 		synctest.Wait()
-		b.net.Loss(0)
+		b.Net.Loss(0)
 		b.same("key=value", 10*time.Second)
 	})
 }

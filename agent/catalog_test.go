@@ -25,12 +25,12 @@ func TestReturnAfterReconnectTimeout(t *testing.T) {
 						}
 					})
 				}
-				b.net.Partition(func(a netip.AddrPort) int { return max(0, a.Addr().Compare(nthAddr(2).Addr())) })
+				b.Net.Partition(func(a netip.AddrPort) int { return max(0, a.Addr().Compare(nthAddr(2).Addr())) })
 				time.Sleep(12 * time.Minute)
-				b.net.Partition(func(netip.AddrPort) int { return 0 })
-				b.sees(3+away, everyone, 10*time.Minute)
+				b.Net.Partition(func(netip.AddrPort) int { return 0 })
+				b.Sees(3+away, everyone, 10*time.Minute)
 				time.Sleep(time.Minute)
-				for name, a := range b.agents {
+				for name, a := range b.Agents {
 					for owner := range 3 + away {
 						if webStatus(a.View().Load(), owner) != "passing" {
 							t.Errorf("%s lacks the instance of agent %d", name, owner)
@@ -67,19 +67,19 @@ func TestFailedMemberOutlivesRestarts(t *testing.T) {
 	dir := t.TempDir()
 	change := func(cfg *Config) { cfg.DataDir, cfg.ReconnectTimeout = dir, 4*time.Minute }
 	withServices(t, 3, change, func(t *testing.T, b *bubble) {
-		b.stop(nthName(2))
+		b.Stop(nthName(2))
 		for i := range 2 {
 			time.Sleep(time.Minute)
-			b.stop(nthName(i))
-			b.startNth(i, change)
+			b.Stop(nthName(i))
+			b.StartNth(i, change)
 		}
 		for _, want := range []string{"failed", "unknown"} {
 			time.Sleep(90 * time.Second)
-			for name := range b.agents {
-				if m, ok := b.agents[name].View().Load().Member(nthName(2)); ok && len(m.Tags) > 0 {
+			for name := range b.Agents {
+				if m, ok := b.Agents[name].View().Load().Member(nthName(2)); ok && len(m.Tags) > 0 {
 					t.Errorf("%s: the member has the tags %v", name, m.Tags)
 				}
-				got, stored := b.status(name, nthName(2)), strings.Contains(b.entries(name), nthName(2))
+				got, stored := b.Status(name, nthName(2)), strings.Contains(b.entries(name), nthName(2))
 				if got != want || stored != (want == "failed") {
 					t.Errorf("%s: the member is %s, want %s; its instance is stored: %t", name, got, want, stored)
 				}
@@ -90,9 +90,9 @@ func TestFailedMemberOutlivesRestarts(t *testing.T) {
 
 func TestReturningMemberReplacesItsOldResults(t *testing.T) {
 	withServices(t, 8, nil, func(t *testing.T, b *bubble) {
-		b.stop(nthName(7))
+		b.Stop(nthName(7))
 		time.Sleep(time.Minute)
-		a := b.start(nthName(7), nthAddr(7), nil)
+		a := b.Start(nthName(7), nthAddr(7), nil)
 		if err := b.register(7, `{"name": "web", "check": {"ttl": "1h"}}`); err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/host"
-	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -33,8 +32,8 @@ type awaiting struct {
 func withAwaiting(t *testing.T, test func(*awaiting)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &awaiting{bubble: newBubble(t), dir: t.TempDir()}
-		defer f.end()
-		f.startNth(0, nil)
+		defer f.End()
+		f.StartNth(0, nil)
 		eachRevision(f.nth(0), func(snap *view.Snapshot) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -51,17 +50,13 @@ func withAwaiting(t *testing.T, test func(*awaiting)) {
 }
 
 func (f *awaiting) boot() {
-	f.t.Helper()
+	f.T.Helper()
 	cfg := DefaultConfig()
-	cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = nthName(1), nthAddr(1).String(), f.dir, "ERR"
+	cfg.NodeName, cfg.DataDir, cfg.LogLevel = nthName(1), f.dir, "ERR"
 	cfg.RetryJoin, cfg.RetryInterval = []string{nthAddr(0).String()}, time.Second
 	cfg.AwaitEntryHandlers, cfg.EventHandlers = true, []string{"entry:release/=./deploy", "entry:other/=./apply"}
-	a, err := New(cfg, Options{})
-	f.must(err)
-	endpoint, err := f.net.Listen(nthAddr(1))
-	f.must(err)
-	f.must(a.Start(host.With(f.t.Context(), host.Host{Transport: endpoint, Sockets: new(simnet.Loopback), Shell: f.handle})))
-	f.agents[cfg.NodeName] = a
+	a := startSimulated(f.T, f.Net, nthAddr(1), cfg, host.Host{Shell: f.handle})
+	f.Agents[cfg.NodeName] = a
 	if !a.services.HasServices() {
 		f.must(f.register(1, `{"name": "web", "check": {"ttl": "1000h", "status": "passing"}}`))
 	}
@@ -69,7 +64,7 @@ func (f *awaiting) boot() {
 		for tick := time.Tick(time.Second); ; {
 			select {
 			case <-tick:
-				_, _ = a.CheckUpdate(f.t.Context(), api.CheckUpdateRequest{ID: "service:web", Status: service.Passing}) // fails during a stop
+				_, _ = a.CheckUpdate(f.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: service.Passing}) // fails during a stop
 			case <-a.Done():
 				return
 			}
@@ -78,9 +73,9 @@ func (f *awaiting) boot() {
 }
 
 func (f *awaiting) must(err error) {
-	f.t.Helper()
+	f.T.Helper()
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 }
 
@@ -98,18 +93,18 @@ func (f *awaiting) handle(_ string, env []string, value []byte) error {
 
 // expect checks the statuses of host 1 from the last call until some time from now.
 func (f *awaiting) expect(when string, wait time.Duration, want string) {
-	f.t.Helper()
+	f.T.Helper()
 	time.Sleep(wait)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if got := strings.Join(f.seen, " "); got != want {
-		f.t.Fatalf("%s: got %q, want %q", when, got, want)
+		f.T.Fatalf("%s: got %q, want %q", when, got, want)
 	}
 	f.seen = f.seen[len(f.seen)-1:]
 }
 
 func (f *awaiting) restart(down time.Duration, meanwhile func()) {
-	f.stop(nthName(1))
+	f.Stop(nthName(1))
 	if meanwhile != nil {
 		meanwhile()
 	}
@@ -118,15 +113,15 @@ func (f *awaiting) restart(down time.Duration, meanwhile func()) {
 }
 
 func (f *awaiting) rollOut(value string, want api.RolloutState) {
-	f.t.Helper()
+	f.T.Helper()
 	session := f.nth(0).session()
-	r, err := session.RolloutStart(f.t.Context(), api.RolloutStartRequest{Key: "release/web", Value: []byte(value), Options: api.RolloutOptions{Service: "web"}})
+	r, err := session.RolloutStart(f.T.Context(), api.RolloutStartRequest{Key: "release/web", Value: []byte(value), Options: api.RolloutOptions{Service: "web"}})
 	for until := time.Now().Add(10 * time.Minute); err == nil && !r.State.Ended() && time.Now().Before(until); {
 		time.Sleep(time.Second)
-		r, err = session.RolloutStatus(f.t.Context(), api.RolloutStatusRequest{Key: "release/web"})
+		r, err = session.RolloutStatus(f.T.Context(), api.RolloutStatusRequest{Key: "release/web"})
 	}
 	if err != nil || r.State != want {
-		f.t.Fatalf("got %+v, %v; want %s", r, err, want)
+		f.T.Fatalf("got %+v, %v; want %s", r, err, want)
 	}
 }
 
@@ -187,20 +182,20 @@ func TestFailedCandidateIsNotRepeated(t *testing.T) {
 		time.Sleep(time.Minute)
 		session := f.nth(0).session()
 		expect := func(want int) {
-			f.t.Helper()
+			f.T.Helper()
 			time.Sleep(5 * time.Minute)
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if f.failures != want {
-				f.t.Errorf("the handler has failed %d times, want %d", f.failures, want)
+				f.T.Errorf("the handler has failed %d times, want %d", f.failures, want)
 			}
 		}
-		_, err := session.RolloutStart(f.t.Context(), api.RolloutStartRequest{
+		_, err := session.RolloutStart(f.T.Context(), api.RolloutStartRequest{
 			Key: "release/web", Value: []byte("bad"), Options: api.RolloutOptions{Service: "web", OnFailure: "pause"},
 		})
 		f.must(err)
 		expect(1)
-		_, err = session.RolloutControl(f.t.Context(), api.RolloutControlRequest{Key: "release/web", Action: "resume"})
+		_, err = session.RolloutControl(f.T.Context(), api.RolloutControlRequest{Key: "release/web", Action: "resume"})
 		f.must(err)
 		expect(2)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
@@ -34,7 +35,7 @@ func BenchmarkImportAndJoin(b *testing.B) {
 			for b.Loop() {
 				network, cfg := simnet.New(simnet.Options{}), DefaultConfig()
 				cfg.NodeName, cfg.LogLevel, cfg.DataDir, cfg.KVWriteRate = "first", "ERR", b.TempDir(), 1_000_000
-				first := startSimulated(b, network, nthAddr(0), cfg)
+				first := startSimulated(b, network, nthAddr(0), cfg, host.Host{})
 				began := processorTime(b)
 				for rest := writes; len(rest) > 0; rest = rest[1000:] {
 					if _, err := first.KVWrite(b.Context(), api.KVWriteRequest{Writes: rest[:1000]}); err != nil {
@@ -44,7 +45,7 @@ func BenchmarkImportAndJoin(b *testing.B) {
 				imported, began = imported+processorTime(b)-began, processorTime(b)
 
 				cfg.NodeName, cfg.StartJoin = "second", []string{nthAddr(0).String()}
-				second := startSimulated(b, network, nthAddr(1), cfg)
+				second := startSimulated(b, network, nthAddr(1), cfg, host.Host{})
 				for snap, changed := second.View().Watch(); !snap.Confidence.Synced; snap, changed = second.View().Watch() {
 					<-changed
 				}

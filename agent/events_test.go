@@ -13,7 +13,7 @@ import (
 
 // isolateLast separates the last of four agents from the others.
 func (b *bubble) isolateLast() {
-	b.net.Partition(func(a netip.AddrPort) int { return a.Compare(nthAddr(3)) + 1 })
+	b.Net.Partition(func(a netip.AddrPort) int { return a.Compare(nthAddr(3)) + 1 })
 }
 
 // deploys returns the payloads that have reached the handlers since the last call.
@@ -46,11 +46,11 @@ func TestOldEventAfterPartition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 4, nil, func(t *testing.T, b *bubble) {
 				cursors := map[string]*event.Cursor{}
-				for name, a := range b.agents {
+				for name, a := range b.Agents {
 					cursors[name] = a.events.Subscribe()
 				}
 				deploy := func(i int, release string) {
-					if _, err := b.agents[nthName(i)].cluster.UserEvent(t.Context(), "deploy", []byte(release), tt.coalesce); err != nil {
+					if _, err := b.Agents[nthName(i)].cluster.UserEvent(t.Context(), "deploy", []byte(release), tt.coalesce); err != nil {
 						t.Fatal(err)
 					}
 					time.Sleep(1200 * time.Millisecond)
@@ -61,7 +61,7 @@ func TestOldEventAfterPartition(t *testing.T) {
 					deploy(0, release)
 				}
 				time.Sleep(tt.isolation)
-				b.net.Partition(func(netip.AddrPort) int { return 0 })
+				b.Net.Partition(func(netip.AddrPort) int { return 0 })
 				time.Sleep(3 * time.Minute)
 				for name, c := range cursors {
 					want := tt.others
@@ -80,7 +80,7 @@ func TestOldEventAfterPartition(t *testing.T) {
 func TestWaitForEventDuringFailures(t *testing.T) {
 	withCluster(t, 4, nil, func(t *testing.T, b *bubble) {
 		wait := func(i int) (api.EventReceiptsResponse, error) {
-			return b.agents[nthName(i)].EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "deploy", Coalesce: true, Wait: time.Minute})
+			return b.Agents[nthName(i)].EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "deploy", Coalesce: true, Wait: time.Minute})
 		}
 		b.isolateLast()
 		resp, err := wait(0)
@@ -101,8 +101,8 @@ func TestWaitForEventDuringFailures(t *testing.T) {
 			t.Errorf("the isolated agent returns %v", err)
 		}
 
-		b.start("new", nthAddr(9), func(cfg *Config) { cfg.RetryJoin = []string{nthAddr(8).String()} })
-		_, err = b.agents["new"].EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
+		b.Start("new", nthAddr(9), func(cfg *Config) { cfg.RetryJoin = []string{nthAddr(8).String()} })
+		_, err = b.Agents["new"].EventReceipts(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
 		if err == nil || !strings.Contains(err.Error(), "has not reached its cluster") {
 			t.Errorf("an agent that has not joined returns %v", err)
 		}
@@ -113,7 +113,7 @@ func TestWaitForEventDuringFailures(t *testing.T) {
 func TestQueryLargerThanAPacket(t *testing.T) {
 	change := func(c *Config) { c.Profile, c.QuerySizeLimit = "serf-lan", 8192 }
 	withCluster(t, 3, change, func(t *testing.T, b *bubble) {
-		_, records, err := b.agents[nthName(0)].cluster.Query(t.Context(), api.QueryRequest{Name: "q", Payload: make([]byte, 4000), RequestAck: true})
+		_, records, err := b.Agents[nthName(0)].cluster.Query(t.Context(), api.QueryRequest{Name: "q", Payload: make([]byte, 4000), RequestAck: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ type fleet struct {
 func withFleet(t *testing.T, test func(*testing.T, fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fleet{newBubble(t), t.TempDir()}
-		defer f.end()
+		defer f.End()
 		test(t, f)
 	})
 }
@@ -28,7 +28,7 @@ func withFleet(t *testing.T, test func(*testing.T, fleet)) {
 // boot starts hosts with a cluster name. They join the seed.
 func (f fleet) boot(cluster string, seed int, hosts ...int) {
 	for _, i := range hosts {
-		f.start(nthName(i), nthAddr(i), func(cfg *Config) {
+		f.Start(nthName(i), nthAddr(i), func(cfg *Config) {
 			cfg.Cluster, cfg.DataDir, cfg.RetryInterval = cluster, f.dir, time.Second
 			if i != seed {
 				cfg.RetryJoin = []string{nthAddr(seed).String()}
@@ -39,10 +39,10 @@ func (f fleet) boot(cluster string, seed int, hosts ...int) {
 }
 
 func (f fleet) want(entries string, hosts ...int) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, i := range hosts {
 		if got := f.entries(nthName(i)); got != entries || f.nth(i).backend.Ready() != nil {
-			f.t.Errorf("host %d has %q, want %q; ready: %v", i, got, entries, f.nth(i).backend.Ready())
+			f.T.Errorf("host %d has %q, want %q; ready: %v", i, got, entries, f.nth(i).backend.Ready())
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (f fleet) want(entries string, hosts ...int) {
 func TestTooSmallStoreIsNotReady(t *testing.T) {
 	withFleet(t, func(t *testing.T, f fleet) {
 		f.boot("", 0, 0)
-		f.startNth(1, func(cfg *Config) { cfg.KVLimit = 1 })
+		f.StartNth(1, func(cfg *Config) { cfg.KVLimit = 1 })
 		for _, value := range []string{strings.Repeat("x", kv.MaxValue), ""} {
 			for _, key := range []string{"a", "b", "c", "d", "e"} {
 				f.write(nthName(0), key, value)
@@ -68,7 +68,7 @@ func TestIsolatedAgentDeniesNoKey(t *testing.T) {
 		f.boot("", 0, 0, 1, 2)
 		f.write(nthName(0), "old", "1")
 		time.Sleep(5 * time.Second)
-		f.net.Drop(func(from, to netip.AddrPort) bool { return (from == nthAddr(2)) != (to == nthAddr(2)) })
+		f.Net.Drop(func(from, to netip.AddrPort) bool { return (from == nthAddr(2)) != (to == nthAddr(2)) })
 		f.write(nthName(0), "new", "1")
 		time.Sleep(time.Minute)
 		for req, fails := range map[api.KVListRequest]bool{

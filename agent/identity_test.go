@@ -40,7 +40,7 @@ func eachGuard(t *testing.T, test func(*testing.T, fleet, place)) {
 // up starts hosts at once, and returns without waiting.
 func (f fleet) up(p place, hosts ...int) {
 	for _, i := range hosts {
-		f.start(nthName(i), nthAddr(i), func(cfg *Config) {
+		f.Start(nthName(i), nthAddr(i), func(cfg *Config) {
 			cfg.Cluster, cfg.DataDir = p.name, f.dir
 			cfg.DNSAddr = "" // doctor would query it on the real network
 			if p.key != "" {
@@ -63,14 +63,14 @@ func (f fleet) run(p place, hosts ...int) {
 
 func (f fleet) down(hosts ...int) {
 	for _, i := range hosts {
-		f.stop(nthName(i))
+		f.Stop(nthName(i))
 	}
 }
 
 // terminate stops hosts that have leave_on_terminate.
 func (f fleet) terminate(hosts ...int) {
 	for _, i := range hosts {
-		f.must(f.nth(i).Leave(f.t.Context()))
+		f.must(f.nth(i).Leave(f.T.Context()))
 		f.down(i)
 	}
 }
@@ -78,7 +78,7 @@ func (f fleet) terminate(hosts ...int) {
 // leave is `gossip leave`.
 func (f fleet) leave(hosts ...int) {
 	for _, i := range hosts {
-		f.must(f.nth(i).session().Leave(f.t.Context()))
+		f.must(f.nth(i).session().Leave(f.T.Context()))
 		f.down(i)
 	}
 }
@@ -91,14 +91,14 @@ func (f fleet) wipe(hosts ...int) {
 }
 
 func (f fleet) must(err error) {
-	f.t.Helper()
+	f.T.Helper()
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 }
 
 func (f fleet) put(host int, pairs ...string) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, pair := range pairs {
 		key, value, _ := strings.Cut(pair, "=")
 		f.write(nthName(host), key, value)
@@ -113,30 +113,30 @@ func (f fleet) aside(host int) []string {
 
 // one checks that hosts are one cluster with these entries, and that none has set any aside.
 func (f fleet) one(entries string, hosts ...int) {
-	f.t.Helper()
+	f.T.Helper()
 	f.want(entries, hosts...)
 	f.alive(len(hosts), hosts...)
 	for _, i := range hosts {
 		if files := f.aside(i); len(files) > 0 {
-			f.t.Errorf("host %d has set entries aside", i)
+			f.T.Errorf("host %d has set entries aside", i)
 		}
 	}
 }
 
 func (f fleet) alive(n int, hosts ...int) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, i := range hosts {
 		if got := f.nth(i).View().Load().Count(view.StatusAlive); got != n {
-			f.t.Errorf("host %d sees %d live members, want %d", i, got, n)
+			f.T.Errorf("host %d sees %d live members, want %d", i, got, n)
 		}
 	}
 }
 
 // inConflict checks that hosts have kept their entries, answer about members, and refuse entries with the remedy.
 func (f fleet) inConflict(entries string, hosts ...int) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, i := range hosts {
-		a, ctx := f.nth(i), f.t.Context()
+		a, ctx := f.nth(i), f.T.Context()
 		_, read := a.KVList(ctx, api.KVListRequest{Key: "db", Stale: true})
 		_, write := a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}})
 		_, watch := a.session().KVWatch(ctx, api.KVWatchRequest{})
@@ -147,20 +147,20 @@ func (f fleet) inConflict(entries string, hosts ...int) {
 		_, rules := a.session().FailoverList(ctx, api.FailoverListRequest{})
 		for n, err := range []error{a.backend.Ready(), read, write, watch, history, status, freeze, rollout, rules} {
 			if text := fmt.Sprint(err); !strings.Contains(text, "conflict") || !strings.Contains(text, api.StoreRemedy) {
-				f.t.Errorf("host %d, request %d: got %v", i, n, err)
+				f.T.Errorf("host %d, request %d: got %v", i, n, err)
 			}
 		}
 		if got, distrust := f.entries(nthName(i)), a.View().Load().Confidence.Distrust(); got != entries || distrust != "" {
-			f.t.Errorf("host %d has %q, want %q; its view: %s", i, got, entries, distrust)
+			f.T.Errorf("host %d has %q, want %q; its view: %s", i, got, entries, distrust)
 		}
 	}
 }
 
 // faults checks that doctor finds a fault with a text, or with "" none about entries and seeds.
 func (f fleet) faults(text string, hosts ...int) {
-	f.t.Helper()
+	f.T.Helper()
 	for _, i := range hosts {
-		report, err := f.nth(i).session().Doctor(f.t.Context(), api.DoctorRequest{})
+		report, err := f.nth(i).session().Doctor(f.T.Context(), api.DoctorRequest{})
 		f.must(err)
 		findings := report.Local
 		for _, m := range report.Members {
@@ -170,7 +170,7 @@ func (f fleet) faults(text string, hosts ...int) {
 			return one.Level != api.LevelFault || one.Check != "entries" && one.Check != "seeds"
 		})
 		if got := fmt.Sprint(findings); (text == "") != (len(findings) == 0) || !strings.Contains(got, text) {
-			f.t.Errorf("doctor on host %d: got %s, want %q", i, got, text)
+			f.T.Errorf("doctor on host %d: got %s, want %q", i, got, text)
 		}
 	}
 }
@@ -194,8 +194,8 @@ func TestSeedsRestartTogether(t *testing.T) {
 		p = p.with(0, 1)
 		f.run(p, 0, 1, 2, 3, 4)
 		f.put(2, "a=1")
-		f.must(f.nth(0).Leave(f.t.Context()))
-		f.must(f.nth(1).Leave(f.t.Context()))
+		f.must(f.nth(0).Leave(f.T.Context()))
+		f.must(f.nth(1).Leave(f.T.Context()))
 		time.Sleep(2 * time.Second) // they still answer
 		f.down(0, 1)
 		time.Sleep(10 * time.Second)
@@ -225,14 +225,14 @@ func TestRebuiltSeedsAreWrittenTo(t *testing.T) {
 		f.run(p, 0, 1, 2, 3)
 		f.put(2, "a=1")
 		f.wipe(0, 1)
-		f.net.Drop(func(from, to netip.AddrPort) bool {
+		f.Net.Drop(func(from, to netip.AddrPort) bool {
 			return from.Addr().Less(nthAddr(2).Addr()) != to.Addr().Less(nthAddr(2).Addr())
 		})
 		time.Sleep(time.Minute)
 		f.run(p, 0, 1, 5)
 		f.down(5)
 		f.put(0, "b=1")
-		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+		f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(35 * time.Second)
 		if p.name+p.key != "" {
 			f.one("a=1 b=1", 0, 1, 2, 3)
@@ -308,7 +308,7 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 		f.down(6) // a restart of the seed is no end
 		time.Sleep(20 * time.Second)
 		if f.nth(0).kv.Conflict() == nil {
-			f.t.Error("the conflict has ended while its seed was down")
+			f.T.Error("the conflict has ended while its seed was down")
 		}
 		f.run(p.with(6), 6)
 		f.wipe(6, 7)
@@ -338,9 +338,9 @@ func TestConflictOutlastsPartition(t *testing.T) {
 		prod, _ := f.twoClusters(place{})
 		f.down(5)
 		f.run(prod, 5)
-		f.net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(5) || to == nthAddr(5) })
+		f.Net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(5) || to == nthAddr(5) })
 		time.Sleep(10 * time.Minute)
-		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+		f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(time.Minute)
 		f.inConflict(staging, 5)
 		f.alive(4, 0, 5)
@@ -357,7 +357,7 @@ func TestReplacementInPair(t *testing.T) {
 		f.run(p.with(1, 3), 1)
 		f.one("a=1 b=1", 1, 3)
 		if ids := f.nth(3).identity.State().IDs; len(ids) != 1 {
-			f.t.Errorf("got the IDs %v", ids)
+			f.T.Errorf("got the IDs %v", ids)
 		}
 	})
 }
@@ -555,7 +555,7 @@ func TestFreshClusterEndsWithOneStore(t *testing.T) {
 		for _, apart := range []time.Duration{0, 10 * time.Second} {
 			t.Run(fmt.Sprint(name, apart), func(t *testing.T) {
 				withFleet(t, func(_ *testing.T, f fleet) {
-					f.net.Drop(func(from, to netip.AddrPort) bool {
+					f.Net.Drop(func(from, to netip.AddrPort) bool {
 						return apart > 0 && from.Addr().Less(nthAddr(3).Addr()) != to.Addr().Less(nthAddr(3).Addr())
 					})
 					for host := range 6 {
@@ -563,7 +563,7 @@ func TestFreshClusterEndsWithOneStore(t *testing.T) {
 						f.write(nthName(host), fmt.Sprint(host), "x")
 					}
 					time.Sleep(apart)
-					f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+					f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 					time.Sleep(35 * time.Second)
 					f.one("0=x 1=x 2=x 3=x 4=x 5=x", 0, 1, 2, 3, 4, 5)
 				})
@@ -575,11 +575,11 @@ func TestFreshClusterEndsWithOneStore(t *testing.T) {
 func TestBlankStoresAgree(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		f.run(place{}.with(0, 1), 3, 2, 1, 0)
-		f.net.Drop(func(_, _ netip.AddrPort) bool { return true })
+		f.Net.Drop(func(_, _ netip.AddrPort) bool { return true })
 		for host := range 4 {
 			f.write(nthName(host), fmt.Sprint(host), "x")
 		}
-		f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+		f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 		time.Sleep(10 * time.Second)
 		f.one("0=x 1=x 2=x 3=x", 0, 1, 2, 3)
 	})
@@ -587,10 +587,10 @@ func TestBlankStoresAgree(t *testing.T) {
 
 func TestOperatorJoins(t *testing.T) {
 	join := func(f fleet, from, to int, want string) {
-		f.t.Helper()
-		resp, err := f.nth(from).session().Join(f.t.Context(), []string{nthAddr(to).String()}, false)
+		f.T.Helper()
+		resp, err := f.nth(from).session().Join(f.T.Context(), []string{nthAddr(to).String()}, false)
 		if err != nil || !strings.Contains(resp.Entries, want) {
-			f.t.Errorf("got %+v, %v; want %q", resp, err, want)
+			f.T.Errorf("got %+v, %v; want %q", resp, err, want)
 		}
 		time.Sleep(10 * time.Second)
 	}
@@ -605,15 +605,15 @@ func TestOperatorJoins(t *testing.T) {
 		withFleet(t, func(_ *testing.T, f fleet) {
 			f.run(place{}.with(0), 0, 1, 2)
 			f.put(0, "a=1")
-			f.must(f.nth(0).Leave(f.t.Context()))
+			f.must(f.nth(0).Leave(f.T.Context()))
 			f.wipe(0)
 			time.Sleep(6 * time.Minute)
-			f.net.Drop(func(from, to netip.AddrPort) bool {
+			f.Net.Drop(func(from, to netip.AddrPort) bool {
 				return from != nthAddr(3) && to != nthAddr(3) && (from == nthAddr(0) || to == nthAddr(0))
 			})
 			f.run(place{}.with(0), 0, 3)
 			f.put(3, "b=1")
-			f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+			f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 			join(f, 1, 0, "Merged two stores")
 			f.one("a=1 b=1", 0, 1, 2, 3)
 		})
@@ -665,12 +665,12 @@ func TestSilentSeedsAreFoundSoon(t *testing.T) {
 			p := guards["key"]
 			f.run(p.with(0), 0, 1)
 			f.put(0, "a=1")
-			f.net.Drop(func(from, to netip.AddrPort) bool {
+			f.Net.Drop(func(from, to netip.AddrPort) bool {
 				return (from == nthAddr(0)) != (to == nthAddr(0)) && from != nthAddr(1) && to != nthAddr(1)
 			})
 			f.up(p.with(0, 5, 6, 7), 5, 6, 7)
 			time.Sleep(silence)
-			f.net.Drop(func(_, _ netip.AddrPort) bool { return false })
+			f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
 			time.Sleep(35 * time.Second)
 			f.one("a=1", 0, 1, 5, 6, 7)
 		})

@@ -29,24 +29,24 @@ func TestIsolatedPart(t *testing.T) {
 		t.Run(fmt.Sprintf("%d apart, %d lost", tt.part, tt.lost), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const n = 20
-				b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}), agents: map[string]*Agent{}}
-				defer b.end()
+				b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}))
+				defer b.End()
 				name := func(i int) string { return fmt.Sprintf("n%02d", i) }
 				addr := func(i int) netip.AddrPort {
 					return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946)
 				}
 				for i := range n {
-					b.start(name(i), addr(i), func(cfg *Config) {
+					b.Start(name(i), addr(i), func(cfg *Config) {
 						if i > 0 {
 							cfg.StartJoin = []string{addr(0).String()}
 						}
 					})
 				}
-				b.sees(n, everyone, 5*time.Minute)
+				b.Sees(n, everyone, 5*time.Minute)
 				time.Sleep(time.Minute)
 				isolated := func() (in, out int, evidence string) {
 					for i := range n - tt.lost {
-						c := b.agents[name(i)].Confidence()
+						c := b.Agents[name(i)].Confidence()
 						switch {
 						case !c.Isolated:
 						case i < tt.part:
@@ -65,7 +65,7 @@ func TestIsolatedPart(t *testing.T) {
 					}
 				}
 				check("before", 0)
-				b.net.Partition(func(a netip.AddrPort) int {
+				b.Net.Partition(func(a netip.AddrPort) int {
 					switch i := int(a.Addr().As4()[3]) - 1; {
 					case i < tt.part:
 						return 1
@@ -87,12 +87,12 @@ func TestIsolatedPart(t *testing.T) {
 				check(fmt.Sprintf("after %v", time.Since(start)), tt.isolated)
 				if tt.part == 1 {
 					time.Sleep(2 * time.Minute) // until it lists no other member as alive
-					if resp, err := b.agents[name(0)].KVStatus(t.Context(), api.KVStatusRequest{}); err != nil || resp.OK || resp.Isolated == "" {
+					if resp, err := b.Agents[name(0)].KVStatus(t.Context(), api.KVStatusRequest{}); err != nil || resp.OK || resp.Isolated == "" {
 						t.Errorf("the isolated agent compares its entries: %+v, %v", resp, err)
 					}
 				}
-				b.net.Partition(func(netip.AddrPort) int { return 0 })
-				b.sees(n, everyone, 10*time.Minute)
+				b.Net.Partition(func(netip.AddrPort) int { return 0 })
+				b.Sees(n, everyone, 10*time.Minute)
 				time.Sleep(15 * time.Second)
 				check("healed", 0)
 			})

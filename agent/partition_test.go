@@ -23,14 +23,14 @@ func TestPartitionHeals(t *testing.T) {
 }
 
 func partition(t *testing.T, n int, seeds bool) {
-	b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}), agents: map[string]*Agent{}}
-	defer b.end()
+	b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}))
+	defer b.End()
 	name := func(i int) string { return fmt.Sprintf("n%02d", i) }
 	addr := func(i int) netip.AddrPort {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946)
 	}
 	for i := range n {
-		a := b.start(name(i), addr(i), func(cfg *Config) {
+		a := b.Start(name(i), addr(i), func(cfg *Config) {
 			cfg.ReconnectTimeout = 2 * time.Minute
 			if seeds && i > 0 {
 				cfg.StartJoin = []string{addr(0).String()}
@@ -42,50 +42,50 @@ func partition(t *testing.T, n int, seeds bool) {
 			}
 		}
 	}
-	b.sees(n, everyone, 5*time.Minute) // a regular exchange of state repairs what gossip has left out
+	b.Sees(n, everyone, 5*time.Minute) // a regular exchange of state repairs what gossip has left out
 
 	right := func(i int) bool { return i >= n/2 }
-	b.net.Partition(func(a netip.AddrPort) int {
+	b.Net.Partition(func(a netip.AddrPort) int {
 		if right(int(a.Addr().As4()[3]) - 1) {
 			return 1
 		}
 		return 0
 	})
 	// In the second half, one agent dies, and another one dies and is removed.
-	b.stop(name(n - 1))
-	b.stop(name(n - 2))
+	b.Stop(name(n - 1))
+	b.Stop(name(n - 2))
 	onRight := func(s string) bool { return s >= name(n/2) }
 	onLeft := func(s string) bool { return !onRight(s) }
 	// A push/pull may bring the leave before the intent. It does not contain that the member was
 	// removed.
 	heardOfLeave := func(at string, i int, status string) bool { return i == n-2 && onRight(at) && status == "left" }
-	b.sees(n/2-2, onRight, time.Minute)
-	if err := b.agents[name(n-3)].ForceLeave(t.Context(), name(n-2), true); err != nil {
+	b.Sees(n/2-2, onRight, time.Minute)
+	if err := b.Agents[name(n-3)].ForceLeave(t.Context(), name(n-2), true); err != nil {
 		t.Error(err)
 	}
-	b.sees(n/2, onLeft, 2*time.Minute)
+	b.Sees(n/2, onLeft, 2*time.Minute)
 	time.Sleep(10 * time.Minute)
-	for at := range b.agents {
+	for at := range b.Agents {
 		for i := range n {
 			other := name(i)
 			want := "alive"
 			if onLeft(at) != onLeft(other) || i >= n-2 {
 				want = "unknown"
 			}
-			if got := b.status(at, other); got != want && !heardOfLeave(at, i, got) {
+			if got := b.Status(at, other); got != want && !heardOfLeave(at, i, got) {
 				t.Fatalf("cut in half, %s is %s to %s, want %s", other, got, at, want)
 			}
 		}
 	}
 
-	b.net.Partition(func(netip.AddrPort) int { return 0 })
-	took := b.sees(n-2, everyone, 10*time.Minute)
+	b.Net.Partition(func(netip.AddrPort) int { return 0 })
+	took := b.Sees(n-2, everyone, 10*time.Minute)
 	t.Logf("one cluster again after %v", took)
 	time.Sleep(time.Minute)
-	b.sees(n-2, everyone, time.Minute)
-	for at := range b.agents {
+	b.Sees(n-2, everyone, time.Minute)
+	for at := range b.Agents {
 		for _, i := range []int{n - 2, n - 1} {
-			if got := b.status(at, name(i)); got != "unknown" && !heardOfLeave(at, i, got) {
+			if got := b.Status(at, name(i)); got != "unknown" && !heardOfLeave(at, i, got) {
 				t.Errorf("the dead %s is %s to %s", name(i), got, at)
 			}
 		}

@@ -16,9 +16,9 @@ import (
 func withServices(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBubble(t)
-		defer b.end()
+		defer b.End()
 		for i := range agents {
-			b.startNth(i, change)
+			b.StartNth(i, change)
 			if err := b.register(i, `{"name": "web", "check": {"ttl": "1000h", "status": "passing"}}`); err != nil {
 				t.Fatal(err)
 			}
@@ -28,18 +28,18 @@ func withServices(t *testing.T, agents int, change func(*Config), test func(*tes
 	})
 }
 
-func (b *bubble) nth(i int) *Agent { return b.agents[nthName(i)] }
+func (b *bubble) nth(i int) *Agent { return b.Agents[nthName(i)] }
 
 func (b *bubble) register(i int, definition string) error {
-	_, err := b.nth(i).ServiceRegister(b.t.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
+	_, err := b.nth(i).ServiceRegister(b.T.Context(), api.ServiceRegisterRequest{Definition: []byte(definition)})
 	return err
 }
 
 // failCheck makes the service web of an agent critical.
 func (b *bubble) failCheck(i int) {
-	b.t.Helper()
-	if _, err := b.nth(i).CheckUpdate(b.t.Context(), api.CheckUpdateRequest{ID: "service:web", Status: "critical"}); err != nil {
-		b.t.Fatal(err)
+	b.T.Helper()
+	if _, err := b.nth(i).CheckUpdate(b.T.Context(), api.CheckUpdateRequest{ID: "service:web", Status: "critical"}); err != nil {
+		b.T.Fatal(err)
 	}
 }
 
@@ -72,7 +72,7 @@ func eachRevision(a *Agent, check func(*view.Snapshot)) {
 
 func TestHealthArrivesWithoutUDP(t *testing.T) {
 	withServices(t, 3, nil, func(t *testing.T, b *bubble) {
-		b.net.Reject(func(network string, _, to netip.AddrPort) bool { return network == "udp" && to == nthAddr(2) })
+		b.Net.Reject(func(network string, _, to netip.AddrPort) bool { return network == "udp" && to == nthAddr(2) })
 		time.Sleep(time.Minute)
 		b.failCheck(0)
 		time.Sleep(3 * time.Second)
@@ -104,16 +104,16 @@ func TestNewAgentsDenyNothing(t *testing.T) {
 			})
 		}
 		for i := 2; i < 8; i++ {
-			b.startNth(i, nil)
+			b.StartNth(i, nil)
 			watch(b.nth(i))
 		}
-		alone := b.start(nthName(8), nthAddr(8), nil)
+		alone := b.Start(nthName(8), nthAddr(8), nil)
 		watch(alone)
 		if _, err := alone.Join(t.Context(), []string{nthAddr(0).String()}, false); err != nil || !alone.Confidence().Synced {
 			t.Errorf("after a join: %v, %+v", err, alone.Confidence())
 		}
 		time.Sleep(3 * time.Second)
-		for name, a := range b.agents {
+		for name, a := range b.Agents {
 			if c := a.View().Load().Confidence; !c.Synced {
 				t.Errorf("%s is not ready: %+v", name, c)
 			}
@@ -124,7 +124,7 @@ func TestNewAgentsDenyNothing(t *testing.T) {
 // Large values need TCP. The members stay alive without it.
 func TestFailedComparisonsAreReported(t *testing.T) {
 	withServices(t, 3, nil, func(t *testing.T, b *bubble) {
-		b.net.Reject(func(network string, from, _ netip.AddrPort) bool {
+		b.Net.Reject(func(network string, from, _ netip.AddrPort) bool {
 			return network == "tcp" && from.Addr() == nthAddr(2).Addr()
 		})
 		b.write(nthName(0), "large", strings.Repeat("x", 20_000))
@@ -135,7 +135,7 @@ func TestFailedComparisonsAreReported(t *testing.T) {
 				t.Errorf("agent %d reports %q", i, c.Distrust())
 			}
 		}
-		b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+		b.Net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
 		time.Sleep(5 * time.Second)
 		if c := b.nth(2).View().Load().Confidence; c.Distrust() != "" {
 			t.Errorf("after the repair: %s", c.Distrust())
@@ -147,12 +147,12 @@ func TestFailedComparisonsAreReported(t *testing.T) {
 func TestClosedPortEndsReadiness(t *testing.T) {
 	withServices(t, 4, nil, func(t *testing.T, b *bubble) {
 		for range 3 {
-			b.net.Reject(func(_ string, _, to netip.AddrPort) bool { return to == nthAddr(2) })
+			b.Net.Reject(func(_ string, _, to netip.AddrPort) bool { return to == nthAddr(2) })
 			time.Sleep(45 * time.Second)
 			if c := b.nth(2).Confidence(); !c.Isolated {
 				t.Errorf("with a closed port: %+v", c)
 			}
-			b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+			b.Net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
 			time.Sleep(30 * time.Second)
 			if c := b.nth(2).Confidence(); c.Isolated {
 				t.Errorf("with an open port: %+v", c)

@@ -22,7 +22,7 @@ type rejoinBubble struct {
 func newRejoinBubble(t *testing.T) rejoinBubble {
 	t.Helper()
 	net := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond})
-	return rejoinBubble{&bubble{t: t, net: net, agents: map[string]*Agent{}}, t.TempDir()}
+	return rejoinBubble{bubbleOn(t, net), t.TempDir()}
 }
 
 func (b rejoinBubble) addr(name string) netip.AddrPort {
@@ -31,40 +31,40 @@ func (b rejoinBubble) addr(name string) netip.AddrPort {
 
 // up starts an agent for each letter.
 func (b rejoinBubble) up(names string) {
-	b.t.Helper()
+	b.T.Helper()
 	for name := range strings.SplitSeq(names, "") {
-		b.start(name, b.addr(name), func(cfg *Config) { cfg.DataDir = b.dir })
+		b.Start(name, b.addr(name), func(cfg *Config) { cfg.DataDir = b.dir })
 	}
 }
 
 // cluster starts agents and joins them to the first.
 func (b rejoinBubble) cluster(names string) {
-	b.t.Helper()
+	b.T.Helper()
 	b.up(names)
 	for name := range strings.SplitSeq(names[1:], "") {
-		if _, err := b.agents[name].Join(b.t.Context(), []string{b.addr(names[:1]).String()}, false); err != nil {
-			b.t.Fatal(err)
+		if _, err := b.Agents[name].Join(b.T.Context(), []string{b.addr(names[:1]).String()}, false); err != nil {
+			b.T.Fatal(err)
 		}
 	}
-	b.sees(len(names), everyone, time.Minute)
+	b.Sees(len(names), everyone, time.Minute)
 }
 
 func (b rejoinBubble) down(names string) {
-	b.t.Helper()
+	b.T.Helper()
 	for name := range strings.SplitSeq(names, "") {
-		b.stop(name)
+		b.Stop(name)
 	}
 }
 
 // check compares the reliability of an agent's view.
 func (b rejoinBubble) check(when, name string, synced, isolated bool) {
-	b.t.Helper()
+	b.T.Helper()
 	synctest.Wait()
-	if c := b.agents[name].Confidence(); c.Synced != synced || c.Isolated != isolated {
-		b.t.Errorf("%s: agent %s says %+v, want synced %t and isolated %t", when, name, c, synced, isolated)
+	if c := b.Agents[name].Confidence(); c.Synced != synced || c.Isolated != isolated {
+		b.T.Errorf("%s: agent %s says %+v, want synced %t and isolated %t", when, name, c, synced, isolated)
 	}
-	if c := b.agents[name].View().Load().Confidence; c.Synced != synced {
-		b.t.Errorf("%s: the view of agent %s is synced: %t, want %t", when, name, c.Synced, synced)
+	if c := b.Agents[name].View().Load().Confidence; c.Synced != synced {
+		b.T.Errorf("%s: the view of agent %s is synced: %t, want %t", when, name, c.Synced, synced)
 	}
 }
 
@@ -73,9 +73,9 @@ func (b rejoinBubble) check(when, name string, synced, isolated bool) {
 func TestAloneAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abc")
-		b.net.Partition(func(addr netip.AddrPort) int {
+		b.Net.Partition(func(addr netip.AddrPort) int {
 			if addr == b.addr("a") {
 				return 1
 			}
@@ -95,8 +95,8 @@ func TestAloneAfterRestart(t *testing.T) {
 		time.Sleep(time.Second)
 		b.check("after another restart", "a", true, true)
 
-		b.net.Partition(func(netip.AddrPort) int { return 0 })
-		b.sees(3, everyone, time.Minute)
+		b.Net.Partition(func(netip.AddrPort) int { return 0 })
+		b.Sees(3, everyone, time.Minute)
 		time.Sleep(time.Minute)
 		b.check("with its peers", "a", true, false)
 	})
@@ -106,14 +106,14 @@ func TestAloneAfterRestart(t *testing.T) {
 func TestRestartOfLastSurvivor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abcd")
 		time.Sleep(time.Minute)
-		b.net.Partition(func(a netip.AddrPort) int { return int(a.Addr().As4()[3]) })
+		b.Net.Partition(func(a netip.AddrPort) int { return int(a.Addr().As4()[3]) })
 		time.Sleep(time.Minute)
 		b.check("alone", "a", true, true)
 		b.down("a")
-		b.start("a", b.addr("a"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
+		b.Start("a", b.addr("a"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
 		time.Sleep(time.Second)
 		b.check("after the restart", "a", true, true)
 	})
@@ -123,7 +123,7 @@ func TestRestartOfLastSurvivor(t *testing.T) {
 func TestRestartAfterGradualLosses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abc")
 		for _, name := range []string{"b", "c"} {
 			b.down(name)
@@ -131,10 +131,10 @@ func TestRestartAfterGradualLosses(t *testing.T) {
 		}
 		b.check("alone", "a", true, false)
 		b.down("a")
-		b.start("a", b.addr("a"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
+		b.Start("a", b.addr("a"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
 		time.Sleep(time.Second)
 		b.check("after the restart", "a", true, true)
-		if err := b.agents["a"].ForceLeave(t.Context(), "c", true); err != nil {
+		if err := b.Agents["a"].ForceLeave(t.Context(), "c", true); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)
@@ -146,15 +146,15 @@ func TestRestartAfterGradualLosses(t *testing.T) {
 func TestRestartAfterScaleDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abc")
 		for _, name := range []string{"b", "c"} {
-			if err := b.agents[name].Leave(t.Context()); err != nil {
+			if err := b.Agents[name].Leave(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			b.stop(name)
+			b.Stop(name)
 		}
-		b.sees(1, everyone, time.Minute)
+		b.Sees(1, everyone, time.Minute)
 		b.down("a")
 		b.up("a")
 		b.check("alone", "a", true, false)
@@ -168,9 +168,9 @@ func TestRestartAfterScaleDown(t *testing.T) {
 func TestRestartInSmallerPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abcdef")
-		b.net.Partition(func(a netip.AddrPort) int {
+		b.Net.Partition(func(a netip.AddrPort) int {
 			if a == b.addr("a") || a == b.addr("b") {
 				return 1
 			}
@@ -181,12 +181,12 @@ func TestRestartInSmallerPart(t *testing.T) {
 		// The order of probes is random, and a suspicion that b does not confirm lasts six times as
 		// long. So the detection takes 7 to over 20 s. The isolation must follow it at once.
 		restarted := func(name string) bool { return name == "a" }
-		b.sees(6, restarted, time.Second)
-		b.sees(2, restarted, time.Minute)
+		b.Sees(6, restarted, time.Second)
+		b.Sees(2, restarted, time.Minute)
 		time.Sleep(time.Second)
 		b.check("apart", "a", true, true)
-		b.net.Partition(func(netip.AddrPort) int { return 0 })
-		b.sees(6, everyone, 5*time.Minute)
+		b.Net.Partition(func(netip.AddrPort) int { return 0 })
+		b.Sees(6, everyone, 5*time.Minute)
 		time.Sleep(time.Minute)
 		b.check("healed", "a", true, false)
 	})
@@ -197,15 +197,15 @@ func TestRestartInSmallerPart(t *testing.T) {
 func TestNewAgentInSmallerPart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abcdefg")
 		small := map[netip.AddrPort]int{b.addr("a"): 1, b.addr("b"): 1, b.addr("n"): 1}
-		b.net.Partition(func(a netip.AddrPort) int { return small[a] })
+		b.Net.Partition(func(a netip.AddrPort) int { return small[a] })
 		time.Sleep(time.Minute)
-		b.start("n", b.addr("n"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("a").String()} })
+		b.Start("n", b.addr("n"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("a").String()} })
 		time.Sleep(10 * time.Second)
 		b.check("after its join", "n", true, true)
-		if got := b.status("n", "g"); got != "failed" {
+		if got := b.Status("n", "g"); got != "failed" {
 			t.Errorf("n has g as %q", got)
 		}
 		b.down("n")
@@ -213,8 +213,8 @@ func TestNewAgentInSmallerPart(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		b.check("after its restart", "n", true, true)
 
-		b.net.Partition(func(netip.AddrPort) int { return 0 })
-		b.sees(8, everyone, 5*time.Minute)
+		b.Net.Partition(func(netip.AddrPort) int { return 0 })
+		b.Sees(8, everyone, 5*time.Minute)
 		time.Sleep(time.Minute)
 		b.check("healed", "n", true, false)
 	})
@@ -224,19 +224,19 @@ func TestNewAgentInSmallerPart(t *testing.T) {
 func TestRestartKeepsTimeOfFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abcd")
 		b.down("a")
 		b.up("a")
-		b.sees(4, everyone, time.Minute)
+		b.Sees(4, everyone, time.Minute)
 		b.down("d")
-		b.sees(3, everyone, time.Minute)
+		b.Sees(3, everyone, time.Minute)
 		failed := time.Now()
 		time.Sleep(2 * rejoinLimit)
 		b.down("a")
 		b.up("a")
-		b.sees(3, everyone, time.Minute)
-		if got := b.agents["a"].View().Load().Marks.Of("d").Since; got.Sub(failed).Abs() > 5*time.Second {
+		b.Sees(3, everyone, time.Minute)
+		if got := b.Agents["a"].View().Load().Marks.Of("d").Since; got.Sub(failed).Abs() > 5*time.Second {
 			t.Errorf("d has failed at %v, but a has %v", failed, got)
 		}
 	})
@@ -247,10 +247,10 @@ func TestRestartKeepsTimeOfFailure(t *testing.T) {
 func TestRestartOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		b.cluster("abcd")
 		for name := range strings.SplitSeq("abcd", "") {
-			b.stop(name)
+			b.Stop(name)
 			time.Sleep(30 * time.Second) // the others mark it as failed
 		}
 		b.up("d")
@@ -258,7 +258,7 @@ func TestRestartOfAll(t *testing.T) {
 		b.check("alone", "d", true, true)
 		for i, name := range []string{"b", "a", "c"} {
 			b.up(name)
-			b.sees(i+2, everyone, time.Second)
+			b.Sees(i+2, everyone, time.Second)
 			time.Sleep(time.Second)
 			b.check("back", name, true, false)
 		}
@@ -271,9 +271,9 @@ func TestRestartOfAll(t *testing.T) {
 func TestRetryJoinOfItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
-		defer b.end()
+		defer b.End()
 		start := func() {
-			b.start("a", b.addr("a"), func(cfg *Config) {
+			b.Start("a", b.addr("a"), func(cfg *Config) {
 				cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("a").String(), b.addr("b").String()}
 			})
 			time.Sleep(time.Second)
@@ -281,18 +281,18 @@ func TestRetryJoinOfItself(t *testing.T) {
 		start()
 		b.check("first start", "a", true, false)
 		b.up("b")
-		if _, err := b.agents["b"].Join(t.Context(), []string{b.addr("a").String()}, false); err != nil {
+		if _, err := b.Agents["b"].Join(t.Context(), []string{b.addr("a").String()}, false); err != nil {
 			t.Fatal(err)
 		}
-		b.sees(2, everyone, time.Second)
+		b.Sees(2, everyone, time.Second)
 		b.down("ba")
 		start()
 		b.check("with a peer that is down", "a", false, false)
 		time.Sleep(rejoinLimit)
 		b.check("after the limit", "a", true, false)
 		b.up("b")
-		b.sees(2, everyone, time.Second)
-		if err := b.agents["b"].Leave(t.Context()); err != nil {
+		b.Sees(2, everyone, time.Second)
+		if err := b.Agents["b"].Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		b.down("ba")

@@ -17,7 +17,7 @@ func TestReceiptOfRestartedMember(t *testing.T) {
 			done <- resp
 		}()
 		time.Sleep(300 * time.Millisecond)
-		f.stop(nthName(1))
+		f.Stop(nthName(1))
 		f.up(place{}.with(0), 1)
 		if resp := <-done; resp.OK || len(resp.Receipts) != 2 || resp.Receipts[1].Status != api.ReceiptDied {
 			t.Errorf("got %+v", resp)

@@ -63,14 +63,14 @@ func storm(t *testing.T, n int, brokenLink bool) {
 		time.Sleep(10 * time.Second)
 
 		if brokenLink {
-			b.net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(0) && to == nthAddr(5) })
+			b.Net.Drop(func(from, to netip.AddrPort) bool { return from == nthAddr(0) && to == nthAddr(5) })
 		}
-		before, began := b.net.Counters(), time.Now()
+		before, began := b.Net.Counters(), time.Now()
 		for k := range turns * checks * n {
 			report(k%n, k/n%checks, []service.Status{service.Critical, service.Passing}[k/n/checks%2])
 			time.Sleep(step / time.Duration(n))
 		}
-		after, seconds := b.net.Counters(), time.Since(began).Seconds()
+		after, seconds := b.Net.Counters(), time.Since(began).Seconds()
 		packets := float64(after.Packets-before.Packets) / float64(turns*checks*n*n)
 		late := passing(n * checks)
 		t.Logf("%.2f packets for each change and agent, %.1f connections a second for each agent; the last change is %v late",
@@ -108,7 +108,7 @@ func TestOverloadOnlyDelays(t *testing.T) {
 		for i := range n {
 			capacity[nthAddr(i)] = &rate.Bucket{PerSecond: 2 * 150, Burst: 2 * 150}
 		}
-		b.net.Drop(func(_, to netip.AddrPort) bool { return !capacity[to].Take(time.Now(), 1) })
+		b.Net.Drop(func(_, to netip.AddrPort) bool { return !capacity[to].Take(time.Now(), 1) })
 
 		behind := func() (instances int) {
 			synctest.Wait()
@@ -118,7 +118,7 @@ func TestOverloadOnlyDelays(t *testing.T) {
 					t.Fatalf("agent %d sees %d of %d members alive", i, alive, n)
 				}
 				for _, m := range snap.Members {
-					own, _ := b.agents[m.Name].View().Load().Member(m.Name)
+					own, _ := b.Agents[m.Name].View().Load().Member(m.Name)
 					for k := range checks {
 						if !m.Registered[k].Equal(own.Registered[k]) {
 							instances++
@@ -159,11 +159,11 @@ func TestStatusIsSentWithoutDefinition(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		before := b.net.Counters()
+		before := b.Net.Counters()
 		b.failCheck(0)
 		time.Sleep(10 * time.Millisecond)
 		synctest.Wait()
-		after := b.net.Counters()
+		after := b.Net.Counters()
 		for i := range n {
 			if got := webStatus(b.nth(i).View().Load(), 0); got != "critical" {
 				t.Errorf("agent %d has the status %q", i, got)

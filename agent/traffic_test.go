@@ -14,15 +14,15 @@ func offersWeb(cfg *Config) { cfg.Tags = map[string]string{"svc:web": "80"} }
 
 // expectActive checks how many instances get traffic in the view of an agent.
 func (b *bubble) expectActive(when string, agent, want int) {
-	b.t.Helper()
-	got, snap := 0, b.agents[nthName(agent)].View().Load()
+	b.T.Helper()
+	got, snap := 0, b.Agents[nthName(agent)].View().Load()
 	for _, d := range service.Select(snap.Candidates(service.Selector{Name: "web"})) {
 		if d.Traffic == service.TrafficActive {
 			got++
 		}
 	}
 	if got != want {
-		b.t.Errorf("%s: agent %d has %d active instances, want %d; %+v", when, agent, got, want, snap.Confidence)
+		b.T.Errorf("%s: agent %d has %d active instances, want %d; %+v", when, agent, got, want, snap.Confidence)
 	}
 }
 
@@ -42,9 +42,9 @@ func TestHold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 5, offersWeb, func(t *testing.T, b *bubble) {
-				tt.fault(b.net)
+				tt.fault(b.Net)
 				time.Sleep(2 * time.Minute)
-				if err := b.agents[nthName(0)].UpdateTags(t.Context(), map[string]string{"version": "2"}, nil); err != nil {
+				if err := b.Agents[nthName(0)].UpdateTags(t.Context(), map[string]string{"version": "2"}, nil); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
@@ -60,15 +60,15 @@ func TestHold(t *testing.T) {
 func TestUndamp(t *testing.T) {
 	withCluster(t, 5, offersWeb, func(t *testing.T, b *bubble) {
 		for range 3 {
-			b.stop(nthName(4))
-			b.sees(4, everyone, time.Minute)
+			b.Stop(nthName(4))
+			b.Sees(4, everyone, time.Minute)
 			time.Sleep(5 * time.Second)
-			b.startNth(4, offersWeb)
-			b.sees(5, everyone, time.Minute)
+			b.StartNth(4, offersWeb)
+			b.Sees(5, everyone, time.Minute)
 			time.Sleep(5 * time.Second)
 		}
 		b.expectActive("after three crashes", 1, 4)
-		resp, err := b.agents[nthName(0)].session().Undamp(t.Context(), api.UndampRequest{Node: nthName(4)})
+		resp, err := b.Agents[nthName(0)].session().Undamp(t.Context(), api.UndampRequest{Node: nthName(4)})
 		if err != nil || resp.Cleared != 5 {
 			t.Fatalf("got %+v, %v", resp, err)
 		}

@@ -26,7 +26,7 @@ func TestNamedWaits(t *testing.T) {
 		},
 		"majority": func(f fleet) {
 			f.run(prod.with(0), 0, 1, 2, 3, 4)
-			f.net.Partition(func(a netip.AddrPort) int { return min(1, a.Compare(nthAddr(0))) })
+			f.Net.Partition(func(a netip.AddrPort) int { return min(1, a.Compare(nthAddr(0))) })
 			time.Sleep(30 * time.Second)
 		},
 		"decision": func(f fleet) {

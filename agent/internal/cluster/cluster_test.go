@@ -17,21 +17,21 @@ import (
 // Two clusters in one process share nothing, although their members have the same names.
 func TestTwoClusters(t *testing.T) {
 	withCluster(t, 3, func(cfg *config.Config) { cfg.Cluster = "east" }, func(t *testing.T, east *bubble) {
-		west := &bubble{t: t, net: east.net, agents: map[string]*member{}}
-		defer west.end()
+		west := bubbleOn(t, east.Net)
+		defer west.End()
 		for i := range 2 {
-			west.start(nthName(i), nthAddr(10+i), func(cfg *config.Config) { cfg.Cluster, cfg.StartJoin = "west", []string{nthAddr(10).String()} })
+			west.Start(nthName(i), nthAddr(10+i), func(cfg *config.Config) { cfg.Cluster, cfg.StartJoin = "west", []string{nthAddr(10).String()} })
 		}
 		var inEast, inWest userEvents
-		inEast.follow(east.agents[nthName(1)])
-		inWest.follow(west.agents[nthName(1)])
-		if _, err := west.agents[nthName(0)].UserEvent(t.Context(), "deploy", nil, false); err != nil {
+		inEast.follow(east.Agents[nthName(1)])
+		inWest.follow(west.Agents[nthName(1)])
+		if _, err := west.Agents[nthName(0)].UserEvent(t.Context(), "deploy", nil, false); err != nil {
 			t.Fatal(err)
 		}
-		east.stop(nthName(0))
+		east.Stop(nthName(0))
 		time.Sleep(30 * time.Second)
 		synctest.Wait()
-		got := fmt.Sprintln(east.status(nthName(1), nthName(0)), inEast.names, west.status(nthName(1), nthName(0)), inWest.names)
+		got := fmt.Sprintln(east.Status(nthName(1), nthName(0)), inEast.names, west.Status(nthName(1), nthName(0)), inWest.names)
 		if want := "failed [] alive [deploy]\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -68,9 +68,9 @@ func TestJoinProgress(t *testing.T) {
 // Comparisons spread changes that are never gossiped.
 func TestDifferencesAreRepaired(t *testing.T) {
 	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
-		b.stop(nthName(2))
-		b.sees(2, everyone, time.Minute)
-		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
+		b.Stop(nthName(2))
+		b.Sees(2, everyone, time.Minute)
+		from, to := b.Agents[nthName(0)], b.Agents[nthName(1)]
 		var got userEvents
 		got.follow(to)
 		from.core.Post(state.RemoteState{State: &wire.PushPull{
@@ -79,7 +79,7 @@ func TestDifferencesAreRepaired(t *testing.T) {
 		}})
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if status := b.status(nthName(1), nthName(2)); status != "left" {
+		if status := b.Status(nthName(1), nthName(2)); status != "left" {
 			t.Errorf("the member is %s, want left", status)
 		}
 		if !slices.Equal(got.names, []string{"deploy"}) {
@@ -91,17 +91,17 @@ func TestDifferencesAreRepaired(t *testing.T) {
 // An agent learns a new incarnation number that gossip did not bring, although the tags are the same.
 func TestMissedIncarnationIsRepaired(t *testing.T) {
 	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
-		from, to := b.agents[nthName(0)], b.agents[nthName(1)]
+		from, to := b.Agents[nthName(0)], b.Agents[nthName(1)]
 		meta, err := wire.EncodeTags(from.Tags(), uint8(from.cfg.Protocol))
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.net.Reject(func(network string, _, _ netip.AddrPort) bool { return network == "udp" })
+		b.Net.Reject(func(network string, _, _ netip.AddrPort) bool { return network == "udp" })
 		if err := from.gossip.UpdateMeta(meta, time.Second); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		b.net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
+		b.Net.Reject(func(string, netip.AddrPort, netip.AddrPort) bool { return false })
 		time.Sleep(30 * time.Second)
 		want, _ := from.gossip.Incarnation(nthName(0))
 		if got, _ := to.gossip.Incarnation(nthName(0)); got != want || got < 2 {

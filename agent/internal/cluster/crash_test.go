@@ -13,7 +13,7 @@ import (
 // watchFailures returns whether any running agent has marked a member as failed since this call.
 func (b *bubble) watchFailures() *atomic.Bool {
 	var failed atomic.Bool
-	for _, a := range b.agents {
+	for _, a := range b.Agents {
 		a.life.Go(func() {
 			for a.life.Err() == nil {
 				snap, changed := a.view.Watch()
@@ -48,13 +48,13 @@ func TestCrashIsDetected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 8, tt.change, func(t *testing.T, b *bubble) {
 				for alive := 7; alive > 0; alive-- {
-					b.stop(nthName(alive))
-					if took := b.sees(alive, everyone, tt.most); took < tt.least {
+					b.Stop(nthName(alive))
+					if took := b.Sees(alive, everyone, tt.most); took < tt.least {
 						t.Errorf("marked as failed after %v, want at least %v", took, tt.least)
 					}
 					time.Sleep(2 * time.Second)
 				}
-				if c := b.agents[nthName(0)].view.Confidence(); c.Isolated && tt.change == nil {
+				if c := b.Agents[nthName(0)].view.Confidence(); c.Isolated && tt.change == nil {
 					t.Errorf("the last agent is isolated: %s", c.Evidence)
 				}
 			})
@@ -66,9 +66,9 @@ func TestRestartIsNoFailure(t *testing.T) {
 	withCluster(t, 10, nil, func(t *testing.T, b *bubble) {
 		failed := b.watchFailures()
 		for i := range 100 {
-			b.stop(nthName(1 + i%3))
+			b.Stop(nthName(1 + i%3))
 			time.Sleep(time.Second)
-			b.startNth(1+i%3, nil)
+			b.StartNth(1+i%3, nil)
 			time.Sleep(2 * time.Second)
 			if failed.Load() {
 				t.Fatalf("restart %d counted as a failure", i)
@@ -90,8 +90,8 @@ func TestRejectionIsNoFailure(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, 8, nil, func(t *testing.T, b *bubble) {
 				failed := b.watchFailures()
-				b.net.Reject(rejects)
-				if err := b.agents[nthName(0)].gossip.Rejoin(t.Context(), nthName(5), target.String()); err == nil {
+				b.Net.Reject(rejects)
+				if err := b.Agents[nthName(0)].gossip.Rejoin(t.Context(), nthName(5), target.String()); err == nil {
 					t.Fatal("the connection was accepted")
 				}
 				time.Sleep(2 * time.Second)
@@ -107,8 +107,8 @@ func TestRejectionIsNoFailure(t *testing.T) {
 func TestCrashNeedsConfirmations(t *testing.T) {
 	withCluster(t, 5, nil, func(t *testing.T, b *bubble) {
 		failed := b.watchFailures()
-		b.net.Reject(func(_ string, from, _ netip.AddrPort) bool { return from == nthAddr(0) })
-		b.agents[nthName(0)].gossip.Exchange(nthName(1), nthAddr(1).String())
+		b.Net.Reject(func(_ string, from, _ netip.AddrPort) bool { return from == nthAddr(0) })
+		b.Agents[nthName(0)].gossip.Exchange(nthName(1), nthAddr(1).String())
 		time.Sleep(2 * time.Second)
 		if failed.Load() {
 			t.Error("a member was marked as failed")

@@ -60,12 +60,12 @@ func TestMissedEventsAreFetched(t *testing.T) {
 
 func missedEvents(t *testing.T, loss float64, kill bool) {
 	const agents, events = 6, 1200
-	b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*member{}}
-	defer b.end()
+	b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}))
+	defer b.End()
 	got := map[string]*userEvents{}
 	for i := range agents {
 		name := fmt.Sprintf("n%d", i)
-		a := b.start(name, netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946), func(cfg *config.Config) {
+		a := b.Start(name, netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 7946), func(cfg *config.Config) {
 			if i > 0 {
 				cfg.StartJoin = []string{"10.0.0.1:7946"}
 			}
@@ -73,28 +73,28 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 		got[name] = &userEvents{}
 		got[name].follow(a)
 	}
-	b.sees(agents, everyone, time.Minute)
-	b.net.Loss(loss)
+	b.Sees(agents, everyone, time.Minute)
+	b.Net.Loss(loss)
 	var want []string
 	for i := range events {
 		if kill && i == events/3 {
-			b.net.Partition(func(a netip.AddrPort) int {
+			b.Net.Partition(func(a netip.AddrPort) int {
 				if a.Addr() == netip.AddrFrom4([4]byte{10, 0, 0, 4}) {
 					return 1
 				}
 				return 0
 			})
-			b.stop("n3")
+			b.Stop("n3")
 			delete(got, "n3")
 		}
 		name := fmt.Sprintf("e%04d", i)
 		want = append(want, name)
-		if _, err := b.agents["n0"].core.UserEvent(t.Context(), state.UserEvent{Name: name}); err != nil {
+		if _, err := b.Agents["n0"].core.UserEvent(t.Context(), state.UserEvent{Name: name}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second / 400)
 	}
-	b.net.Loss(0)
+	b.Net.Loss(0)
 	// Repairs ask random members, so only the bound of docs/guarantees.md is certain.
 	until := time.Now().Add(10 * time.Second)
 	for _, u := range got {
@@ -116,17 +116,17 @@ func missedEvents(t *testing.T, loss float64, kill bool) {
 func TestMissedEventAfterInterruption(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}), agents: map[string]*member{}}
-		defer b.end()
+		b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}))
+		defer b.End()
 		// With the profile wan, no member counts as failed within the interruption.
-		sender := b.start("sender", netip.MustParseAddrPort("10.0.0.1:7946"), func(cfg *config.Config) { cfg.Profile = "wan" })
-		a := b.start("a", netip.MustParseAddrPort("10.0.0.2:7946"), func(cfg *config.Config) {
+		sender := b.Start("sender", netip.MustParseAddrPort("10.0.0.1:7946"), func(cfg *config.Config) { cfg.Profile = "wan" })
+		a := b.Start("a", netip.MustParseAddrPort("10.0.0.2:7946"), func(cfg *config.Config) {
 			cfg.Profile, cfg.StartJoin = "wan", []string{"10.0.0.1:7946"}
 		})
-		b.sees(2, everyone, time.Minute)
+		b.Sees(2, everyone, time.Minute)
 		var got userEvents
 		got.follow(a)
-		b.net.Loss(1)
+		b.Net.Loss(1)
 		for _, name := range []string{"first", "second"} {
 			if _, err := sender.core.UserEvent(t.Context(), state.UserEvent{Name: name}); err != nil {
 				t.Fatal(err)
@@ -135,7 +135,7 @@ func TestMissedEventAfterInterruption(t *testing.T) {
 		second := &wire.UserEvent{LTime: 2, Name: "second"}
 		a.core.Post(state.Receive{Msg: second, Raw: wire.Encode(second)})
 		time.Sleep(4200 * time.Millisecond)
-		b.net.Loss(0)
+		b.Net.Loss(0)
 		time.Sleep(3 * time.Second)
 		synctest.Wait()
 		if want := []string{"second", "first"}; !slices.Equal(got.names, want) {
@@ -147,7 +147,7 @@ func TestMissedEventAfterInterruption(t *testing.T) {
 // A fetched event must keep its flag. Otherwise a newer event of its name could not replace it.
 func TestFetchedEventKeepsCoalesce(t *testing.T) {
 	withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
-		sender, a := b.agents[nthName(0)], b.agents[nthName(1)]
+		sender, a := b.Agents[nthName(0)], b.Agents[nthName(1)]
 		events := a.events.Subscribe()
 		sender.core.Inspect(func(s *state.State) { // its effects are dropped, so nothing is sent
 			_, _ = s.Step(time.Now(), state.UserEvent{Name: "deploy", Coalesce: true})

@@ -24,13 +24,13 @@ type hosts struct {
 func withHosts(t *testing.T, seed uint64, test func(*hosts)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := &bubble{t: t, net: simnet.New(simnet.Options{Seed: seed, Delay: time.Millisecond}), agents: map[string]*member{}}
-		defer b.end()
+		b := bubbleOn(t, simnet.New(simnet.Options{Seed: seed, Delay: time.Millisecond}))
+		defer b.End()
 		test(&hosts{b, map[int]string{}, map[int][]string{}})
 	})
 }
 
-func (h *hosts) at(i int) *member { return h.agents[nthName(i)] }
+func (h *hosts) at(i int) *member { return h.Agents[nthName(i)] }
 
 // up starts a host that joins the seeds.
 func (h *hosts) up(i int, seeds ...int) {
@@ -43,9 +43,9 @@ func (h *hosts) up(i int, seeds ...int) {
 
 func (h *hosts) upWith(i int, change func(*config.Config)) {
 	if h.dirs[i] == "" {
-		h.dirs[i] = h.t.TempDir()
+		h.dirs[i] = h.T.TempDir()
 	}
-	h.start(nthName(i), nthAddr(i), func(cfg *config.Config) {
+	h.Start(nthName(i), nthAddr(i), func(cfg *config.Config) {
 		cfg.DataDir = h.dirs[i]
 		change(cfg)
 	})
@@ -63,25 +63,25 @@ func (h *hosts) form(first int, others ...int) {
 // kill stops a host. Its folder stays as it was before the stop.
 func (h *hosts) kill(i int) {
 	synctest.Wait()
-	dir := h.t.TempDir()
+	dir := h.T.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(h.dirs[i])); err != nil {
-		h.t.Fatal(err)
+		h.T.Fatal(err)
 	}
 	h.dirs[i] = dir
 	h.collect(i)
-	h.stop(nthName(i))
+	h.Stop(nthName(i))
 }
 
 func (h *hosts) leave(i int) {
-	if err := h.at(i).Leave(h.t.Context()); err != nil {
-		h.t.Fatal(err)
+	if err := h.at(i).Leave(h.T.Context()); err != nil {
+		h.T.Fatal(err)
 	}
 	h.kill(i)
 }
 
 // isolate separates hosts from all others. Without hosts, it ends the partition.
 func (h *hosts) isolate(which ...int) {
-	h.net.Partition(func(a netip.AddrPort) int {
+	h.Net.Partition(func(a netip.AddrPort) int {
 		if slices.ContainsFunc(which, func(i int) bool { return nthAddr(i) == a }) {
 			return 1
 		}
@@ -91,8 +91,8 @@ func (h *hosts) isolate(which ...int) {
 
 func (h *hosts) fire(i int, names ...string) {
 	for _, name := range names {
-		if _, err := h.at(i).UserEvent(h.t.Context(), name, nil, false); err != nil {
-			h.t.Fatal(err)
+		if _, err := h.at(i).UserEvent(h.T.Context(), name, nil, false); err != nil {
+			h.T.Fatal(err)
 		}
 	}
 }
@@ -107,11 +107,11 @@ func (h *hosts) collect(i int) {
 
 // hasRun compares the user events of a host after all repairs.
 func (h *hosts) hasRun(i int, want ...string) {
-	h.t.Helper()
+	h.T.Helper()
 	time.Sleep(90 * time.Second)
 	h.collect(i)
 	if !slices.Equal(h.ran[i], want) {
-		h.t.Errorf("host %d got the events %q, want %q", i, h.ran[i], want)
+		h.T.Errorf("host %d got the events %q, want %q", i, h.ran[i], want)
 	}
 }
 
@@ -127,17 +127,17 @@ func TestOldEventsNeverRun(t *testing.T) {
 			h.hasRun(x, "missed")
 		},
 		"crash before the time of the join is saved": func(h *hosts) {
-			h.dirs[x] = h.t.TempDir()
+			h.dirs[x] = h.T.TempDir()
 			if err := os.WriteFile(h.dirs[x]+"/snapshot", []byte("alive: n000 "+nthAddr(0).String()+"\n"), 0o600); err != nil {
-				h.t.Fatal(err)
+				h.T.Fatal(err)
 			}
 			h.up(x, 0)
 			h.hasRun(x)
 		},
 		"the other side begins": func(h *hosts) {
 			h.up(x)
-			if _, err := h.at(0).Join(h.t.Context(), []string{nthAddr(x).String()}, false); err != nil {
-				h.t.Fatal(err)
+			if _, err := h.at(0).Join(h.T.Context(), []string{nthAddr(x).String()}, false); err != nil {
+				h.T.Fatal(err)
 			}
 			h.fire(0, "new")
 			h.hasRun(x, "new")
@@ -198,7 +198,7 @@ func TestOldEventsNeverRun(t *testing.T) {
 			snapshot := h.dirs[x] + "/snapshot" // the other cluster's clock of members is ahead
 			saved, err := os.ReadFile(snapshot)
 			if err = errors.Join(err, os.WriteFile(snapshot, append(saved, "clock: 100\n"...), 0o600)); err != nil {
-				h.t.Fatal(err)
+				h.T.Fatal(err)
 			}
 			h.up(x, 0)
 			h.fire(0, "new")
@@ -270,7 +270,7 @@ func TestNewHostsThatMeetEachOtherFirst(t *testing.T) {
 		h.upWith(3, func(cfg *config.Config) { cfg.RetryJoin = []string{nthAddr(0).String(), nthAddr(2).String()} })
 		time.Sleep(20 * time.Second)
 		h.isolate()
-		h.sees(4, everyone, time.Hour)
+		h.Sees(4, everyone, time.Hour)
 		h.hasRun(2)
 		h.hasRun(3)
 		h.fire(0, "v3")

@@ -14,13 +14,13 @@ func TestLoneAgentsFindEachOtherAmongSilentOnes(t *testing.T) {
 	const agents = 7 // their peers fit into one turn
 	withCluster(t, agents, func(cfg *config.Config) { cfg.ReconnectTimeout = 20 * time.Second }, func(t *testing.T, b *bubble) {
 		side := func(a netip.AddrPort) int { return int(a.Addr().As4()[3]) }
-		b.net.Partition(side)
-		b.sees(1, everyone, 3*time.Minute)
+		b.Net.Partition(side)
+		b.Sees(1, everyone, 3*time.Minute)
 		time.Sleep(time.Minute) // all members are forgotten
-		b.net.Partition(func(a netip.AddrPort) int { return (side(a) + 1) / 2 })
+		b.Net.Partition(func(a netip.AddrPort) int { return (side(a) + 1) / 2 })
 		time.Sleep(56 * time.Second) // the longest pause of package heal, after one silent turn
 		for i := 1; i < agents; i++ {
-			if n := b.agents[nthName(i)].view.Load().Count(view.StatusAlive); n != 2 {
+			if n := b.Agents[nthName(i)].view.Load().Count(view.StatusAlive); n != 2 {
 				t.Errorf("%s sees %d members, want 2", nthName(i), n)
 			}
 		}

@@ -24,18 +24,18 @@ func (b *bubble) startRenamed(former, dir string, addr, seed int) *member {
 	cfg := config.Default()
 	cfg.NodeName, cfg.DataDir = "new-"+former, dir
 	cfg.RetryJoin, cfg.RetryInterval = []string{nthAddr(seed).String()}, time.Second
-	m := startSimulated(b.t, b.net, nthAddr(addr), cfg, former)
-	b.agents[cfg.NodeName] = m
+	m := startSimulated(b.T, b.Net, nthAddr(addr), cfg, former)
+	b.Agents[cfg.NodeName] = m
 	return m
 }
 
 // wantOnlyLive checks that each agent lists n live members and no other, and trusts its list.
 func (b *bubble) wantOnlyLive(n int) {
-	b.t.Helper()
-	for name, a := range b.agents {
+	b.T.Helper()
+	for name, a := range b.Agents {
 		snap := a.view.Load()
 		if snap.Count(view.StatusAlive) != n || snap.Count(view.StatusFailed) > 0 || snap.Confidence.Distrust() != "" {
-			b.t.Errorf("%s lists %d live and %d failed members, want %d and none; distrust: %q",
+			b.T.Errorf("%s lists %d live and %d failed members, want %d and none; distrust: %q",
 				name, snap.Count(view.StatusAlive), snap.Count(view.StatusFailed), n, snap.Confidence.Distrust())
 		}
 	}
@@ -44,7 +44,7 @@ func (b *bubble) wantOnlyLive(n int) {
 func TestRenamedAlone(t *testing.T) {
 	dirs, folders := withFolders(t)
 	withCluster(t, 1, folders, func(t *testing.T, b *bubble) {
-		b.stop(nthName(0))
+		b.Stop(nthName(0))
 		for range 2 {
 			m := b.startRenamed(nthName(0), dirs[nthName(0)], 0, 0)
 			time.Sleep(5 * time.Second)
@@ -52,7 +52,7 @@ func TestRenamedAlone(t *testing.T) {
 			if !m.renamed.Load() {
 				t.Error("the former name is still pending")
 			}
-			b.stop(m.cfg.NodeName)
+			b.Stop(m.cfg.NodeName)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func TestOneRenamed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dirs, folders := withFolders(t)
 			withCluster(t, 3, folders, func(_ *testing.T, b *bubble) {
-				b.stop(nthName(2))
+				b.Stop(nthName(2))
 				b.startRenamed(nthName(2), dirs[nthName(2)], addr, 0)
 				time.Sleep(30 * time.Second)
 				b.wantOnlyLive(3)
@@ -75,7 +75,7 @@ func TestAllRenamed(t *testing.T) {
 	dirs, folders := withFolders(t)
 	withCluster(t, 3, folders, func(t *testing.T, b *bubble) {
 		for i := range 3 {
-			b.stop(nthName(i))
+			b.Stop(nthName(i))
 		}
 		for i := range 3 {
 			b.startRenamed(nthName(i), dirs[nthName(i)], 10+i, 10)
@@ -84,7 +84,7 @@ func TestAllRenamed(t *testing.T) {
 		b.wantOnlyLive(3)
 		time.Sleep(2 * rejoinLimit)
 		b.wantOnlyLive(3)
-		for name, a := range b.agents {
+		for name, a := range b.Agents {
 			a.healer.with(func(p *heal.Planner) {
 				for range 100 {
 					lost := func(heal.Target) bool { return true }
@@ -106,8 +106,8 @@ func TestCloneLeavesTheOriginal(t *testing.T) {
 		}
 		clone := b.startRenamed(nthName(2), image, 9, 0)
 		for range 3000 {
-			if time.Sleep(10 * time.Millisecond); b.status(nthName(0), nthName(2)) != "alive" {
-				t.Fatalf("the original is %s", b.status(nthName(0), nthName(2)))
+			if time.Sleep(10 * time.Millisecond); b.Status(nthName(0), nthName(2)) != "alive" {
+				t.Fatalf("the original is %s", b.Status(nthName(0), nthName(2)))
 			}
 		}
 		b.wantOnlyLive(4)

@@ -12,7 +12,7 @@ import (
 
 // lists compares the live members of a host.
 func (h *hosts) lists(i int, want ...string) {
-	h.t.Helper()
+	h.T.Helper()
 	var got []string
 	for _, m := range h.at(i).view.Load().Members {
 		if m.Status == view.StatusAlive {
@@ -20,7 +20,7 @@ func (h *hosts) lists(i int, want ...string) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		h.t.Errorf("host %d lists %v as alive, want %v", i, got, want)
+		h.T.Errorf("host %d lists %v as alive, want %v", i, got, want)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestReusedAddressMergesNothing(t *testing.T) {
 			h.up(2)
 		},
 		"paused during the leave": func(h *hosts, reuse func()) {
-			h.net.Freeze(nthAddr(2), 8*time.Second)
+			h.Net.Freeze(nthAddr(2), 8*time.Second)
 			h.leave(3)
 			reuse()
 		},
@@ -80,7 +80,7 @@ func TestReusedAddressMergesNothing(t *testing.T) {
 							h.up(3, 10)
 							return
 						}
-						h.start(heir, nthAddr(3), func(cfg *config.Config) { cfg.StartJoin = []string{nthAddr(10).String()} })
+						h.Start(heir, nthAddr(3), func(cfg *config.Config) { cfg.StartJoin = []string{nthAddr(10).String()} })
 					})
 					time.Sleep(10 * time.Second)
 					h.fire(2, "private")
@@ -93,10 +93,10 @@ func TestReusedAddressMergesNothing(t *testing.T) {
 					h.lists(10, second...)
 					h.hasRun(10)
 
-					if _, err := h.at(0).Join(h.t.Context(), []string{nthAddr(3).String()}, false); err != nil {
-						h.t.Fatal(err)
+					if _, err := h.at(0).Join(h.T.Context(), []string{nthAddr(3).String()}, false); err != nil {
+						h.T.Fatal(err)
 					}
-					h.sees(6, everyone, time.Minute)
+					h.Sees(6, everyone, time.Minute)
 				})
 			})
 		}
@@ -111,7 +111,7 @@ func TestOwnClusterIsRecognized(t *testing.T) {
 				h.kill(i)
 			}
 			for i := range 3 {
-				h.start(nthName(i), nthAddr((i+1)%3), func(cfg *config.Config) { cfg.DataDir = h.dirs[i] })
+				h.Start(nthName(i), nthAddr((i+1)%3), func(cfg *config.Config) { cfg.DataDir = h.dirs[i] })
 			}
 		},
 		"a member has lost its data": func(h *hosts) {
@@ -133,7 +133,7 @@ func TestOwnClusterIsRecognized(t *testing.T) {
 			withHosts(t, 1, func(h *hosts) {
 				h.form(0, 1, 2)
 				test(h)
-				h.sees(3, everyone, 10*time.Minute) // each 30 s, one of two members tries a failed one, by chance
+				h.Sees(3, everyone, 10*time.Minute) // each 30 s, one of two members tries a failed one, by chance
 			})
 		})
 	}

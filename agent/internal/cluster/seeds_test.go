@@ -48,7 +48,7 @@ func (z numberedHosts) LookupSRV(ctx context.Context, _, _, name string) (_ stri
 
 // silence drops all traffic of the hosts from 50.
 func (b *bubble) silence() {
-	b.net.Drop(func(_, to netip.AddrPort) bool { return to.Addr().As4()[3] >= 50 })
+	b.Net.Drop(func(_, to netip.AddrPort) bool { return to.Addr().As4()[3] >= 50 })
 }
 
 func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
@@ -68,8 +68,8 @@ func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
 			withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
 				b.silence()
 				start := time.Now()
-				m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.StartJoin = seeds })
-				b.sees(3, everyone, time.Second)
+				m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.StartJoin = seeds })
+				b.Sees(3, everyone, time.Second)
 				if took := time.Since(start); took > 2*time.Second || !m.progress().synced {
 					t.Errorf("after %v: %+v", took, m.progress())
 				}
@@ -80,7 +80,7 @@ func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
 
 func TestSlowTargetDoesNotDelayRetryJoin(t *testing.T) {
 	withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
-		m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = []string{"srv=slow.9.0"} })
+		m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = []string{"srv=slow.9.0"} })
 		time.Sleep(2 * time.Second)
 		if snap := m.view.Load(); len(snap.Members) != 3 || !snap.Confidence.Synced {
 			t.Errorf("%d members, %+v", len(snap.Members), m.progress())
@@ -105,7 +105,7 @@ func TestReadyAloneOnlyWithAllLists(t *testing.T) {
 	} {
 		t.Run(tc.start+","+tc.retry, func(t *testing.T) {
 			withCluster(t, 0, nil, func(t *testing.T, b *bubble) {
-				m := b.start("new", nthAddr(9), func(cfg *config.Config) {
+				m := b.Start("new", nthAddr(9), func(cfg *config.Config) {
 					cfg.StartJoin, cfg.RetryJoin = strings.Fields(tc.start), strings.Fields(tc.retry)
 				})
 				time.Sleep(2 * rejoinLimit)
@@ -119,15 +119,15 @@ func TestReadyAloneOnlyWithAllLists(t *testing.T) {
 
 func TestJoinOfListsAndCommands(t *testing.T) {
 	withCluster(t, 6, nil, func(t *testing.T, b *bubble) {
-		b.start("other", nthAddr(8), nil)
-		m := b.start("new", nthAddr(9), nil)
+		b.Start("other", nthAddr(8), nil)
+		m := b.Start("new", nthAddr(9), nil)
 		if n, err := m.Join(t.Context(), []string{"10.1.0.0", "exec=true"}, false); n != 0 || !errors.Is(err, seed.ErrNotConfigured) {
 			t.Errorf("a command: got %d, %v", n, err)
 		}
 		if n, err := m.Join(t.Context(), []string{"srv=0.1.2.3.4.5.8"}, false); n != 2 || err != nil {
 			t.Errorf("got %d, %v; want one exchange with the cluster, and one with the other agent", n, err)
 		}
-		b.sees(8, everyone, 5*time.Second)
+		b.Sees(8, everyone, 5*time.Second)
 	})
 }
 
@@ -142,7 +142,7 @@ func TestSeedMembers(t *testing.T) {
 		t.Run(seeds, func(t *testing.T) {
 			withCluster(t, 2, nil, func(t *testing.T, b *bubble) {
 				b.silence()
-				m := b.start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = strings.Fields(seeds) })
+				m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = strings.Fields(seeds) })
 				time.Sleep(5 * time.Second)
 				if names, pending, none := m.SeedMembers(); fmt.Sprint(names, none) != want || pending {
 					t.Errorf("got %v, pending %t, none %t; want %s", names, pending, none, want)

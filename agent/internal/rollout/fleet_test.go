@@ -20,6 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -62,9 +63,7 @@ type server struct {
 
 func name(i int) string { return fmt.Sprintf("web%d", i) }
 
-func addr(i int) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, 0, byte(i)}), 7946)
-}
+var addr = inmemory.Addr
 
 // withFleet runs a test with hosts that run a release. With "", the key does not exist.
 func withFleet(t *testing.T, hosts int, release string, test func(*testing.T, *fleet)) {
@@ -131,14 +130,12 @@ func (f *fleet) boot(i int) {
 	}
 	a, err := agent.New(cfg, agent.Options{})
 	f.must(err)
-	endpoint, err := f.net.Listen(addr(i))
-	f.must(err)
 	ctx, stop := context.WithCancel(f.t.Context())
 	sockets := new(simnet.Loopback)
-	f.must(a.Start(host.With(ctx, host.Host{
-		Transport: endpoint, Sockets: sockets, ClockOffset: clock + time.Duration(i)*time.Second,
+	f.must(inmemory.Boot(ctx, a, f.net, addr(i), host.Host{
+		Sockets: sockets, ClockOffset: clock + time.Duration(i)*time.Second,
 		Shell: func(_ string, _ []string, value []byte) error { return f.install(s, string(value)) },
-	})))
+	}))
 	if known, _ := a.Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
 		_, err = a.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"1h"}}`)})
 		f.must(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 )
 
@@ -67,11 +68,11 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 		deployer: deployer{site: server},
 	}
 	index, addr := hostIndex(settings.NodeName), netip.MustParseAddrPort(settings.Bind)
-	w.startAgent(host.With(ctx, host.Host{
-		Transport: must(w.net.Listen(addr)), DNS: &w.names, Sockets: &p.sockets, Shell: p.shell, Check: w.checker(index, server),
+	w.startAgent(ctx, p.agent, addr, host.Host{
+		DNS: &w.names, Sockets: &p.sockets, Shell: p.shell, Check: w.checker(index, server),
 		Dial: w.wan.dialer(ctx, index), DialService: w.ports.dialer(index), Boot: w.machines[index].booted.String(),
 		ClockOffset: clock, ClockJump: func() time.Duration { return time.Duration(w.jumped.Load()) },
-	}), p.agent)
+	})
 
 	rpc := client.Config{Addr: rpcAddr, Dialer: p.sockets.Dial}
 	p.rpc, p.reader = must(client.Dial(ctx, rpc)), must(client.Dial(ctx, rpc))
@@ -93,9 +94,9 @@ func (w *world) launch(settings *agent.Config, clock time.Duration, server *site
 }
 
 // startAgent keeps observing the other agents if the start takes time, as it does after a power cut.
-func (w *world) startAgent(ctx context.Context, a *agent.Agent) {
+func (w *world) startAgent(ctx context.Context, a *agent.Agent, addr netip.AddrPort, on host.Host) {
 	done := make(chan error, 1)
-	go func() { done <- a.Start(ctx) }()
+	go func() { done <- inmemory.Boot(ctx, a, w.net, addr, on) }()
 	for synctest.Wait(); len(done) == 0; {
 		w.next(10 * time.Millisecond)
 	}
