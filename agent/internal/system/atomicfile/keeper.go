@@ -89,6 +89,8 @@ func (k *Keeper) flush() (err error) {
 	}
 	if err == nil {
 		k.saved, k.pending = hash, nil
+	} else if now, _ := os.ReadFile(k.Path); sha256.Sum256(now) != k.saved { // only the sync of the folder has failed
+		clear(k.saved[:])
 	}
 	return err
 }
