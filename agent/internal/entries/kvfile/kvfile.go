@@ -302,6 +302,9 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	if f.held {
 		return f.cfg.Store.Changes(), nil
 	}
+	if err := f.checkName(); err != nil {
+		return 0, err
+	}
 	store, m := f.cfg.Store, meta{Presence: f.cfg.Store.Presence()}
 	if f.cfg.Origin != nil {
 		m.origin = f.cfg.Origin() // before the entries, so that these are never older
@@ -329,6 +332,26 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	}
 	f.meta, f.whole = m, false
 	return u.Position, nil
+}
+
+// checkName returns an error if the path no longer leads to the open file. The agent does not write a
+// new one, because an operator may have put a backup there.
+func (f *File) checkName() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.db == nil {
+		return nil
+	}
+	open, err := f.handle.Stat()
+	if err != nil {
+		return err
+	}
+	named, err := os.Stat(f.cfg.Path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(open, named) {
+		return fmt.Errorf("%s was deleted or replaced while the agent runs; restart the agent, "+
+			"after 'gossip kv export' if no other member has its entries", f.cfg.Path)
+	}
+	return err
 }
 
 // write saves all changes, and reports the result to Flush and, if it is a new one, in the log.

@@ -173,3 +173,57 @@ func TestMarksAreSavedWhenTheDiskHasRoom(t *testing.T) {
 		t.Errorf("after reopening: got %v, %v", got, err)
 	}
 }
+
+// A save into a file that has lost its name would succeed, and be gone after a restart.
+func TestRemovedFileIsReported(t *testing.T) {
+	t.Parallel()
+	for _, replaced := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "kv.db")
+		a := open(t, path)
+		a.put(t, 1)
+		a.flush(t)
+		if err := os.Rename(path, path+".moved"); err != nil {
+			t.Skip("this system renames no open file")
+		}
+		if replaced {
+			if err := os.WriteFile(path, []byte("a copy"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a.put(t, 2)
+		if err := a.Flush(t.Context()); err == nil || !strings.Contains(err.Error(), "deleted or replaced") {
+			t.Errorf("replaced is %t: got %v", replaced, err)
+		}
+		if err := os.Rename(path+".moved", path); err != nil {
+			t.Fatal(err)
+		}
+		a.Save()
+		a.flush(t)
+	}
+}
+
+// With a mark that is newer than its entry, a restart would run the handler with the old value.
+func TestMarkIsNotSavedBeforeItsEntry(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "kv.db")
+	a := open(t, path)
+	a.put(t, 1)
+	a.flush(t)
+	old := map[string]kv.Stamp{"changed": {Version: 1}, "deleted": {Version: 1}}
+	for key, mark := range old {
+		if err := a.SetHandled("h", key, mark); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Rename(path, path+".moved"); err != nil {
+		t.Skip("this system renames no open file")
+	}
+	a.put(t, 2)
+	if a.Flush(t.Context()) == nil || a.SetHandled("h", "changed", kv.Stamp{Version: 2}) == nil || a.Unmark("h", "deleted") == nil {
+		t.Error("an entry or a mark counts as saved")
+	}
+	a.stop()
+	if got, err := open(t, path+".moved").Handled("h"); err != nil || !maps.Equal(got, old) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

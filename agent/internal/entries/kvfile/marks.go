@@ -72,10 +72,16 @@ type markID struct{ handler, key string }
 type markChanges map[markID]*kv.Stamp
 
 // changeMarks does not include unsaved marks: each script would then cost as much as all before it.
+// While entries are unsaved, marks wait for them. Otherwise a restart would find older entries than
+// marks, and run the handlers with those.
 func (f *File) changeMarks(changes markChanges) error {
 	f.marking.Lock()
 	defer f.marking.Unlock()
-	if err := f.saveMarks(changes); err != nil {
+	err := f.Err()
+	if err == nil {
+		err = f.saveMarks(changes)
+	}
+	if err != nil {
 		maps.Copy(f.unsavedMarks, changes)
 		return err
 	}
