@@ -48,9 +48,9 @@ func (a *Agent) owner() string {
 	return fmt.Sprintf("agent %s (process %d)", a.cfg.NodeName, os.Getpid())
 }
 
-// openDataDir opens and locks this agent's directory in data_dir. If the directory is unusable, the
-// agent runs without it, because its answers are still right. Unless it is the default, clients then
-// get an error for each change that a restart would lose.
+// openDataDir opens and locks this agent's directory in data_dir. If the directory is unusable and
+// has no data, the agent runs without it, because its answers are still right. Clients then get an error
+// for each change that a restart would lose, unless it is the default and data_dir does not exist.
 func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
 		return a.checkDataDir()
@@ -62,7 +62,8 @@ func (a *Agent) openDataDir() error {
 	case errors.Is(err, nodedir.ErrUnusable):
 		a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
 			"data_dir", a.cfg.DataDir, "err", err)
-		if a.cfg.DataDirSet || a.cfg.DataDir != config.DefaultDataDir() {
+		_, missing := os.Stat(a.cfg.DataDir)
+		if missing == nil || a.cfg.DataDirSet || a.cfg.DataDir != config.DefaultDataDir() {
 			a.unusable = fmt.Errorf("data_dir: %w; repair or change it, and restart the agent", err)
 		}
 		return nil

@@ -1,6 +1,7 @@
 package agent_test
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -82,4 +83,23 @@ func TestDataDirOfOneAgent(t *testing.T) {
 		t.Errorf("Start of a second agent = %v, want that the first uses the directory", err)
 	}
 	agenttest.Start(t, "other", func(cfg *agent.Config) { cfg.DataDir = dir })
+}
+
+// An agent that ran without its saved data would end a maintenance, and withdraw its services.
+func TestUnusableFolderWithDataStopsTheStart(t *testing.T) {
+	t.Parallel()
+	cfg := agenttest.Config("a")
+	cfg.DataDir = t.TempDir()
+	folder := filepath.Join(cfg.DataDir, "a")
+	err := errors.Join(os.MkdirAll(filepath.Join(folder, "snapshot.lock"), 0o700), os.WriteFile(filepath.Join(folder, "services.json"), []byte("{}"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := agent.New(cfg, agent.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "cannot use the saved data in "+folder) {
+		t.Errorf("got %v", err)
+	}
 }

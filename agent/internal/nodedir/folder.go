@@ -2,6 +2,7 @@ package nodedir
 
 import (
 	"errors"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -43,6 +44,14 @@ func inspect(path string) (folder, bool) {
 func (f folder) has(file string) bool {
 	_, err := os.Stat(filepath.Join(f.path, file))
 	return err == nil
+}
+
+// mayHaveData also reports true for a folder that cannot be read.
+func (f folder) mayHaveData() bool {
+	return slices.ContainsFunc(dataFiles, func(file string) bool {
+		_, err := os.Stat(filepath.Join(f.path, file))
+		return err == nil || errors.Is(err, fs.ErrPermission)
+	})
 }
 
 // otherFolders returns the folders of agents beside own.

@@ -20,7 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/safefile"
 )
 
-// ErrUnusable means that the folder cannot be created or locked, and that no other agent has it.
+// ErrUnusable means that the folder cannot be created or locked, has no data, and is not in use.
 var ErrUnusable = errors.New("unusable folder")
 
 // Config describes the agent.
@@ -62,6 +62,9 @@ func Open(cfg Config) (*Dir, error) {
 	switch {
 	case isHeld(err):
 		return nil, fmt.Errorf("%w; stop that agent, or set another node name or data_dir for this one", err)
+	case err != nil && missing == nil && (folder{path: cfg.Path}).mayHaveData():
+		// Without its data, the agent would end a maintenance, and withdraw its registered services.
+		return nil, fmt.Errorf(`cannot use the saved data in %s: %w; correct its owner or its disk, or start without it with data_dir = ""`, cfg.Path, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
 	}
