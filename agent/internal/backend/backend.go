@@ -126,7 +126,7 @@ func (b *Backend) coordinate(node string) api.CoordinateResponse {
 // WithKeyring adds keyring_file to the settings that wait for a restart, if the file has another key.
 func (b *Backend) WithKeyring(settings []string) []string {
 	const setting = "keyring_file"
-	if b.cfg.Cluster.KeyringReplaced() && !slices.Contains(settings, setting) {
+	if b.cfg.Cluster.Keys().KeyringReplaced() && !slices.Contains(settings, setting) {
 		return append(settings, setting)
 	}
 	return settings

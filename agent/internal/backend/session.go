@@ -166,7 +166,7 @@ func (s Session) Keys(ctx context.Context, command, key string) (api.KeyResponse
 	if err := s.allow(access.Change, access.Keys, ""); err != nil {
 		return api.KeyResponse{}, err
 	}
-	resp, err := s.b.cfg.Cluster.Keys(ctx, command, key)
+	resp, err := s.b.cfg.Cluster.Keys().Command(ctx, command, key)
 	if command == api.CommandListKeys {
 		return resp, err
 	}
@@ -178,7 +178,7 @@ func (s Session) CheckKey(ctx context.Context, req api.CheckKeyRequest) (api.Che
 	if err := s.allow(access.See, access.Keys, ""); err != nil {
 		return api.CheckKeyResponse{}, err
 	}
-	return s.b.cfg.Cluster.CheckKey(ctx, req)
+	return s.b.cfg.Cluster.Keys().CheckKey(ctx, req)
 }
 
 // Log returns the lines of the log.

@@ -87,7 +87,7 @@ func (c *Cluster) nextAdvertise() netip.Addr {
 		addrs, _ := c.cfg.Addresses(c.life)
 		return addrs.Advertise.Addr()
 	case c.cfg.Advertise == "":
-		if choice, err := advertise.Choose(c.seedAddrs); err == nil && !choice.Local {
+		if choice, err := advertise.Choose(c.seeds.each); err == nil && !choice.Local {
 			return choice.Addr
 		}
 	}

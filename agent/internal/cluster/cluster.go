@@ -97,6 +97,7 @@ type Cluster struct {
 	gossip        *gossip.Gossip
 	peers         *peer.Peer
 	keyring       *gossip.Keyring // nil without encryption
+	keys          *Keys
 	tags          *tags.Set
 	snapshot      *snapshot.Writer // nil if off
 	last          savedMembers     // of the last run
@@ -109,7 +110,7 @@ type Cluster struct {
 	healer        healer
 	detector      *crash.Detector
 	refusals      crash.Refusals
-	eventRepair   *antientropy.Repairer[hint]
+	eventRepair   *eventRepair
 	entryRepair   *antientropy.Repairer[string]
 	entryMessage  func(raw []byte)
 	metricNames   metricNames
@@ -127,11 +128,13 @@ func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error
 	c := &Cluster{
 		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
 		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
-		refusals: crash.NewRefusals(), eventRepair: antientropy.NewRepairer[hint](),
+		refusals:    crash.NewRefusals(),
 		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
-		seeds:   newSeeds(cfg),
 		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
+	c.seeds = newSeeds(cfg)
+	c.seeds.place, c.seeds.view, c.seeds.life, c.seeds.log = &c.place, c.view, c.life, c.log
+	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
 	if !cfg.DisableCoordinates {
 		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	}

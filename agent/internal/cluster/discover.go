@@ -40,7 +40,7 @@ func (c *Cluster) startDiscovery() error {
 		Join: func(ctx context.Context, addrs []string) {
 			// Join logs errors. Members that were not reached are contacted again: see heal.
 			_, _ = c.Join(ctx, addrs, c.cfg.ReplayOnJoin)
-			c.keepSeeds(addrs)
+			c.seeds.keep(addrs)
 		},
 		Log: c.logs.Logger("agent.mdns"),
 	})

@@ -5,11 +5,16 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/cluster/repair"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
@@ -34,21 +39,32 @@ type hint struct {
 	times  repair.Range
 }
 
+// eventRepair fetches the user events that this agent has missed, and sends others theirs.
+type eventRepair struct {
+	schedule *antientropy.Repairer[hint]
+	cfg      *config.Config
+	core     *core.Core
+	peers    *peer.Peer
+	view     *view.Store
+	life     *life.Group
+	log      hclog.Logger
+}
+
 // eventsDiffer reports that a member has other events in a range of times. It never blocks.
-func (c *Cluster) eventsDiffer(member string, from, to lamport.Time) {
-	c.eventRepair.Differs(hint{member, repair.Range{From: from, To: to}})
+func (e *eventRepair) eventsDiffer(member string, from, to lamport.Time) {
+	e.schedule.Differs(hint{member, repair.Range{From: from, To: to}})
 }
 
 // repairEvents fetches the user events that this agent missed. It does nothing while there are none.
-func (c *Cluster) repairEvents() {
-	r := &eventRounds{cluster: c}
-	r.checked, _ = c.eventTimes()
-	c.eventRepair.Run(c.life, r)
+func (e *eventRepair) repairEvents() {
+	r := &eventRounds{repair: e}
+	r.checked, _ = e.eventTimes()
+	e.schedule.Run(e.life, r)
 }
 
 // eventRounds is the recent user events as antientropy.Data.
 type eventRounds struct {
-	cluster *Cluster
+	repair  *eventRepair
 	checked lamport.Time               // events before this time need no more comparisons
 	marks   [repairRounds]lamport.Time // up to where the last rounds compared
 	newest  lamport.Time               // the clock of another member, which is ahead if this agent missed the last events
@@ -68,7 +84,7 @@ func (r *eventRounds) Pace(changed bool) time.Duration {
 }
 
 func (r *eventRounds) plan() {
-	oldest, clock := r.cluster.eventTimes()
+	oldest, clock := r.repair.eventTimes()
 	r.next = repair.Range{From: max(r.checked, oldest), To: max(clock, min(r.newest, clock+eventTimes))}
 }
 
@@ -80,20 +96,20 @@ func (r *eventRounds) Round() {
 	copy(r.marks[:], r.marks[1:])
 	r.marks[repairRounds-1] = r.next.To
 	if r.marks[0] > r.checked {
-		r.cluster.countMissed(repair.Range{From: r.next.From, To: r.marks[0]})
+		r.repair.countMissed(repair.Range{From: r.next.From, To: r.marks[0]})
 		r.checked = r.marks[0]
 	}
 }
 
 // compare reports whether a member has answered, or there is none to ask.
 func (r *eventRounds) compare() bool {
-	members := r.cluster.view.Load().RandomPeers(repairTries, (*view.Member).RunsGossip)
+	members := r.repair.view.Load().RandomPeers(repairTries, (*view.Member).RunsGossip)
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	for _, m := range members {
 		if m.Name == r.silent && len(members) > 1 {
 			continue
 		}
-		clock, err := r.cluster.fetchEvents(m.Name, r.next)
+		clock, err := r.repair.fetchEvents(m.Name, r.next)
 		r.newest = max(r.newest, clock)
 		if !errors.Is(err, peer.ErrNoAnswer) { // other errors last, such as an older version
 			return true
@@ -103,84 +119,84 @@ func (r *eventRounds) compare() bool {
 	return len(members) == 0
 }
 
-func (r *eventRounds) Repair(h hint) { _, _ = r.cluster.fetchEvents(h.member, h.times) }
+func (r *eventRounds) Repair(h hint) { _, _ = r.repair.fetchEvents(h.member, h.times) }
 
 // countMissed counts Lamport times without a user event. A member advances the clock only when it sends an event, so at least
 // one event of each such time never arrived.
-func (c *Cluster) countMissed(r repair.Range) {
+func (e *eventRepair) countMissed(r repair.Range) {
 	if r.Empty() {
 		return
 	}
-	if missed := int(r.To-r.From) - len(c.eventSlots(r)); missed > 0 {
+	if missed := int(r.To-r.From) - len(e.eventSlots(r)); missed > 0 {
 		metrics.IncrCounter([]string{"gossip", "events", "missed"}, float32(missed))
-		c.log.Warn("user events never arrived, and the members that were asked do not have them", "events", missed)
+		e.log.Warn("user events never arrived, and the members that were asked do not have them", "events", missed)
 	}
 }
 
 // fetchEvents compares a range with a member and fetches the user events that this agent lacks. It
 // returns the member's clock.
-func (c *Cluster) fetchEvents(member string, r repair.Range) (clock lamport.Time, err error) {
-	oldest, _ := c.eventTimes()
+func (e *eventRepair) fetchEvents(member string, r repair.Range) (clock lamport.Time, err error) {
+	oldest, _ := e.eventTimes()
 	r.From = max(r.From, oldest)
 	had := -1
-	clock, err = repair.Fetch(c.eventSlots, r, func(question []byte) ([]byte, error) {
+	clock, err = repair.Fetch(e.eventSlots, r, func(question []byte) ([]byte, error) {
 		// A request is padded to the length of its answer, and most answers contain no events.
 		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
-		reply, err := c.peers.Call(c.life, member, peer.KindEvents, question, peer.Options{Wait: repairWait, Tries: 3, Length: short})
+		reply, err := e.peers.Call(e.life, member, peer.KindEvents, question, peer.Options{Wait: repairWait, Tries: 3, Length: short})
 		return reply.Body, err
 	}, func(raw [][]byte) {
 		if had < 0 {
-			had = c.countEvents(r)
+			had = e.countEvents(r)
 		}
-		c.takeEvents(raw)
+		e.takeEvents(raw)
 	})
 	if had >= 0 {
-		if fetched := c.countEvents(r) - had; fetched > 0 {
+		if fetched := e.countEvents(r) - had; fetched > 0 {
 			metrics.IncrCounter([]string{"gossip", "events", "fetched"}, float32(fetched))
-			c.log.Debug("fetched user events that had not arrived", "events", fetched, "from", member)
+			e.log.Debug("fetched user events that had not arrived", "events", fetched, "from", member)
 		}
 	}
-	if err != nil && c.life.Err() == nil {
-		c.log.Debug("cannot compare user events with a member", "member", member, "err", err)
+	if err != nil && e.life.Err() == nil {
+		e.log.Debug("cannot compare user events with a member", "member", member, "err", err)
 	}
 	return clock, err
 }
 
 // takeEvents hands user events to the core, which drops those that it knows.
-func (c *Cluster) takeEvents(raw [][]byte) {
+func (e *eventRepair) takeEvents(raw [][]byte) {
 	inputs := make([]state.Input, 0, len(raw))
 	for _, raw := range raw {
 		if msg, err := wire.Decode(raw); err == nil && wire.Type(raw[0]) == wire.TypeUserEvent {
 			inputs = append(inputs, state.Receive{Msg: msg, Raw: raw, Fetched: true})
 		}
 	}
-	c.core.Post(inputs...)
+	e.core.Post(inputs...)
 }
 
 // answerEvents compares user events with a member that asks.
-func (c *Cluster) answerEvents(from string, body []byte, room int) ([]byte, error) {
+func (e *eventRepair) answerEvents(from string, body []byte, room int) ([]byte, error) {
 	// A member that left little room asks again with more.
-	_, clock := c.eventTimes()
-	answer, lacking, err := repair.Answer(c.eventSlots, clock, body, max(room, peer.MaxPacket-len(c.cfg.NodeName)-64))
-	if !lacking.Empty() && from != c.cfg.NodeName {
-		c.eventsDiffer(from, lacking.From, lacking.To)
+	_, clock := e.eventTimes()
+	answer, lacking, err := repair.Answer(e.eventSlots, clock, body, max(room, peer.MaxPacket-len(e.cfg.NodeName)-64))
+	if !lacking.Empty() && from != e.cfg.NodeName {
+		e.eventsDiffer(from, lacking.From, lacking.To)
 	}
 	return answer, err
 }
 
-func (c *Cluster) eventTimes() (oldest, clock lamport.Time) {
-	c.core.Inspect(func(s *state.State) { oldest, clock = s.EventTimes() })
+func (e *eventRepair) eventTimes() (oldest, clock lamport.Time) {
+	e.core.Inspect(func(s *state.State) { oldest, clock = s.EventTimes() })
 	return oldest, clock
 }
 
-func (c *Cluster) eventSlots(r repair.Range) (slots []*wire.EventSlot) {
-	c.core.Inspect(func(s *state.State) { slots = s.EventSlots(r.From, r.To) })
+func (e *eventRepair) eventSlots(r repair.Range) (slots []*wire.EventSlot) {
+	e.core.Inspect(func(s *state.State) { slots = s.EventSlots(r.From, r.To) })
 	return slots
 }
 
-func (c *Cluster) countEvents(r repair.Range) int {
+func (e *eventRepair) countEvents(r repair.Range) int {
 	n := 0
-	for _, slot := range c.eventSlots(r) {
+	for _, slot := range e.eventSlots(r) {
 		n += len(slot.Events)
 	}
 	return n

@@ -152,7 +152,7 @@ func TestFetchedEventKeepsCoalesce(t *testing.T) {
 		sender.core.Inspect(func(s *state.State) { // its effects are dropped, so nothing is sent
 			_, _ = s.Step(time.Now(), state.UserEvent{Name: "deploy", Coalesce: true})
 		})
-		if _, err := a.fetchEvents(nthName(0), repair.Range{To: 10}); err != nil {
+		if _, err := a.eventRepair.fetchEvents(nthName(0), repair.Range{To: 10}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)

@@ -35,7 +35,7 @@ const seedWait = 2 * time.Second
 // forward to members, such as a virtual address, these are all members. pending means that the first
 // join may bring more. none means that this agent has no seed but itself.
 func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
-	addrs, unknown := c.otherSeeds()
+	addrs, unknown := c.seeds.others()
 	none = len(addrs) == 0 && !unknown
 	pending = !none && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < seedWait)
 	names = c.peersWhere(func(m *view.Member) bool { return addrs[m.AddrPort()] })
@@ -50,24 +50,9 @@ func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
 	return names, pending, none
 }
 
-// otherSeeds returns the last addresses of the seeds without this agent's own, and whether a seed has none.
-func (c *Cluster) otherSeeds() (addrs map[netip.AddrPort]bool, unknown bool) {
-	addrs = map[netip.AddrPort]bool{}
-	for _, text := range c.seeds.all {
-		last := c.lastAddrs(text)
-		unknown = unknown || len(last) == 0
-		for _, addr := range last {
-			if !c.isOwn(addr) {
-				addrs[addr] = true
-			}
-		}
-	}
-	return addrs, unknown
-}
-
 // Seeks reports whether this agent has other seeds than itself, uses discovery, or was asked to join.
 func (c *Cluster) Seeks() bool {
-	addrs, unknown := c.otherSeeds()
+	addrs, unknown := c.seeds.others()
 	return len(addrs) > 0 || unknown || c.cfg.Discover != "" || c.seeds.asked.Load()
 }
 
@@ -81,7 +66,7 @@ func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []st
 	defer cancel()
 	var addrs []netip.AddrPort
 	for _, text := range given {
-		addrs = append(addrs, c.peekSeed(ctx, text)...)
+		addrs = append(addrs, c.seeds.peek(ctx, text)...)
 	}
 	at := func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) }
 	for wait && ctx.Err() == nil {
@@ -107,7 +92,5 @@ func (c *Cluster) peersWhere(accept func(*view.Member) bool) (names []string) {
 	return names
 }
 
-func (c *Cluster) isOwn(addr netip.AddrPort) bool {
-	own := c.place.Addrs
-	return addr == own.Bind || addr == own.Advertise || own.Bind.Addr().IsUnspecified() && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
-}
+// SilentSeeds returns the configured seeds that have not answered since the start, and are no members.
+func (c *Cluster) SilentSeeds(ctx context.Context) []string { return c.seeds.stillSilent(ctx) }

@@ -89,7 +89,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
 		alone := c.gossip.NumAlive() <= 1
-		if alone && c.refusal() == nil {
+		if alone && c.seeds.refusal() == nil {
 			c.log.Warn("the join reached only this agent itself; give the address of another member, with its port if that differs from the port of this agent",
 				"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
 		}
@@ -137,12 +137,12 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 				c.advance(seedsTried)
 			}
 		}
-		c.keepSeeds(c.cfg.StartJoin)
+		c.seeds.keep(c.cfg.StartJoin)
 	}
 	if len(retry) > 0 {
 		c.life.Go(func() { c.retryJoin(retry) })
 	}
-	c.life.Go(c.warnOfSilentSeeds)
+	c.life.Go(c.seeds.warnIfSilent)
 	return joined, nil
 }
 
@@ -185,7 +185,7 @@ func (c *Cluster) retryJoin(seeds []string) {
 		n, err := c.joinConfigured(c.life, seeds)
 		if err == nil {
 			c.log.Info("join completed", "initial_agents", n)
-			c.keepSeeds(seeds)
+			c.seeds.keep(seeds)
 			return
 		}
 		if c.life.Err() != nil {

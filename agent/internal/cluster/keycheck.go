@@ -15,12 +15,12 @@ import (
 const maxFailedNames = 32
 
 // addKeyDetail adds what CheckKey needs besides the keys.
-func (c *Cluster) addKeyDetail(r *wire.KeyResponse) {
+func (k *Keys) addKeyDetail(r *wire.KeyResponse) {
 	r.Storage = wire.StorageFile
-	if start, ok := c.keyring.InMemory(); ok {
+	if start, ok := k.keyring.InMemory(); ok {
 		r.Storage, r.StartKey = wire.StorageMemory, base64.StdEncoding.EncodeToString(start)
 	}
-	for _, m := range c.view.Load().Members {
+	for _, m := range k.view.Load().Members {
 		if m.Status == view.StatusFailed && len(r.Failed) < maxFailedNames {
 			r.Failed = append(r.Failed, m.Name)
 		}
@@ -29,33 +29,33 @@ func (c *Cluster) addKeyDetail(r *wire.KeyResponse) {
 
 // CheckKey returns the members that a key command would lock out of the cluster. See api.CheckKeyResponse. Members that do not
 // answer are asked twice, because the network may lose an answer.
-func (c *Cluster) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.CheckKeyResponse, err error) {
+func (k *Keys) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.CheckKeyResponse, err error) {
 	if _, err := base64.StdEncoding.DecodeString(req.Key); err != nil {
 		return resp, err
 	}
 	answers := map[string]*wire.KeyResponse{}
 	for range 2 {
-		if err := c.collectKeys(ctx, answers); err != nil {
+		if err := k.collectKeys(ctx, answers); err != nil {
 			return resp, err
 		}
 	}
-	resp.Risks = keycheck.Risks(req.Command, req.Key, keyReports(c.view.Load(), answers))
+	resp.Risks = keycheck.Risks(req.Command, req.Key, keyReports(k.view.Load(), answers))
 	return resp, nil
 }
 
 // collectKeys asks all members for their keys and adds the answers. It ends when every live member has answered, or with the
 // query.
-func (c *Cluster) collectKeys(ctx context.Context, answers map[string]*wire.KeyResponse) error {
-	if allAnswered(c.view.Load(), answers) {
+func (k *Keys) collectKeys(ctx context.Context, answers map[string]*wire.KeyResponse) error {
+	if allAnswered(k.view.Load(), answers) {
 		return nil
 	}
-	q, err := c.keyQuery(ctx, wire.ListKeys, &wire.KeyRequest{Detail: true})
+	q, err := k.keyQuery(ctx, wire.ListKeys, &wire.KeyRequest{Detail: true})
 	if err != nil {
 		return err
 	}
 	defer q.Cancel()
 	for open := true; open; {
-		members, changed := c.view.Watch()
+		members, changed := k.view.Watch()
 		if allAnswered(members, answers) {
 			return nil
 		}

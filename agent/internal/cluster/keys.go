@@ -6,38 +6,55 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 // Key management travels in queries: one agent asks, every agent changes its own keyring and answers
 // (Serf reference 2.10). This file has both sides.
 
+// Keys lists and changes the gossip keys of all members. Safe for concurrent use.
+type Keys struct {
+	cfg     *config.Config
+	keyring *gossip.Keyring // nil without encryption
+	core    *core.Core
+	gossip  *gossip.Gossip
+	view    *view.Store
+	log     hclog.Logger
+}
+
+// Keys returns the key management. Call it after Open.
+func (c *Cluster) Keys() *Keys { return c.keys }
+
 // answerKeyQuery applies a key query to the keyring of this agent and returns the answer.
-func (c *Cluster) answerKeyQuery(q state.InternalQuery) []byte {
+func (k *Keys) answerKeyQuery(q state.InternalQuery) []byte {
 	var room int
-	if !c.core.Inspect(func(s *state.State) { room = s.ResponseRoom(q.LTime, q.ID) }) {
+	if !k.core.Inspect(func(s *state.State) { room = s.ResponseRoom(q.LTime, q.ID) }) {
 		return nil
 	}
-	response := c.keyResponse(q)
+	response := k.keyResponse(q)
 	if !response.Result {
-		c.log.Error("cannot carry out a key request", "query", q.Name, "from", q.From, "err", response.Message)
+		k.log.Error("cannot carry out a key request", "query", q.Name, "from", q.From, "err", response.Message)
 	}
 	return fitKeys(response, room)
 }
 
-func (c *Cluster) keyResponse(q state.InternalQuery) *wire.KeyResponse {
-	ring := c.keyring
+func (k *Keys) keyResponse(q state.InternalQuery) *wire.KeyResponse {
+	ring := k.keyring
 	if ring == nil {
 		if q.Name == wire.ListKeys {
 			return &wire.KeyResponse{Message: "Keyring is empty (encryption not enabled)"}
 		}
 		return &wire.KeyResponse{Message: "No keyring to modify (encryption not enabled)"}
 	}
-	if err := c.checkKeyCommands(); err != nil {
+	if err := k.checkKeyCommands(); err != nil {
 		return &wire.KeyResponse{Message: err.Error()}
 	}
 	request, err := wire.DecodeKeyRequest(q.Payload)
@@ -54,7 +71,7 @@ func (c *Cluster) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 	case wire.ListKeys:
 		r := listKeys(ring)
 		if request.Detail {
-			c.addKeyDetail(r)
+			k.addKeyDetail(r)
 		}
 		return r
 	default:
@@ -68,9 +85,9 @@ func (c *Cluster) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 
 // checkKeyCommands returns an error while the agent accepts plaintext. A host without the key could
 // otherwise read the keys, or install its own.
-func (c *Cluster) checkKeyCommands() error {
-	if c.cfg.AcceptsPlaintext() {
-		return fmt.Errorf("encrypt_mode is %q; key commands need \"require\"", c.cfg.EncryptMode)
+func (k *Keys) checkKeyCommands() error {
+	if k.cfg.AcceptsPlaintext() {
+		return fmt.Errorf("encrypt_mode is %q; key commands need \"require\"", k.cfg.EncryptMode)
 	}
 	return nil
 }
@@ -105,21 +122,21 @@ func fitKeys(r *wire.KeyResponse, room int) []byte {
 // a busy host would look like one that did not change its keys.
 const keyPatience = 10 * time.Second
 
-// Keys carries out a key command on every member: api.CommandInstallKey, CommandUseKey,
+// Command carries out a key command on every member: api.CommandInstallKey, CommandUseKey,
 // CommandRemoveKey or, without a key, CommandListKeys. It ends when every live member has answered, or
 // after keyPatience. The response is complete even with an error.
-func (c *Cluster) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
+func (k *Keys) Command(ctx context.Context, command, key string) (api.KeyResponse, error) {
 	sum := api.KeyResponse{Messages: map[string]string{}}
 	raw, err := base64.StdEncoding.DecodeString(key)
 	if err != nil {
 		return sum, err
 	}
-	q, err := c.keyQuery(ctx, wire.InternalPrefix+command, &wire.KeyRequest{Key: raw})
+	q, err := k.keyQuery(ctx, wire.InternalPrefix+command, &wire.KeyRequest{Key: raw})
 	if err != nil {
 		return sum, err
 	}
 	defer q.Cancel()
-	sum.NumNodes = c.gossip.NumAlive()
+	sum.NumNodes = k.gossip.NumAlive()
 	if command == api.CommandListKeys {
 		sum.Keys, sum.PrimaryKeys = map[string]int{}, map[string]int{}
 	}
@@ -139,13 +156,13 @@ func (c *Cluster) Keys(ctx context.Context, command, key string) (api.KeyRespons
 	return sum, keyError(sum)
 }
 
-func (c *Cluster) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
-	if err := c.checkKeyCommands(); err != nil && len(req.Key) > 0 {
+func (k *Keys) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
+	if err := k.checkKeyCommands(); err != nil && len(req.Key) > 0 {
 		return nil, err
 	}
 	patience := keyPatience
-	c.core.Inspect(func(s *state.State) { patience = max(patience, s.DefaultQueryTimeout()) })
-	return c.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})
+	k.core.Inspect(func(s *state.State) { patience = max(patience, s.DefaultQueryTimeout()) })
+	return k.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})
 }
 
 func addKeyAnswer(sum *api.KeyResponse, from string, payload []byte) {
@@ -185,4 +202,4 @@ func keyError(sum api.KeyResponse) error {
 }
 
 // KeyringReplaced reports whether the keyring file has got another key, which only a restart reads.
-func (c *Cluster) KeyringReplaced() bool { return c.keyring != nil && c.keyring.Replaced() }
+func (k *Keys) KeyringReplaced() bool { return k.keyring != nil && k.keyring.Replaced() }

@@ -53,7 +53,7 @@ func (c *Cluster) hasNewSeeds(store SavedStore) bool {
 	var addrs []netip.AddrPort
 	for _, seed := range c.seeds.all { // only a host name can lead elsewhere by itself
 		if !isLiteral(seed) {
-			addrs = append(addrs, slices.DeleteFunc(slices.Clone(c.peekSeed(ctx, seed)), c.isOwn)...)
+			addrs = append(addrs, slices.DeleteFunc(slices.Clone(c.seeds.peek(ctx, seed)), c.seeds.isOwn)...)
 		}
 	}
 	return len(addrs) > 0 && !slices.ContainsFunc(c.last, func(m savedMember) bool { return slices.Contains(addrs, m.addr) })

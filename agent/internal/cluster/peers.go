@@ -14,7 +14,7 @@ func (c *Cluster) comparer() *antientropy.Comparer {
 		View: c.view, Core: c.core, Network: c.gossip, Peers: c.peers, Kind: peer.KindDigest,
 		Entries:       func() uint64 { return c.store().Digest },
 		EntriesDiffer: c.entryRepair.Differs,
-		EventsDiffer:  c.eventsDiffer,
+		EventsDiffer:  c.eventRepair.eventsDiffer,
 		Answered:      c.hooks.Compared,
 	}
 }
@@ -32,7 +32,7 @@ func (c *Cluster) startPeers() {
 	c.detector = detector
 	c.peers.Handle(peer.KindDigest, comparer.Answer)
 	c.peers.Handle(peer.KindConnect, detector.Answer)
-	c.peers.Handle(peer.KindEvents, c.answerEvents)
+	c.peers.Handle(peer.KindEvents, c.eventRepair.answerEvents)
 	c.peers.Handle(peer.KindLosses, c.answerLosses)
 	c.peers.Start(c.gossip)
 	c.life.Go(func() { comparer.Run(c.life) })

@@ -52,7 +52,7 @@ func (c *Cluster) preludeReceivers(ctx context.Context, withheld bool) (list sav
 		return list[:min(len(list), rejoinBatch)]
 	}
 	for _, seed := range c.seeds.all {
-		addrs := slices.DeleteFunc(slices.Clone(c.peekSeed(ctx, seed)), c.isOwn)
+		addrs := slices.DeleteFunc(slices.Clone(c.seeds.peek(ctx, seed)), c.seeds.isOwn)
 		for _, addr := range addrs[:min(len(addrs), rejoinBatch)] {
 			list = append(list, savedMember{addr: addr})
 		}

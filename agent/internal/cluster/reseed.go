@@ -29,22 +29,6 @@ const (
 	seedCoalesce = 100 * time.Millisecond
 )
 
-// maxKept limits the seeds that are contacted again. The first ones are those of the settings.
-const maxKept = 256
-
-// keepSeeds adds addresses that should be members.
-func (c *Cluster) keepSeeds(texts []string) {
-	s := c.seeds
-	s.mu.Lock()
-	for _, text := range texts {
-		if len(s.kept) < maxKept && !slices.Contains(s.kept, text) {
-			s.kept = append(s.kept, text)
-		}
-	}
-	s.mu.Unlock()
-	s.notify()
-}
-
 type keptSeed struct {
 	heal.Seed
 	running atomic.Int32 // contacts; a command can take longer than a pause
@@ -65,7 +49,7 @@ func (c *Cluster) reseed() {
 				kept[text] = &keptSeed{Seed: plan}
 			}
 			s := kept[text]
-			contact, next := s.Turn(now, c.seedState(text, live), len(live), snap.Confidence.Synced)
+			contact, next := s.Turn(now, c.seeds.state(text, live), len(live), snap.Confidence.Synced)
 			if contact && s.running.Load() < 2 && c.checkAlive() == nil {
 				s.running.Add(1)
 				c.life.Go(func() {
@@ -100,35 +84,14 @@ func liveAddrs(snap *view.Snapshot) map[netip.AddrPort]bool {
 	return live
 }
 
-func (c *Cluster) seedState(text string, live map[netip.AddrPort]bool) heal.SeedState {
-	addrs := c.lastAddrs(text)
-	switch {
-	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !c.isOwn(a) }):
-		return heal.SeedLost // even if a member answers there: a virtual address can lead elsewhere at any time
-	case isLiteral(text):
-		return heal.SeedPresent
-	case len(live) == 1: // the list may have lacked the cluster for a moment
-		return heal.SeedLost
-	}
-	return heal.SeedListed
-}
-
-// missingAddrs returns some of the addresses that have no live member.
-func (c *Cluster) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
-	live := liveAddrs(c.view.Roster())
-	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] || c.isOwn(a) })
-	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
-	return addrs[:min(len(addrs), seedBatch)]
-}
-
 // contactSeed looks a seed up, and joins those of its addresses that are no members.
 func (c *Cluster) contactSeed(text string) {
-	addrs, err := c.resolveSeed(c.life, text)
+	addrs, err := c.seeds.resolve(c.life, text)
 	if err != nil {
 		c.log.Debug("cannot look up a seed", "err", err)
 	}
 	var contacts sync.WaitGroup // together, because a silent address takes seconds
-	for _, addr := range c.missingAddrs(addrs) {
+	for _, addr := range c.seeds.missingAddrs(addrs) {
 		contacts.Go(func() {
 			joined, err := c.joinSeed(addr)
 			switch {
@@ -220,24 +183,11 @@ func (c *Cluster) noteSeed(addr netip.AddrPort, err error) {
 func (c *Cluster) reviewRefusals() {
 	c.seeds.reviewing.Lock()
 	defer c.seeds.reviewing.Unlock()
-	if c.refusal() != nil {
+	if c.seeds.refusal() != nil {
 		c.advance(seedRefuses)
 	} else {
 		c.advance(noSeedRefuses)
 	}
-}
-
-// refusal returns why a seed has refused this agent at the last contact, or nil.
-func (c *Cluster) refusal() error {
-	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(c.view.Roster()) })
-	for _, text := range c.seeds.all {
-		for _, addr := range c.lastAddrs(text) {
-			if err := c.seeds.result(addr).refusal; err != nil && !live()[addr] { // a member is not contacted again
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Refused reports whether a seed has another name or key, and this agent remembers no member. Its
@@ -253,10 +203,10 @@ func (c *Cluster) ExamineSeeds(ctx context.Context) []doctor.Seed {
 	defer cancel()
 	var addrs []netip.AddrPort
 	for _, text := range c.seeds.all {
-		addrs = append(addrs, c.peekSeed(ctx, text)...)
+		addrs = append(addrs, c.seeds.peek(ctx, text)...)
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
-	addrs = c.missingAddrs(slices.Compact(addrs))
+	addrs = c.seeds.missingAddrs(slices.Compact(addrs))
 	found := make(chan doctor.Seed, len(addrs))
 	for _, addr := range addrs {
 		c.life.Go(func() {
@@ -292,7 +242,7 @@ func (c *Cluster) joinTried(given, addr string, err error) {
 	if err == nil {
 		c.seeds.reached(given)
 	}
-	s, _ := config.ParseSeed(addr, c.seedPort())
+	s, _ := config.ParseSeed(addr, c.seeds.port())
 	if to, ok := s.Literal(); ok && slices.Contains(c.seeds.all, given) {
 		c.noteSeed(to, err)
 	}

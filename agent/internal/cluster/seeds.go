@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,16 +13,26 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// seeds are the addresses of start_join and retry_join. Safe for concurrent use.
+// seeds looks up the addresses of start_join and retry_join, and has the results of contacts with them.
+// Safe for concurrent use.
 type seeds struct {
 	all     []string // sorted
 	started time.Time
+	place   *Place
+	port    func() uint16 // of seeds that name none
+	view    *view.Store
+	life    *life.Group
+	log     hclog.Logger
 	asked   atomic.Bool // a client has asked for a join
 	tried   atomic.Bool // a join of them has ended
 
@@ -127,8 +138,8 @@ func (s *seeds) listed(given []string) (all bool, err error) {
 
 // isLiteral reports whether a seed is an IP address.
 func isLiteral(text string) bool {
-	s, _ := config.ParseSeed(text, 0)
-	_, ok := s.Literal()
+	parsed, _ := config.ParseSeed(text, 0)
+	_, ok := parsed.Literal()
 	return ok
 }
 
@@ -140,20 +151,20 @@ func seedLabels(texts []string) []string {
 	return labels
 }
 
-// resolveSeed returns the current addresses of a seed; see seed.Resolver.
-func (c *Cluster) resolveSeed(ctx context.Context, text string) ([]netip.AddrPort, error) {
-	return c.streamSeed(ctx, text, func([]netip.AddrPort) {})
+// resolve returns the current addresses of a seed; see seed.Resolver.
+func (s *seeds) resolve(ctx context.Context, text string) ([]netip.AddrPort, error) {
+	return s.stream(ctx, text, func([]netip.AddrPort) {})
 }
 
-// streamSeed is resolveSeed, and also passes the addresses to found as they arrive.
-func (c *Cluster) streamSeed(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
-	err = seed.Resolver{DNS: c.place.DNS, Port: c.seedPort(), Configured: c.seeds.all}.Each(ctx, text, func(more []netip.AddrPort) {
+// stream is resolve, and also passes the addresses to found as they arrive.
+func (s *seeds) stream(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
+	err = seed.Resolver{DNS: s.place.DNS, Port: s.port(), Configured: s.all}.Each(ctx, text, func(more []netip.AddrPort) {
 		addrs = append(addrs, more...)
-		c.seeds.remember(text, more, false) // before the join, whose result is about them
+		s.remember(text, more, false) // before the join, whose result is about them
 		found(more)
 	})
 	if len(addrs) > 0 {
-		c.seeds.remember(text, addrs, true)
+		s.remember(text, addrs, true)
 	}
 	return addrs, err
 }
@@ -172,24 +183,21 @@ func (s *seeds) remember(text string, addrs []netip.AddrPort, all bool) {
 	s.addrs[text] = slices.Compact(addrs)
 }
 
-// seedPort is the port of seeds that name none.
-func (c *Cluster) seedPort() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
-
 // lastAddrs returns the addresses of a seed without a lookup. The list is read-only.
-func (c *Cluster) lastAddrs(text string) []netip.AddrPort {
-	s, _ := config.ParseSeed(text, c.seedPort())
-	if addr, ok := s.Literal(); ok {
+func (s *seeds) lastAddrs(text string) []netip.AddrPort {
+	parsed, _ := config.ParseSeed(text, s.port())
+	if addr, ok := parsed.Literal(); ok {
 		return []netip.AddrPort{addr}
 	}
-	c.seeds.mu.Lock()
-	defer c.seeds.mu.Unlock()
-	return c.seeds.addrs[text]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.addrs[text]
 }
 
-// seedAddrs yields the addresses of all seeds before the agent listens. Those without a lookup are first.
-func (c *Cluster) seedAddrs(yield func(netip.AddrPort) bool) {
-	resolver := seed.Resolver{DNS: c.place.DNS, Port: config.DefaultBindPort, Configured: c.seeds.all}
-	ctx, cancel := context.WithCancel(c.life)
+// each yields the addresses of all seeds before the agent listens. Those without a lookup are first.
+func (s *seeds) each(yield func(netip.AddrPort) bool) {
+	resolver := seed.Resolver{DNS: s.place.DNS, Port: config.DefaultBindPort, Configured: s.all}
+	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()
 	wanted := true
 	found := func(addrs []netip.AddrPort) {
@@ -200,7 +208,7 @@ func (c *Cluster) seedAddrs(yield func(netip.AddrPort) bool) {
 		}
 	}
 	for _, literal := range []bool{true, false} {
-		for _, text := range c.seeds.all {
+		for _, text := range s.all {
 			if isLiteral(text) != literal {
 				continue
 			}
@@ -209,43 +217,43 @@ func (c *Cluster) seedAddrs(yield func(netip.AddrPort) bool) {
 				return
 			}
 			if err != nil {
-				c.log.Warn("cannot find the route to a seed", "err", err)
+				s.log.Warn("cannot find the route to a seed", "err", err)
 			}
 		}
 	}
 }
 
-// peekSeed is resolveSeed for callers that cannot wait for a command, or must not start one.
-func (c *Cluster) peekSeed(ctx context.Context, text string) []netip.AddrPort {
+// peek is resolve for callers that cannot wait for a command, or must not start one.
+func (s *seeds) peek(ctx context.Context, text string) []netip.AddrPort {
 	if !config.IsSeedCommand(text) {
-		addrs, _ := c.resolveSeed(ctx, text)
+		addrs, _ := s.resolve(ctx, text)
 		return addrs
 	}
-	return c.lastAddrs(text)
+	return s.lastAddrs(text)
 }
 
 // resolveForJoin is gossip.Config.Resolve.
-func (c *Cluster) resolveForJoin(ctx context.Context, text string, join func(addrs []string, list bool)) error {
+func (s *seeds) resolveForJoin(ctx context.Context, text string, join func(addrs []string, list bool)) error {
 	list := config.IsSeedList(text)
-	s, err := config.ParseSeed(text, 0)
-	if _, literal := s.Literal(); !list && (literal || err != nil) {
+	parsed, err := config.ParseSeed(text, 0)
+	if _, literal := parsed.Literal(); !list && (literal || err != nil) {
 		join([]string{text}, false) // memberlist reports wrong ones as in Serf
 		return nil
 	}
-	_, err = c.streamSeed(ctx, text, func(found []netip.AddrPort) {
+	_, err = s.stream(ctx, text, func(found []netip.AddrPort) {
 		var addrs []string
 		for _, addr := range found {
-			addrs = append(addrs, strings.TrimPrefix(s.Node+"/"+addr.String(), "/"))
+			addrs = append(addrs, strings.TrimPrefix(parsed.Node+"/"+addr.String(), "/"))
 		}
 		join(addrs, list)
 	})
-	if list && slices.Contains(c.seeds.all, text) {
-		c.seeds.mu.Lock()
-		defer c.seeds.mu.Unlock()
-		if c.seeds.unlisted[text] = err; err == nil {
-			delete(c.seeds.unlisted, text)
+	if list && slices.Contains(s.all, text) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.unlisted[text] = err; err == nil {
+			delete(s.unlisted, text)
 		} else if ctx.Err() == nil {
-			c.log.Warn("cannot list the seeds", "err", err)
+			s.log.Warn("cannot list the seeds", "err", err)
 		}
 	}
 	return err
@@ -258,29 +266,98 @@ const (
 	silentLookup = 2 * time.Second
 )
 
-// SilentSeeds returns the configured seeds that have not answered since the start, and are not the
+// stillSilent returns the configured seeds that have not answered since the start, and are not the
 // address of a member. They may be in a part of the cluster that this agent does not know.
-func (c *Cluster) SilentSeeds(ctx context.Context) []string {
-	c.seeds.mu.Lock()
-	silent := slices.Clone(c.seeds.silent)
-	c.seeds.mu.Unlock()
+func (s *seeds) stillSilent(ctx context.Context) []string {
+	s.mu.Lock()
+	silent := slices.Clone(s.silent)
+	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
-	members := c.view.Load().Members
+	members := s.view.Load().Members
 	return seedLabels(slices.DeleteFunc(silent, func(text string) bool {
-		addrs := c.peekSeed(ctx, text) // a name without an address is silent
+		addrs := s.peek(ctx, text) // a name without an address is silent
 		return slices.ContainsFunc(members, func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) })
 	}))
 }
 
-func (c *Cluster) warnOfSilentSeeds() {
+func (s *seeds) warnIfSilent() {
 	select {
 	case <-time.After(seedPatience):
-	case <-c.life.Done():
+	case <-s.life.Done():
 		return
 	}
-	if silent := c.SilentSeeds(c.life); len(silent) > 0 && c.life.Err() == nil {
-		c.log.Warn("seeds have not answered and are not members; if they belong to a running cluster, this agent lacks its members and entries",
+	if silent := s.stillSilent(s.life); len(silent) > 0 && s.life.Err() == nil {
+		s.log.Warn("seeds have not answered and are not members; if they belong to a running cluster, this agent lacks its members and entries",
 			"seeds", silent)
 	}
+}
+
+// others returns the last addresses of the seeds without this agent's own, and whether a seed has none.
+func (s *seeds) others() (addrs map[netip.AddrPort]bool, unknown bool) {
+	addrs = map[netip.AddrPort]bool{}
+	for _, text := range s.all {
+		last := s.lastAddrs(text)
+		unknown = unknown || len(last) == 0
+		for _, addr := range last {
+			if !s.isOwn(addr) {
+				addrs[addr] = true
+			}
+		}
+	}
+	return addrs, unknown
+}
+
+func (s *seeds) isOwn(addr netip.AddrPort) bool {
+	own := s.place.Addrs
+	return addr == own.Bind || addr == own.Advertise || own.Bind.Addr().IsUnspecified() && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
+}
+
+// keep adds addresses that should be members.
+func (s *seeds) keep(texts []string) {
+	s.mu.Lock()
+	for _, text := range texts {
+		if len(s.kept) < maxKept && !slices.Contains(s.kept, text) {
+			s.kept = append(s.kept, text)
+		}
+	}
+	s.mu.Unlock()
+	s.notify()
+}
+
+// maxKept limits the seeds that are contacted again. The first ones are those of the settings.
+const maxKept = 256
+
+func (s *seeds) state(text string, live map[netip.AddrPort]bool) heal.SeedState {
+	addrs := s.lastAddrs(text)
+	switch {
+	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !s.isOwn(a) }):
+		return heal.SeedLost // even if a member answers there: a virtual address can lead elsewhere at any time
+	case isLiteral(text):
+		return heal.SeedPresent
+	case len(live) == 1: // the list may have lacked the cluster for a moment
+		return heal.SeedLost
+	}
+	return heal.SeedListed
+}
+
+// missingAddrs returns some of the addresses that have no live member.
+func (s *seeds) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
+	live := liveAddrs(s.view.Roster())
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] || s.isOwn(a) })
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	return addrs[:min(len(addrs), seedBatch)]
+}
+
+// refusal returns why a seed has refused this agent at the last contact, or nil.
+func (s *seeds) refusal() error {
+	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(s.view.Roster()) })
+	for _, text := range s.all {
+		for _, addr := range s.lastAddrs(text) {
+			if err := s.result(addr).refusal; err != nil && !live()[addr] { // a member is not contacted again
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
+	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
@@ -41,11 +42,12 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	if err != nil {
 		return err
 	}
+	c.keys = &Keys{cfg: &c.cfg, keyring: c.keyring, view: c.view, log: c.log}
 	c.core = core.New(core.Config{
 		State:         state.New(cfg, state.Node{Name: c.cfg.NodeName}),
 		View:          c.view,
 		Emit:          c.emit,
-		Internal:      c.answerKeyQuery,
+		Internal:      c.keys.answerKeyQuery,
 		Reconnect:     c.reconnect,
 		Intent:        c.recordIntent,
 		Exchanged:     c.exchanged,
@@ -64,7 +66,15 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	if c.cfg.ReplayOnJoin {
 		c.core.Post(state.Replay{})
 	}
-	return c.newGossip()
+	if err := c.newGossip(); err != nil {
+		return err
+	}
+	c.keys.core, c.keys.gossip = c.core, c.gossip
+	c.eventRepair = &eventRepair{
+		schedule: antientropy.NewRepairer[hint](), cfg: &c.cfg, core: c.core, peers: c.peers,
+		view: c.view, life: c.life, log: c.log,
+	}
+	return nil
 }
 
 func (c *Cluster) newGossip() error {
@@ -109,7 +119,7 @@ func (c *Cluster) newGossip() error {
 		Entry:         func(raw []byte) { c.entryMessage(raw) },
 		Recognize:     recognize,
 		Tried:         c.joinTried,
-		Resolve:       c.resolveForJoin,
+		Resolve:       c.seeds.resolveForJoin,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),
@@ -150,7 +160,7 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.judgeLosses)
 	c.sendPrelude(saved.Prelude, withheld)
-	c.life.Go(c.repairEvents)
+	c.life.Go(c.eventRepair.repairEvents)
 	if c.cfg.HealInterval > 0 {
 		c.life.Go(c.reseed)
 	}
@@ -178,7 +188,7 @@ func (c *Cluster) chooseAddress() error {
 	if addrs.Advertise.IsValid() || !addrs.Bind.Addr().IsUnspecified() || c.place.Transport != nil {
 		return nil
 	}
-	choice, err := advertise.Choose(c.seedAddrs)
+	choice, err := advertise.Choose(c.seeds.each)
 	switch {
 	case err != nil:
 		return err
@@ -237,7 +247,7 @@ func (c *Cluster) emit(e event.Event) {
 	}
 	switch e := e.(type) {
 	case *event.User:
-		c.eventRepair.Wake()
+		c.eventRepair.schedule.Wake()
 	case *event.Member:
 		c.history.Event(time.Now(), e)
 		c.trustTracker.pruned(e)
