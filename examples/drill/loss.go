@@ -112,7 +112,8 @@ func (d *drill) ask(h *host) {
 		status, _, err := h.ns.get(httpAddr, "/readyz")
 		return err == nil && status == http.StatusOK
 	}
-	a := oracle.Answer{Asked: time.Now(), Ready: ready(), Web: h.ns.lookUpWeb()}
+	a := oracle.Answer{Asked: time.Now(), Ready: ready()}
+	a.Web, a.Denied = h.ns.resolve("web.service")
 	if d.fleet.failover && h.cluster == d.prod {
 		a.Query = h.ns.lookUp("web.query")
 	}
@@ -177,16 +178,46 @@ func (d *drill) giveUp(hosts ...*host) {
 func (d *drill) observe(due time.Time) { d.pause(max(0, time.Until(due)) + margin) }
 
 // meanwhile restarts the agent of one of these hosts, if the fleet is untidy in that way. As the manual
-// asks, the agent of the last instance stays up. So does one that would forget its members and have no seed.
+// asks, the agent of the last instance stays up.
 func (d *drill) meanwhile(hosts []*host) {
 	if len(without(hosts, d.edge)) == 1 {
 		hosts = slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.web })
 	}
-	if !slices.ContainsFunc(d.prod.seeds, func(h *host) bool { return slices.Contains(d.members(d.prod), h) }) {
-		hosts = slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.storage != persistent || d.fleet.leaveOnTerminate })
+	if !d.fleet.restarts || len(hosts) == 0 {
+		return
 	}
-	if d.fleet.restarts && len(hosts) > 0 {
-		d.restart(d.pick(hosts))
+	h := d.pick(hosts)
+	d.restart(h)
+	if d.seedless(h) {
+		d.step(h, "# it has forgotten its members, and no other seed has power")
+		d.oracle.Seedless(h.id)
+		d.pause(oracle.Rejoin)
+	}
+}
+
+// seedless reports whether the agent of a host has no way to find its cluster after a restart.
+func (d *drill) seedless(h *host) bool {
+	forgets := h.storage != persistent || d.fleet.leaveOnTerminate
+	return d.fleet.losses && forgets && !slices.ContainsFunc(h.cluster.seeds, func(seed *host) bool { return seed.on && seed != h })
+}
+
+// replaceDeadSeeds is the remedy for a seedless host. The last host of a cluster founds it again.
+func (d *drill) replaceDeadSeeds(h *host) {
+	c := h.cluster
+	others := without(d.members(c), h)
+	empty := len(others) == 0 && h.storage != persistent
+	if empty {
+		d.oracle.Refounded(c.id, time.Now())
+	}
+	d.publishSeeds(c, append(others, h)...)
+	if h.settings != c.settings {
+		d.restart(h)
+	}
+	d.repaired("replace the seeds")
+	if empty && d.minimum > 0 {
+		d.await(h)
+		d.setRule(d.minimum)
+		d.oracle.Rule(d.minimum, time.Now())
 	}
 }
 

@@ -108,6 +108,10 @@ func (d *drill) consult(h *host) bool {
 	join := joinAdvice.FindStringSubmatch(report)
 	var remedy []string
 	switch {
+	case d.seedless(h) && strings.Contains(report, "no answer since the start from"):
+		d.step(h, "gossip doctor\n%s\n# exit code %d", strings.TrimSpace(report), r.Code)
+		d.replaceDeadSeeds(h)
+		return true
 	case h.arriving && strings.Contains(report, "gossip cluster adopt"):
 		remedy = []string{"cluster", "adopt"}
 	case d.correct != nil:

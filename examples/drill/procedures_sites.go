@@ -26,6 +26,7 @@ func (d *drill) useSite(hosts, minimum int) {
 // in the next failover.
 func (d *drill) trustRule(minimum int) {
 	d.checkSites()
+	d.minimum = minimum
 	d.oracle.Rule(minimum, time.Now())
 	d.pause(margin) // the load balancer checks its new backups
 }

@@ -18,6 +18,7 @@ const (
 
 // sites is the state of the link from prod to a second site.
 type sites struct {
+	minimum   int      // of the failover rule; 0 without one
 	gateway   *host    // the agent of the other site that exports it
 	followed  []string // the names in the site blocks of edge
 	forgotWAN bool

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -72,17 +73,24 @@ func (n *namespace) getJSON(path string, list any) error {
 func (n *namespace) lookUpWeb() []string { return n.lookUp("web.service") }
 
 // lookUp returns the addresses of a name in the domain of the agent.
-func (n *namespace) lookUp(name string) (addrs []string) {
+func (n *namespace) lookUp(name string) []string {
+	addrs, _ := n.resolve(name) // an error gives a client no address either
+	return addrs
+}
+
+// resolve also reports whether the agent denies that the name has an address, which is no error.
+func (n *namespace) resolve(name string) (addrs []string, denied bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
 	defer cancel()
 	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return n.dial(ctx, network, dnsAddr)
 	}}
-	ips, _ := resolver.LookupIP(ctx, "ip4", name+".gossip.") // an error gives a client no address either
+	ips, err := resolver.LookupIP(ctx, "ip4", name+".gossip.")
 	for _, ip := range ips {
 		addrs = append(addrs, ip.String())
 	}
-	return addrs
+	failure, failed := errors.AsType[*net.DNSError](err)
+	return addrs, failed && failure.IsNotFound
 }
 
 // view asks the agent what a user can ask it. Members and DNS are only judged when the fleet settles,

@@ -32,7 +32,12 @@ type Answer struct {
 	Ready bool     // both before and after the lookups
 	Web   []string // addresses of web.service; none after an error
 	Query []string // addresses of web.query
+	// Denied means that web.service has no address, and that this is no error.
+	Denied bool
 }
+
+// refuses reports whether the agent is not ready, and gives only errors.
+func (a Answer) refuses() bool { return !a.Ready && !a.Denied && len(a.Web)+len(a.Query) == 0 }
 
 // Cut is a fault of the network between the smaller part of a cluster and its other hosts.
 type Cut struct {
@@ -53,10 +58,12 @@ type presence struct {
 	removed bool      // by force-leave
 	drained bool
 	demoted bool
-	wan     string          // its address for other sites, if that differs
-	ready   bool            // it was ready since its start
-	joined  bool            // it has listed an instance since its start
-	dropped map[string]bool // unreachable hosts that it has stopped listing
+	// seedless is set if its agent has started without its members, while no other seed had power.
+	seedless bool
+	wan      string          // its address for other sites, if that differs
+	ready    bool            // it was ready since its start
+	joined   bool            // it has listed an instance since its start
+	dropped  map[string]bool // unreachable hosts that it has stopped listing
 }
 
 type losses struct {
@@ -93,6 +100,21 @@ func (o *Oracle) detection(cluster string) time.Duration {
 func (o *Oracle) Stopping(id string, now time.Time) {
 	defer o.lock()()
 	o.host(id).up, o.losses.step = time.Time{}, now
+	o.postponeRule(now.Add(Rejoin))
+}
+
+// Seedless records that an agent has just started without its members, while no other seed has power.
+// Unless a member finds it, it must refuse to answer. It may never give a shorter answer.
+func (o *Oracle) Seedless(id string) {
+	defer o.lock()()
+	o.host(id).seedless = true
+}
+
+// Refounded records that the last host of a cluster, which has no data, is about to become its seed.
+// The entries and the failover rule have gone with the other hosts.
+func (o *Oracle) Refounded(cluster string, now time.Time) {
+	defer o.lock()()
+	clear(o.ledger(cluster).writes)
 	o.postponeRule(now.Add(Rejoin))
 }
 
@@ -209,7 +231,9 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 	if o.losses.opened.IsZero() || v.up.IsZero() || a.Asked.Before(o.losses.step) {
 		return nil
 	}
-	v.joined = v.joined || a.Ready || len(a.Web) > 0
+	if v.joined = v.joined || a.Ready || len(a.Web) > 0; v.seedless && !v.joined && a.refuses() {
+		return nil
+	}
 	for _, other := range o.where(v.Cluster, func(_ string, h *host) bool { return h.Web }) {
 		if f := o.judgeDead(id, other, a); f != nil {
 			return f
@@ -260,7 +284,7 @@ func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
 	switch {
 	case slices.Contains(a.Web, h.Addr) || h.drained || !o.steady(h, a.Asked) || a.Asked.Before(o.losses.calm):
 	case !o.apart(id, other):
-		if o.steady(v, a.Asked) {
+		if o.steady(v, a.Asked) || v.seedless && !a.refuses() {
 			return found(LostAddress, id, "does not list %s, which it reaches: %v", other, a.Web)
 		}
 	case !o.cutOff(id) || !cut.GossipOnly && len(cut.Side) > 1:

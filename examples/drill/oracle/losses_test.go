@@ -40,12 +40,18 @@ func TestLosses(t *testing.T) {
 		alone     = func(o *Oracle) { o.Cuts(Cut{Side: []string{"edge"}}, start) }
 		minimum   = func(o *Oracle) { o.Rule(2, start); sudden(o) }
 		noMinimum = func(o *Oracle) { o.Rule(1, start); sudden(o) }
-		demoted   = func(o *Oracle) { lose(o, 0, "a"); o.Demoted("a"); o.Returns("a", at(20)) }
+		seedless  = func(o *Oracle) {
+			o.Stopping("edge", at(30))
+			o.Started("edge", Member{"prod", "edge", "edge", false}, at(30))
+			o.Seedless("edge")
+		}
+		ruled   = func(o *Oracle) { minimum(o); seedless(o) }
+		demoted = func(o *Oracle) { lose(o, 0, "a"); o.Demoted("a"); o.Returns("a", at(20)) }
 	)
 	type sight func(*Oracle) *Finding
 	answer := func(second int, ready bool, web, query string) sight {
 		return func(o *Oracle) *Finding {
-			return o.Answered("edge", Answer{at(second), ready, strings.Fields(web), strings.Fields(query)})
+			return o.Answered("edge", Answer{at(second), ready, strings.Fields(web), strings.Fields(query), false})
 		}
 	}
 	lists := func(second int, ready bool, web string) sight { return answer(second, ready, web, "") }
@@ -58,6 +64,7 @@ func TestLosses(t *testing.T) {
 			return o.Request(at(second), at(second), id, nil)
 		}
 	}
+	denies := func(o *Oracle) *Finding { return o.Answered("edge", Answer{Asked: at(31), Denied: true}) }
 	balanced := func(second int) sight { return func(o *Oracle) *Finding { return o.Balanced(at(second)) } }
 	primary := func(addr string) sight {
 		return func(o *Oracle) *Finding { return o.Primaries("edge", at(21), []string{addr}) }
@@ -96,6 +103,12 @@ func TestLosses(t *testing.T) {
 		"HAProxy fails after the bound":    {minimum, request(16, ""), FailedRequest},
 		"a failover without need":          {noMinimum, answer(41, false, "a", "u v"), WrongSite},
 		"a private address of that site":   {func(o *Oracle) { o.Exposed("u", "wan"); minimum(o) }, answer(16, false, "a", "u v"), WrongSite},
+		"no seed: errors":                  {ruled, lists(900, false, ""), ""},
+		"no seed: a member finds it":       {seedless, lists(31, true, "a b c d"), ""},
+		"no seed: a shorter answer":        {seedless, lists(31, false, "a"), LostAddress},
+		"no seed: an empty answer":         {seedless, denies, LostAddress},
+		"no seed: ready with errors":       {seedless, lists(31, true, ""), LostAddress},
+		"no seed: a request fails":         {ruled, request(900, ""), FailedRequest},
 		"the new primary":                  {demoted, primary("b"), ""},
 		"the former primary":               {demoted, primary("a"), FormerPrimary},
 		"member-join runs for other hosts": {func(*Oracle) {}, func(o *Oracle) *Finding { return o.Welcomed("a", "b", []string{"c"}) }, MissedRun},

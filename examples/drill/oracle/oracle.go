@@ -129,7 +129,7 @@ func (o *Oracle) Started(id string, m Member, now time.Time) {
 			o.extend(now.Add(NewAddress))
 		}
 	}
-	h.up, h.ready, h.joined = now, false, false
+	h.up, h.ready, h.joined, h.seedless = now, false, false, false
 	h.Member, h.running, h.view = m, true, View{Cause: "has not answered yet"}
 }
 
