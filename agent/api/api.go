@@ -195,7 +195,7 @@ type Member struct {
 	// damping will end. Both are in Unix seconds by the agent's clock, or 0 if unknown.
 	Since uint64 `codec:",omitempty"`
 	Until uint64 `codec:",omitempty"`
-	// Held members are marked as failed, but the agent may be isolated. Their instances keep their
+	// Held members are marked as failed, but their instances may still work. These keep their
 	// traffic, at most until Until.
 	Held bool `codec:",omitempty"`
 	// Down are the IDs of the instances of a held member that are not held.

@@ -50,7 +50,7 @@ func Classify(n Node, i Instance) (state State, reason string) {
 	case !n.up():
 		return StateDown, downReason(n.Status)
 	case n.held() && slices.Contains(n.Down, i.ID):
-		return StateDown, "its member has failed, and its port accepts no connections"
+		return StateDown, "its member has failed, and this agent holds only other instances of it"
 	case i.Status == Maintenance:
 		return StateMaintenance, "it is in maintenance"
 	case i.Drain:
@@ -64,7 +64,7 @@ func Classify(n Node, i Instance) (state State, reason string) {
 	case n.Flapping:
 		return StateFlapping, "its member fails and returns too often"
 	case n.held():
-		return StateHeld, "its member is unreachable, but this agent appears isolated"
+		return StateHeld, "its member is unreachable, but this agent holds the instance, which may still work"
 	case i.Status == Warning:
 		return StateWarning, "a check reports a warning"
 	case n.External:

@@ -23,6 +23,10 @@ const (
 // judgePause merges the results of many ports, because each verdict reads all instances.
 const judgePause = 100 * time.Millisecond
 
+// lastRest, times the duration of a verdict of judgeLast, is the pause after it. A fixed one would delay
+// the end of each failed instance.
+const lastRest = 4
+
 // wake makes the receiver of a channel with capacity 1 run.
 func wake(c chan struct{}) {
 	select {
@@ -116,6 +120,41 @@ func (c *Cluster) judgeLosses() {
 		verdicts := trust.Judge(trust.Evidence{View: c.view.Load(), Lost: lost, Port: ports.Result, Failover: failover, Alone: alone})
 		j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
 		c.view.Reassess()
+	}
+}
+
+// judgeLast probes the ports of failed members whose services have no other instance, and decides about holds.
+func (c *Cluster) judgeLast() {
+	j := c.trustTracker
+	ports := reach.Ports{Dial: c.serviceDialer(), Changed: func() { wake(j.last) }}
+	defer ports.Wait()
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	var last trust.Last
+	for pause := time.Duration(0); c.await(j.last, pause); {
+		var recent map[string]time.Time
+		j.with(func(t *trust.Tracker) { recent = t.Recent(time.Now()) })
+		c.view.Reassess() // waits for the snapshot with these failures
+		began := time.Now()
+		failover, _ := c.otherSites()
+		verdicts, ask := last.Judge(began, recent, trust.Evidence{View: c.view.Load(), Port: ports.Result, Failover: failover})
+		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
+		rest := min(lastRest*time.Since(began), judgePause)
+		c.view.Reassess()
+		ports.Probe(c.life, false)
+		for _, m := range ask {
+			asking.Go(func() {
+				if c.answers(m) {
+					last.Answered(began, m)
+				}
+			})
+		}
+		if pause = 0; len(recent) > 0 { // the round after the last verdict forgets the ports
+			pause = time.Second
+		}
+		if life.Sleep(c.life, rest) != nil {
+			return
+		}
 	}
 }
 

@@ -35,8 +35,8 @@ type Mark struct {
 	// Suppressed means that the member is alive but flapping. Steady members are preferred until
 	// Until, or longer if it flaps again.
 	Suppressed bool
-	// Held means that the member is marked as failed while this agent appears isolated. It counts as
-	// alive for traffic, at most until Until.
+	// Held means that the member is marked as failed, but its instances may work. It counts as alive for
+	// traffic, at most until Until.
 	Held  bool
 	Until time.Time
 	// Down are the instances of a held member that are not held. Reached are those whose ports accept

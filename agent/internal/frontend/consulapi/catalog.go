@@ -292,7 +292,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 	status, output := service.Passing, "Agent alive and reachable"
 	switch {
 	case mark.Held:
-		output = "not reachable, but probably because this agent is isolated"
+		output = "not reachable, but held because its services may still work"
 	case m.Status == view.StatusFailed:
 		status, output = service.Critical, "Agent not live or unreachable"
 	case m.Status == view.StatusLeaving:

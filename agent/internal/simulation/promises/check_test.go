@@ -102,11 +102,11 @@ func (v *verdict) checkListed(a answer) {
 		case !h.mayList(p, a, v.o.links[h.index].horizon):
 			v.add(v.promise("wrong yes:", h)+" outdated", "lists %v: %v", p, a)
 		case a.reader == readerCatalog:
-		case v.returned(h):
+		case v.returned(h) && !v.keeps(h, a):
 			v.add("wrong yes: a dead address returns", "lists %v: %v", p, a)
 		case v.formerPrimary(p, a):
 			v.add("wrong yes: result from before a power cut", "lists %v: %v", p, a)
-		case v.alive(v.o, h) == no && v.wrongHold(p, a) != "":
+		case v.alive(v.o, h) == no && !v.keeps(h, a) && v.wrongHold(p, a) != "":
 			v.add("wrong yes: "+v.wrongHold(p, a), "lists %v: %v", p, a)
 		case !isPrimary(p) && slices.ContainsFunc(a.ports, isPrimary):
 			v.add("wrong yes: needless backup", "lists %v: %v", p, a)
@@ -121,11 +121,15 @@ func (v *verdict) checkMissing(a answer) {
 	passing := 0
 	for _, h := range v.members {
 		alive := len(h.facts) > 0 && v.alive(v.o, h) == yes
-		if !alive && (len(h.facts) == 0 || !v.holds(h)) {
+		if len(h.facts) == 0 {
+			continue
+		}
+		kept := !alive && v.mustKeep(h, a)
+		if !alive && !kept && !v.holds(h) {
 			continue
 		}
 		for p, f := range h.facts {
-			if slots[p.slot()].service != a.service || f.shownBy(a).since(v.o.links[h.index].horizon) != yes || !alive && !v.mustHold(p, a) {
+			if slots[p.slot()].service != a.service || f.shownBy(a).since(v.o.links[h.index].horizon) != yes || !alive && !kept && !v.mustHold(p, a) {
 				continue
 			}
 			if isPrimary(p) {

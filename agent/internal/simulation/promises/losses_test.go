@@ -13,6 +13,7 @@ const (
 	probeBound    = 10 * time.Second // a hold follows the port of its instance
 	judgeBound    = 2 * time.Second  // it follows the other instances that its agent lists
 	failoverBound = 15 * time.Second // traffic leaves a site whose instances have lost power
+	firstProbe    = 2 * time.Second  // the first connection to a port has a result
 	startBound    = time.Minute      // a starting agent is ready, although a member stops
 
 	atOnce     = 200 * time.Millisecond // faults within this time are one event
@@ -25,6 +26,7 @@ type loss struct {
 	abrupt  bool      // until then, the observer had to list it as alive
 	noticed time.Time // when the observer has shown the failure, or had to
 	final   time.Time // from then on, it does not count: it was gradual, a leave, or removed by an operator
+	removed time.Time // from then on, o knows of a force-leave
 }
 
 func (l loss) isFinal() bool { return !l.final.IsZero() && passed(l.final) }
@@ -127,6 +129,9 @@ func (m *model) struck(lossOnly bool) {
 			if l.rebooted = false; !l.isFinal() { // the removal may not arrive
 				l.final = time.Time{}
 			}
+			if !passed(l.removed) {
+				l.removed = time.Time{}
+			}
 		}
 	}
 }
@@ -145,8 +150,10 @@ func (m *model) announced(h *member) {
 func (m *model) removed(by, h *member) {
 	m.strike.clean, h.expelled = false, !m.connected()
 	for _, o := range m.peers(h) {
-		if l := &o.links[h.index]; o.running && m.alive(o, by) == yes && m.alive(o, h) == no && !l.isFinal() {
-			l.final = after(m.spread(o, by))
+		if l := &o.links[h.index]; o.running && m.alive(o, by) == yes && m.alive(o, h) == no {
+			if l.removed = after(m.spread(o, by)); !l.isFinal() {
+				l.final = l.removed
+			}
 		}
 	}
 }
@@ -214,6 +221,41 @@ func (m *model) mayBeStale(o *member) bool {
 func (m *model) mayHold(o, h *member) bool {
 	l := o.links[h.index]
 	return !l.isFinal() && m.mayBeCutOff(o) && !passed(l.gone.Add(m.failureBound()+holdLimit))
+}
+
+// mayKeep reports whether o may hold the last instances of a service on h, although it reaches most members.
+func (m *model) mayKeep(o, h *member) bool {
+	l := o.links[h.index]
+	return m.alive(o, h) != yes && (l.removed.IsZero() || !passed(l.removed)) &&
+		(l.gone.IsZero() || !passed(l.gone.Add(m.failureBound()+holdLimit)))
+}
+
+// keeps reports whether an answer may have an instance of an unreachable member, because it is among the last.
+func (v *verdict) keeps(h *member, a answer) bool {
+	l := v.o.links[h.index]
+	works := l.accepts.since(after(-probeBound)) != no || l.noticed.IsZero() || !passed(l.noticed.Add(firstProbe))
+	failover := a.service == copiedService && v.o.copy.fallback.since(after(-judgeBound)) == yes
+	return v.mayKeep(v.o, h) && works && v.served(a) != yes && !failover
+}
+
+// mustKeep reports whether a closed gossip port has taken all hosts of a service from the larger side.
+func (v *verdict) mustKeep(h *member, a answer) bool {
+	behind := func(h *member) bool {
+		l := v.o.links[h.index]
+		return l.abrupt && !l.gone.Before(v.strike.at) && l.removed.IsZero() && v.affected(h) != v.affected(v.o)
+	}
+	if !v.fault.has("gossip") || v.sites || !v.strike.clean || v.mayBeCutOff(v.o) || !behind(h) || v.o.links[h.index].accepts.since(v.strike.at) != yes ||
+		!passed(v.strike.at.Add(v.failureBound())) || passed(v.strike.at.Add(holdLimit)) {
+		return false
+	}
+	for _, other := range v.members {
+		for p := range other.facts {
+			if slots[p.slot()].service == a.service && !behind(other) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // wrongHold returns why an answer may not have an instance of an unreachable member, or "".

@@ -141,8 +141,9 @@ func (w *world) setPrograms(m *machine, s step) {
 
 // observeProbes requires a loss for each connection to an instance.
 func (w *world) observeProbes(m *machine) {
-	if w.ports.probed[m.index].Swap(false) && !w.model.mayBeCutOff(m.member) && passed(m.joined) {
-		w.report(violation{"probe without a sudden loss", hostName(m.index) + " connects to an instance"})
+	lost := func(h *member) bool { return w.model.mayKeep(m.member, h) }
+	if w.ports.probed[m.index].Swap(false) && !w.model.mayBeCutOff(m.member) && passed(m.joined) && !slices.ContainsFunc(w.model.peers(m.member), lost) {
+		w.report(violation{"probe without a loss", hostName(m.index) + " connects to an instance"})
 	}
 }
 

@@ -49,7 +49,7 @@ func (m *model) exports(p port) (t truth, ok bool) {
 			continue
 		}
 		one, alive := h.facts[p].qualifies.since(x.links[h.index].horizon), m.alive(x, h)
-		held := alive == no && m.mayHold(x, h) && x.links[h.index].accepts.since(after(-probeBound)) != no
+		held := alive == no && (m.mayHold(x, h) || m.mayKeep(x, h)) && x.links[h.index].accepts.since(after(-probeBound)) != no
 		if held || h.returns+x.links[h.index].breaks >= flapReturns && alive == yes {
 			alive = maybe
 		}

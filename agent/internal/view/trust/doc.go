@@ -46,5 +46,6 @@
 // # When a member is held
 //
 // While its loss is open, for at most Config.HoldLimit. Once two polls have missed most members, Judge
-// decides about each instance. For agents that do not measure, see Hold.
+// decides about each instance. After a settled loss, Last holds only the last instances of a service.
+// For agents that do not measure, see Hold.
 package trust

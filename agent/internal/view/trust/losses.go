@@ -16,10 +16,11 @@ const suddenPolls = 2
 // member returns or is removed, or until it is settled.
 type losses struct {
 	open        map[string]*peer
-	unexplained int       // open ones whose hosts have refused no connection
-	last        time.Time // when the newest was opened
-	newest      time.Time // the last of their failures, which can be from before a restart
-	checked     time.Time // when time has last ended losses and holds
+	recent      map[string]*peer // failed members, open or settled, of which Last may hold an instance
+	unexplained int              // open ones whose hosts have refused no connection
+	last        time.Time        // when the newest was opened
+	newest      time.Time        // the last of their failures, which can be from before a restart
+	checked     time.Time        // when time has last ended losses and holds
 
 	missed    int  // polls in a row that most members did not answer
 	unheard   bool // no member answered the last poll
@@ -120,8 +121,11 @@ func (t *Tracker) holdEnd(p *peer) time.Time { return t.holdStart(p.lost).Add(t.
 
 // withHold adds the hold to the mark of a member. Without evidence yet, all instances are held.
 func (t *Tracker) withHold(now time.Time, name string, p *peer, m view.Mark) view.Mark {
+	if t.losses.open[name] == nil {
+		return t.withLastHold(name, p, m)
+	}
 	v, until := p.verdict, t.holdEnd(p)
-	if !t.cfg.Measured || t.losses.open[name] == nil || p.status != view.StatusFailed || !now.Before(until) {
+	if !t.cfg.Measured || p.status != view.StatusFailed || !now.Before(until) {
 		return m
 	}
 	switch {

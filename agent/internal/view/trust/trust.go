@@ -69,6 +69,7 @@ type peer struct {
 	sawLoss  bool      // it was lost while this agent ran, not during a restart
 	settled  bool      // it failed while this agent reached its cluster
 	verdict  *Verdict  // nil until the ports of its instances have been probed
+	last     *Verdict  // of Last; nil until its first verdict
 	refused  time.Time // when its host refused a connection; zero after a sign of life
 	refusing time.Time // the first of these refusals
 	planned  bool      // it failed during a drain or maintenance
@@ -82,7 +83,8 @@ type peer struct {
 // New returns a tracker for the agent with the name local.
 func New(cfg Config, local string) *Tracker {
 	return &Tracker{
-		cfg: cfg, local: local, peers: map[string]*peer{}, changes: map[string]struct{}{}, losses: losses{open: map[string]*peer{}},
+		cfg: cfg, local: local, peers: map[string]*peer{}, changes: map[string]struct{}{},
+		losses: losses{open: map[string]*peer{}, recent: map[string]*peer{}},
 	}
 }
 
@@ -128,6 +130,7 @@ func (t *Tracker) Disown(name string) {
 	}
 	t.lost.remove(p.lost)
 	t.closeLoss(name, p)
+	delete(t.losses.recent, name)
 	delete(t.peers, name)
 	t.changes[name] = struct{}{}
 }
@@ -180,6 +183,9 @@ func (t *Tracker) Members(now time.Time, members []*view.Member) (lost bool) {
 				lost = lost || visible(was.Status)
 				instances, _ := is.Instances()
 				p.planned = was.Status == view.StatusLeaving || slices.ContainsFunc(instances, Planned)
+				if t.cfg.Measured && t.cfg.HoldLimit > 0 && was.Status == view.StatusAlive && slices.ContainsFunc(instances, wouldServe) {
+					p.last, t.losses.recent[is.Name] = nil, p
+				}
 			}
 		}
 	}
@@ -194,6 +200,7 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 	if t.visible+t.failed == 0 {
 		t.awake, t.joined = now, now // there was no other member to hear
 	}
+	delete(t.losses.recent, name)
 	t.count(was, -1)
 	t.count(is, 1)
 	p := t.peer(name, is)
