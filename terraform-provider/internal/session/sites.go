@@ -102,10 +102,7 @@ func skippedSites(ctx context.Context, c *client.Client, service string) (string
 
 // withheld describes a site of a rule that does not export a service, or returns "".
 func withheld(ctx context.Context, c *client.Client, rule api.FailoverRule, known api.SitesResponse, service string) (string, error) {
-	for _, site := range known.Sites {
-		if len(rule.Sites) > 0 && !slices.Contains(rule.Sites, site.Name) {
-			continue
-		}
+	for _, site := range sitesOf(rule, known) {
 		if err := c.CheckSite(ctx, site.Name, service); declined(err) {
 			return err.Error(), nil
 		} else if err != nil {
@@ -115,11 +112,18 @@ func withheld(ctx context.Context, c *client.Client, rule api.FailoverRule, know
 	return "", nil
 }
 
+// sitesOf returns the known sites that a rule can use. A rule that names none uses all.
+func sitesOf(rule api.FailoverRule, known api.SitesResponse) []api.Site {
+	return slices.DeleteFunc(slices.Clone(known.Sites), func(site api.Site) bool {
+		return len(rule.Sites) > 0 && !slices.Contains(rule.Sites, site.Name)
+	})
+}
+
 // unreachable describes the sites of a rule that are not up.
 func unreachable(rule api.FailoverRule, known api.SitesResponse) string {
 	var problems []string
-	for _, site := range known.Sites {
-		if site.State != api.SiteUp && (len(rule.Sites) == 0 || slices.Contains(rule.Sites, site.Name)) {
+	for _, site := range sitesOf(rule, known) {
+		if site.State != api.SiteUp {
 			problems = append(problems, fmt.Sprintf("the site %s is unreachable: %s", site.Name, site.Problem))
 		}
 	}
