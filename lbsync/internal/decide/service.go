@@ -223,7 +223,7 @@ func (s *service) applyGuard(at time.Time, view View, route route, over Override
 		d := decideWith(r, working, released)
 		d.Removed = append(d.Removed, unguarded...)
 		slices.Sort(d.Removed)
-		return s.holdUntilServing(at, d, facts, released)
+		return s.removeDown(s.holdUntilServing(at, d, facts, released), facts, r.Distrust == "")
 	}
 	v := decision{size: size, standby: standby}
 	s.window.Refund(size)

@@ -84,3 +84,26 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
 	return d
 }
+
+// removeDown ends the holds of max_removal and min_servers for servers that no member offers, once they
+// fail the checks of all load balancers. Such a hold saves no request, and what passes the check later
+// can be another host, or a former primary.
+func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.Decision {
+	if !trusted {
+		return d
+	}
+	d.Held = slices.DeleteFunc(d.Held, func(h guard.Held) bool {
+		ask, fact := s.instances[h.Name].Ask, facts.Servers[h.Name]
+		gone := ask.Dead() || ask == instance.Left || ask == instance.Withdrew
+		if h.Rule != guard.RuleBudget && h.Rule != guard.RuleFloor || !gone || !fact.Down || fact.Up {
+			return false
+		}
+		d.Apply = slices.DeleteFunc(d.Apply, func(name string) bool { return name == h.Name })
+		d.Removed = append(d.Removed, h.Name)
+		return true
+	})
+	if slices.Sort(d.Removed); len(d.Held) == 0 && !d.Wait {
+		d.Reason = ""
+	}
+	return d
+}

@@ -94,3 +94,51 @@ func TestAckEndsHoldOfAgent(t *testing.T) {
 		}
 	}
 }
+
+// TestGuardsKeepNoServerThatIsDown: what passes the check of the load balancer later can be another host.
+func TestGuardsKeepNoServerThatIsDown(t *testing.T) {
+	t.Parallel()
+	quarter := config.Guard{MinServers: 1, MaxRemoval: 0.25, Window: time.Minute}
+	three := config.Guard{MinServers: 3, MaxRemoval: 1, Window: time.Minute}
+	const all, withoutC = "a+ b+ c+ d+", "a+ b+ c- d+"
+	for name, tt := range map[string]struct {
+		guard             config.Guard
+		members, distrust string
+		withdrawn         bool   // b and c are alive, without the service
+		held, want        string // before c is down, and after its address answers again
+	}{
+		"max_removal, failed":       {guard: quarter, members: "a b=failed c=failed d", held: "a c d", want: "a d"},
+		"max_removal, forgotten":    {guard: quarter, members: "a d", held: "a c d", want: "a d"},
+		"max_removal, deregistered": {guard: quarter, members: "a b c d", withdrawn: true, held: "a c d", want: "a d"},
+		"min_servers, left":         {guard: three, members: "a b c=left d=left", held: "a b c", want: "a b"},
+		"the last server":           {guard: lax, members: "a=left b=left c=failed d=left", held: "c", want: ""},
+		"a member that drains":      {guard: three, members: "a b c+drain d=left", held: "a b c", want: "a b c"},
+		"the view may be wrong":     {guard: quarter, members: "a b c=failed d", distrust: "no agent", held: "a b c d", want: "a b c d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := decide.New(web(tt.guard), map[string]decide.Initial{"web": {Known: true, Last: active("a b c d")}})
+			view := decide.View{Members: members(tt.members), Distrust: tt.distrust}
+			if tt.withdrawn {
+				view.Members[1].Tags, view.Members[2].Tags = nil, nil
+			}
+			step := func(second int, up string) string {
+				view.Facts = map[string]decide.Facts{"web": health(up)}
+				st, _ := d.Step(start.Add(time.Duration(second)*time.Second), view, true)
+				var names []string
+				for _, srv := range st[0].Service.Ready() {
+					names = append(names, srv.Name)
+				}
+				return strings.Join(names, " ")
+			}
+			step(0, all)
+			if got := step(31, all); got != tt.held {
+				t.Fatalf("at first: got %q, want %q", got, tt.held)
+			}
+			step(32, withoutC)
+			if got := step(33, all); got != tt.want {
+				t.Errorf("got %q, want %q", got, tt.want)
+			}
+		})
+	}
+}
