@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -16,13 +17,50 @@ import (
 // get its result, so none needs a rule of its own. Each agent does this itself, because a member can
 // join while no gateway writes the copy.
 type screen struct {
-	on      bool
-	members []*view.Member        // of this site
-	owners  map[netip.Addr]string // their names by address
+	on     bool
+	local  []*view.Member // the nodes of this site
+	owners map[netip.Addr][]owner
 
 	in, out  []*view.Member
 	verdicts map[string]verdict // by node; only for those that out has changed or lacks
 	refused  []api.RefusedInstances
+}
+
+// owner is a use of an address in this site.
+type owner struct {
+	addr    netip.Addr
+	node    string
+	service string // in lower case; "" for the address of a member
+	shared  bool   // see ownersOf
+}
+
+// carrierGrade is private, too. Many container networks use it.
+var carrierGrade = netip.MustParsePrefix("100.64.0.0/10")
+
+// ownersOf returns the addresses of a node and of its instances. A failed member can return.
+//
+// Instances count only with private addresses: a public one leads to the same host from both sites.
+// If an instance is external or has a host name, its site does not run it, and can share it with others.
+func ownersOf(m *view.Member) (owners []owner) {
+	if m == nil || m.Status == view.StatusLeft {
+		return nil
+	}
+	if m.External == nil && m.Addr.IsValid() {
+		owners = append(owners, owner{addr: m.Addr.Unmap(), node: m.Name})
+	}
+	for n := range m.Registered {
+		i := &m.Registered[n]
+		ips := view.IPs(i)
+		if i.Address == "" && m.External != nil {
+			ips = []netip.Addr{m.Addr.Unmap()}
+		}
+		for _, ip := range ips {
+			if ip.IsPrivate() || carrierGrade.Contains(ip) {
+				owners = append(owners, owner{ip, m.Name, strings.ToLower(i.Name), m.External != nil || len(i.Resolved) > 0})
+			}
+		}
+	}
+	return owners
 }
 
 // verdict is what remains of a node.
@@ -37,7 +75,7 @@ func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*v
 		*s = screen{}
 		return nodes
 	}
-	changed := s.follow(local.Members)
+	changed := s.follow(local.Nodes())
 	if s.on = true; changed {
 		s.in, s.verdicts = nil, map[string]verdict{}
 	}
@@ -56,26 +94,30 @@ func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*v
 	return s.out
 }
 
-// follow updates owners, and reports whether they have changed. A failed member can return.
-func (s *screen) follow(members []*view.Member) bool {
-	addr := func(m *view.Member) netip.Addr {
-		if m == nil || m.Status == view.StatusLeft {
-			return netip.Addr{}
-		}
-		return m.Addr.Unmap()
-	}
+// follow updates owners, and reports whether they have changed.
+func (s *screen) follow(nodes []*view.Member) bool {
 	changed := s.owners == nil
-	for was, is := range view.Changes(s.members, members) {
-		changed = changed || addr(was) != addr(is)
+	for was, is := range view.Changes(s.local, nodes) {
+		changed = changed || !slices.Equal(ownersOf(was), ownersOf(is))
 	}
-	if s.members = members; changed {
-		s.owners = make(map[netip.Addr]string, len(members))
-		for _, m := range slices.Backward(members) {
-			s.owners[addr(m)] = m.Name
+	if s.local = nodes; !changed {
+		return false
+	}
+	s.owners = make(map[netip.Addr][]owner, len(nodes))
+	for _, m := range nodes {
+		for _, o := range ownersOf(m) {
+			s.owners[o.addr] = append(s.owners[o.addr], o)
 		}
-		delete(s.owners, netip.Addr{})
 	}
-	return changed
+	return true
+}
+
+// shares reports whether both sites register the same service of a third party at an address.
+func (s *screen) shares(node *view.Member, ip netip.Addr) bool {
+	return slices.ContainsFunc(ownersOf(node), func(remote owner) bool {
+		return remote.addr == ip && remote.shared &&
+			slices.ContainsFunc(s.owners[ip], func(local owner) bool { return local.shared && local.service == remote.service })
+	})
 }
 
 // collect builds out and refused.
@@ -104,18 +146,21 @@ func (s *screen) collect() {
 	}
 }
 
-// objection returns why one of some remote addresses cannot be used, as a clause, or "".
-func (s *screen) objection(ips ...netip.Addr) string {
+// objection returns why one of some addresses of a remote node cannot be used, as a clause, or "".
+func (s *screen) objection(node *view.Member, ips ...netip.Addr) string {
 	for _, ip := range ips {
-		switch owner := s.owners[ip]; {
+		owners := s.owners[ip]
+		switch member := slices.IndexFunc(owners, func(o owner) bool { return o.service == "" }); {
 		case ip.IsLoopback():
 			return fmt.Sprintf("%s is a loopback address", ip)
 		case ip.IsUnspecified():
 			return fmt.Sprintf("%s is not the address of a host", ip)
 		case ip.IsLinkLocalUnicast():
 			return fmt.Sprintf("%s is a link-local address", ip)
-		case owner != "":
-			return fmt.Sprintf("%s is also the address of the local member %s", ip, owner)
+		case member >= 0:
+			return fmt.Sprintf("%s is also the address of the local member %s", ip, owners[member].node)
+		case len(owners) > 0 && !s.shares(node, ip):
+			return fmt.Sprintf("%s is also the address of the local service %s on %s", ip, owners[0].service, owners[0].node)
 		}
 	}
 	return ""
@@ -123,12 +168,12 @@ func (s *screen) objection(ips ...netip.Addr) string {
 
 // judge returns the node itself if all its addresses can be used.
 func (s *screen) judge(node *view.Member) (v verdict) {
-	ofNode := s.objection(node.Addr.Unmap())
+	ofNode := s.objection(node, node.Addr.Unmap())
 	reason := func(i service.Instance) string {
 		if i.Address == "" {
 			return ofNode
 		}
-		return s.objection(view.IPs(&i)...)
+		return s.objection(node, view.IPs(&i)...)
 	}
 	refuse := func(i service.Instance) bool { return reason(i) != "" }
 	if ofNode == "" && !slices.ContainsFunc(node.Registered, refuse) {

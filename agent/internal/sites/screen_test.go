@@ -48,3 +48,44 @@ func TestScreenFollowsBothSites(t *testing.T) {
 	nodes = []*view.Member{nodes[0], hostAt("b", "10.0.0.6", tags)}
 	expect("a 10.0.0.5 1, b 10.0.0.6 1, []", &left)
 }
+
+func TestScreenKnowsLocalServices(t *testing.T) {
+	t.Parallel()
+	at := func(name, address string, resolved ...string) *view.Member {
+		return hostAt("host", "192.0.2.1", nil, service.Instance{ID: name, Name: name, Address: address, Resolved: resolved})
+	}
+	external := func(name, addr string) *view.Member {
+		m := hostAt("rds", addr, nil, service.Instance{ID: name, Name: name})
+		m.External = &view.External{}
+		return m
+	}
+	left := at("web", "172.17.0.2")
+	left.Status = view.StatusLeft
+	for name, tt := range map[string]struct {
+		local, remote *view.Member
+		refused       bool
+	}{
+		"containers of one service":         {at("web", "172.17.0.2"), at("web", "172.17.0.2"), true},
+		"containers of two services":        {at("db", "100.64.0.2"), at("web", "100.64.0.2"), true},
+		"a remote host":                     {at("db", "10.0.0.9"), hostAt("a", "10.0.0.9", map[string]string{"svc:web": "80"}), true},
+		"a local external node":             {external("db", "10.0.0.9"), at("db", "10.0.0.9"), true},
+		"two external services":             {external("db", "10.0.0.9"), external("ldap", "10.0.0.9"), true},
+		"a local host name":                 {at("db", "db.example", "10.0.0.9"), at("web", "10.0.0.9"), true},
+		"one external service":              {external("db", "10.0.0.9"), external("DB", "10.0.0.9"), false},
+		"one service by its host name":      {at("db", "db.example", "10.0.0.9"), at("db", "db.example", "10.0.0.9"), false},
+		"a public address is one host":      {at("db", "198.51.100.7"), at("web", "198.51.100.7"), false},
+		"the service of a member that left": {left, at("web", "172.17.0.2"), false},
+	} {
+		var s screen
+		local, nodes := view.NewStore(""), []*view.Member{new(*tt.remote)}
+		if !nodes[0].Addr.IsPrivate() {
+			nodes[0].Addr = netip.MustParseAddr("192.0.2.2")
+		}
+		for _, step := range [][]*view.Member{nil, {tt.local}, nil} {
+			out, refused := s.apply(nodes, local.PublishNodes(step), true), tt.refused && step != nil
+			if (len(out) == 0) != refused || (len(s.refused) == 1) != refused {
+				t.Errorf("%s, with %d local nodes: %d nodes remain, and refused are %v", name, len(step), len(out), s.refused)
+			}
+		}
+	}
+}

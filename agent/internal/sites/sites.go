@@ -152,11 +152,7 @@ const rest = 50 * time.Millisecond
 // return of traffic depends on failures that no client has asked about.
 func (d *Directory) run() {
 	for {
-		_, members := d.cfg.View.WatchRoster()
-		state, changes := d.Watch()
-		if len(state.Rules) > 0 {
-			members = changes.Local
-		}
+		_, changes := d.Watch()
 		d.mu.Lock()
 		due, running := d.due, len(d.state.Sites) > 0
 		d.running = running
@@ -165,7 +161,7 @@ func (d *Directory) run() {
 			return
 		}
 		select {
-		case <-members:
+		case <-changes.Local:
 		case <-changes.Sites:
 		case <-time.After(time.Until(cmp.Or(due, time.Now().Add(time.Hour)))):
 		case <-d.life.Done():
