@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +28,19 @@ func TestDoctorNamesSilentSeeds(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		if got := verdict(); strings.Contains(got, "seed") {
 			t.Errorf("the seed is a member, but got %q", got)
+		}
+	})
+}
+
+// TestDoctorFailsWithoutSeeds: an agent that reaches no seed gives no answers, which is a fault.
+func TestDoctorFailsWithoutSeeds(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.up(place{}.with(0), 1)
+		time.Sleep(30 * time.Second)
+		resp, err := f.nth(1).Doctor(t.Context(), api.DoctorRequest{})
+		fault := func(f api.Finding) bool { return f.Check == "seeds" && f.Level == api.LevelFault }
+		if err != nil || !slices.ContainsFunc(resp.Local, fault) {
+			t.Errorf("got %+v and %v", resp, err)
 		}
 	})
 }

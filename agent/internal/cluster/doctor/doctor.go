@@ -347,11 +347,15 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		found = append(found, s.finding())
 	}
 	if len(l.SilentSeeds) > 0 && len(l.Seeds) == 0 {
+		level := api.LevelWarn
+		if l.Distrust != "" { // the agent gives no answers without them
+			level = api.LevelFault
+		}
 		found = append(found, api.Finding{
-			Check: checkSeeds, Level: api.LevelWarn,
+			Check: checkSeeds, Level: level,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
-			Remedy: "check those hosts and the firewall, then run `gossip join`; remove hosts that no longer exist from -join and -retry-join",
+			Remedy: "check those hosts and the firewall, then run `gossip join`; in -join and -retry-join, replace hosts that no longer exist by members that run",
 		})
 	}
 	if len(l.Host.UnusedFolders) > 0 {
