@@ -45,6 +45,8 @@ type WatcherConfig struct {
 	// Failover names the services whose failover rules apply: see [api.WatchRequest.Failover]. It
 	// requires External. An agent that does not know sites ignores it, and View.Datacenter is empty.
 	Failover []string
+	// AllSites is [api.WatchRequest.AllSites].
+	AllSites bool
 	// Resync is how often the view is confirmed if nothing changes; 0 means DefaultResync. An agent
 	// that does not answer is noticed within this time plus Client.Timeout.
 	Resync time.Duration
@@ -200,7 +202,8 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 	state, since := newReplica(), time.Now()
 	heartbeat := max(w.cfg.Resync, api.MinHeartbeat)
 	req := api.WatchRequest{
-		Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Failover: w.cfg.Failover, Heartbeat: heartbeat,
+		Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Heartbeat: heartbeat,
+		Failover: w.cfg.Failover, AllSites: w.cfg.AllSites,
 	}
 	if err := c.CheckServices(ctx, w.cfg.Require...); err != nil {
 		return false, err

@@ -62,11 +62,11 @@ func (s Session) SeeSiteServices(datacenter string, names ...string) error {
 
 // FailoverView is View with the failover rules of some services applied. It changes only when refresh
 // is called, which returns how to wait for the next change.
-func (s Session) FailoverView(services []string) (_ *view.Store, refresh func() sites.Changes, _ error) {
+func (s Session) FailoverView(services []string, allSites bool) (_ *view.Store, refresh func() sites.Changes, _ error) {
 	if err := s.SeeServices(services...); err != nil {
 		return nil, nil, err
 	}
-	merged := s.b.cfg.Sites.Merge(services)
+	merged := s.b.cfg.Sites.Merge(services, allSites)
 	if s.caller.Scope != nil {
 		return merged.View.Only(s.seesService), merged.Refresh, nil
 	}

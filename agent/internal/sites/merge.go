@@ -15,6 +15,9 @@ import (
 const (
 	localBackup  = 1 << 14
 	remoteBackup = 2 << 14
+	// The sites after the next one share the last quarter of the priorities.
+	laterBackup = 3 << 14
+	laterStep   = 1 << 8
 )
 
 // leftTime is how long a node of another site is listed as left after its last instance. Load balancers
@@ -29,6 +32,7 @@ type Merged struct {
 
 	directory  *Directory
 	services   []string // in lower case
+	allSites   bool
 	state      *State
 	assessment view.Assessment
 	plan       plan
@@ -47,8 +51,8 @@ type remoteNode struct {
 }
 
 // Merge returns a view for some services. Call Refresh before the first use.
-func (d *Directory) Merge(services []string) *Merged {
-	m := &Merged{View: view.NewStore(d.cfg.View.Load().Local), directory: d, remote: map[string]remoteNode{}}
+func (d *Directory) Merge(services []string, allSites bool) *Merged {
+	m := &Merged{View: view.NewStore(d.cfg.View.Load().Local), directory: d, allSites: allSites, remote: map[string]remoteNode{}}
 	for _, name := range services {
 		m.services = append(m.services, strings.ToLower(name))
 	}
@@ -65,7 +69,7 @@ func (m *Merged) Refresh() Changes {
 	if state == m.state {
 		return changes
 	}
-	known, next := m.derived, state.plan(m.services)
+	known, next := m.derived, state.plan(m.services, m.allSites)
 	if !maps.EqualFunc(next, m.plan, maps.Equal) {
 		known = nil
 	}
@@ -142,7 +146,7 @@ func (m *Merged) drop(r remoteNode, now time.Time) remoteNode {
 	return remoteNode{member: left, left: r.left, source: source}
 }
 
-func (s *State) plan(services []string) plan {
+func (s *State) plan(services []string, allSites bool) plan {
 	p := plan{}
 	add := func(site, name string, offset uint16) {
 		if p[site] == nil {
@@ -160,11 +164,26 @@ func (s *State) plan(services []string) plan {
 			add(chosen, name, 0)
 			add("", name, localBackup)
 		}
-		if backup := failover.Backup(rule, s.candidates(name), chosen); backup != "" {
-			add(backup, name, remoteBackup)
+		sites, before := s.candidates(name), []string{chosen}
+		for _, offset := range backupOffsets(allSites) {
+			backup := failover.Backup(rule, sites, before...)
+			if backup == "" {
+				break
+			}
+			add(backup, name, offset)
+			before = append(before, backup)
 		}
 	}
 	return p
+}
+
+// backupOffsets returns what is added to the priorities in the next site, and in those after it.
+func backupOffsets(allSites bool) []uint16 {
+	offsets := []uint16{remoteBackup}
+	for offset := uint16(laterBackup); allSites && offset >= laterBackup; offset += laterStep { // until it overflows
+		offsets = append(offsets, offset)
+	}
+	return offsets
 }
 
 // apply returns a node with the priorities of the plan. Services of tags become registered ones, which win.
@@ -189,7 +208,11 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 		out.Tags, out.Registered = view.OnlyTags(node.Tags, planned), nil
 	}
 	for _, i := range instances {
-		i.Priority = min(i.Priority, localBackup-1) + offsets[strings.ToLower(i.Name)]
+		offset, room := offsets[strings.ToLower(i.Name)], uint16(localBackup)
+		if offset >= laterBackup {
+			room = laterStep
+		}
+		i.Priority = min(i.Priority, room-1) + offset
 		for slices.ContainsFunc(out.Registered, func(other service.Instance) bool { return other.ID == i.ID }) {
 			i.ID = service.TagPrefix + i.ID
 		}

@@ -14,7 +14,7 @@ import (
 func TestDroppedNodesKeepTheirChecks(t *testing.T) {
 	t.Parallel()
 	d := &Directory{cfg: Config{View: view.NewStore("lb")}}
-	merged := d.Merge([]string{"web"})
+	merged := d.Merge([]string{"web"}, false)
 	for _, step := range []struct {
 		state  api.SiteState
 		status service.Status // empty: the node is gone
@@ -47,6 +47,30 @@ func TestDroppedNodesKeepTheirChecks(t *testing.T) {
 		}
 		if got != step.want {
 			t.Errorf("%+v: got %q", step, got)
+		}
+	}
+}
+
+func TestLaterSitesAreBackupsInOrder(t *testing.T) {
+	t.Parallel()
+	d := &Directory{cfg: Config{View: view.NewStore("lb")}}
+	d.state = &State{Local: d.cfg.View.Load(), Rules: failover.Rules{"web": {Service: "web", MinHealthy: 1, Sites: []string{"us", "sa", "ap"}}}}
+	for _, name := range []string{"ap", "sa", "us"} {
+		nodes := []*view.Member{{Name: "a", Status: view.StatusAlive, Registered: []service.Instance{
+			{ID: "web", Name: "web", Weight: 1, Priority: 1000, Status: service.Passing},
+		}}}
+		site := &Site{Status: Status{Name: name, State: api.SiteUp}, Snapshot: view.NewStore("").PublishNodes(nodes), healthy: tally{}}
+		site.healthy.update(&view.Snapshot{}, site.Snapshot)
+		d.state.Sites = append(d.state.Sites, site)
+	}
+	for allSites, want := range map[bool]string{false: "a@us 33768 ", true: "a@ap 49663 a@sa 49407 a@us 33768 "} {
+		merged, got := d.Merge([]string{"web"}, allSites), ""
+		merged.Refresh()
+		for _, node := range merged.View.Load().Nodes() {
+			got += fmt.Sprint(node.Name, " ", node.Registered[0].Priority, " ")
+		}
+		if got != want {
+			t.Errorf("all sites %t: got %q, want %q", allSites, got, want)
 		}
 	}
 }

@@ -223,7 +223,8 @@ func (d *daemon) take(ctx context.Context, cfg *config.Config) error {
 	}
 	old := d.watch
 	if cfg.Source != d.cfg.Source || !slices.Equal(groups(cfg), groups(d.cfg)) || !slices.Equal(source.Services(cfg), source.Services(d.cfg)) ||
-		!slices.Equal(source.Failovers(cfg), source.Failovers(d.cfg)) || !slices.Equal(source.Required(cfg), source.Required(d.cfg)) {
+		!slices.Equal(source.Failovers(cfg), source.Failovers(d.cfg)) || !slices.Equal(source.Required(cfg), source.Required(d.cfg)) ||
+		source.AllSites(cfg) != source.AllSites(d.cfg) {
 		d.watch = follow(ctx, cfg, d.log)
 		if cfg.Source == d.cfg.Source {
 			d.watch.watcher.Continue(ctx, old.watcher)

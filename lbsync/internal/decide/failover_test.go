@@ -86,6 +86,10 @@ func TestFailover(t *testing.T) {
 		"a site that was dropped during a restart": {guard: graceful, before: "u.us v.us w.us", steps: []step{
 			{0, "x.ap", "u.us/1 v.us/1 w.us/1 x.ap", 0}, {5000, "x.ap", "u.us/1 v.us/1 w.us/1 x.ap", 0}, {6000, "x.ap", "x.ap", 0},
 		}},
+		"only the next site has backups": {guard: lax, before: "a u.us/9", steps: []step{{0, "a u.us/9 x.ap/10 y.sa/11", "a u.us/1", 0}, {300, "a u.us/9 x.ap/10 y.sa/11", "a u.us/1", 0}}},
+		"a later site gives way to an earlier one": {guard: lax, before: "a x.ap/10 y.sa/11", steps: []step{
+			{0, "a x.ap/10 y.sa/11", "a x.ap/1", 0}, {1, "a u.us/9 x.ap/10 y.sa/11", "a x.ap/1", 0}, {400, "a u.us/9 x.ap/10 y.sa/11", "a u.us/1 x.ap+drain", 0},
+		}},
 		"failover is turned off": {guard: lax, before: "a/5 u.us", off: true, steps: []step{{0, "a", "a", 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -201,6 +201,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		}
 	}
 	res.selectTraffic(spec)
+	res.dropLaterSites()
 	res.rejectDuplicates()
 	res.setLevels()
 	res.setWeights(spec)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 )
 
 // Explain returns why a member or server gets requests or not, as a clause.
@@ -33,7 +34,7 @@ func Explain(spec Spec, members []api.Member, name string) string {
 	switch {
 	case m.Site != "" && !spec.Failover:
 		return "it is in another site, and the service block does not set failover"
-	case m.Site != "" && m.Status == api.StatusLeft:
+	case m.Site != "" && res.Members[m.Name] == instance.Left:
 		return Dropped
 	case m.Status != api.StatusAlive:
 		return "the member is " + m.Status

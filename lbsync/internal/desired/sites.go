@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+	"github.com/gossip/gossip/lbsync/internal/instance"
 )
 
 // This file has what is special about the nodes of other sites. The agent adds them with the name
@@ -45,6 +47,29 @@ func (r Result) Site() (site string, ok bool) {
 		return "", false
 	}
 	return r.Servers[i].Site, true
+}
+
+// dropLaterSites keeps the backups of only one other site: the first that has a selected instance and
+// not the traffic. The nodes of later sites count as left, as if the agent had dropped them.
+func (r *Result) dropLaterSites() {
+	var active string
+	var next *Server
+	if i := slices.IndexFunc(r.Servers, func(s Server) bool { return s.decision.Traffic == service.TrafficActive }); i >= 0 {
+		active = r.Servers[i].Site
+	}
+	standby := func(s Server) bool { return s.Selected() && s.Site != "" && s.Site != active }
+	for _, s := range r.Servers {
+		if standby(s) && (next == nil || s.priority() < next.priority()) {
+			next = &s
+		}
+	}
+	r.Servers = slices.DeleteFunc(r.Servers, func(s Server) bool {
+		later := standby(s) && s.Site != next.Site
+		if later {
+			r.Members[s.Member] = instance.Left
+		}
+		return later
+	})
 }
 
 // Remote returns the number of selected servers in other sites.

@@ -31,6 +31,15 @@ func Failovers(cfg *config.Config) []string {
 	return published(cfg, func(s config.Service) bool { return s.Spec.Failover })
 }
 
+// AllSites reports whether a service with failover selects only some instances. The next site of its
+// rule may have none of them, so its backups can be in any site.
+func AllSites(cfg *config.Config) bool {
+	return slices.ContainsFunc(cfg.Services, func(s config.Service) bool {
+		_, partial := s.Spec.Part(Published(s))
+		return s.Spec.Failover && partial
+	})
+}
+
 // Required returns the services whose tags the select blocks read, sorted. A token without them would
 // select no member.
 func Required(cfg *config.Config) []string {
@@ -74,6 +83,7 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 		Require:  Required(cfg),
 		External: true,
 		Failover: Failovers(cfg),
+		AllSites: AllSites(cfg),
 		Resync:   cfg.Source.Resync,
 		Rest:     rest,
 		Logger:   log,

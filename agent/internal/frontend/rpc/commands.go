@@ -21,7 +21,7 @@ type Backend interface {
 	// View returns the store of the members.
 	View() (*view.Store, error)
 	SiteView(datacenter string) (*view.Store, error)
-	FailoverView(services []string) (_ *view.Store, refresh func() sites.Changes, _ error)
+	FailoverView(services []string, allSites bool) (_ *view.Store, refresh func() sites.Changes, _ error)
 	SeeServices(names ...string) error
 	SeeSiteServices(datacenter string, names ...string) error
 	SeeEvents(name string) error

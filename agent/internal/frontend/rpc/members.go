@@ -69,7 +69,7 @@ func convert(members []*view.Member, marks view.Marks) []api.Member {
 type feed func() (*view.Snapshot, sites.Changes)
 
 // openFeed returns the nodes of a site, or those of this one with the failover of some services.
-func (c *conn) openFeed(datacenter string, failover []string, external bool) (feed, error) {
+func (c *conn) openFeed(datacenter string, failover []string, external, allSites bool) (feed, error) {
 	if len(failover) == 0 {
 		members, err := c.backend.SiteView(datacenter)
 		return func() (*view.Snapshot, sites.Changes) {
@@ -80,7 +80,7 @@ func (c *conn) openFeed(datacenter string, failover []string, external bool) (fe
 	if datacenter != "" || !external {
 		return nil, errors.New("failover requires External, and cannot be combined with Datacenter")
 	}
-	members, refresh, err := c.backend.FailoverView(failover)
+	members, refresh, err := c.backend.FailoverView(failover, allSites)
 	return func() (*view.Snapshot, sites.Changes) {
 		changes := refresh()
 		return members.Load(), changes
@@ -99,7 +99,7 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 	if err := c.backend.SeeSiteServices(req.Datacenter, service.OfTagFilter(req.Tags)...); err != nil {
 		return answer{err: err, body: api.MembersResponse{}}
 	}
-	source, err := c.openFeed(req.Datacenter, req.Failover, req.External)
+	source, err := c.openFeed(req.Datacenter, req.Failover, req.External, false)
 	if err != nil {
 		return answer{err: err, body: api.MembersResponse{}}
 	}

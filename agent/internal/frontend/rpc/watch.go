@@ -20,7 +20,7 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	if err := c.backend.SeeServices(req.Services...); err != nil {
 		return answer{err: err}
 	}
-	members, err := c.openFeed("", req.Failover, req.External)
+	members, err := c.openFeed("", req.Failover, req.External, req.AllSites)
 	if err != nil {
 		return answer{err: err}
 	}

@@ -162,9 +162,9 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	return best
 }
 
-// Backup returns the other site that would follow the present one, or "".
-func Backup(r api.FailoverRule, sites []Site, present string) string {
-	others := slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return s.Name == present })
+// Backup returns the other site that would follow some sites, or "".
+func Backup(r api.FailoverRule, sites []Site, before ...string) string {
+	others := slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return slices.Contains(before, s.Name) })
 	return Choose(r, others, 0, false).Site
 }
 
