@@ -13,7 +13,10 @@ import (
 // Poll asks random live members for a sign of life, until it is clear whether half of the cluster
 // answers. answers must return within a limit. Calls of it that are no longer needed end in running.
 func Poll(ctx context.Context, snap *view.Snapshot, lost int, running *sync.WaitGroup, answers func(*view.Member) bool) trust.Poll {
-	poll := trust.Poll{Alive: max(0, snap.Count(view.StatusAlive)-1), Lost: lost}
+	poll := trust.Poll{Alive: snap.Count(view.StatusAlive), Lost: lost}
+	if own, ok := snap.Member(snap.Local); ok && own.Status == view.StatusAlive {
+		poll.Alive--
+	}
 	asked := map[*view.Member]bool{}
 	for poll.Outcome() == trust.Undecided && ctx.Err() == nil {
 		sample := snap.RandomPeers(poll.Next()-poll.Asked, func(m *view.Member) bool { return !asked[m] })
