@@ -231,9 +231,13 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 	if o.losses.opened.IsZero() || v.up.IsZero() || a.Asked.Before(o.losses.step) {
 		return nil
 	}
-	if v.joined = v.joined || a.Ready || len(a.Web) > 0; v.seedless && !v.joined && a.refuses() {
-		return nil
+	if v.seedless && !v.joined {
+		if a.refuses() {
+			return nil
+		}
+		o.postponeRule(a.Asked.Add(Rejoin)) // as after its start
 	}
+	v.joined = v.joined || a.Ready || len(a.Web) > 0
 	for _, other := range o.where(v.Cluster, func(_ string, h *host) bool { return h.Web }) {
 		if f := o.judgeDead(id, other, a); f != nil {
 			return f

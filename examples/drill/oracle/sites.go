@@ -49,13 +49,24 @@ func (o *Oracle) ruleApplies(t time.Time) bool {
 	return o.losses.minimum > 0 && t.After(o.losses.ruleDue)
 }
 
+// unlinked reports whether edge, the only gateway, has not found its cluster since a restart. The other
+// agents then skip the site, and the load balancer keeps the site that it had.
+func (o *Oracle) unlinked() bool {
+	edge := o.hosts[o.losses.edge]
+	return edge != nil && edge.seedless && !edge.joined
+}
+
 // judgeQuery requires exactly the working instances of the site that the rule selects.
 func (o *Oracle) judgeQuery(id string, a Answer) *Finding {
 	if o.hosts[id].Cluster != o.balanced || !o.ruleApplies(a.Asked) {
 		return nil
 	}
 	var want []string
-	for _, other := range o.working(o.serving()) {
+	site := o.serving()
+	if o.unlinked() {
+		site = o.balanced
+	}
+	for _, other := range o.working(site) {
 		addr := o.hosts[other].Addr
 		if wan := o.hosts[other].wan; wan != "" {
 			addr = wan
@@ -64,7 +75,7 @@ func (o *Oracle) judgeQuery(id string, a Answer) *Finding {
 	}
 	slices.Sort(want)
 	if got := slices.Sorted(slices.Values(a.Query)); !slices.Equal(got, want) {
-		return found(WrongSite, id, "has %v for web.query, not %v of %s", got, want, o.serving())
+		return found(WrongSite, id, "has %v for web.query, not %v of %s", got, want, site)
 	}
 	return nil
 }
@@ -75,7 +86,7 @@ func (o *Oracle) judgeSite(start time.Time, id string, err error) *Finding {
 	case !o.ruleApplies(start):
 	case err != nil && site == o.backup:
 		return found(FailedRequest, "the load balancer", "failed although %s should have the traffic: %v", site, err)
-	case err == nil && o.host(id).Cluster != site:
+	case err == nil && o.host(id).Cluster != site && !o.unlinked():
 		return found(WrongSite, id, "served a request although %s should have the traffic", site)
 	}
 	return nil
