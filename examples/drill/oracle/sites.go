@@ -74,8 +74,14 @@ func (o *Oracle) judgeQuery(id string, a Answer) *Finding {
 		want = append(want, addr)
 	}
 	slices.Sort(want)
-	if got := slices.Sorted(slices.Values(a.Query)); !slices.Equal(got, want) {
-		return found(WrongSite, id, "has %v for web.query, not %v of %s", got, want, site)
+	got := slices.Sorted(slices.Values(a.Query))
+	if o.unlinked() && len(without(o.neighbours(id, a.Asked), id)) == 0 { // it reaches no member and no site
+		for _, held := range o.where(site, func(_ string, h *host) bool { return h.sudden && !h.removed }) {
+			got = without(got, o.hosts[held].Addr)
+		}
+	}
+	if !slices.Equal(got, want) {
+		return found(WrongSite, id, "has %v for web.query, not %v of %s", a.Query, want, site)
 	}
 	return nil
 }
