@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/cluster/reach"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -128,10 +129,17 @@ func (c *Cluster) judgeLast() {
 	j := c.trustTracker
 	ports := reach.Ports{Dial: c.serviceDialer(), Changed: func() { wake(j.last) }}
 	defer ports.Wait()
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	questions, answers := make(chan survey, 1), make(chan survey, 1)
+	c.life.Go(func() { c.askServers(questions, answers) })
 	var last trust.Last
 	for pause := time.Duration(0); c.await(j.last, pause); {
+		select {
+		case s := <-answers:
+			for _, m := range s.members {
+				last.Answered(s.began, m)
+			}
+		default:
+		}
 		var recent map[string]time.Time
 		j.with(func(t *trust.Tracker) { recent = t.Recent(time.Now()) })
 		c.view.Reassess() // waits for the snapshot with these failures
@@ -142,17 +150,41 @@ func (c *Cluster) judgeLast() {
 		rest := min(lastRest*time.Since(began), judgePause)
 		c.view.Reassess()
 		ports.Probe(c.life, false)
-		for _, m := range ask {
-			asking.Go(func() {
-				if c.answers(m) {
-					last.Answered(began, m)
-				}
-			})
+		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
+			questions <- survey{began, ask}
 		}
 		if pause = 0; len(recent) > 0 { // the round after the last verdict forgets the ports
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {
+			return
+		}
+	}
+}
+
+// survey has the members that are to be asked for a sign of life, or those that have given one.
+type survey struct {
+	began   time.Time
+	members []*view.Member
+}
+
+// askServers asks members for judgeLast, which must not wait for silent ones.
+func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
+	for {
+		var s survey
+		select {
+		case s = <-questions:
+		case <-c.life.Done():
+			return
+		}
+		silent := peer.AskAll(c.life, s.members, peer.Survey{}, func(_ context.Context, _ int, m *view.Member) bool { return c.answers(m) })
+		for _, i := range slices.Backward(silent) {
+			s.members = slices.Delete(s.members, i, i+1)
+		}
+		select {
+		case answers <- s:
+			wake(c.trustTracker.last)
+		case <-c.life.Done():
 			return
 		}
 	}

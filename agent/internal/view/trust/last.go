@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -21,9 +20,8 @@ const askInterval = time.Second
 // later can be a former primary after a reboot, or another host. The member of the other instance must
 // answer first, because hosts behind one firewall are marked as failed one by one.
 //
-// The zero value is ready. It is safe for concurrent use.
+// The zero value is ready. It is not safe for concurrent use.
 type Last struct {
-	mu     sync.Mutex
 	failed map[string]*failure // by member
 }
 
@@ -44,8 +42,6 @@ type candidate struct {
 // Judge returns the verdicts for the members of recent that still have a candidate; see Tracker.Recent.
 // The caller asks each member of ask for a sign of life, and reports that with Answered.
 func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (verdicts map[string]Verdict, ask []*view.Member) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	services := l.follow(recent, e.View)
 	servers := serversOf(e.View, services)
 	var taken map[netip.AddrPort]bool
@@ -98,8 +94,6 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 // Answered records that a member has answered a question from a time. Its instances replace those that
 // had failed by then.
 func (l *Last) Answered(asked time.Time, m *view.Member) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	served := servedBy(m)
 	for _, f := range l.failed {
 		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool {
