@@ -32,7 +32,7 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 			first := site.Refused[0]
 			found = append(found, api.Finding{
 				Check: checkSites, Level: api.LevelFault,
-				Text:   fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s", site.Name, phrase.Some(names), first.Node, first.Reason),
+				Text: fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s", site.Name, phrase.Some(names), first.Node, first.Reason),
 				Remedy: "set advertise_addr_wan on those hosts, or tagged_addresses.wan in those services; " +
 					"if both sites share a service, register it as an external one in both",
 			})
