@@ -148,6 +148,11 @@ func (s *State) sendUserEvent(in UserEvent) error {
 	}
 	s.clocks.event.Increment()
 	s.userEvent(m, false)
+	// Without another member, the event would wait in the queue, and look new to hosts that join later.
+	// Members that return get it with the exchange of state.
+	if s.cfg.SkipOldEvents && s.members.counts.Live() <= 1 {
+		return nil
+	}
 	s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
 	return nil
 }
