@@ -137,9 +137,9 @@ func (m *model) crashed(h *member) {
 	})
 }
 
-// unsaved applies the end of an agent that could never create its file of entries.
-func (m *model) unsaved(h *member) {
-	m.release(h, func(w *write) bool { return !w.saved || w.writer != h.index })
+// unsaved applies the end of an agent that could save no entries since a time.
+func (m *model) unsaved(h *member, since time.Time) {
+	m.release(h, func(w *write) bool { return (!w.saved || w.writer != h.index) && w.held[h.index].After(since) })
 	for key, value := range h.handled {
 		h.unrecorded[key] = value != ""
 	}

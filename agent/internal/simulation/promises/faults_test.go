@@ -17,17 +17,18 @@ import (
 // machine is a simulated host.
 type machine struct {
 	*member
-	settings agent.Config
-	addr     netip.AddrPort
-	clock    time.Duration
-	seeds    []string  // the addresses behind its retry_join
-	seed     bool      // it is in retry_join of the others
-	spare    bool      // it never is
-	freed    time.Time // when its disk was last full
-	process  *process  // nil: no agent runs
-	site     site
-	serf     *memberlist.Memberlist
-	leaving  bool // its agent still runs, but is no longer read
+	settings   agent.Config
+	addr       netip.AddrPort
+	clock      time.Duration
+	seeds      []string  // the addresses behind its retry_join
+	seed       bool      // it is in retry_join of the others
+	spare      bool      // it never is
+	freed      time.Time // when its disk was last full
+	filledDisk time.Time // when the disk last became full
+	process    *process  // nil: no agent runs
+	site       site
+	serf       *memberlist.Memberlist
+	leaving    bool // its agent still runs, but is no longer read
 }
 
 func address(n int) netip.AddrPort {
@@ -177,7 +178,9 @@ func (w *world) stop(m *machine, s step) {
 	hadNoRoom := m.diskFull || crash && !passed(m.freed.Add(spreadBound))
 	w.freeDisk(m, s)
 	if _, err := os.Stat(filepath.Join(m.settings.NodeDir(), "kv.db")); err != nil && hadNoRoom {
-		w.model.unsaved(m.member)
+		w.model.unsaved(m.member, time.Time{})
+	} else if hadNoRoom {
+		w.model.unsaved(m.member, m.filledDisk.Add(-spreadBound))
 	}
 }
 
@@ -212,11 +215,11 @@ func (w *world) replace(dir, by string) {
 	w.ok(os.Rename(by, dir))
 }
 
-// fillDisk puts a file in the place of the data directory. As on a full disk, the agent can write
-// to its open files, but cannot create or replace any. The fault ends when the agent has stopped.
+// fillDisk puts a file in the place of the data directory. As on a full disk, the agent can
+// neither save entries nor create or replace a file. The fault ends when the agent has stopped.
 func (w *world) fillDisk(m *machine, _ step) {
 	if dir := m.settings.DataDir; m.process != nil && !m.diskFull {
-		m.diskFull = true
+		m.diskFull, m.filledDisk = true, time.Now()
 		w.ok(os.Rename(dir, dir+".full"))
 		w.ok(os.WriteFile(dir, nil, 0o600))
 	}

@@ -139,7 +139,11 @@ func (f *fleet) checkFiles(h *fleetHost) {
 
 // checkScripts checks that handlers run only for changes of the host's own store.
 func (f *fleet) checkScripts(h *fleetHost, p *process) {
-	for _, s := range p.takeScripts() {
+	scripts := p.takeScripts()
+	if len(scripts) > 0 && h.ordered { // the adoption may have happened since the files were read
+		f.checkFiles(h)
+	}
+	for _, s := range scripts {
 		if s.variable("ENTRY_KEY") == "" {
 			if e := f.events[must(strconv.Atoi(s.input))]; e.past[h.index] && h.since.After(e.at.Add(spreadBound)) {
 				f.fail(h, "events: from before the first join", "ran %v", e)

@@ -104,6 +104,8 @@ func (m *model) trackLoss(o, h *member) {
 	case o.outnumbered.since(l.gone) == no && passed(l.noticed.Add(gradualGap)),
 		!m.mayBeCutOff(o) && passed(l.noticed.Add(m.rejoin)):
 		l.final = now
+	case o.outnumbered.now() == maybe && passed(l.noticed.Add(gradualGap)): // the loss may have been gradual
+		l.abrupt = false
 	}
 }
 
