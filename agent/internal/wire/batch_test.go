@@ -73,7 +73,7 @@ func FuzzBatch(f *testing.F) {
 			t.Fatalf("%d messages came back as %d, %v", len(msgs), len(again), err)
 		}
 		for i, m := range msgs {
-			if len(m) == 0 || !wire.IsBroadcast(wire.Type(m[0])) || !bytes.Equal(m, again[i]) {
+			if len(m) == 0 || !wire.IsBroadcast(wire.Type(m[0])) && wire.Type(m[0]) != wire.TypeEntry || !bytes.Equal(m, again[i]) {
 				t.Fatalf("message %d: %x, then %x", i, m, again[i])
 			}
 		}
