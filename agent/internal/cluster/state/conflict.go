@@ -11,7 +11,10 @@ import (
 )
 
 // vote counts answers about the owner of this agent's name (reference 2.9).
-type vote struct{ responses, matching int }
+type vote struct {
+	responses, matching int
+	rival               netip.AddrPort // the other node, if it was probed
+}
 
 // nameConflict handles two nodes with the same name. If it is this agent's name, the members vote,
 // and the loser shuts down.
@@ -32,14 +35,15 @@ func (s *State) nameConflict(existing, other Node) {
 		s.emit(Probe{Addr: netip.AddrPortFrom(other.Addr.Unmap(), other.Port)})
 		return
 	}
-	s.callVote()
+	s.callVote(netip.AddrPort{})
 }
 
 // probed handles the result of a Probe. If no node answers, the other address is most likely this
 // agent's own before a restart. The other members will mark it as failed and accept the new
 // address. A vote before that would be lost.
 func (s *State) probed(in Probed) {
-	s.probing = false
+	lost := s.lostVote
+	s.probing, s.lostVote = false, ""
 	if s.vote != nil || s.phase != PhaseAlive {
 		return
 	}
@@ -51,17 +55,21 @@ func (s *State) probed(in Probed) {
 		s.logf(hclog.Warn, "no agent with this name answers at %s, so there is no vote; the members accept this address once they have marked the old one as failed", in.Addr)
 		return
 	}
-	s.callVote()
+	if lost != "" {
+		s.emit(Quit{Reason: lost})
+		return
+	}
+	s.callVote(in.Addr)
 }
 
 // callVote asks all members which address owns this agent's name.
-func (s *State) callVote() {
+func (s *State) callVote(rival netip.AddrPort) {
 	q, err := s.startQuery(Query{Name: wire.Conflict, Payload: []byte(s.name)})
 	if err != nil {
 		s.logf(hclog.Error, "Failed to start name conflict resolution query: %v", err)
 		return
 	}
-	s.vote = &vote{}
+	s.vote = &vote{rival: rival}
 	q.vote = s.vote
 	s.sendQuery(q)
 }
@@ -115,5 +123,11 @@ func (s *State) endVote(v *vote) {
 	}
 	text := fmt.Sprintf("minority in name conflict resolution, quiting [%d / %d]", v.matching, v.responses)
 	s.logf(hclog.Warn, "%s", text)
-	s.emit(Quit{Reason: text})
+	if !v.rival.IsValid() {
+		s.emit(Quit{Reason: text})
+		return
+	}
+	// If the winner has stopped during the vote, no agent with this name would remain.
+	s.probing, s.lostVote = true, text
+	s.emit(Probe{Addr: v.rival})
 }

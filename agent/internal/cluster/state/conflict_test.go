@@ -83,8 +83,8 @@ func TestNameConflictProbe(t *testing.T) {
 		r.want("one at a time", summary(r.step(state.NameConflict{Existing: node("self"), Other: theirs})), "")
 		return r
 	}
-	t.Run("alive", func(t *testing.T) {
-		t.Parallel()
+	lose := func(t *testing.T) *rig {
+		t.Helper()
 		r := start(t)
 		effects := r.step(state.Probed{Addr: addr, Alive: true})
 		r.want("effects", summary(effects), "broadcast query(_serf_conflict,1)")
@@ -93,7 +93,21 @@ func TestNameConflictProbe(t *testing.T) {
 			record := &wire.Member{Name: "self", Addr: theirs.Addr, Port: theirs.Port, Status: status}
 			r.receive(&wire.QueryResponse{LTime: 1, ID: m.(*wire.Query).ID, From: from, Payload: wire.Encode(record)})
 		}
-		r.want("who sees it failed abstains", logs(r.sleep(3200*time.Millisecond)), "minority in name conflict resolution, quiting [0 / 1]")
+		effects = r.sleep(3200 * time.Millisecond)
+		r.want("who sees it failed abstains", logs(effects), "minority in name conflict resolution, quiting [0 / 1]")
+		r.want("before it quits", summary(effects), "probe 10.6.6.6:7946")
+		return r
+	}
+	t.Run("alive", func(t *testing.T) {
+		t.Parallel()
+		if len(all[state.Quit](lose(t).step(state.Probed{Addr: addr, Alive: true}))) != 1 {
+			t.Error("the loser does not quit")
+		}
+	})
+	t.Run("stops during the vote", func(t *testing.T) {
+		t.Parallel()
+		r := lose(t)
+		r.want("effects", summary(r.step(state.Probed{Addr: addr})), "")
 	})
 	t.Run("dead", func(t *testing.T) {
 		t.Parallel()

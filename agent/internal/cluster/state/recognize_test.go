@@ -92,8 +92,8 @@ func TestAbsentNamesExpire(t *testing.T) {
 	t.Parallel()
 	for _, alone := range []bool{false, true} {
 		s, now := state.New(state.DefaultConfig(), host("me")), time.Unix(1e9, 0)
-		after := func(days time.Duration, inputs ...state.Input) (absent int) {
-			now = now.Add(days * 24 * time.Hour)
+		after := func(days int, inputs ...state.Input) (absent int) {
+			now = now.Add(time.Duration(days) * 24 * time.Hour)
 			for _, in := range append(inputs, state.Tick{}) {
 				if _, err := s.Step(now, in); err != nil {
 					t.Fatal(err)

@@ -67,6 +67,7 @@ type State struct {
 	running    map[lamport.Time]*ownQuery // sent by this agent, and waiting for answers
 	vote       *vote                      // about the owner of this agent's name; nil if there is none
 	probing    bool                       // a Probe is under way
+	lostVote   string                     // why this agent quits if the probe finds the winner
 
 	nextReap, nextReconnect time.Time // zero before the first Step
 
