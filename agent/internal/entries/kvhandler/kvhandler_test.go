@@ -369,3 +369,25 @@ func TestMarksLearnOfConfiguredHandlers(t *testing.T) {
 		}
 	})
 }
+
+// The saved entries of a host that was away may be outdated. A new handler must not install them.
+func TestNewHandlerWaitsForTheCluster(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		for _, key := range []string{"kept", "replaced", "deleted"} {
+			h.write(t, key, "old")
+		}
+		h.unready = errors.New("still fetching")
+		r := h.start(t, "entry:=./apply")
+		expect(t, "until the store is ready", h.scripts(time.Minute), "")
+		h.write(t, "replaced", "new")
+		h.write(t, "deleted", "")
+		expect(t, "entries that arrive", h.scripts(time.Minute), "replaced=new")
+		h.mu.Lock()
+		h.unready = nil
+		h.mu.Unlock()
+		expect(t, "when it is ready", h.scripts(time.Minute), "kept=old")
+		_ = r.Stop(t.Context())
+	})
+}

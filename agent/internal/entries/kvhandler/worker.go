@@ -52,9 +52,11 @@ type Result struct {
 // A task is a key that a handler has seen or will see. It ends when its deletion is handled.
 type task struct {
 	Result
-	key      string
-	seen     bool // a script was started for the key
-	deleted  bool // Stamp is that of a tombstone, or zero
+	key     string
+	seen    bool // a script was started for the key
+	deleted bool // Stamp is that of a tombstone, or zero
+	// saved means that the entry is from before the start. It may have been replaced or deleted since.
+	saved    bool
 	failures int
 	starts   int
 
@@ -75,6 +77,7 @@ type worker struct {
 
 	mu       sync.Mutex
 	restored bool
+	polled   bool // add has had the entries from before the start
 	tasks    map[string]*task
 	fresh    queue // Waiting
 	retries  queue // Failed
@@ -149,11 +152,13 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 		switch stamp := e.Stamp(); {
 		case !t.Stamp.Matches(stamp):
 			w.enqueue(t, stamp, e.Deleted)
+			t.saved = !w.polled && !t.seen
 		case e.Deleted && t.State == Done: // a mark of an earlier release
 			delete(w.tasks, e.Key)
 			finished = append(finished, e.Key)
 		}
 	}
+	w.polled = true
 	if all {
 		for key, t := range w.tasks {
 			if !t.deleted && w.cfg.Store.Get(key) == nil {
@@ -246,14 +251,14 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if t.dequeue(); !t.Stamp.Matches(e.Stamp()) {
-		t.Output, t.failures = "", 0
+		t.Output, t.failures, t.saved = "", 0, false
 	}
 	t.Stamp, t.deleted = e.Stamp(), e == nil || e.Deleted
 	switch {
 	case t.deleted && !t.seen:
 		delete(w.tasks, t.key)
 		return false
-	case e == nil && !ready:
+	case (e == nil || t.saved) && !ready:
 		t.State = Waiting
 		w.absent.put(t, t.due)
 		return false
