@@ -84,3 +84,35 @@ func TestIsolatedAgentDeniesNoKey(t *testing.T) {
 		}
 	})
 }
+
+// The only member with all entries is down. The half that another one has is never taken for all.
+func TestHalfAStoreIsNotReady(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		start := func(i, limit int) {
+			f.Start(nthName(i), nthAddr(i), func(cfg *Config) {
+				cfg.DataDir, cfg.KVLimit, cfg.RetryJoin = f.dir, limit, []string{nthAddr(0).String(), nthAddr(1).String()}
+			})
+			time.Sleep(2 * time.Minute)
+		}
+		start(0, 8)
+		start(1, 1)
+		for _, key := range strings.Fields("a b c d e f") {
+			f.write(nthName(0), key, strings.Repeat("x", kv.MaxValue))
+		}
+		time.Sleep(20 * time.Second)
+		f.down(0)
+		start(2, 8)
+		f.down(1)
+		start(1, 1)
+		for i := 1; i <= 2; i++ {
+			_, err := f.nth(i).KVList(t.Context(), api.KVListRequest{Prefix: true, Export: true})
+			if ready := f.nth(i).backend.Ready(); err == nil || ready == nil || !strings.HasSuffix(ready.Error(), "waits for: space") {
+				t.Errorf("host %d: the export gets %v, and /readyz %v", i, err, ready)
+			}
+		}
+		start(0, 8)
+		if err := f.nth(2).backend.Ready(); err != nil || f.nth(2).kv.Stats().Entries != 6 {
+			t.Errorf("beside a complete store: %v, with %d entries", err, f.nth(2).kv.Stats().Entries)
+		}
+	})
+}

@@ -57,9 +57,9 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 
 // Problems describes entries that were set aside, were damaged or do not fit.
 func (s *Store) Problems() (problems []string) {
-	switch stats := s.Stats(); {
-	case s.space() != nil:
-		problems = append(problems, ErrNoSpace.Error())
+	switch stats, lack := s.Stats(), s.replicator.Lack(); {
+	case lack != nil:
+		problems = append(problems, lack.Error())
 	case stats.Size-stats.TombstonesSize > stats.Limit:
 		problems = append(problems, "the entries exceed kv_limit, so their export cannot be imported with that limit; raise it on all agents")
 	case s.kv.Free(s.cfg.Now()) < stats.Limit/10:

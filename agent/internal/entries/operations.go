@@ -280,7 +280,7 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	case unready != nil && req.Prefix:
 		err = unready
 	case (req.Prefix || missing) && !kv.Reserved(req.Key):
-		err = s.space()
+		err = s.replicator.Lack()
 	}
 	if err != nil {
 		return api.KVListResponse{}, err

@@ -30,16 +30,8 @@ func (s *Store) reachable() error {
 	return nil
 }
 
-// space returns an error while entries of other members do not fit into the store.
-func (s *Store) space() error {
-	if s.replicator.full.Load() {
-		return ErrNoSpace
-	}
-	return nil
-}
-
 // current returns an error unless a key that this agent lacks does not exist in the cluster.
-func (s *Store) current() error { return cmp.Or(s.reachable(), s.space()) }
+func (s *Store) current() error { return cmp.Or(s.reachable(), s.replicator.Lack()) }
 
 // whole is current without regard to isolation.
-func (s *Store) whole() error { return cmp.Or(s.Ready(), s.space()) }
+func (s *Store) whole() error { return cmp.Or(s.Ready(), s.replicator.Lack()) }

@@ -28,21 +28,30 @@ type Replicator struct {
 	strain    strain
 	inbox     inbox
 	// See SetProgress.
-	complete, full atomic.Bool
+	complete atomic.Bool
+	lack     atomic.Pointer[error]
 
 	mu       sync.Mutex
 	fetching map[string]kv.Version
 }
 
-// SetProgress sets whether the store has been compared with a complete one, and whether entries of
-// other members did not fit. Answers report that to other members.
-func (rep *Replicator) SetProgress(complete, full bool) {
-	rep.full.Store(full)
+// SetProgress sets whether the store has been compared with a complete one, and why it lacks entries
+// that did not fit somewhere, or nil. Answers report both to other members.
+func (rep *Replicator) SetProgress(complete bool, lack error) {
+	rep.lack.Store(&lack)
 	rep.complete.Store(complete)
 }
 
+// Lack returns the error of SetProgress.
+func (rep *Replicator) Lack() error {
+	if lack := rep.lack.Load(); lack != nil {
+		return *lack
+	}
+	return nil
+}
+
 // Partial reports whether the store may lack entries of its cluster.
-func (rep *Replicator) Partial() bool { return !rep.complete.Load() || rep.full.Load() }
+func (rep *Replicator) Partial() bool { return !rep.complete.Load() || rep.Lack() != nil }
 
 // maxPushes limits the burst of packets for one request. Comparisons bring the other entries.
 const maxPushes = 256

@@ -139,10 +139,32 @@ func (s *Sync) compare(member string) (c entries.Compared, err error) {
 	if err == nil && s.completes(member, c.Compared) { // that member may have known no others when this agent met it
 		err = s.cfg.Cluster.FetchMembers(s.life, member)
 	}
+	if err == nil && c.Partial {
+		err = s.checkSource(member)
+	}
 	if s.life.Err() == nil {
 		s.record(member, c.Compared, err)
 	}
 	return c, err
+}
+
+// smallestLimit is the lowest kv_limit in bytes.
+const smallestLimit = 1 << 20
+
+// checkSource finds out whether a member's store is partial because entries did not fit. Otherwise it is
+// only new, and the stores of all live members are complete together.
+func (s *Sync) checkSource(member string) error {
+	s.mu.Lock()
+	complete := s.readiness.complete
+	s.mu.Unlock()
+	if complete || s.cfg.Store.Stats().Size < smallestLimit {
+		return nil
+	}
+	theirs, err := s.identity.askClaim(s.life, member, s.identity.claim())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.readiness.partialSource = s.readiness.partialSource || theirs.Lacking
+	return err
 }
 
 // compareOther is compare for a member that lacks the first ID of this store, or in a conflict.
@@ -171,10 +193,10 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	stats := s.cfg.Store.Stats()
 	s.mu.Lock()
 	r := &s.readiness
-	complete, full, was := r.complete, r.full, r.stalled
+	complete, lack, was := r.complete, r.lack(), r.stalled
 	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, err)
-	s.replicator.SetProgress(r.complete, r.full)
-	stalled, unchanged := r.stalled, complete && full == r.full
+	s.replicator.SetProgress(r.complete, r.lack())
+	stalled, unchanged := r.stalled, complete && errors.Is(lack, r.lack())
 	s.mu.Unlock()
 	switch {
 	case stalled && !was:
@@ -194,7 +216,7 @@ func (s *Sync) wanted() (member string, untried, urgent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	member, untried = s.readiness.next(s.cfg.View.Roster())
-	return member, untried, member != "" || len(s.readiness.failed) > 0 || refused && !s.readiness.complete
+	return member, untried, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || refused && !s.readiness.complete
 }
 
 // pickPeer returns at most one random gossip agent. It prefers those with which no comparison has

@@ -16,7 +16,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/storesync/origin"
 	"github.com/gossip/gossip/agent/internal/system/life"
-	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // Identity applies package origin to a store: it decides which IDs that has, and whether it is in
@@ -44,7 +43,7 @@ type Identity struct {
 	unnamed  unnamedPeers
 
 	mu     sync.Mutex
-	record origin.Record // Admission has its field Shared
+	record origin.Record // currentRecord adds Shared and Full
 	moved  bool          // origin.Record.Moved at the start, until the store is known to be at home
 }
 
@@ -97,7 +96,7 @@ func (d *Identity) currentRecord() origin.Record {
 	d.mu.Lock()
 	record := d.record
 	d.mu.Unlock()
-	record.Shared = d.admission.Shared()
+	record.Shared, record.Full = d.admission.Shared(), errors.Is(d.replicator.Lack(), entries.ErrNoSpace)
 	return record
 }
 
@@ -109,8 +108,8 @@ func (d *Identity) claim() origin.Claim {
 		births = append(births, id.Birth)
 	}
 	c.Origins, c.Seeks = d.present().Origins(births), d.emptied || d.cfg.Cluster.Seeks()
-	confidence := &d.cfg.View.Load().Confidence
-	c.Ready = confidence.Synced && !confidence.Awaits(view.WaitSpace)
+	c.Lacking = d.replicator.Lack() != nil
+	c.Ready = d.store.Synced() == nil && !c.Lacking
 	c.Phase, c.Shared, c.Renamed = d.admission.Phase(), record.Shared, record.Renamed(d.settings)
 	if c.Phase != kv.Settled && (record.Left != nil || d.cfg.Adopt) {
 		c.Origins = nil // the operator moves the host, and equal settings can lead to another cluster

@@ -41,6 +41,8 @@ type readiness struct {
 	onlySeeds time.Time            // since when only a join is missing
 	conflict  bool                 // only services are fetched, and those of failed members get no traffic
 	full      bool                 // entries of other members did not fit
+	// partialSource means that the entries are from a member that lacks some for want of space.
+	partialSource bool
 
 	failed  map[string]bool // the members that were tried since the last success
 	since   time.Time       // of the first of these failures
@@ -60,6 +62,20 @@ func (r *readiness) isPeer(m *view.Member) bool {
 
 func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true, nil, nil, nil }
 
+var errPartialSource = errors.New("this agent has its entries from a member whose kv_limit is too small for all of them; " +
+	"start a member that has all; if there is none, raise that limit, and restart this agent")
+
+// lack returns why entries are missing although the store is complete, or nil.
+func (r *readiness) lack() error {
+	switch {
+	case r.full:
+		return entries.ErrNoSpace
+	case r.partialSource:
+		return errPartialSource
+	}
+	return nil
+}
+
 // compared records the result of a comparison. crowded means that the store is above its limit.
 func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded bool, err error) {
 	storeless := peer.Unsupported(err)
@@ -74,6 +90,7 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		clear(r.failed)
 		r.full = c.Rejected > 0 || r.full && c.Partial && crowded
 		if !c.Partial {
+			r.partialSource = false
 			r.finish()
 		}
 	default:
@@ -127,8 +144,8 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 	if r.stalled {
 		c.Await(view.WaitComparison, stalledEvidence)
 	}
-	if r.full {
-		c.Await(view.WaitSpace, entries.ErrNoSpace.Error())
+	if lack := r.lack(); lack != nil {
+		c.Await(view.WaitSpace, lack.Error())
 	}
 	if r.complete {
 		return

@@ -88,7 +88,10 @@ func Start(ctx context.Context, cfg Config) *Sync {
 		cfg: &s.cfg, log: s.log, life: s.life, changing: make(turn, 1),
 		store: cfg.Store, kv: s.admission.Entries(), admission: s.admission, replicator: s.replicator,
 	}
-	cfg.Store.Start(s.identity.open(cfg.Saved))
+	start, stats := s.identity.open(cfg.Saved), cfg.Store.Stats()
+	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
+	s.replicator.SetProgress(false, s.readiness.lack())
+	cfg.Store.Start(start)
 	cfg.View.SetReview(s.review)
 	s.life.Go(func() { cfg.Repairs.Run(s.life, &comparisons{sync: s}) })
 	s.life.Every(homeInterval, func(time.Time) { s.identity.confirmHome() })
@@ -107,7 +110,7 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 	s.mu.Lock()
 	s.readiness.conflict = conflict != nil
 	s.readiness.review(time.Now(), members, joining, refused, c)
-	s.replicator.SetProgress(s.readiness.complete, s.readiness.full)
+	s.replicator.SetProgress(s.readiness.complete, s.readiness.lack())
 	s.mu.Unlock()
 	if conflict != nil {
 		c.Await(view.WaitDecision, conflict.Error())

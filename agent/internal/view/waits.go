@@ -59,9 +59,6 @@ func (c *Confidence) Await(w Wait, reason string) {
 	}
 }
 
-// Awaits reports whether the agent has a wait.
-func (c *Confidence) Awaits(w Wait) bool { return c.waits[w] != "" }
-
 // Waiting is a wait for users.
 type Waiting struct {
 	Name   string `json:"name"`

@@ -44,7 +44,8 @@ type Claim struct {
 	// Earlier means that the agent runs a release that never gives up an ID.
 	Earlier bool `json:"-"`
 
-	// For commands and messages only.
+	// Decide does not read the other fields.
+	Lacking   bool   `json:",omitzero"` // entries did not fit, here or at the member that they are from
 	Ready     bool   `json:",omitzero"` // the agent has the entries of its store
 	Entries   int    `json:",omitzero"`
 	LastWrite uint64 `json:",omitzero"` // a version

@@ -65,7 +65,7 @@ func (s Settings) Origins(births []string) []string {
 	return slices.DeleteFunc(strings.Fields(s.Birth()), func(one string) bool { return !slices.Contains(born, one) })
 }
 
-// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last two.
+// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last three.
 type Record struct {
 	// Credentials are those with which the store was last in its cluster.
 	Credentials
@@ -80,6 +80,8 @@ type Record struct {
 	Left *Credentials `json:"left,omitempty"`
 	// Returned means that the agent has started with these credentials since.
 	Returned bool `json:"returned,omitempty"`
+	// Full means that entries of other members did not fit into the store.
+	Full bool `json:"full,omitempty"`
 }
 
 // Renamed is Claim.Renamed.
