@@ -102,8 +102,9 @@ func TestHalfAStoreIsNotReady(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		f.down(0)
 		start(2, 8)
-		f.down(1)
+		f.down(1, 2)
 		start(1, 1)
+		start(2, 8)
 		for i := 1; i <= 2; i++ {
 			_, err := f.nth(i).KVList(t.Context(), api.KVListRequest{Prefix: true, Export: true})
 			if ready := f.nth(i).backend.Ready(); err == nil || ready == nil || !strings.HasSuffix(ready.Error(), "waits for: space") {

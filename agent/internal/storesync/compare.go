@@ -157,7 +157,7 @@ func (s *Sync) checkSource(member string) error {
 	s.mu.Lock()
 	complete := s.readiness.complete
 	s.mu.Unlock()
-	if complete || s.cfg.Store.Stats().Size < smallestLimit {
+	if complete || !s.startedBlank || s.cfg.Store.Stats().Size < smallestLimit {
 		return nil
 	}
 	theirs, err := s.identity.askClaim(s.life, member, s.identity.claim())

@@ -43,7 +43,7 @@ type Identity struct {
 	unnamed  unnamedPeers
 
 	mu     sync.Mutex
-	record origin.Record // currentRecord adds Shared and Full
+	record origin.Record // currentRecord adds the fields that the store knows
 	moved  bool          // origin.Record.Moved at the start, until the store is known to be at home
 }
 
@@ -96,7 +96,8 @@ func (d *Identity) currentRecord() origin.Record {
 	d.mu.Lock()
 	record := d.record
 	d.mu.Unlock()
-	record.Shared, record.Full = d.admission.Shared(), errors.Is(d.replicator.Lack(), entries.ErrNoSpace)
+	lack := d.replicator.Lack()
+	record.Shared, record.Full, record.PartialSource = d.admission.Shared(), errors.Is(lack, entries.ErrNoSpace), errors.Is(lack, errPartialSource)
 	return record
 }
 

@@ -63,7 +63,7 @@ func (r *readiness) isPeer(m *view.Member) bool {
 func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true, nil, nil, nil }
 
 var errPartialSource = errors.New("this agent has its entries from a member whose kv_limit is too small for all of them; " +
-	"start a member that has all; if there is none, raise that limit, and restart this agent")
+	"start a member that has all; if there is none, raise that limit, or import 'gossip kv export -stale' into a new cluster")
 
 // lack returns why entries are missing although the store is complete, or nil.
 func (r *readiness) lack() error {

@@ -69,6 +69,8 @@ type Sync struct {
 	identity   *Identity
 	admission  *entries.Admission
 	replicator *entries.Replicator
+	// startedBlank means that all entries of operators are from other members.
+	startedBlank bool
 
 	mu        sync.Mutex
 	readiness readiness
@@ -90,6 +92,7 @@ func Start(ctx context.Context, cfg Config) *Sync {
 	}
 	start, stats := s.identity.open(cfg.Saved), cfg.Store.Stats()
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
+	s.readiness.partialSource, s.startedBlank = s.identity.record.PartialSource, s.identity.kv.Blank()
 	s.replicator.SetProgress(false, s.readiness.lack())
 	cfg.Store.Start(start)
 	cfg.View.SetReview(s.review)
