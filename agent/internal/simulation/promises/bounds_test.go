@@ -102,13 +102,28 @@ func (m *model) advance() {
 		m.advanceLosses(o)
 		for _, h := range m.members {
 			if l := &o.links[h.index]; o.running && h.running && m.alive(o, h) == yes {
-				l.horizon = latest(l.horizon, after(-m.spread(o, h)))
+				l.horizon = latest(l.horizon, m.due(o, h))
 			}
 		}
 	}
 	if m.sites {
 		m.advanceSites()
 	}
+}
+
+// due returns the time before which o must know all changes of h. An agent that starts just after a
+// partition gets them from any member, which may still have the old results of h.
+func (m *model) due(o, h *member) time.Time {
+	due := after(-m.spread(o, h))
+	if o == h || passed(o.settled) || !m.connected() || passed(m.calm) {
+		return due
+	}
+	for _, source := range m.peers(o) {
+		if l := source.links[h.index]; source.running && !passed(l.settled) && l.horizon.Before(due) {
+			due = l.horizon
+		}
+	}
+	return due
 }
 
 // spread returns the time in which a change at h must reach o.

@@ -247,7 +247,7 @@ func (v *verdict) mustKeep(h *member, a answer) bool {
 		return l.abrupt && !l.gone.Before(v.strike.at) && l.removed.IsZero() && v.affected(h) != v.affected(v.o)
 	}
 	if !v.fault.has("gossip") || v.sites || !v.strike.clean || v.mayBeCutOff(v.o) || !behind(h) || v.o.links[h.index].accepts.since(v.strike.at) != yes ||
-		!passed(v.strike.at.Add(v.failureBound())) || passed(v.strike.at.Add(holdLimit)) {
+		!passed(v.strike.at.Add(v.failureBound())) || passed(v.strike.at.Add(min(holdLimit, v.retention))) {
 		return false
 	}
 	for _, other := range v.members {
