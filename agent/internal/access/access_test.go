@@ -5,9 +5,12 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -209,5 +212,25 @@ func TestLineEnds(t *testing.T) {
 		if tokens, err := ReadFile(path); err != nil || len(tokens) != 1 {
 			t.Errorf("%q: got %v, %v", end, tokens, err)
 		}
+	}
+}
+
+func TestConcurrentChangesOfTokens(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	var commands sync.WaitGroup
+	for i := range 8 {
+		commands.Go(func() {
+			_, old := Add(path, fmt.Sprint("old", i), Operate)
+			_, fresh := Add(path, fmt.Sprint("new", i), Read)
+			if err := errors.Join(old, fresh, Remove(path, fmt.Sprint("old", i))); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	commands.Wait()
+	tokens, err := ReadFile(path)
+	if err != nil || len(tokens) != 8 || slices.ContainsFunc(tokens, func(t Token) bool { return t.Level != Read }) {
+		t.Errorf("got %v, %v", tokens, err)
 	}
 }

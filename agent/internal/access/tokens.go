@@ -124,6 +124,11 @@ func AddToken(path string, token Token) (secret string, err error) {
 	if token.label, token.stored, err = token.encode(); err != nil {
 		return "", err
 	}
+	unlock, err := lockFile(path)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
 	tokens, err := ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
@@ -138,6 +143,11 @@ func AddToken(path string, token Token) (secret string, err error) {
 
 // Remove deletes a token. Agents that use the file reject it within a second.
 func Remove(path, name string) error {
+	unlock, err := lockFile(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	tokens, err := ReadFile(path)
 	if err != nil {
 		return err
