@@ -59,7 +59,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Addresses = examineAddresses(snap, l.Addr.Addr())
 		l.Failover = b.cfg.Sites.Load().Check(func(string) bool { return true })
-		l.Credentials = b.examineCredentials()
+		l.Credentials, l.KeyringFile = b.examineCredentials(), b.cfg.Cluster.Keys().CheckFile()
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {
 			if node == "" && m.Status == view.StatusFailed {

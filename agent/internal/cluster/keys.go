@@ -203,3 +203,11 @@ func keyError(sum api.KeyResponse) error {
 
 // KeyringReplaced reports whether the keyring file has got another key, which only a restart reads.
 func (k *Keys) KeyringReplaced() bool { return k.keyring != nil && k.keyring.Replaced() }
+
+// CheckFile returns an error if the keyring file would give the agent another key at a restart.
+func (k *Keys) CheckFile() error {
+	if k.keyring == nil {
+		return nil
+	}
+	return k.keyring.CheckFile()
+}

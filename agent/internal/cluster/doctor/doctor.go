@@ -166,6 +166,7 @@ type Local struct {
 	Sites       []api.Site
 	Failover    []api.FailoverCheck
 	Credentials []api.Finding // about the tokens and certificates of this agent
+	KeyringFile error         // why a restart would change or lose the gossip key
 }
 
 // Examine returns the findings about one member.
@@ -333,6 +334,12 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
 	if l.Unready != "" {
 		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Text: l.Unready, Remedy: `see "Not ready" in docs/failures.md`})
+	}
+	if l.KeyringFile != nil {
+		found = append(found, api.Finding{
+			Check: "keys", Level: api.LevelFault, Text: "a restart can lock this agent out: " + l.KeyringFile.Error(),
+			Remedy: "copy the keyring file of another member; if you have changed the file to move this host, restart the agent",
+		})
 	}
 	if l.OpenToUsers {
 		found = append(found, api.Finding{

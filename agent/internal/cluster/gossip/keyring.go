@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
@@ -94,34 +95,41 @@ func (k *Keyring) Primary() []byte { return k.ring.GetPrimaryKey() }
 
 // Install adds a key; one that is there already is no error.
 func (k *Keyring) Install(key []byte) error {
-	return k.change(func() error { return k.ring.AddKey(key) })
+	return k.change((*memberlist.Keyring).AddKey, key)
 }
 
 // Use makes an installed key the one that encrypts.
 func (k *Keyring) Use(key []byte) error {
-	return k.change(func() error { return k.ring.UseKey(key) })
+	return k.change((*memberlist.Keyring).UseKey, key)
 }
 
 // Remove drops a key; one that is not there is no error. The primary cannot be removed.
 func (k *Keyring) Remove(key []byte) error {
-	return k.change(func() error { return k.ring.RemoveKey(key) })
+	return k.change((*memberlist.Keyring).RemoveKey, key)
 }
 
-func (k *Keyring) change(do func() error) error {
+// change takes effect only after the file has it. Otherwise a restart would lock the agent out.
+func (k *Keyring) change(do func(*memberlist.Keyring, []byte) error, key []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err := do(); err != nil {
+	next, err := memberlist.NewKeyring(slices.Clone(k.Keys()), k.Primary())
+	if err == nil {
+		err = do(next, key)
+	}
+	if err == nil {
+		err = k.save(next.GetKeys())
+	}
+	if err != nil {
 		return err
 	}
-	return k.save()
+	return do(k.ring, key)
 }
 
 // save replaces the file in one step, so that a crash leaves the old keys or the new ones, never half a file.
-func (k *Keyring) save() error {
+func (k *Keyring) save(keys [][]byte) error {
 	if k.path == "" {
 		return nil
 	}
-	keys := k.ring.GetKeys()
 	texts := make([]string, len(keys))
 	for i, key := range keys {
 		texts[i] = base64.StdEncoding.EncodeToString(key)
@@ -142,4 +150,18 @@ func (k *Keyring) Replaced() bool {
 	}
 	saved, err := LoadKeyring(k.path)
 	return err == nil && !bytes.Equal(saved.Primary(), k.Primary())
+}
+
+// CheckFile returns an error if a restart would not give the agent the key that encrypts now.
+func (k *Keyring) CheckFile() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.path == "" {
+		return nil
+	}
+	saved, err := LoadKeyring(k.path)
+	if err == nil && !bytes.Equal(saved.Primary(), k.Primary()) {
+		return fmt.Errorf("the first key in %s is not the one that this agent uses", k.path)
+	}
+	return err
 }

@@ -3,6 +3,8 @@ package gossip
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -126,4 +128,37 @@ func FuzzLoadKeyring(f *testing.F) {
 			t.Error("a keyring without a key")
 		}
 	})
+}
+
+func TestKeyringAndItsFileStayEqual(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "keys")
+	path, old, next := filepath.Join(dir, "keyring"), bytes.Repeat([]byte{1}, 16), bytes.Repeat([]byte{2}, 16)
+	restore := func() {
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(path, fmt.Appendf(nil, "[%q]", base64.StdEncoding.EncodeToString(old)), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restore()
+	ring, err := LoadKeyring(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(ring.Install(next), ring.CheckFile(), os.RemoveAll(dir)); err != nil {
+		t.Fatal(err)
+	}
+	if ring.Use(next) == nil || ring.Remove(next) == nil || !bytes.Equal(ring.Primary(), old) || len(ring.Keys()) != 2 {
+		t.Errorf("a change that cannot be saved has taken effect: %v", ring.Keys())
+	}
+	if ring.CheckFile() == nil {
+		t.Error("a missing file is not reported")
+	}
+	restore()
+	if err := ring.Use(next); err != nil {
+		t.Fatal(err)
+	}
+	restore()
+	if ring.CheckFile() == nil {
+		t.Error("a file from before the rotation is not reported")
+	}
 }
