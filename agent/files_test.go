@@ -103,3 +103,19 @@ func TestUnusableFolderWithDataStopsTheStart(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestDataDirOnAMissingDiskStopsTheStart(t *testing.T) {
+	t.Parallel()
+	cfg := agenttest.Config("a")
+	cfg.DataDir = filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(filepath.Join(t.TempDir(), "missing"), cfg.DataDir); err != nil {
+		t.Skip(err)
+	}
+	a, err := agent.New(cfg, agent.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "the link "+cfg.DataDir) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -54,6 +54,18 @@ func (f folder) mayHaveData() bool {
 	})
 }
 
+// brokenLink returns the part of a path that is a link without a target, or "". The data is probably on a
+// disk that is not mounted yet.
+func brokenLink(path string) string {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		_, link := os.Readlink(path)
+		if _, target := os.Stat(path); link == nil && errors.Is(target, fs.ErrNotExist) {
+			return path
+		}
+	}
+	return ""
+}
+
 // otherFolders returns the folders of agents beside own.
 func otherFolders(own string) (list []folder) {
 	self, _ := os.Stat(own)

@@ -62,6 +62,8 @@ func Open(cfg Config) (*Dir, error) {
 	switch {
 	case isHeld(err):
 		return nil, fmt.Errorf("%w; stop that agent, or set another node name or data_dir for this one", err)
+	case err != nil && brokenLink(cfg.Path) != "":
+		return nil, fmt.Errorf("the target of the link %s does not exist; mount or create it", brokenLink(cfg.Path))
 	case err != nil && missing == nil && (folder{path: cfg.Path}).mayHaveData():
 		// Without its data, the agent would end a maintenance, and withdraw its registered services.
 		return nil, fmt.Errorf(`cannot use the saved data in %s: %w; correct its owner or its disk, or start without it with data_dir = ""`, cfg.Path, err)
