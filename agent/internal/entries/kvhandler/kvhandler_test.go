@@ -391,3 +391,20 @@ func TestNewHandlerWaitsForTheCluster(t *testing.T) {
 		_ = r.Stop(t.Context())
 	})
 }
+
+func TestScriptThatHangsIsReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		h.took = 10 * time.Minute
+		h.write(t, "a", "1")
+		r := h.start(t, "entry:=./apply")
+		for _, want := range []int{0, 1, 0} {
+			h.scripts(4 * time.Minute)
+			if got := r.Stuck(); len(got) != want {
+				t.Errorf("got %q, want %d reports", got, want)
+			}
+		}
+		_ = r.Stop(t.Context())
+	})
+}

@@ -5,6 +5,7 @@ package kvhandler
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sort"
@@ -185,12 +186,14 @@ func (r *Runner) Status(key string) []Result {
 	return out
 }
 
-// Stuck describes the handlers that wait for processes which have survived a stop.
+// Stuck describes the handlers that hang, or wait for processes which have survived a stop.
 func (r *Runner) Stuck() (list []string) {
 	for _, w := range r.all() {
 		w.mu.Lock()
 		if w.stuck {
 			list = append(list, "an entry handler runs nothing: "+w.blocked+"; end them as root")
+		} else if w.running != nil && time.Since(w.since) > longRun {
+			list = append(list, fmt.Sprintf("the entry handler for %.64q has run for over %v, and its other entries wait; end it, or set handler_timeout", w.running.key, longRun))
 		}
 		w.mu.Unlock()
 	}
@@ -218,3 +221,6 @@ func (r *Runner) Failing() (count int, key string) {
 	}
 	return count, key
 }
+
+// longRun is the time after which a script probably hangs.
+const longRun = 5 * time.Minute

@@ -83,6 +83,7 @@ type worker struct {
 	retries  queue // Failed
 	absent   queue // Waiting until the store is ready
 	running  *task
+	since    time.Time               // when that began
 	kill     context.CancelCauseFunc // of the running task
 	blocked  string                  // see Result
 	stuck    bool
@@ -264,6 +265,7 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 		return false
 	}
 	t.State, t.seen, w.running, w.kill = Running, true, t, kill
+	w.since = time.Now()
 	t.starts++
 	w.begun++
 	return true
