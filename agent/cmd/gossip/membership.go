@@ -51,6 +51,7 @@ func leaveCommand() *command {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
 				return r.run(ctx, "Error leaving", func(cl *client.Client) (any, string, error) {
+					c.warnOfLastCopy(ctx, cl)
 					return map[string]bool{"left": true}, "Graceful leave complete\n", cl.Leave(ctx)
 				})
 			}
@@ -109,5 +110,18 @@ func tagsCommand() *command {
 				})
 			}
 		},
+	}
+}
+
+// warnOfLastCopy warns if the agent reaches no other member, but has lost some. These can lack its latest
+// entries. Errors do not matter here, because the leave reports them.
+func (c *cli) warnOfLastCopy(ctx context.Context, cl *client.Client) {
+	members, _ := cl.Members(ctx)
+	count := map[string]int{}
+	for _, m := range members {
+		count[m.Status]++
+	}
+	if count[api.StatusAlive] == 1 && count[api.StatusFailed] > 0 {
+		c.warnAbout([]string{"all other members have failed, so they may lack the latest entries; keep the data_dir of this agent, and start it when they are back"})
 	}
 }
