@@ -117,3 +117,27 @@ func TestHalfAStoreIsNotReady(t *testing.T) {
 		}
 	})
 }
+
+// A boot script writes on a host that was down during a freeze.
+func TestWriteRightAfterARestartMeetsTheFreeze(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		p := place{name: "prod"}.with(0)
+		f.run(p, 0, 1)
+		f.put(0, "a=1")
+		f.down(1)
+		_, err := f.nth(0).KVFreeze(t.Context(), api.KVFreezeRequest{Frozen: true})
+		f.must(err)
+		write := api.KVWriteRequest{Writes: []api.KVWrite{{Key: "a", Value: []byte("2")}}}
+		f.up(p, 1)
+		if _, err := f.nth(1).KVWrite(t.Context(), write); err == nil || !strings.Contains(err.Error(), "frozen") {
+			t.Errorf("beside the seed: got %v", err)
+		}
+		_, err = f.nth(1).KVFreeze(t.Context(), api.KVFreezeRequest{})
+		f.must(err)
+		f.down(0, 1)
+		f.up(p, 1)
+		if resp, err := f.nth(1).KVWrite(t.Context(), write); err != nil || len(resp.Warnings) != 1 {
+			t.Errorf("alone: got %+v, %v", resp, err)
+		}
+	})
+}

@@ -71,6 +71,9 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 	if err != nil {
 		return resp, err
 	}
+	if unsynced := b.cfg.Entries.Synced(); unsynced != nil && len(resp.Entries) > len(resp.Unchanged) {
+		resp.Warnings = append(resp.Warnings, "this write also wins over a freeze or a protection that this agent has missed: "+unsynced.Error())
+	}
 	b.awaitOwners(req.Writes)
 	var forced, rolledOut []string
 	for _, e := range resp.Entries {

@@ -16,7 +16,8 @@ import (
 // clients unless the store may be of another cluster. It only enforces that. Package storesync
 // changes the IDs and the phase, one change at a time. Safe for concurrent use.
 type Admission struct {
-	store *Store
+	store  *Store
+	opened time.Time
 
 	// idLock is read-locked from the check of an ID until entries are read or merged under it, and
 	// locked to change the IDs or the phase. It comes before mu.
@@ -204,10 +205,12 @@ func (a *Admission) readable(key string) error {
 const decisionWait = 2 * time.Second
 
 // awaitUsable is Usable for writes, which boot scripts send right after the start. A blank store waits
-// until it has the ID of its cluster: otherwise several hosts would each create a store.
+// until it has the ID of its cluster: otherwise several hosts would each create a store. Another one waits
+// only just after its start, for a freeze or a protection that it has missed.
 func (a *Admission) awaitUsable(ctx context.Context) error {
 	s := a.store
-	if a.Phase() == kv.Settled && !s.kv.Blank() {
+	needsCluster := func() bool { return s.kv.Blank() || time.Since(a.opened) < decisionWait }
+	if a.Phase() == kv.Settled && !needsCluster() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
@@ -218,7 +221,7 @@ func (a *Admission) awaitUsable(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	for s.kv.Blank() && ctx.Err() == nil {
+	for needsCluster() && ctx.Err() == nil {
 		snap, changed := s.cfg.View.Watch()
 		if snap.Confidence.Synced {
 			break

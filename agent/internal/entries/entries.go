@@ -108,7 +108,7 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 		cfg: cfg, log: cfg.Log, life: life.New(ctx), run: rand.Uint64(),
 		writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
-	s.admission = &Admission{store: s, decided: make(chan struct{})}
+	s.admission = &Admission{store: s, opened: time.Now(), decided: make(chan struct{})}
 	s.replicator = &Replicator{
 		cfg: &s.cfg, log: s.log, life: s.life, admission: s.admission, followers: &s.followers,
 		inbox: inbox{wake: make(chan struct{}, 1)}, fetching: map[string]kv.Version{},
