@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/metrics"
 	"sync/atomic"
 	"testing"
@@ -71,11 +72,14 @@ func limit(t *testing.T) (begin func(name string)) {
 	var current atomic.Pointer[running]
 	begin = func(name string) { current.Store(&running{name, time.Now()}) }
 	begin("the start")
+	memory := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+	runtime.GC()
+	metrics.Read(memory)
+	before := memory[0].Value.Uint64()
 	go func() {
-		memory := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
 		for tick := time.Tick(10 * time.Millisecond); t.Context().Err() == nil; <-tick {
 			metrics.Read(memory)
-			if c, used := current.Load(), memory[0].Value.Uint64(); used > maxMemory || time.Since(c.since) > maxTime {
+			if c, used := current.Load(), memory[0].Value.Uint64(); used > before+maxMemory || time.Since(c.since) > maxTime {
 				panic(fmt.Sprintf("%s: %d MiB after %v", c.name, used>>20, time.Since(c.since)))
 			}
 		}
@@ -84,8 +88,8 @@ func limit(t *testing.T) (begin func(name string)) {
 }
 
 // No changed bit of a header or a branch hangs the agent, stops its saves, or loses an entry silently.
+// It is not parallel, because it measures the memory of the process.
 func TestEachBitOfHeadersAndBranches(t *testing.T) {
-	t.Parallel()
 	whole, store := branched(t)
 	path, size, branches := filepath.Join(t.TempDir(), "kv.db"), os.Getpagesize(), 0
 	begin := limit(t)
