@@ -186,6 +186,7 @@ func (m *model) started(h *member, wiped, moved bool) {
 		m.diverge(h)
 	}
 	h.starts++
+	h.runsSerf = false
 	h.copy = copyModel{flips: map[port]int{}}
 	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
 	if moved {
@@ -201,7 +202,7 @@ func (m *model) stopped(h *member) {
 	m.struck(true)
 	for _, o := range m.members { // an agent that has just started may never have reached h
 		if o != h && !passed(o.settled) {
-			o.links[h.index].horizon = time.Time{}
+			o.links[h.index].horizon, o.links[h.index].abrupt = time.Time{}, false
 		}
 	}
 	m.excuseEvents(h)

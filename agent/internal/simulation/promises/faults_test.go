@@ -148,7 +148,7 @@ func (w *world) startSerf(m *machine, _ step) {
 	cfg.DelegateProtocolMin, cfg.DelegateProtocolMax, cfg.DelegateProtocolVersion = 2, 5, 5
 	cfg.Label = m.settings.Cluster
 	list, seeds := must(memberlist.Create(cfg)), m.seeds
-	m.serf = list
+	m.serf, m.runsSerf = list, true
 	go func() { _, _ = list.Join(seeds) }()
 }
 

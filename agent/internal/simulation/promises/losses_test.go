@@ -64,6 +64,10 @@ func (m *model) advanceLosses(o *member) {
 		l.accepts.record(known(m.port(o, h) == accepting))
 		l.refuses.record(known(m.port(o, h) == refusing))
 		switch {
+		case h.runsSerf: // it is a member, although the model promises nothing for it
+			if left.most++; l.works != yes {
+				lost.most++
+			}
 		case l.gone.IsZero() && l.abrupt:
 			left.least++
 		case l.gone.IsZero(), l.isFinal():

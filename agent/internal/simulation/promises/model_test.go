@@ -184,6 +184,7 @@ type member struct {
 	index     int
 	instances [len(slots)]instance
 	diskFull  bool
+	runsSerf  bool
 	open      history // it is neither drained nor in maintenance
 	facts     map[port]*facts
 }
