@@ -721,3 +721,18 @@ func TestWriteAtSeedThatHasLostItsEntries(t *testing.T) {
 		f.one("a=1 b=1", 0, 1, 2)
 	})
 }
+
+// One member misses the gossip about a host with another store that an operator has joined.
+func TestMemberThatMissedAJoinAcceptsTheHost(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		f.twoClusters(place{})
+		f.leave(5)
+		f.run(place{}, 5)
+		f.Net.Drop(func(_, to netip.AddrPort) bool { return to == nthAddr(0) })
+		go func() { _, _ = f.nth(5).Join(t.Context(), []string{nthAddr(2).String()}, false) }()
+		time.Sleep(600 * time.Millisecond)
+		f.Net.Drop(func(_, _ netip.AddrPort) bool { return false })
+		time.Sleep(8 * time.Second)
+		f.alive(4, 0, 1, 2, 5)
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // ErrRetryJoin means that retry_max_attempts joins failed.
@@ -214,7 +215,23 @@ func (c *Cluster) retryJoin(seeds []string) {
 func (c *Cluster) recognize(peer state.Contact) (ok bool) {
 	peer.OtherStore = c.store().Decided && c.storeDiffers(peer) // until then, it may be a member of the seeds
 	c.core.Inspect(func(s *state.State) { ok = s.Recognize(peer) })
+	if !ok && slices.ContainsFunc(peer.Nodes, func(n state.Node) bool { return n.Name == c.cfg.NodeName }) {
+		c.life.Go(c.fetchMissedJoin)
+	}
 	return ok
+}
+
+// missedJoinPeers is more than one, because the first may have missed the same join.
+const missedJoinPeers = 3
+
+// fetchMissedJoin asks members for their lists, because a stranger lists this agent. Gossip can miss a
+// member, which would then drop the packets of a host that an operator has joined to the cluster.
+func (c *Cluster) fetchMissedJoin() {
+	for _, m := range c.view.Roster().RandomPeers(missedJoinPeers, (*view.Member).RunsGossip) {
+		if err := c.comparer().CatchUp(c.life, m.Name); err != nil {
+			c.log.Debug("cannot compare members", "member", m.Name, "err", err)
+		}
+	}
 }
 
 // reconnect tries to reach a failed member for the core.

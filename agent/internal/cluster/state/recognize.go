@@ -57,6 +57,8 @@ func (s *State) Recognize(c Contact) bool {
 		return true
 	case listed && !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds:
 		return true // this agent has lost its memory in a restart
+	case c.Recent && knowsPeer && others > 0 && common == others:
+		return true // a live member that has missed the join of this agent, whatever its store is
 	case c.OtherStore && others > 0, common < others && slices.Contains(c.State.Disowned, s.name):
 		return false
 	case others > 0:
