@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261227100902-0de1f138fed3
+	github.com/gossip/gossip/agent v0.0.0-20261227103715-0c5c852216d0
 	golang.org/x/sys v0.49.0
 )
 
