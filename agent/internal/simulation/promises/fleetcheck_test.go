@@ -255,8 +255,9 @@ func (f *fleet) checkStores() {
 		f.observeEntries(h, true)
 	}
 	for _, h := range running {
+		isolated := h.misses&^h.group != 0 && f.mayLackPeers(h, h.saved) // no partition ends a conflict
 		h.mayConflict = h.mayConflict && !h.wasReady &&
-			slices.ContainsFunc(f.around(h), func(g *fleetHost) bool { return strangers(h, g) }) &&
+			(isolated || slices.ContainsFunc(f.around(h), func(g *fleetHost) bool { return strangers(h, g) })) &&
 			!slices.ContainsFunc(f.seeds(h), func(g *fleetHost) bool { return g.ready && kin(h, g) })
 		if !h.ready && !h.mayConflict && !f.mayLackPeers(h, h.saved) && !f.mayWait(h) {
 			f.fail(h, "not ready without a cause", "is not ready; its entries: %v", h.listErr)
