@@ -156,7 +156,8 @@ func (d *Identity) askSeeds() (source string) {
 		return "" // Review settles an agent that stays alone
 	}
 	p := d.poll(seeds, d.adopts())
-	if (phase == kv.InConflict || d.doubtful && !pending) && !p.settled && d.conflictsWithMembers(phase) {
+	seedsDown := !pending && !p.silent // a live seed is silent until it accepts a new address of this agent
+	if (phase == kv.InConflict || d.doubtful && seedsDown) && !p.settled && d.conflictsWithMembers(phase) {
 		return ""
 	}
 	switch {
