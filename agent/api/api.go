@@ -112,6 +112,10 @@ type MembersFilteredRequest struct {
 // releases lack it.
 const StatsScope = "scope"
 
+// StatReady is a key in the section "view" of the Stats: "true" or "false", as /readyz answers. While it
+// is "false", the section StatsWaits has the reason for each wait by its name. Earlier releases lack both.
+const StatReady, StatsWaits = "ready", "waits"
+
 // MembersResponse lists members.
 type MembersResponse struct {
 	// Confidence is how reliable the list is. Serf agents do not report it.

@@ -84,6 +84,7 @@ func commands() []*command {
 		rttCommand(),
 		serviceCommand(),
 		sitesCommand(),
+		statusCommand(),
 		tagsCommand(),
 		tokenCommand(),
 		versionCommand(),

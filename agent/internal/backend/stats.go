@@ -41,6 +41,13 @@ func (b *Backend) stats() api.Stats {
 		},
 	}
 	stats["view"] = b.cfg.Cluster.ViewStats()
+	waits := b.cfg.View.Load().Confidence.Waits()
+	if stats["view"][api.StatReady] = strconv.FormatBool(len(waits) == 0); len(waits) > 0 {
+		stats[api.StatsWaits] = map[string]string{}
+	}
+	for _, w := range waits {
+		stats[api.StatsWaits][w.Name] = w.Reason
+	}
 	stats["kv"] = b.cfg.Entries.Info()
 	if dns := b.dns.Load(); dns != nil {
 		stats["dns"] = dns.Stats()

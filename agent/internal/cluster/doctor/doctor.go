@@ -192,7 +192,7 @@ func (m *Member) Examine(self Local) []api.Finding {
 	} else if shared {
 		found = append(found, conflict)
 	}
-	return append(found, self.Stores.examine(m.Name)...)
+	return append(found, self.Stores.Examine(m.Name)...)
 }
 
 func (m *Member) query() api.Finding {
@@ -376,13 +376,13 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})
 	}
 	if len(l.FailedNames) > 0 {
-		found = append(found, l.failedMembers())
+		found = append(found, FailedMembers(l.FailedNames, l.Alive))
 	}
 	found = append(found, l.serviceAddresses()...)
 	for _, site := range l.Sites {
-		found = append(found, examineSite(site)...)
+		found = append(found, ExamineSite(site)...)
 	}
-	found = slices.Concat(found, examineRules(l.Failover), l.Credentials)
+	found = slices.Concat(found, ExamineRules(l.Failover), l.Credentials)
 	return append(found, l.Stores.examineOwn(l.Name)...)
 }
 
@@ -404,15 +404,15 @@ func (l *Local) families() api.Finding {
 
 const checkMembers = "members"
 
-// failedMembers is a fault from half of the cluster on. A large cluster always has a few.
-func (l *Local) failedMembers() api.Finding {
+// FailedMembers is a fault from half of the cluster on. A large cluster always has a few.
+func FailedMembers(names []string, alive int) api.Finding {
 	f := api.Finding{Check: checkMembers, Level: api.LevelWarn, Remedy: "start them, or remove them with `gossip force-leave NAME`"}
 	verb := "have"
-	if l.Failed == 1 {
+	if len(names) == 1 {
 		verb = "has"
 	}
-	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", l.Failed, l.Failed+l.Alive, verb, phrase.Some(l.FailedNames))
-	if l.Failed >= l.Alive {
+	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", len(names), len(names)+alive, verb, phrase.Some(names))
+	if len(names) >= alive {
 		f.Level = api.LevelFault
 	}
 	return f

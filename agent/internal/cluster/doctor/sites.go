@@ -10,9 +10,9 @@ import (
 
 const checkSites, checkFailover = "sites", "failover"
 
-// examineSite returns the findings about another site. A problem of one gateway is only a warning while
+// ExamineSite returns the findings about another site. A problem of one gateway is only a warning while
 // the site is up, unless it shows that a connection that works will fail.
-func examineSite(site api.Site) (found []api.Finding) {
+func ExamineSite(site api.Site) (found []api.Finding) {
 	if site.State != api.SiteUp {
 		return []api.Finding{{
 			Check: checkSites, Level: api.LevelFault, Text: fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
@@ -38,8 +38,8 @@ func examineSite(site api.Site) (found []api.Finding) {
 		site.Name, site.Instances, time.Duration(site.RoundTrip).Round(100*time.Microsecond))}}
 }
 
-// examineRules returns a finding for each problem of a failover rule, or one for all rules.
-func examineRules(checks []api.FailoverCheck) (found []api.Finding) {
+// ExamineRules returns a finding for each problem of a failover rule, or one for all rules.
+func ExamineRules(checks []api.FailoverCheck) (found []api.Finding) {
 	for _, c := range checks {
 		for _, text := range c.Warnings() {
 			found = append(found, api.Finding{

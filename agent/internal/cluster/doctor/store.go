@@ -22,9 +22,9 @@ type Stores struct {
 	Plain map[string]bool
 }
 
-// examine returns the findings about the store of a member. The other checks explain a member that
+// Examine returns the findings about the store of a member. The other checks explain a member that
 // does not answer.
-func (s Stores) examine(name string) []api.Finding {
+func (s Stores) Examine(name string) []api.Finding {
 	m := s.Members[name]
 	var found []api.Finding
 	add := func(check string, level api.Level, text, remedy string) {
@@ -62,7 +62,7 @@ func (s Stores) examine(name string) []api.Finding {
 }
 
 func (s Stores) examineOwn(name string) []api.Finding {
-	found := s.examine(name)
+	found := s.Examine(name)
 	if s.Frozen {
 		found = append(found, api.Finding{Check: checkEntries, Level: api.LevelWarn, Text: "the store is frozen", Remedy: "run `gossip kv thaw` to allow writes"})
 	}

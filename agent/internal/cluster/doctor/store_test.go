@@ -27,7 +27,7 @@ func TestVerdictNamesProblems(t *testing.T) {
 		{Local{Stores: Stores{Frozen: true}}, true, "This agent: entries: the store is frozen."},
 	} {
 		own := tt.local.Examine(nil)
-		cases := []Case{{Member{Name: "b"}, tt.local.Stores.examine("b")}, {Member{Name: "c"}, tt.local.Stores.examine("c")}}
+		cases := []Case{{Member{Name: "b"}, tt.local.Stores.Examine("b")}, {Member{Name: "c"}, tt.local.Stores.Examine("c")}}
 		got := strings.Join(Verdict(own, cases), "\n")
 		if healthy := !Faulty(own) && !Faulty(cases[0].Findings); healthy != tt.healthy || !strings.Contains(got, tt.want) {
 			t.Errorf("got healthy=%t, %q, want %t, %q", healthy, got, tt.healthy, tt.want)

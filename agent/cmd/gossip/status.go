@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+// errIncomplete ends 'gossip status' if it has found no fault, but could not read everything.
+const errIncomplete = codeError(2)
+
+const noAgentAdvice = `
+To start a new cluster on this host:  sudo gossip init NAME
+To join a cluster:                    sudo gossip join INVITATION  ('gossip invite' on a member prints it)
+If this host is set up already, start the service gossip, and read its log if that fails.
+`
+
+func statusCommand() *command {
+	return &command{
+		name:     "status",
+		args:     onlyOptions,
+		synopsis: "Show the state of the cluster, and what needs attention",
+		help: `Show the cluster on one screen, as this agent sees it: members, services, deployed values, rollouts,
+sites, and what needs attention, with the command that helps. Deployed values are those of keys that
+are protected or have been rolled out. To test the network, run 'gossip doctor'.
+
+Exit codes:
+
+  0  no fault; there may be warnings
+  1  a fault, or no answer from the agent
+  2  no fault was found, but a part could not be read, as with a token with a scope`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			all := fs.Bool("all", false, "do not shorten lists and texts")
+			timeout := fs.Duration("timeout", 10*time.Second, "`TIME`: maximum time to wait for the agent (default 10s)")
+			return func(ctx context.Context, _ []string) error {
+				if *timeout <= 0 {
+					return usagef("-timeout must be above 0")
+				}
+				cfg, err := r.config()
+				if err != nil {
+					return err
+				}
+				ctx, cancel := context.WithTimeout(ctx, *timeout)
+				defer cancel()
+				facts, err := readStatus(ctx, cfg)
+				if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.As(err, new(*net.AddrError)) {
+					fmt.Fprintf(c.stderr, "%s\n%s", oneLine(err), noAgentAdvice)
+					return errSilent
+				}
+				if err != nil {
+					return err
+				}
+				report := facts.report()
+				if err := c.print(*r.format, report, report.text(time.Now(), *all)); err != nil {
+					return err
+				}
+				return map[api.Level]error{api.LevelFault: errSilent, api.LevelUnknown: errIncomplete}[report.Level]
+			}
+		},
+	}
+}
+
+// answer is the result of one request.
+type answer[T any] struct {
+	value T
+	err   error
+}
+
+// statusFacts are the answers of the agent.
+type statusFacts struct {
+	stats    api.Stats
+	nodes    answer[api.MembersResponse]
+	versions answer[api.VersionsResponse]
+	doctor   answer[api.DoctorResponse]
+	stores   answer[storeComparison]
+	rollouts answer[[]api.Rollout] // newest first; those that have not ended have their values
+	deployed answer[[]api.Entry]   // a key without a value is Deleted
+	sites    answer[api.SitesResponse]
+	failover answer[api.FailoverListResponse]
+}
+
+type storeComparison struct {
+	api.KVStatusResponse
+	busy bool // the entries of the agent changed meanwhile
+}
+
+// storesWait is how long members may take to get a recent write, as in 'gossip kv verify'.
+const storesWait = 2 * time.Second
+
+// ask has a connection of its own, because an agent closes it after a command that it does not know.
+func ask[T any](ctx context.Context, cfg client.Config, f func(*client.Client) (T, error)) (a answer[T]) {
+	cl, err := client.Dial(ctx, cfg)
+	if err != nil {
+		return answer[T]{err: err}
+	}
+	defer func() { _ = cl.Close() }()
+	if a.value, a.err = f(cl); a.err != nil {
+		return answer[T]{err: a.err}
+	}
+	return a
+}
+
+// readStatus fails only if the agent does not answer its first request.
+func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err error) {
+	err = withAgent(ctx, cfg, func(cl *client.Client) (err error) {
+		if f.stats, err = cl.Stats(ctx); err != nil {
+			return failed("Error asking agent", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return f, err
+	}
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		f.nodes = ask(ctx, cfg, func(cl *client.Client) (resp api.MembersResponse, err error) {
+			resp.Members, resp.Confidence, err = cl.Nodes(ctx)
+			return resp, err
+		})
+	})
+	asking.Go(func() {
+		f.versions = ask(ctx, cfg, func(cl *client.Client) (api.VersionsResponse, error) { return cl.Versions(ctx, api.VersionsRequest{}) })
+	})
+	asking.Go(func() {
+		self := api.DoctorRequest{Node: f.stats["agent"]["name"]}
+		f.doctor = ask(ctx, cfg, func(cl *client.Client) (api.DoctorResponse, error) { return cl.Doctor(ctx, self) })
+	})
+	asking.Go(func() {
+		f.stores = ask(ctx, cfg, func(cl *client.Client) (storeComparison, error) {
+			resp, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: storesWait})
+			if err != nil {
+				return storeComparison{}, err
+			}
+			after, err := cl.Stats(ctx)
+			return storeComparison{resp, after["kv"]["digest"] != f.stats["kv"]["digest"]}, err
+		})
+	})
+	asking.Go(func() {
+		f.sites = ask(ctx, cfg, func(cl *client.Client) (api.SitesResponse, error) { return cl.Sites(ctx) })
+		f.failover = ask(ctx, cfg, func(cl *client.Client) (api.FailoverListResponse, error) { return cl.FailoverList(ctx) })
+	})
+	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
+	f.deployed = readDeployed(ctx, cfg, f.rollouts)
+	asking.Wait()
+	return f, nil
+}
+
+func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
+	list, err := cl.RolloutList(ctx, "")
+	for i := 0; i < len(list) && err == nil; i++ {
+		if !list[i].State.Ended() {
+			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: list[i].Key, ID: list[i].ID, Values: true})
+		}
+	}
+	return list, err
+}
+
+// readDeployed returns the stable values of the keys that are protected or have rollouts, sorted.
+func readDeployed(ctx context.Context, cfg client.Config, rollouts answer[[]api.Rollout]) answer[[]api.Entry] {
+	if rollouts.err != nil {
+		return answer[[]api.Entry]{err: rollouts.err}
+	}
+	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) { return cl.KVProtected(ctx, api.KVProtectedRequest{}) })
+	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // release 478d30e4 has only rollouts
+		return answer[[]api.Entry]{err: protected.err}
+	}
+	keys := protected.value
+	for _, r := range rollouts.value {
+		keys = append(keys, r.Key)
+	}
+	slices.Sort(keys)
+	return ask(ctx, cfg, func(cl *client.Client) (list []api.Entry, _ error) {
+		for _, key := range slices.Compact(keys) {
+			e, ok, err := cl.KVGetStable(ctx, key)
+			if err != nil {
+				return nil, err
+			}
+			e.Key, e.Deleted = key, !ok
+			list = append(list, e)
+		}
+		return list, nil
+	})
+}

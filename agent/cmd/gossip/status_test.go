@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// healthyFacts are those of one agent without problems.
+func healthyFacts() (f statusFacts) {
+	f.stats = api.Stats{"agent": {"name": "m0"}, "gossip": {api.StatExternal: "1"}, "kv": {}, "view": {api.StatReady: "true"}}
+	f.nodes.value = api.MembersResponse{Confidence: &api.Confidence{Synced: true}, Members: []api.Member{{Name: "m0", Status: api.StatusAlive}}}
+	return f
+}
+
+func TestStatusOfALargeClusterIsOneScreenOfText(t *testing.T) {
+	t.Parallel()
+	const evil = "\x1b[2J\nNothing needs attention.\xff\u009b"
+	long := evil + strings.Repeat("x", 500)
+	f := healthyFacts()
+	f.versions.value.Versions = map[string]string{}
+	for i := range 1000 {
+		name, key := fmt.Sprint("m", i+1, evil), fmt.Sprint("key", i, long)
+		m := api.Member{Name: name, Status: api.StatusAlive, Damped: i%7 == 0, Registered: []service.Instance{
+			{ID: "a", Name: fmt.Sprint("s", i%200, long), Weight: 1, Status: service.Critical, Output: long},
+		}}
+		if i%10 == 0 {
+			m.Status = api.StatusFailed
+		}
+		f.nodes.value.Members = append(f.nodes.value.Members, m)
+		f.versions.value.Versions[name] = fmt.Sprint("v", i%50, evil)
+		f.stores.value.Members = append(f.stores.value.Members, api.KVMember{Name: name, Failing: 1, FailingKey: key, Unsaved: evil})
+		f.rollouts.value = append(f.rollouts.value, api.Rollout{Key: key, State: api.RolloutPaused, Reason: long})
+		f.deployed.value = append(f.deployed.value, api.Entry{Key: key, Value: []byte(evil)})
+		f.sites.value.Sites = append(f.sites.value.Sites, api.Site{Name: name, State: api.SiteDown, Problem: long})
+	}
+	r := f.report()
+	text := r.text(time.Now(), false)
+	if lines := strings.Count(text, "\n"); lines > 34 || len(text) > 4000 {
+		t.Errorf("%d lines, %d bytes:\n%s", lines, len(text), text)
+	}
+	for _, want := range []string{"901 alive, 100 failed", "195 more: gossip service ls -all", "gossip why -service", " is down", "cannot save", "more: gossip status -all"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in:\n%s", want, text)
+		}
+	}
+	for _, text := range []string{text, r.text(time.Now(), true)} {
+		if text != harmless(text) || strings.Contains(text, "\nNothing") {
+			t.Errorf("the text of members controls the screen:\n%.2000q", text)
+		}
+	}
+}
+
+func TestStatusIsNotHealthyIfAPartIsUnread(t *testing.T) {
+	t.Parallel()
+	if r := healthyFacts().report(); r.Level != api.LevelOK {
+		t.Fatalf("%+v", r)
+	}
+	err := errors.New("broken pipe")
+	for want, change := range map[string]func(*statusFacts){
+		"Members   unknown: broken pipe":              func(f *statusFacts) { f.nodes.err = err },
+		"Services  unknown: broken pipe":              func(f *statusFacts) { f.nodes.err = err },
+		"Deployed  unknown: broken pipe":              func(f *statusFacts) { f.deployed.err = err },
+		"Rollouts  unknown: broken pipe":              func(f *statusFacts) { f.rollouts.err = err },
+		"Sites     unknown: broken pipe":              func(f *statusFacts) { f.sites.err = err },
+		"Unchecked versions: broken pipe":             func(f *statusFacts) { f.versions.err = err },
+		"Unchecked failover: broken pipe":             func(f *statusFacts) { f.failover.err = err },
+		"Unchecked entries: broken pipe":              func(f *statusFacts) { f.stores.err = err },
+		"Unchecked agent: no answer within -timeout":  func(f *statusFacts) { f.doctor.err = context.DeadlineExceeded },
+		"Unchecked entries: no answer from m1":        func(f *statusFacts) { f.stores.value.Members = []api.KVMember{{Name: "m1", Status: api.KVSilent}} },
+		"Services  unknown: the agent appears isolat": func(f *statusFacts) { f.nodes.value.Confidence.Isolated = true },
+	} {
+		f := healthyFacts()
+		change(&f)
+		r := f.report()
+		if text := r.text(time.Now(), false); r.Level == api.LevelOK || r.Level == api.LevelWarn ||
+			!strings.Contains(text, want) || strings.Contains(text, "Nothing needs") {
+			t.Errorf("level %s, want %q in:\n%s", r.Level, want, text)
+		}
+	}
+}
+
+func TestStatusOfSerf(t *testing.T) {
+	harness.Program(t, "serf")
+	t.Parallel()
+	rpc, _ := startAgent(t, "serf", "alpha", "-tag", "role=web", "-tag", "port=80")
+	r := runProgram(t, "gossip", "status", "-rpc-addr", rpc)
+	for _, want := range []string{"alpha runs Serf", "1 alive", "web  1 of 1 available", "only the services in tags", "Rollouts  unknown: this"} {
+		if r.code != 2 || !strings.Contains(r.stdout, want) {
+			t.Errorf("want exit code 2 and %q: %+v", want, r)
+		}
+	}
+}
