@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/record"
+	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
 // Exit codes.
@@ -32,6 +33,8 @@ const usage = `gossip-lbsync keeps load balancers in sync with the members of a 
 Usage: gossip-lbsync COMMAND [flags] [arguments]
 
 Commands:
+  init haproxy|nginx      put the load balancer of this host in front of a service, and keep it in
+                          sync; needs -service and -listen
   run                     update the load balancers until SIGTERM or SIGINT
   once                    update the load balancers once and exit
   diff                    show what would change, and change nothing
@@ -53,7 +56,17 @@ Flags:
   -config PATH        configuration file (.json: JSON, others: HCL) or directory; may be repeated;
                       default /etc/gossip/lbsync.hcl
   -format FORMAT      once, diff, check, status, why: output format, text or json; default text
-  -timeout DURATION   once, diff, render, why, check -live: maximum time to wait for the agent; default 1m
+  -timeout DURATION   once, diff, render, why, check -live: maximum time to wait for the agent;
+                      init: for each step; default 1m
+  -service NAME       init: service that gets the HTTP requests
+  -listen ADDRESS     init: where the load balancer accepts them, as :PORT or IP:PORT
+  -name NAME          init: name of the backend or upstream; default: that of the service
+  -restart            init haproxy: allow a restart, which closes the connections of other frontends
+  -take-over          init nginx: share the port with other sites, and take all requests for other
+                      names than theirs
+  -unit NAME          init: systemd service of the load balancer; default haproxy or nginx
+  -pid-file FILE      init: set up the load balancer that runs with this file, and do not use systemd
+  -dir DIR            init: directory for new files of the load balancer
   -target TARGET      once, diff, check: use only this target
   -from FILE          diff, render: read the members from a file with the output of
                       "gossip members -format=json"
@@ -64,7 +77,8 @@ Flags:
   -for DURATION       ack, hold, drain: end the order after this time; default 1h
   -log-level LEVEL    run: debug, info, warn or error; default info
   -log-format FORMAT  run: text or json; default text
-  -dry-run            run: change nothing, and log what would change; deprecated, use diff
+  -dry-run            init: show the changes, and make none;
+                      run: change nothing, and log what would change; deprecated, use diff
 
 Signals:
   HUP   reload the configuration and templates
@@ -97,10 +111,11 @@ type options struct {
 	dryRun    bool
 	live      bool
 	ahead     bool
+	setup     setup.Request
 	args      []string
 }
 
-// verb is a command that needs a configuration.
+// verb is a command other than help and version.
 type verb struct {
 	flags    []string // accepted in addition to -config
 	min, max int      // number of arguments
@@ -115,6 +130,7 @@ type invocation struct {
 }
 
 var commands = map[string]verb{
+	"init":   {[]string{"service", "listen", "name", "restart", "take-over", "unit", "pid-file", "dir", "dry-run", "timeout"}, 1, 1, initBalancer},
 	"run":    {[]string{"log-level", "log-format", "dry-run"}, 0, 0, run},
 	"once":   {[]string{"timeout", "no-reload", "target", "format"}, 0, 0, once},
 	"diff":   {[]string{"timeout", "format", "target", "from"}, 0, 0, diff},
@@ -161,6 +177,8 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int
 		return write(stdout, usage)
 	case "version":
 		return write(stdout, "gossip-lbsync "+thisBuild().String()+"\n")
+	case "init": // it writes the configuration
+		return commands[name].run(ctx, invocation{nil, opt, stdout, stderr})
 	}
 	if opt.config, err = configPaths(name, opt.config, packageConfig); err != nil {
 		return exitError, err
@@ -207,6 +225,7 @@ func parse(args []string) (string, options, error) {
 	fs.BoolVar(&opt.dryRun, "dry-run", false, "")
 	fs.BoolVar(&opt.live, "live", false, "")
 	fs.BoolVar(&opt.ahead, "ahead", false, "")
+	initFlags(fs, &opt.setup)
 
 	words, err := flags.Parse(fs, args)
 	if errors.Is(err, flag.ErrHelp) {

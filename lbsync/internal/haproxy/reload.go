@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"syscall"
 
@@ -123,4 +124,14 @@ func (a *Adapter) markDown(ctx context.Context, before, after plan.Actual) {
 		_ = a.socket.Change(ctx, commands[:n]...)
 		commands = commands[n:]
 	}
+}
+
+// ReloadInstalled is Reload for a program that has not rendered the file.
+func (a *Adapter) ReloadInstalled(ctx context.Context, cause adapter.Cause) error {
+	text, err := os.ReadFile(a.cfg.Files[0].Dest)
+	if err != nil {
+		return err
+	}
+	a.rendered = a.parse(text)
+	return a.Reload(ctx, cause)
 }

@@ -25,6 +25,9 @@ const noState = "1\n"
 // statePath returns the path of the server-state-file for a configuration file.
 func statePath(dest string) string { return dest + ".state" }
 
+// EmptyState returns the server-state-file that a generated file needs at the first start.
+func EmptyState(dest string) (path string, data []byte) { return statePath(dest), []byte(noState) }
+
 // startsDown reports whether a server is down in the new worker until its checks pass, based on the
 // reports of the old worker. A server without a result of a check is down, unless no other server
 // is up.

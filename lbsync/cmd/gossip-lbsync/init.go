@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"flag"
+	"io"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/reconcile"
+	"github.com/gossip/gossip/lbsync/internal/setup"
+)
+
+func initFlags(fs *flag.FlagSet, r *setup.Request) {
+	fs.StringVar(&r.Service, "service", "", "")
+	fs.StringVar(&r.Listen, "listen", "", "")
+	fs.StringVar(&r.Name, "name", "", "")
+	fs.StringVar(&r.Unit, "unit", "", "")
+	fs.StringVar(&r.PIDFile, "pid-file", "", "")
+	fs.StringVar(&r.Dir, "dir", "", "")
+	fs.BoolVar(&r.Restart, "restart", false, "")
+	fs.BoolVar(&r.TakeOver, "take-over", false, "")
+}
+
+// initBalancer implements "gossip-lbsync init".
+func initBalancer(ctx context.Context, in invocation) (int, error) {
+	r := in.opt.setup
+	r.Kind, r.Config, r.DryRun, r.Timeout = in.opt.args[0], packageConfig, in.opt.dryRun, in.opt.timeout
+	if len(in.opt.config) > 1 {
+		return exitError, usagef("init edits one file, but -config is repeated")
+	}
+	if len(in.opt.config) == 1 {
+		r.Config = in.opt.config[0]
+	}
+	if err := r.Check(); err != nil {
+		return exitError, usageError{err}
+	}
+	if err := setup.Run(ctx, r, initHost(in)); err != nil {
+		return exitError, err
+	}
+	return exitOK, nil
+}
+
+func initHost(in invocation) setup.Host {
+	return setup.Host{
+		Out:       in.stdout,
+		Systemctl: setup.Systemctl,
+		Preview: func(ctx context.Context, cfg *config.Config) (reconcile.Report, error) {
+			return preview(ctx, invocation{cfg, in.opt, io.Discard, in.stderr})
+		},
+	}
+}

@@ -1,0 +1,129 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+// change is the old and the new content of a file. old is nil if the file does not exist.
+type change struct {
+	path      string
+	old, next []byte
+}
+
+// edit begins a change of a file.
+func edit(files fs.FS, path string) (change, error) {
+	data, err := fs.ReadFile(files, inFS(path))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return change{path: path}, nil
+	case err != nil:
+		return change{}, fmt.Errorf("cannot read %s: %w", path, errors.Unwrap(err))
+	case bytes.IndexByte(data, 0) >= 0:
+		return change{}, fmt.Errorf("%s is not in UTF-8; save it in that encoding", path)
+	}
+	data = append([]byte{}, data...)
+	return change{path, data, data}, nil
+}
+
+// inFS returns the name of an absolute path in a file system for the root directory.
+func inFS(path string) string { return strings.TrimPrefix(filepath.Clean(path), "/") }
+
+func (c change) due() bool { return !bytes.Equal(c.old, c.next) }
+
+// insert adds lines at an offset, with the line ends that the file has.
+func (c *change) insert(at int, lines string) {
+	if at > 0 && c.next[at-1] != '\n' {
+		lines = "\n" + lines
+	}
+	if bytes.Contains(c.next, []byte("\r\n")) {
+		lines = strings.ReplaceAll(lines, "\n", "\r\n")
+	}
+	c.next = slices.Concat(c.next[:at], []byte(lines), c.next[at:])
+}
+
+// add appends a paragraph.
+func (c *change) add(lines string) {
+	if len(c.next) > 0 {
+		lines = "\n" + lines
+	}
+	c.insert(len(c.next), lines)
+}
+
+func (c change) diff() []byte {
+	_, text, _ := bytes.Cut(diff.Diff(c.path, c.old, c.path, c.next), []byte("\n"))
+	return text
+}
+
+// write makes the change, after it has saved a copy of the old file. The name of the copy matches
+// neither *.cfg nor *.conf.
+func (r *run) write(c change) error {
+	if !c.due() {
+		return nil
+	}
+	if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
+		return errors.Join(fmt.Errorf("another program has just changed %s; run the command again", c.path), err)
+	}
+	if c.old == nil {
+		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
+			return err
+		}
+		r.onFailure(func() error { return remove(c.path) })
+		return safefile.Write(c.path, c.next, safefile.Options{NewMode: 0o644})
+	}
+	info, err := os.Stat(c.path)
+	if err != nil {
+		return err
+	}
+	stem := c.path + "." + time.Now().Format("20060102-150405")
+	saved := stem + ".bak"
+	for n := 2; ; n++ {
+		if err = safefile.Create(saved, c.old, info.Mode().Perm()); !errors.Is(err, fs.ErrExist) {
+			break
+		}
+		saved = fmt.Sprintf("%s-%d.bak", stem, n)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot keep a copy of %s: %w", c.path, err)
+	}
+	r.copies = append(r.copies, saved)
+	r.onFailure(func() error {
+		if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
+			if err := safefile.Write(c.path, c.old, safefile.Options{}); err != nil {
+				return fmt.Errorf("cannot restore %s from %s: %w", c.path, saved, err)
+			}
+		}
+		return remove(saved)
+	})
+	return safefile.Write(c.path, c.next, safefile.Options{})
+}
+
+// mkdir creates a directory, if it is missing.
+func (r *run) mkdir(dir string) error {
+	err := os.Mkdir(dir, 0o755)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err == nil {
+		r.onFailure(func() error { return remove(dir) })
+	}
+	return err
+}
+
+func remove(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+)
+
+// mark precedes what init adds to a file of the user.
+const mark = "# Added by gossip-lbsync init."
+
+// facts is what a plan is made from.
+type facts struct {
+	Request
+	files   fs.FS    // the root directory
+	unit    unit     // of the load balancer; zero without systemd
+	running []string // its command line; nil if it does not run
+}
+
+// plan is the changes of a request, in an order in which the load balancer can start after each.
+type plan struct {
+	own       change   // the configuration of gossip-lbsync
+	generated change   // the file of the target; the planners set only its old content
+	support   []change // files that the generated one refers to
+	balancer  []change // the configuration of the load balancer
+
+	cfg    *config.Config // after the changes
+	target config.Target
+	// restart means that the running process cannot load the files by a reload.
+	restart bool
+	// listens means that the configuration of the load balancer has the address already.
+	listens bool
+	// check validates the configuration. staged has a temporary file for each path that is not
+	// written yet.
+	check func(ctx context.Context, staged map[string]string) error
+	// names returns the backends or upstreams in a generated file.
+	names func(text []byte) []string
+}
+
+func (p *plan) changes() []change {
+	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer), func(c change) bool { return !c.due() })
+}
+
+// newTarget describes a target that the configuration may lack.
+type newTarget struct {
+	is       func(config.Target) bool // reports whether a target is for the same load balancer
+	settings string                   // lines of the block
+	member   string                   // the backend or upstream block
+}
+
+// extend adds the service to the configuration of gossip-lbsync, with all that it needs there. A
+// load balancer gets only one target, because a reload keeps the server states of only one.
+func (p *plan) extend(f facts, t newTarget) (err error) {
+	if p.own, err = edit(f.files, f.Config); err != nil {
+		return err
+	}
+	blocks, err := config.Outline(f.Config, p.own.old)
+	if err != nil {
+		return err
+	}
+	find := func(kind string, labels ...string) int {
+		return slices.IndexFunc(blocks, func(b config.Block) bool {
+			return b.Type == kind && (labels == nil || slices.Equal(b.Labels, labels))
+		})
+	}
+	var targets []config.Target
+	if find("target") >= 0 {
+		cfg, err := config.Parse(f.Config, p.own.old)
+		if err != nil {
+			return err
+		}
+		targets = slices.DeleteFunc(cfg.Targets, func(o config.Target) bool { return !t.is(o) })
+	}
+	// Prefer the target that has the backend.
+	i := max(0, slices.IndexFunc(targets, func(o config.Target) bool { return serviceOf(o, f.Name) != "" }))
+	name := "edge"
+	if len(targets) > 0 {
+		name = targets[i].Name
+		switch service := serviceOf(targets[i], f.Name); {
+		case service != "" && service != f.Service:
+			return fmt.Errorf("%s uses the name %s for service %s; choose another with -name", f.Config, f.Name, service)
+		case targets[i].Files[0].Template != "":
+			return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand", targets[i].ID(), f.Config)
+		case service == "":
+			p.own.insert(blocks[find("target", f.Kind, name)].End, t.member)
+		}
+	}
+	if find("source") < 0 {
+		p.own.add("source \"gossip\" {}\n")
+	}
+	if find("service", f.Service) < 0 {
+		p.own.add(fmt.Sprintf("service %q {}\n", f.Service))
+	}
+	if len(targets) == 0 {
+		name = unused(name, func(name string) bool { return find("target", f.Kind, name) >= 0 })
+		p.own.add(fmt.Sprintf("target %q %q {\n%s%s}\n", f.Kind, name, t.settings, t.member))
+	}
+	if p.cfg, err = config.Parse(f.Config, p.own.next); err != nil {
+		return err
+	}
+	p.target = p.cfg.Targets[slices.IndexFunc(p.cfg.Targets, func(o config.Target) bool { return o.Kind == f.Kind && o.Name == name })]
+	if p.generated, err = edit(f.files, p.target.Files[0].Dest); err != nil {
+		return err
+	}
+	return p.checkGenerated(f)
+}
+
+// checkGenerated returns an error if writing the file of the target would remove configuration.
+func (p *plan) checkGenerated(f facts) error {
+	c := p.generated
+	if first, _, _ := bytes.Cut(c.old, []byte("\n")); len(c.old) > 0 && !bytes.Contains(first, []byte("gossip-lbsync")) {
+		return fmt.Errorf("%s was not written by gossip-lbsync; rename it, or choose another directory with -dir", c.path)
+	}
+	for _, name := range p.names(c.old) {
+		if serviceOf(p.target, name) == "" {
+			return fmt.Errorf("%s has servers for %s, which %s lacks, so they would be lost; restore that file, or delete %[2]s from the configuration of %[4]s",
+				c.path, name, f.Config, f.Kind)
+		}
+	}
+	return nil
+}
+
+// serviceOf returns the service of a backend or upstream; empty if there is none.
+func serviceOf(t config.Target, name string) string {
+	if t.HAProxy != nil {
+		for _, b := range t.HAProxy.Backends {
+			if b.Name == name {
+				return b.Service
+			}
+		}
+	}
+	if t.Nginx != nil {
+		for _, u := range t.Nginx.Upstreams {
+			if u.Name == name {
+				return u.Service
+			}
+		}
+	}
+	return ""
+}
+
+// unused returns the name, with a number if it is taken.
+func unused(name string, taken func(string) bool) string {
+	free := name
+	for n := 2; taken(free); n++ {
+		free = fmt.Sprintf("%s-%d", name, n)
+	}
+	return free
+}
+
+// hclText formats a text for HCL.
+func hclText(text string) string {
+	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strconv.Quote(text))
+}
+
+// option returns the value of the last option of that name in a command line.
+func option(argv []string, name string) (value string) {
+	for i := 1; i < len(argv); i++ {
+		if argv[i-1] == name {
+			value = argv[i]
+		}
+	}
+	return value
+}

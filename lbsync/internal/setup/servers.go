@@ -1,0 +1,183 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/control"
+	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/reconcile"
+)
+
+// pause is the time between two attempts.
+const pause = 100 * time.Millisecond
+
+// await repeats a test until it passes. After the timeout, it returns the last error.
+func (r *run) await(ctx context.Context, test func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	var last error
+	for {
+		err := test(ctx)
+		if err == nil {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-time.After(pause):
+		}
+	}
+}
+
+// render asks the agent for the servers, and plans the generated file if it lacks the service. An
+// agent that has just joined gets the time to learn of instances.
+func (r *run) render(ctx context.Context) error {
+	cfg := *r.cfg
+	cfg.Targets = []config.Target{r.target}
+	patience := min(cfg.Source.Settle, r.Timeout)
+	deadline := time.Now().Add(patience)
+	for first := true; ; first = false {
+		report, err := r.Preview(ctx, &cfg)
+		if err != nil {
+			return err
+		}
+		st := report.Services[slices.IndexFunc(report.Services, func(s decide.Status) bool { return s.Service.Name == r.Service })]
+		o := report.Targets[0]
+		switch {
+		case len(st.Service.Ready()) == 0:
+			err = noInstances(st)
+		case o.Err != nil:
+			return o.Err
+		case o.Skipped != "":
+			err = fmt.Errorf("target %s cannot be changed now: %s", o.ID, o.Skipped)
+		default:
+			if !slices.Contains(r.names(r.generated.old), r.Name) {
+				r.generated.next = o.New[0]
+			}
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return err
+		}
+		if first {
+			r.say("Waiting up to %v for instances of service %s.", patience, r.Service)
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(5 * pause):
+		}
+	}
+}
+
+func noInstances(st decide.Status) error {
+	reasons := []string{cmp.Or(st.Waiting, "check its name, and the health checks of its instances, with: gossip status")}
+	for _, r := range st.Refused {
+		reasons = append(reasons, fmt.Sprintf("%q is ignored: %s", r.Member, r.Reason))
+	}
+	return fmt.Errorf("service %s has no instance that can take requests; %s", st.Service.Name, strings.Join(reasons, "\n"))
+}
+
+// inUse reports whether a program listens at the address. HAProxy would not notice another HAProxy
+// there, because both set SO_REUSEPORT.
+func inUse(at netip.AddrPort) (bool, error) {
+	network := "tcp"
+	if at.Addr().Is4() {
+		network = "tcp4"
+	}
+	l, err := net.Listen(network, at.String())
+	switch {
+	case err == nil:
+		return false, l.Close()
+	case errors.Is(err, syscall.EADDRINUSE):
+		return true, nil
+	case errors.Is(err, fs.ErrPermission): // a low port, without root
+		conn, err := net.DialTimeout("tcp", local(at).String(), time.Second)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil, nil
+	}
+	return false, fmt.Errorf("%w; choose another -listen", err)
+}
+
+// local returns where this host reaches a listener.
+func local(at netip.AddrPort) netip.AddrPort {
+	switch at.Addr() {
+	case netip.IPv4Unspecified():
+		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+	case netip.IPv6Unspecified():
+		return netip.AddrPortFrom(netip.IPv6Loopback(), at.Port())
+	}
+	return at
+}
+
+func (r *run) status(ctx context.Context) (reconcile.Status, error) {
+	return control.Ask[reconcile.Status](ctx, r.cfg.StateDir, control.Status, control.Subject{})
+}
+
+// inSync returns an error unless the running gossip-lbsync has updated the load balancer. The
+// outage of another service is no obstacle.
+func (r *run) inSync(ctx context.Context) error {
+	status, err := r.status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range status.Targets {
+		switch {
+		case t.Target != r.target.ID():
+		case t.State == reconcile.InSync || t.State == reconcile.Outage || t.State == reconcile.Isolated:
+			return nil
+		default:
+			return fmt.Errorf("target %s: %s: %s", t.Target, t.State, cmp.Or(t.Error, t.Waits))
+		}
+	}
+	return fmt.Errorf("the running gossip-lbsync has no target %s; does it read %s?", r.target.ID(), r.Config)
+}
+
+// awaitServing waits until a request through the load balancer reaches a server. If none does, the
+// changes stay: they are valid, and to undo them could need another restart.
+func (r *run) awaitServing(ctx context.Context) error {
+	url := "http://" + local(r.at).String() + "/"
+	transport := &http.Transport{DisableKeepAlives: true}
+	err := r.await(ctx, func(ctx context.Context) error {
+		if r.daemon || r.service.found {
+			if err := r.inSync(ctx); err != nil {
+				return err
+			}
+		}
+		req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
+		if err != nil {
+			return err
+		}
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			return fmt.Errorf("HEAD %s: %w", url, err)
+		}
+		_ = resp.Body.Close()
+		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
+			return fmt.Errorf("HEAD %s: %s", url, resp.Status)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\ncheck that this host can reach the servers by HTTP; see: gossip-lbsync status", r.Kind, r.Service, err)
+	}
+	r.say("%s serves %s at %s.", r.Kind, r.Service, r.Listen)
+	return nil
+}

@@ -1,0 +1,157 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/command"
+)
+
+// Systemctl runs systemctl until ctx ends.
+func Systemctl(ctx context.Context, args ...string) (string, error) {
+	return command.Run(ctx, time.Hour, append([]string{"systemctl"}, args...))
+}
+
+// unit is a service of systemd.
+type unit struct {
+	name     string
+	found    bool
+	disabled bool // it does not start at boot, and can be enabled
+	pid      int  // 0 if it does not run
+	pidFile  string
+	start    []string // with variables
+	env      map[string]string
+	envFiles []string
+}
+
+const unitProperties = "LoadState,UnitFileState,MainPID,PIDFile,ExecStart,Environment,EnvironmentFiles"
+
+// parseUnit reads the output of "systemctl show".
+func parseUnit(name, text string) unit {
+	u := unit{name: name, env: map[string]string{}}
+	for line := range strings.Lines(text) {
+		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key {
+		case "LoadState":
+			u.found = value == "loaded"
+		case "UnitFileState":
+			u.disabled = value == "disabled" || value == "enabled-runtime"
+		case "MainPID":
+			u.pid, _ = strconv.Atoi(value)
+		case "PIDFile":
+			u.pidFile = value
+		case "ExecStart":
+			_, value, _ = strings.Cut(value, "argv[]=")
+			value, _, _ = strings.Cut(value, " ; ignore_errors=")
+			u.start = strings.Fields(value)
+		case "Environment":
+			for _, word := range words(value) {
+				key, value, _ := strings.Cut(word, "=")
+				u.env[key] = value
+			}
+		case "EnvironmentFiles":
+			if path, _, _ := strings.Cut(value, " (ignore_errors="); path != "" {
+				u.envFiles = append(u.envFiles, path)
+			}
+		}
+	}
+	return u
+}
+
+// quoted matches a text in quotes, or an escaped character.
+const quoted = `"(?:[^"\\]|\\.)*"|'[^']*'|\\.`
+
+var (
+	quotedPattern     = regexp.MustCompile(`(?s)` + quoted)
+	wordPattern       = regexp.MustCompile(`(?s)(?:` + quoted + `|\S)+`)
+	assignmentPattern = regexp.MustCompile(`(?ms)^[ \t]*(\w+)[ \t]*=((?:` + quoted + `|[^\n])*)`)
+	unescape          = strings.NewReplacer("\\\n", "", `\"`, `"`, `\\`, `\`, `\$`, `$`, "\\`", "`")
+	escape            = strings.NewReplacer(`"`, `\"`, `\`, `\\`, `$`, `\$`, "`", "\\`")
+)
+
+func unquote(text string) string {
+	return quotedPattern.ReplaceAllStringFunc(text, func(part string) string {
+		switch part[0] {
+		case '"':
+			return unescape.Replace(part[1 : len(part)-1])
+		case '\'':
+			return part[1 : len(part)-1]
+		}
+		return strings.TrimPrefix(part[1:], "\n")
+	})
+}
+
+func words(text string) []string {
+	all := wordPattern.FindAllString(text, -1)
+	for i := range all {
+		all[i] = unquote(all[i])
+	}
+	return all
+}
+
+// environment is the variables of a unit, and the files that set them.
+type environment struct {
+	unit  unit
+	files []change
+}
+
+func readEnvironment(files fs.FS, u unit) (environment, error) {
+	e := environment{unit: u}
+	for _, path := range u.envFiles {
+		c, err := edit(files, path)
+		if err != nil {
+			return e, err
+		}
+		e.files = append(e.files, c)
+	}
+	return e, nil
+}
+
+// lookup returns a variable, and the index of the file that sets it last, or -1.
+func (e environment) lookup(name string) (value string, file int) {
+	value, file = e.unit.env[name], -1
+	for i, c := range e.files {
+		for _, m := range assignmentPattern.FindAllStringSubmatch(strings.ReplaceAll(string(c.next), "\r\n", "\n"), -1) {
+			if m[1] == name {
+				value, file = unquote(strings.TrimSpace(m[2])), i
+			}
+		}
+	}
+	return value, file
+}
+
+// argv returns the command line of the next start.
+func (e environment) argv() []string {
+	get := func(name string) string { value, _ := e.lookup(name); return value }
+	var all []string
+	for _, word := range e.unit.start {
+		if name, ok := strings.CutPrefix(word, "$"); ok && !strings.HasPrefix(name, "{") {
+			all = append(all, words(get(name))...)
+		} else {
+			all = append(all, os.Expand(word, get))
+		}
+	}
+	return all
+}
+
+// addOptions appends to the command line, with the variable that Debian or RHEL has for that.
+func (e *environment) addOptions(options string) error {
+	for _, name := range []string{"EXTRAOPTS", "OPTIONS"} {
+		if !slices.Contains(e.unit.start, "$"+name) || len(e.files) == 0 {
+			continue
+		}
+		value, i := e.lookup(name)
+		if i < 0 {
+			i = max(0, slices.IndexFunc(e.files, func(c change) bool { return c.old != nil }))
+		}
+		e.files[i].add(fmt.Sprintf("%s\n%s=\"%s\"\n", mark, name, escape.Replace(strings.TrimSpace(value+" "+options))))
+		return nil
+	}
+	return fmt.Errorf("the unit %s has no file for EXTRAOPTS or OPTIONS; add `%s` to its command line, and run the command again", e.unit.name, options)
+}
