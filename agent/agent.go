@@ -34,6 +34,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
+	"github.com/gossip/gossip/agent/invitation"
 )
 
 // Config is an agent's settings.
@@ -74,13 +75,15 @@ type Agent struct {
 	logs  *logs.Log
 	log   hclog.Logger
 
-	cluster *cluster.Cluster
+	invitation *invitation.Invitation // nil without one
+	cluster    *cluster.Cluster
 
 	pipeline  *event.Pipeline
 	events    *event.Log
 	handlers  *handler.Runner
 	receipts  *receipt.Store // results of recent user events
 	kv        *entries.Store
+	storeSync *storesync.Sync
 	identity  *storesync.Identity
 	catchUp   *entries.CatchUp // nil without await_entry_handlers
 	catalog   *catalog.Catalog
@@ -116,11 +119,15 @@ type Agent struct {
 	settings Config     // cfg with the reloaded settings
 }
 
-// New validates the settings and reads the keyring and tags files. Nothing runs yet. It completes
+// New validates the settings and reads the invitation, keyring and tags files. Nothing runs yet. It completes
 // the settings (config.Config.Complete) and logs warnings about them.
 func New(cfg Config, opts Options) (*Agent, error) {
 	cfg = cfg.Clone()
 	warnings, err := cfg.Complete()
+	if err != nil {
+		return nil, err
+	}
+	cfg, inv, err := config.Accept(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +136,7 @@ func New(cfg Config, opts Options) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{
-		cfg: cfg, settings: cfg, opts: opts, frontend: new(frontend.Frontend),
+		cfg: cfg, settings: cfg, invitation: inv, opts: opts, frontend: new(frontend.Frontend),
 		life: life.New(context.Background()), done: make(chan struct{}), receipts: receipt.NewStore(0),
 		logs: logs.New(logs.Options{Level: level, Format: logs.Format(cfg.LogFormat), Output: opts.LogOutput, Hold: opts.HoldLog}),
 	}
@@ -137,7 +144,7 @@ func New(cfg Config, opts Options) (*Agent, error) {
 	for _, w := range warnings {
 		a.log.Warn(w)
 	}
-	if a.cluster, err = cluster.New(a.life, cfg, a.logs); err != nil {
+	if a.cluster, err = cluster.New(a.life, cfg, inv, a.logs); err != nil {
 		return nil, err
 	}
 	return a, nil

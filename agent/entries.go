@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/catalog"
@@ -10,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/storesync"
 )
@@ -42,12 +44,21 @@ func (a *Agent) openKV() error {
 		return err
 	}
 	a.life.OnStop("entries", a.kv.Stop)
-	comparisons := storesync.Start(a.life, storesync.Config{
+	var invited string
+	if a.invitation != nil {
+		invited = a.invitation.Store
+	}
+	a.storeSync = storesync.Start(a.life, storesync.Config{
 		Self: a.cfg.NodeName, Store: a.kv, Saved: saved, Repairs: a.cluster.EntryRepairs(), View: a.View(), Cluster: a.cluster,
-		Adopt: a.cfg.KVConflict == config.ConflictAdopt, Rollouts: rollout.Unfinished, Now: a.host.Now, Log: log,
+		Invited: invited, Adopt: a.cfg.KVConflict == config.ConflictAdopt, Rollouts: rollout.Unfinished, Now: a.host.Now, Log: log,
 	})
-	a.life.OnStop("comparisons", comparisons.Stop)
-	a.identity = comparisons.Identity()
+	a.life.OnStop("comparisons", a.storeSync.Stop)
+	a.identity = a.storeSync.Identity()
+	if invited != "" && a.dataDir != "" {
+		if err := nodedir.ConsumeFounder(a.cfg.DataDir, invited, a.storeSync.Declare); err != nil {
+			return fmt.Errorf("cannot found the cluster: %w", err)
+		}
+	}
 	replicator := a.kv.Replicator()
 	a.cluster.HandleEntries(replicator.Receive)
 	a.cluster.Handle(peer.KindCompare, replicator.AnswerUnnamed)

@@ -36,6 +36,9 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	defer a.reload.Unlock()
 	cfg = cfg.Clone()
 	warnings, err := cfg.Complete()
+	if err == nil {
+		cfg, _, err = config.Accept(cfg)
+	}
 	if err != nil {
 		return a.settings, err
 	}

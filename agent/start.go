@@ -46,6 +46,9 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := a.lockFiles(); err != nil {
 		return err
 	}
+	if err := a.cluster.SaveInvitedKey(); err != nil { // first: with a folder in data_dir, the old keyring counts as used
+		return err
+	}
 	if err := a.openDataDir(); err != nil {
 		return err
 	}
@@ -183,7 +186,7 @@ func (a *Agent) openCluster() error {
 func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
-		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
+		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Found: a.storeSync.Found, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
 		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,

@@ -109,6 +109,8 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
 
+	src.Invitation = config.Secret(c.getenv(config.InvitationVariable))
+	_ = os.Unsetenv(config.InvitationVariable) // handlers and checks inherit the environment
 	cfg, files, warnings, err := src.Load()
 	if check {
 		p.listFiles(files)
@@ -308,7 +310,7 @@ func (p *process) banner() {
 	rows = append(rows,
 		[2]string{"DNS addr", cmp.Or(dnsAddrsText(dns, waiting), "off")},
 		[2]string{"Web page", cmp.Or(p.agent.WebPage(), "off")},
-		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "") && !p.cfg.AcceptsPlaintext())},
+		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "" || config.Invited(p.cfg)) && !p.cfg.AcceptsPlaintext())},
 		[2]string{"Snapshot", fmt.Sprint(p.agent.HasSnapshot())},
 		[2]string{"Profile", p.cfg.Profile},
 		[2]string{"Message Compression Enabled", fmt.Sprint(p.cfg.EnableCompression)},

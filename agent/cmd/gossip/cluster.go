@@ -16,10 +16,10 @@ func clusterCommand() *command {
 	return &command{
 		name:     "cluster",
 		args:     "<command> [options]",
-		synopsis: "End a conflict of two stores of entries",
+		synopsis: "Found a cluster, or end a conflict of two stores of entries",
 		help: `Agents exchange entries only if their stores have the same ID. If a host has another store than its
-cluster, 'gossip doctor' shows both, and one of these commands makes one of them.`,
-		subs: []*command{clusterAdoptCommand(), clusterMergeCommand()},
+cluster, 'gossip doctor' shows both, and adopt or merge makes one of them.`,
+		subs: []*command{clusterAdoptCommand(), clusterFoundCommand(), clusterMergeCommand()},
 	}
 }
 
@@ -47,6 +47,33 @@ import' reads the file.`,
 						return resp, storesText(resp.Own, resp.Other) + "This agent would put its entries into a file, and take the other store.\n", err
 					}
 					return resp, clean(resp.String()) + "\n", err
+				})
+			}
+		},
+	}
+}
+
+func clusterFoundCommand() *command {
+	return &command{
+		name:     "cluster found",
+		args:     onlyOptions,
+		synopsis: "Found the cluster on an invited agent that waits for it",
+		help: `An agent with an invitation is not ready until it has reached a member with the entries of the cluster.
+If there is none, because the cluster is new or all its hosts are lost, run this command on one
+host. All agents that reach it become ready. If the cluster exists, nothing changes.
+
+Do not put it into a boot script: a host that is only cut off would give empty answers. If you have
+a backup, use 'gossip restore' instead.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			force := fs.Bool("force", false, "found even if a seed refuses this agent, or known members do not answer")
+			return func(ctx context.Context, _ []string) error {
+				return r.run(ctx, "Error founding the cluster", func(cl *client.Client) (any, string, error) {
+					resp, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *force})
+					if resp.Founded {
+						return resp, "Founded the cluster. This agent is ready.\n", err
+					}
+					return resp, "The cluster exists already. This agent is ready.\n", err
 				})
 			}
 		},

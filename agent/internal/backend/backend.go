@@ -43,10 +43,12 @@ type Config struct {
 	// Folders returns the folder of this agent in data_dir, and the unused ones beside it. It may be nil.
 	Folders func() (own string, unused []string)
 
-	Cluster   *cluster.Cluster
-	View      *view.Store
-	Entries   *entries.Store
-	Identity  *storesync.Identity
+	Cluster  *cluster.Cluster
+	View     *view.Store
+	Entries  *entries.Store
+	Identity *storesync.Identity
+	// Found is storesync.Sync.Found.
+	Found     func(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
 	Externals *catalog.Externals
 	Sites     *sites.Directory
 	Gateway   *gateway.Gateway

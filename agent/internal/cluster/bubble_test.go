@@ -43,7 +43,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 		}
 	}
 	must(cfg.Complete())
-	c, err := New(context.Background(), cfg, logs.New(logs.Options{Level: hclog.Error}))
+	c, err := New(context.Background(), cfg, nil, logs.New(logs.Options{Level: hclog.Error}))
 	must(nil, err)
 	endpoint, err := network.Listen(addr)
 	must(nil, err)

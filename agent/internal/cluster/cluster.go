@@ -7,7 +7,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -33,6 +32,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/invitation"
 )
 
 // Place is where a member runs.
@@ -118,13 +118,14 @@ type Cluster struct {
 	lostAddress   atomic.Pointer[netip.Addr]
 	formerSelves  savedMembers // this agent under its former names
 	departed      sync.Map     // names of saved members that have left meanwhile
+	invited       invitedKey
 
 	mu      sync.Mutex
 	joining joinProgress
 }
 
-// New reads the keyring and tags files. The settings must be complete. Background work ends with ctx.
-func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error) {
+// New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.
+func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log *logs.Log) (*Cluster, error) {
 	c := &Cluster{
 		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
 		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
@@ -144,36 +145,13 @@ func New(ctx context.Context, cfg config.Config, log *logs.Log) (*Cluster, error
 	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Log: log.Logger("peer")})
 	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced }, c.addWaits)
 	c.view.SetAssessor(c.trustTracker)
-	var err error
-	if c.keyring, err = openKeyring(cfg); err != nil {
+	if err := c.openKeyring(inv); err != nil {
 		return nil, err
-	}
-	if cfg.AcceptsPlaintext() {
-		c.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/encryption.md)",
-			"encrypt_mode", cfg.EncryptMode)
-	}
-	if cfg.KeyringFile != "" {
-		c.log.Info(fmt.Sprintf("Restored keyring with %d keys from %s", len(c.keyring.Keys()), cfg.KeyringFile))
-		if c.keyring.Damaged() {
-			c.log.Warn("the keyring file is damaged and keys may be missing; install them again with 'gossip keys -install'",
-				"file", cfg.KeyringFile)
-		}
 	}
 	if err := c.openTags(); err != nil {
 		return nil, err
 	}
 	return c, nil
-}
-
-func openKeyring(cfg config.Config) (*gossip.Keyring, error) {
-	if cfg.KeyringFile != "" {
-		return gossip.LoadKeyring(cfg.KeyringFile)
-	}
-	key, err := cfg.SecretKey()
-	if err != nil || key == nil {
-		return nil, err
-	}
-	return gossip.NewKeyring(key)
 }
 
 // Stop ends the membership immediately, and waits for all that it runs. It may be called again.

@@ -35,6 +35,7 @@ const (
 	memberMet
 	joinBegan
 	joinEnded
+	founded
 )
 
 func newJoinProgress(hasSeeds bool) joinProgress {
@@ -98,6 +99,8 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 		p.joins, p.joinedAt = p.joins+1, now
 	case joinEnded:
 		p.joins--
+	case founded:
+		p.synced = true
 	}
 	resumes := p.resumed() && (p.contacted || now.Sub(p.resumedAt) >= survivorWait)
 	found := p.met() && !p.withheld && (p.contacted || now.Sub(p.metAt) >= rejoinGrace)

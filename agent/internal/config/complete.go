@@ -164,6 +164,7 @@ func (c *Config) validate(errs *Errors) {
 	if c.KeyringFile != "" && c.EncryptKey != "" {
 		errs.add(errors.New("encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)"))
 	}
+	errs.add(c.validateInvitation())
 	if c.AcceptsPlaintext() && c.KeyringFile == "" && c.EncryptKey == "" {
 		errs.add(fmt.Errorf("encrypt_mode %q requires a key (set keyring_file)", c.EncryptMode))
 	}

@@ -79,6 +79,10 @@ type Config struct {
 	AdvertiseWAN    string            // see Addresses
 	TaggedAddresses map[string]string // of this node, as in Consul
 
+	// InvitationFile has an invitation, and Invitation is the text of one. At most one may be set.
+	InvitationFile string
+	Invitation     Secret
+
 	EncryptKey  Secret // see SecretKey
 	KeyringFile string
 	EncryptMode string // EncryptAccept, EncryptSend or EncryptRequire

@@ -31,6 +31,7 @@ var keyCases = map[string]keyCase{
 	"encrypt_key":          {`"k"`, `"k"`, []string{"-encrypt", "k"}, func(c *Config) { c.EncryptKey = "k" }},
 	"kv_conflict":          {`"adopt"`, `"adopt"`, []string{"-kv-conflict", "adopt"}, func(c *Config) { c.KVConflict = "adopt" }},
 	"encrypt_mode":         {`"send"`, `"send"`, []string{"-encrypt-mode", "send"}, func(c *Config) { c.EncryptMode = "send" }},
+	"invitation_file":      {`"i"`, `"i"`, []string{"-invitation-file", "i"}, func(c *Config) { c.InvitationFile = "i" }},
 	"keyring_file":         {`"k"`, `"k"`, []string{"-keyring-file", "k"}, func(c *Config) { c.KeyringFile = "k" }},
 	"profile":              {`"wan"`, `"wan"`, []string{"-profile", "wan"}, func(c *Config) { c.Profile = "wan" }},
 	"protocol":             {`4`, `4`, []string{"-protocol", "4"}, func(c *Config) { c.Protocol = 4 }},

@@ -322,7 +322,7 @@ func (l *loader) noteConsulDefaults() {
 	if len(l.cfg.DNS.AltZones) == 0 && l.cfg.DNSAddr != "" {
 		l.note(`to answer Consul's DNS names, set dns_alt_zones = ["consul."]`)
 	}
-	if l.cfg.EncryptKey == "" && l.cfg.KeyringFile == "" {
+	if l.cfg.EncryptKey == "" && l.cfg.KeyringFile == "" && !Invited(l.cfg) {
 		l.note("the files set no encryption key, and the agent does not read Consul's keyring: set keyring_file")
 	}
 	open := func(addr string) bool {

@@ -13,6 +13,8 @@ import (
 type Source struct {
 	paths []string // files and directories in the order given
 	flags []func(*loader)
+	// Invitation is the value of InvitationVariable.
+	Invitation Secret
 }
 
 // Flags defines -config-file, -config-dir and the flags of settings. wanted selects settings by
@@ -62,6 +64,7 @@ func (f *settingFlag) Set(text string) error {
 // load reads the files again. Files replace defaults, and flags replace files.
 func (src *Source) load() *loader {
 	l := newLoader(Default())
+	l.cfg.Invitation = src.Invitation
 	l.load(src.paths)
 	for _, set := range src.flags {
 		set(l)

@@ -31,6 +31,8 @@ var settings = []setting{
 		help: "tag of this node, such as role=web or port=8080; may be repeated"},
 	{key: "event_handlers", flag: "event-handler", arg: "[FILTER=]CMD", reload: true, field: func(c *Config) any { return &c.EventHandlers },
 		help: "command to run for events, such as 'user:deploy=./deploy.sh'; may be repeated"},
+	{key: "invitation_file", flag: "invitation-file", arg: "FILE", check: checkInvitationFile, field: func(c *Config) any { return &c.InvitationFile },
+		help: "file with an invitation, which has the name, key and seeds of the cluster; or set " + InvitationVariable},
 	{key: "keyring_file", flag: "keyring-file", arg: "FILE", field: func(c *Config) any { return &c.KeyringFile },
 		help: "file with the encryption keys; create it with 'gossip keys init'"},
 

@@ -29,6 +29,7 @@ type Admission struct {
 	phase    kv.Phase
 	decided  chan struct{} // closed when the phase is no longer Starting
 	doubt    error         // see Start.Doubt
+	refusal  error         // see RefuseWrites
 	shared   bool
 	other    api.Store // in a conflict
 	conflict error
@@ -102,6 +103,27 @@ func (a *Admission) SaveRecord() error {
 		return s.file.SaveOrigin()
 	}
 	return s.file.Err()
+}
+
+// KeepRecord makes saves create the file for Start.Record, even if there is no entry.
+func (a *Admission) KeepRecord() {
+	if a.store.file != nil {
+		a.store.file.KeepOrigin()
+	}
+}
+
+// RefuseWrites sets the error for writes of the entries of operators, or ends that with nil.
+func (a *Admission) RefuseWrites(refusal error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refusal = refusal
+}
+
+// writable is Usable for writes.
+func (a *Admission) writable() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return cmp.Or(a.conflict, a.doubt, a.refusal)
 }
 
 // Phase returns the phase.
@@ -204,14 +226,14 @@ func (a *Admission) readable(key string) error {
 // decisionWait is how long a write waits for the first comparison with the cluster.
 const decisionWait = 2 * time.Second
 
-// awaitUsable is Usable for writes, which boot scripts send right after the start. A blank store waits
+// awaitUsable is writable for writes that boot scripts send right after the start. A blank store waits
 // until it has the ID of its cluster: otherwise several hosts would each create a store. Another one waits
 // only just after its start, for a freeze or a protection that it has missed.
 func (a *Admission) awaitUsable(ctx context.Context) error {
 	s := a.store
 	needsCluster := func() bool { return s.kv.Blank() || time.Since(a.opened) < decisionWait }
 	if a.Phase() == kv.Settled && !needsCluster() {
-		return nil
+		return a.writable()
 	}
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
@@ -231,14 +253,14 @@ func (a *Admission) awaitUsable(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	return a.Usable()
+	return a.writable()
 }
 
 // change calls a function that writes entries of operators, unless they are not usable.
 func (a *Admission) change(write func() ([]*kv.Entry, error)) ([]*kv.Entry, error) {
 	a.idLock.RLock()
 	defer a.idLock.RUnlock()
-	if err := a.Usable(); err != nil {
+	if err := a.writable(); err != nil {
 		return nil, err
 	}
 	return write()

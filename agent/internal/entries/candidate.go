@@ -44,7 +44,7 @@ func (s *Store) Admits(key string, value []byte) error {
 	if kv.Internal(key) && !kv.Reserved(key) {
 		return fmt.Errorf("%w %q: external services and failover rules cannot be rolled out", kv.ErrKey, key)
 	}
-	return cmp.Or(s.admission.Usable(), s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value}))
+	return cmp.Or(s.admission.writable(), s.kv.Admits(s.cfg.Now(), kv.Write{Key: key, Value: value}))
 }
 
 // Promote makes a candidate the stable entry on all agents. It keeps its version, so nothing changes

@@ -135,7 +135,7 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 
 // Room checks writes without applying them.
 func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
-	if err := s.admission.Usable(); err != nil {
+	if err := s.admission.writable(); err != nil {
 		return resp, err
 	}
 	now := s.cfg.Now()

@@ -150,6 +150,8 @@ var rpcRules = map[string]rule{
 	api.CommandCheckKey:     {access: whole, request: always(api.CheckKeyRequest{})},
 	api.CommandDoctor:       {access: whole, request: always(api.DoctorRequest{})},
 	api.CommandReload:       {access: whole, request: always(api.ReloadRequest{})},
+	api.CommandInvite:       {access: whole, request: always(api.InviteRequest{})},
+	api.CommandClusterFound: {access: whole, request: always(api.ClusterFoundRequest{})},
 	api.CommandClusterAdopt: {access: whole, request: always(api.ClusterRequest{})},
 	api.CommandClusterMerge: {access: whole, request: always(api.ClusterRequest{Check: true})},
 	api.CommandKVFreeze:     {access: whole, request: always(api.KVFreezeRequest{Frozen: true})},

@@ -195,7 +195,7 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	r := &s.readiness
 	complete, lack, was := r.complete, r.lack(), r.stalled
 	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, err)
-	s.replicator.SetProgress(r.complete, r.lack())
+	s.publishProgress()
 	stalled, unchanged := r.stalled, complete && errors.Is(lack, r.lack())
 	s.mu.Unlock()
 	switch {
@@ -216,7 +216,7 @@ func (s *Sync) wanted() (member string, untried, urgent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	member, untried = s.readiness.next(s.cfg.View.Roster())
-	return member, untried, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || refused && !s.readiness.complete
+	return member, untried, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || (refused || s.readiness.unfounded()) && !s.readiness.complete
 }
 
 // pickPeer returns at most one random gossip agent. It prefers those with which no comparison has
@@ -245,7 +245,7 @@ func (s *Sync) awaitsOthers(besides string) bool {
 // completes reports whether a successful comparison can make the store complete.
 func (s *Sync) completes(member string, c kv.Compared) bool {
 	s.mu.Lock()
-	complete := s.readiness.complete
+	complete, unfounded := s.readiness.complete, s.readiness.unfounded()
 	s.mu.Unlock()
-	return !complete && (!c.Partial || !s.awaitsOthers(member))
+	return !complete && (!c.Partial || !unfounded && !s.awaitsOthers(member))
 }

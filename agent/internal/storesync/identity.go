@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -37,6 +38,8 @@ type Identity struct {
 	// emptied means that the agent has started with a blank store, although it remembers members. What is
 	// written before they return belongs to their store.
 	emptied bool
+	// incomplete is origin.Record.Incomplete.
+	incomplete atomic.Bool
 	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
 	changing turn
 	kinships kinships
@@ -59,13 +62,16 @@ func (d *Identity) present() origin.Settings { return origin.NewSettings(d.cfg.C
 // open reads what the file has saved besides the entries, and gives the store an ID if it has none.
 func (d *Identity) open(saved []byte) entries.Start {
 	d.settings = d.present()
-	if json.Unmarshal(saved, &d.record) != nil || d.kv.Blank() {
+	recorded := json.Unmarshal(saved, &d.record) == nil
+	foreign := recorded && d.cfg.Invited != "" && d.record.Renamed(d.settings) && !d.admission.HasID(d.cfg.Invited)
+	d.incomplete.Store(d.record.Incomplete || foreign || !recorded && d.kv.Blank())
+	if !recorded || d.kv.Blank() {
 		d.record = origin.Record{Shared: !d.kv.Blank()}.Home(d.settings)
 	}
 	start := entries.Start{Record: d.savedRecord, Shared: d.record.Shared}
 	switch {
 	case d.kv.Blank():
-		d.kv.SetID(d.newID(d.settings.Birth()))
+		d.kv.SetID(d.blankID())
 		d.record, d.emptied = d.record.Settle(d.settings), d.cfg.Cluster.Remembers()
 		return start
 	case len(d.kv.IDs()) == 0:
@@ -97,6 +103,7 @@ func (d *Identity) currentRecord() origin.Record {
 	record := d.record
 	d.mu.Unlock()
 	lack := d.replicator.Lack()
+	record.Incomplete = d.incomplete.Load()
 	record.Shared, record.Full, record.PartialSource = d.admission.Shared(), errors.Is(lack, entries.ErrNoSpace), errors.Is(lack, errPartialSource)
 	return record
 }
@@ -116,6 +123,15 @@ func (d *Identity) claim() origin.Claim {
 		c.Origins = nil // the operator moves the host, and equal settings can lead to another cluster
 	}
 	return c
+}
+
+// blankID returns the ID of a blank store. All hosts with one invitation have the same, so their entries
+// merge even if the cluster is founded twice.
+func (d *Identity) blankID() kv.ID {
+	if d.cfg.Invited != "" {
+		return kv.ID{Name: d.cfg.Invited}
+	}
+	return d.newID(d.settings.Birth())
 }
 
 func (d *Identity) newID(birth string) kv.ID {

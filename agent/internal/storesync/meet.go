@@ -254,6 +254,8 @@ func (d *Identity) takeID(e encounter) bool {
 	switch {
 	case verdict > origin.Merge:
 		return false
+	case verdict == origin.Same && mine.Blank && mine.Birth == "" && !e.theirs.Blank: // an invitation has no birth
+		d.kv.SetID(firstID(e.theirs))
 	case verdict == origin.Same:
 	case len(e.theirs.IDs) == 0:
 		d.admission.Share()

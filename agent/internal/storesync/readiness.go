@@ -32,6 +32,9 @@ const (
 type readiness struct {
 	self     string
 	complete bool
+	invited  bool
+	// unproven means that the store has never been complete, also in earlier runs of the agent.
+	unproven bool
 	// founder means that the agent was the only gossip agent of its cluster. It stays ready when
 	// others join it, but not when it joins others.
 	founder   bool
@@ -60,7 +63,12 @@ func (r *readiness) isPeer(m *view.Member) bool {
 	return m.Name != r.self && m.Status == view.StatusAlive && m.RunsGossip()
 }
 
-func (r *readiness) finish() { r.complete, r.fetched, r.storeless, r.seen = true, nil, nil, nil }
+func (r *readiness) finish() {
+	r.complete, r.unproven, r.fetched, r.storeless, r.seen = true, false, nil, nil, nil
+}
+
+// unfounded reports whether only a complete store, or the operator, can make this one complete.
+func (r *readiness) unfounded() bool { return r.invited && r.unproven }
 
 var errPartialSource = errors.New("this agent has its entries from a member whose kv_limit is too small for all of them; " +
 	"start a member that has all; if there is none, raise that limit, or import 'gossip kv export -stale' into a new cluster")
@@ -156,13 +164,15 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 		r.onlySeeds = now
 	}
 	switch {
+	case r.unfounded() && !r.conflict && (missing == 0 || !c.Synced):
+		c.Await(view.WaitFounding, unfoundedEvidence)
 	case !c.Synced:
 	case refused && !r.conflict && !r.founder && r.metStores(): // they may be new agents that are refused, too
 		c.Await(view.WaitAcceptance, view.RefusedText)
 	case missing == 0 && peers == 0 && others && joining && !r.founder && now.Sub(r.onlySeeds) < seedWait:
 		c.Await(view.WaitSeeds, "its first members run Serf, and the seeds may bring others")
 	case missing == 0 && peers == 0:
-		r.founder = true
+		r.founder, r.unproven = true, false
 	case missing == 0 && (!joining || now.Sub(r.onlySeeds) >= seedWait):
 		r.finish()
 	case missing > 0 && joining || !r.founder:

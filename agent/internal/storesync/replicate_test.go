@@ -116,7 +116,9 @@ func (a *agent) Joining() bool { return false }
 
 func (a *agent) Remembers() bool { return false }
 
-func (a *agent) Moved() {}
+func (a *agent) Moved()         {}
+func (*agent) Found()           {}
+func (*agent) Elsewhere() error { return nil }
 
 func (a *agent) EntryRoom() int { return 1300 }
 

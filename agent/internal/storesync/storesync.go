@@ -35,6 +35,10 @@ type Cluster interface {
 	Refused() bool
 	// Joining reports whether members that appear are found by this agent, so that it needs their entries.
 	Joining() bool
+	// Elsewhere returns evidence that the cluster runs without this agent, or nil.
+	Elsewhere() error
+	// Found ends the wait for seeds and saved members.
+	Found()
 	// Moved is called before the store is set aside, because the host is in another cluster.
 	Moved()
 	// Call is peer.Peer.Call.
@@ -53,6 +57,8 @@ type Config struct {
 	Repairs *antientropy.Repairer[string]
 	View    *view.Store
 	Cluster Cluster
+	// Invited is the store ID of the invitation, or "" without one.
+	Invited string
 	// Adopt ends a conflict without the operator, by taking the store of the seeds.
 	Adopt bool
 	// Rollouts returns the keys whose rollouts in a store have not ended. It may be nil.
@@ -93,6 +99,10 @@ func Start(ctx context.Context, cfg Config) *Sync {
 	start, stats := s.identity.open(cfg.Saved), cfg.Store.Stats()
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
 	s.readiness.partialSource, s.startedBlank = s.identity.record.PartialSource, s.identity.kv.Blank()
+	s.readiness.invited, s.readiness.unproven = cfg.Invited != "", s.identity.incomplete.Load()
+	if s.readiness.unfounded() {
+		s.admission.RefuseWrites(errUnfounded)
+	}
 	s.replicator.SetProgress(false, s.readiness.lack())
 	cfg.Store.Start(start)
 	cfg.View.SetReview(s.review)
@@ -113,12 +123,20 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 	s.mu.Lock()
 	s.readiness.conflict = conflict != nil
 	s.readiness.review(time.Now(), members, joining, refused, c)
-	s.replicator.SetProgress(s.readiness.complete, s.readiness.lack())
+	s.publishProgress()
 	s.mu.Unlock()
 	if conflict != nil {
 		c.Await(view.WaitDecision, conflict.Error())
 	}
 	if c.Synced && s.admission.Phase() == kv.Starting { // there is no member to ask
 		s.identity.settle()
+	}
+}
+
+// publishProgress passes the readiness to the store and its record. The caller holds mu.
+func (s *Sync) publishProgress() {
+	s.replicator.SetProgress(s.readiness.complete, s.readiness.lack())
+	if !s.readiness.unproven {
+		s.identity.noteComplete()
 	}
 }

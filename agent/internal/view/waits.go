@@ -13,6 +13,7 @@ const (
 	WaitAcceptance   Wait = iota // a seed that accepts its name and key
 	WaitSeeds                    // an answer of its seeds
 	WaitSavedMembers             // an answer of a member of its last run
+	WaitFounding                 // a member with a complete store, or an operator who founds the cluster
 	WaitEntries                  // the entries and services of its cluster
 	WaitMajority                 // the members that it has lost
 	WaitComparison               // a comparison of entries that succeeds
@@ -37,6 +38,7 @@ var waitTable = [waitCount]struct {
 	WaitAcceptance:   {"acceptance", unsynced},
 	WaitSeeds:        {"seeds", unsynced},
 	WaitSavedMembers: {"saved-members", unsynced},
+	WaitFounding:     {"founding", unsynced},
 	WaitEntries:      {"entries", unsynced},
 	WaitMajority:     {"majority", isolated},
 	WaitComparison:   {"comparison", isolated},

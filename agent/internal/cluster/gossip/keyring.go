@@ -2,20 +2,15 @@ package gossip
 
 import (
 	"bytes"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/gossip/gossip/agent/internal/system/atomicfile"
-	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/agent/textfile"
 )
 
 // Keyring is the set of gossip keys, the first of which encrypts; all of them decrypt. Changes are written
@@ -28,10 +23,6 @@ type Keyring struct {
 	key  []byte // of NewKeyring
 }
 
-// ErrKeyringDamaged means that a crash left a keyring file without a key. Starting without encryption would be unsafe, and
-// with a new key the agent could not join its cluster.
-var ErrKeyringDamaged = errors.New("the file is empty or damaged, so the keys are lost; copy the keyring file of another member")
-
 // NewKeyring returns a keyring with one key of 16, 24 or 32 bytes, kept in memory only.
 func NewKeyring(key []byte) (*Keyring, error) {
 	ring, err := memberlist.NewKeyring(nil, key)
@@ -41,38 +32,20 @@ func NewKeyring(key []byte) (*Keyring, error) {
 	return &Keyring{ring: ring, key: key}, nil
 }
 
-// LoadKeyring reads a keyring file: a JSON array of keys in base64, the primary first (Serf reference 2.10).
-// Errors name the file and never a key. If a crash cut the file off, the keys before that place are used: the key that
-// encrypts is the first.
-func LoadKeyring(path string) (*Keyring, error) {
-	data, err := textfile.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read keyring file: %w; copy the file of another member, or create the first one with 'gossip keys init FILE'", err)
-	}
+// NewKeyringFile is NewKeyring for a file that does not have the key yet; see Save.
+func NewKeyringFile(path string, key []byte) (*Keyring, error) {
+	ring, err := memberlist.NewKeyring(nil, key)
 	if err != nil {
-		return nil, fmt.Errorf("read keyring file: %w", err)
+		return nil, err
 	}
-	var texts []string
-	cut := false
-	if err := jsontext.Unmarshal(data, &texts); err != nil {
-		if texts, cut = atomicfile.Salvage(data, '['); !cut {
-			return nil, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, err)
-		}
-		if len(texts) == 0 {
-			return nil, fmt.Errorf("keyring file %s: %w", path, ErrKeyringDamaged)
-		}
-	}
-	if len(texts) == 0 {
-		return nil, fmt.Errorf("keyring file %s contains no keys", path)
-	}
-	keys := make([][]byte, len(texts))
-	for i, text := range texts {
-		if keys[i], err = base64.StdEncoding.DecodeString(text); err != nil {
-			return nil, fmt.Errorf("keyring file %s: key %d: %w", path, i+1, err)
-		}
-		if err := memberlist.ValidateKey(keys[i]); err != nil {
-			return nil, fmt.Errorf("keyring file %s: key %d: %w", path, i+1, err)
-		}
+	return &Keyring{ring: ring, path: path}, nil
+}
+
+// LoadKeyring reads a keyring file; see keyfile.Salvage.
+func LoadKeyring(path string) (*Keyring, error) {
+	keys, cut, err := keyfile.Salvage(path)
+	if err != nil {
+		return nil, err
 	}
 	ring, err := memberlist.NewKeyring(keys, keys[0])
 	if err != nil {
@@ -105,7 +78,14 @@ func (k *Keyring) Use(key []byte) error {
 
 // Remove drops a key; one that is not there is no error. The primary cannot be removed.
 func (k *Keyring) Remove(key []byte) error {
-	return k.change((*memberlist.Keyring).RemoveKey, key)
+	return k.change(func(ring *memberlist.Keyring, key []byte) error {
+		if k.path != "" && slices.ContainsFunc(k.Keys(), func(own []byte) bool { return bytes.Equal(own, key) }) {
+			if err := keyfile.Remember(k.path, key); err != nil {
+				return err
+			}
+		}
+		return ring.RemoveKey(key)
+	}, key)
 }
 
 // change takes effect only after the file has it. Otherwise a restart would lock the agent out.
@@ -125,32 +105,25 @@ func (k *Keyring) change(do func(*memberlist.Keyring, []byte) error, key []byte)
 	return do(k.ring, key)
 }
 
+// Save writes the keys to the file.
+func (k *Keyring) Save() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.save(k.Keys())
+}
+
 // save replaces the file in one step, so that a crash leaves the old keys or the new ones, never half a file.
 func (k *Keyring) save(keys [][]byte) error {
 	if k.path == "" {
 		return nil
 	}
-	texts := make([]string, len(keys))
-	for i, key := range keys {
-		texts[i] = base64.StdEncoding.EncodeToString(key)
-	}
-	data, err := json.MarshalIndent(texts, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode keyring: %w", err)
-	}
-	return safefile.Write(k.path, data, safefile.Options{})
+	return safefile.Write(k.path, keyfile.Encode(keys...), safefile.Options{})
 }
 
+var errKeyringReplaced = errors.New("is not the one that this agent uses")
+
 // Replaced reports whether the file has another key that encrypts than the keyring, which reads it only once.
-func (k *Keyring) Replaced() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.path == "" {
-		return false
-	}
-	saved, err := LoadKeyring(k.path)
-	return err == nil && !bytes.Equal(saved.Primary(), k.Primary())
-}
+func (k *Keyring) Replaced() bool { return errors.Is(k.CheckFile(), errKeyringReplaced) }
 
 // CheckFile returns an error if a restart would not give the agent the key that encrypts now.
 func (k *Keyring) CheckFile() error {
@@ -159,9 +132,9 @@ func (k *Keyring) CheckFile() error {
 	if k.path == "" {
 		return nil
 	}
-	saved, err := LoadKeyring(k.path)
-	if err == nil && !bytes.Equal(saved.Primary(), k.Primary()) {
-		return fmt.Errorf("the first key in %s is not the one that this agent uses", k.path)
+	saved, err := keyfile.Read(k.path)
+	if err == nil && !bytes.Equal(saved[0], k.Primary()) {
+		return fmt.Errorf("the first key in %s %w", k.path, errKeyringReplaced)
 	}
 	return err
 }

@@ -51,9 +51,10 @@ type Config struct {
 
 // File is the file of a store. It is created with the first entry. Safe for concurrent use.
 type File struct {
-	cfg      Config
-	watcher  *kv.Watcher // of Run
-	complete atomic.Bool // all entries in the file have checksums
+	keepOrigin atomic.Bool
+	cfg        Config
+	watcher    *kv.Watcher // of Run
+	complete   atomic.Bool // all entries in the file have checksums
 
 	writing     sync.Mutex
 	meta        meta      // as saved
@@ -292,6 +293,9 @@ func (f *File) pace(now time.Time, u *kv.Unsaved) {
 	}
 }
 
+// KeepOrigin makes the next change of the origin create the file, even if there is no entry.
+func (f *File) KeepOrigin() { f.keepOrigin.Store(true) }
+
 // Save writes what has changed without a change of an entry: forgotten tombstones, the presence, the
 // origin and unsaved marks. Err reports a failure.
 func (f *File) Save() { _, _ = f.write(false) }
@@ -324,7 +328,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	if u.Reset || f.whole {
 		err = f.rewrite(u, m)
 	} else {
-		err = f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0)
+		err = f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0 || f.keepOrigin.Load())
 	}
 	if err != nil {
 		store.ReturnUnsaved(u, false)

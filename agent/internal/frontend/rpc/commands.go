@@ -62,6 +62,8 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVFreeze(context.Context, api.KVFreezeRequest) (api.Done, error)
+	Invite(context.Context, api.InviteRequest) (api.InviteResponse, error)
+	ClusterFound(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
 	ClusterAdopt(context.Context, api.ClusterRequest) (api.ClusterAdoptResponse, error)
 	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
@@ -132,6 +134,8 @@ var commands = map[string]command{
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
 	api.CommandKVFreeze:      call(Backend.KVFreeze),
+	api.CommandInvite:        call(Backend.Invite),
+	api.CommandClusterFound:  call(Backend.ClusterFound),
 	api.CommandClusterAdopt:  call(Backend.ClusterAdopt),
 	api.CommandClusterMerge:  call(Backend.ClusterMerge),
 

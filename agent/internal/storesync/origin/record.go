@@ -65,7 +65,7 @@ func (s Settings) Origins(births []string) []string {
 	return slices.DeleteFunc(strings.Fields(s.Birth()), func(one string) bool { return !slices.Contains(born, one) })
 }
 
-// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last four.
+// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last five.
 type Record struct {
 	// Credentials are those with which the store was last in its cluster.
 	Credentials
@@ -84,6 +84,8 @@ type Record struct {
 	Full bool `json:"full,omitempty"`
 	// PartialSource means that the entries are from such a store.
 	PartialSource bool `json:"partial_source,omitempty"`
+	// Incomplete means that the store has never been complete.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Renamed is Claim.Renamed.

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// invitedSeeds is the number of addresses in an invitation, so that it outlives a host or two.
+const invitedSeeds = 3
+
+// Invite returns an invitation to a store with the present key. Without seeds, it chooses them.
+func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, error) {
+	if c.keyring == nil {
+		return invitation.Invitation{}, errors.New("the cluster is not encrypted, and an invitation needs a key; see docs/encryption.md")
+	}
+	if c.cfg.AcceptsPlaintext() {
+		return invitation.Invitation{}, fmt.Errorf(`encrypt_mode is %q; invitations need "require"`, c.cfg.EncryptMode)
+	}
+	if c.Refused() {
+		return invitation.Invitation{}, errors.New("this agent cannot invite: " + view.RefusedText)
+	}
+	for _, text := range seeds {
+		if _, err := config.ParseSeed(text, config.DefaultBindPort); err != nil {
+			return invitation.Invitation{}, fmt.Errorf("seed %q: %w", config.SeedLabel(text), err)
+		}
+	}
+	if len(seeds) == 0 {
+		seeds = c.presentSeeds()
+	}
+	return invitation.Invitation{Cluster: c.cfg.Cluster, Key: c.keyring.Primary(), Store: store, Seeds: seeds}, nil
+}
+
+// presentSeeds returns the configured names that lead to live members, and addresses of live members:
+// first those of seeds, then that of this agent. Commands are left out, because other hosts may lack them.
+func (c *Cluster) presentSeeds() (seeds []string) {
+	snap := c.view.Roster()
+	live, configured := liveAddrs(snap), map[string]bool{}
+	for _, text := range c.seeds.all {
+		parsed, _ := config.ParseSeed(text, 0)
+		for _, addr := range c.seeds.lastAddrs(text) {
+			configured[addr.String()] = true
+			portable := parsed.SRV != "" || parsed.Host != "" && !isLiteral(text) && !addr.Addr().IsLoopback()
+			if portable && live[addr] && !slices.Contains(seeds, text) && len(seeds) < invitedSeeds {
+				seeds = append(seeds, text)
+			}
+		}
+	}
+	rank := func(m *view.Member) int {
+		return slices.Index([]bool{configured[m.AddrPort().String()], m.Name == c.cfg.NodeName, true}, true)
+	}
+	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool { return m.Status != view.StatusAlive || !m.RunsGossip() })
+	slices.SortStableFunc(members, func(a, b *view.Member) int { return rank(a) - rank(b) })
+	for _, m := range members[:min(len(members), invitedSeeds)] {
+		seeds = append(seeds, m.AddrPort().String())
+	}
+	return seeds
+}
+
+// Elsewhere returns evidence that the cluster runs without this agent, or nil.
+func (c *Cluster) Elsewhere() error {
+	if err := c.seeds.refusal(); err != nil {
+		return fmt.Errorf("a seed refuses this agent, so a cluster runs there: %w", err)
+	}
+	var lost []string
+	snap := c.view.Roster()
+	for _, m := range c.last {
+		if _, known := snap.Member(m.name); !known && m.status != view.StatusLeft {
+			lost = append(lost, m.name)
+		}
+	}
+	for _, m := range snap.Members {
+		if m.Status == view.StatusFailed {
+			lost = append(lost, m.Name)
+		}
+	}
+	if len(lost) > 0 {
+		return errors.New("members that do not answer may have the entries: " + phrase.Quoted(lost))
+	}
+	return nil
+}
+
+// Found makes the list of members complete, because the operator has declared that there are no others.
+func (c *Cluster) Found() { c.advance(founded) }

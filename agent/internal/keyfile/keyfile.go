@@ -1,0 +1,130 @@
+// Package keyfile owns the keyring file: its format, and whether an invitation may replace it.
+package keyfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/nodedir"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+// ErrDamaged means that a crash left a keyring file without a key. Starting without encryption would be unsafe, and
+// with a new key the agent could not join its cluster.
+var ErrDamaged = errors.New("the file is empty or damaged, so the keys are lost; copy the keyring file of another member")
+
+// ErrOtherCluster means that an agent has used the keyring, which has never had the key of an invitation.
+var ErrOtherCluster = errors.New("an agent has used this keyring, and it has never had the key of the invitation")
+
+// Read returns the keys in a file, the primary first.
+func Read(path string) ([][]byte, error) {
+	keys, _, err := Salvage(path)
+	return keys, err
+}
+
+// Salvage reads a keyring file: a JSON array of keys in base64, the primary first (Serf reference 2.10).
+// Errors name the file and never a key. If a crash has cut the file off, it returns the keys before that place.
+func Salvage(path string) (keys [][]byte, cut bool, err error) {
+	data, err := textfile.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, fmt.Errorf("read keyring file: %w; copy the file of another member, or create the first one with 'gossip keys init FILE'", err)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("read keyring file: %w", err)
+	}
+	var texts []string
+	if err := jsontext.Unmarshal(data, &texts); err != nil {
+		if texts, cut = atomicfile.Salvage(data, '['); !cut {
+			return nil, false, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, err)
+		}
+		if len(texts) == 0 {
+			return nil, false, fmt.Errorf("keyring file %s: %w", path, ErrDamaged)
+		}
+	}
+	if len(texts) == 0 {
+		return nil, false, fmt.Errorf("keyring file %s contains no keys", path)
+	}
+	for i, text := range texts {
+		key, err := base64.StdEncoding.DecodeString(text)
+		if n := len(key); err == nil && n != 16 && n != 24 && n != 32 {
+			err = errors.New("key size must be 16, 24 or 32 bytes")
+		}
+		if err != nil {
+			return nil, false, fmt.Errorf("keyring file %s: key %d: %w", path, i+1, err)
+		}
+		keys = append(keys, key)
+	}
+	return keys, cut, nil
+}
+
+// Encode returns the content of a keyring file.
+func Encode(keys ...[]byte) []byte {
+	texts := make([]string, len(keys))
+	for i, key := range keys {
+		texts[i] = base64.StdEncoding.EncodeToString(key)
+	}
+	data, _ := json.MarshalIndent(texts, "", "  ") //nolint:errchkjson // texts only
+	return data
+}
+
+// Check reports whether the key of an invitation must be written to a keyring file: it is missing, or no
+// agent has run in dataDir yet. A keyring stays if it has the key, or has had it. Check changes nothing.
+func Check(path, dataDir string, key []byte) (replace bool, err error) {
+	keys, err := Read(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return true, nil
+	case err != nil:
+		return false, err
+	case slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) }):
+		return false, nil
+	}
+	former, err := history(path)
+	switch {
+	case err != nil:
+		return false, err
+	case slices.Contains(former, fingerprint(key)):
+		return false, nil
+	case dataDir == "" || len(keys) > 1 || len(former) > 0 || nodedir.Used(dataDir):
+		return false, fmt.Errorf("%s: %w", path, ErrOtherCluster)
+	}
+	return true, nil
+}
+
+// HistoryPath returns the file with the fingerprints of keys that a keyring has had. Remove it when the
+// host moves to another cluster.
+func HistoryPath(path string) string { return path + ".history" }
+
+func fingerprint(key []byte) string {
+	sum := sha256.Sum256(append([]byte("gossip keyring "), key...))
+	return hex.EncodeToString(sum[:16])
+}
+
+func history(path string) ([]string, error) {
+	data, err := os.ReadFile(HistoryPath(path))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return strings.Fields(string(data)), err
+}
+
+// Remember saves that a keyring has had a key, so that an invitation with it is known after a rotation.
+func Remember(path string, key []byte) error {
+	former, err := history(path)
+	if err != nil || slices.Contains(former, fingerprint(key)) {
+		return err
+	}
+	return safefile.Write(HistoryPath(path), []byte(strings.Join(append(former, fingerprint(key)), "\n")+"\n"), safefile.Options{})
+}

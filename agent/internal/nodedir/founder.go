@@ -1,0 +1,46 @@
+package nodedir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+// FounderFile is the founder's mark in data_dir. Its text is the store ID of an invitation.
+const FounderFile = "founder"
+
+// ConsumeFounder calls found and removes the founder's mark, if there is one for a store.
+func ConsumeFounder(dataDir, store string, found func() error) error {
+	path := filepath.Join(dataDir, FounderFile)
+	if info, err := os.Stat(path); err == nil && info.IsDir() { // the folder of a node with that name
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && strings.TrimSpace(string(text)) != store {
+		return nil
+	}
+	if err == nil {
+		err = found()
+	}
+	if err == nil {
+		err = os.Remove(path)
+	}
+	if err != nil {
+		return err
+	}
+	return safefile.SyncDir(path)
+}
+
+// Used reports whether an agent of any release may have run in data_dir.
+func Used(dataDir string) bool {
+	entries, err := os.ReadDir(dataDir)
+	return err != nil && !errors.Is(err, fs.ErrNotExist) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		f := folder{path: filepath.Join(dataDir, e.Name())}
+		return e.Name() != "lost+found" && (f.mayHaveData() || f.has(recordFile) || f.has(lockedFile))
+	})
+}

@@ -1,0 +1,108 @@
+package storesync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// An invited agent never founds a cluster by itself. Until its store has been complete once, it is not
+// ready, and accepts no writes.
+
+const unfoundedEvidence = "it was invited, and has reached no member with the entries of the cluster; " +
+	"if the cluster is new, or all its hosts are lost, run 'gossip cluster found' or 'gossip restore' on one host"
+
+var errUnfounded = errors.New("the agent accepts no writes yet: " + unfoundedEvidence)
+
+// foundWait limits the wait for readiness after a founding, which needs one comparison with each member.
+const foundWait = 20 * time.Second
+
+// noteComplete saves that the store has been complete.
+func (d *Identity) noteComplete() {
+	if d.cfg.Invited != "" {
+		d.admission.KeepRecord()
+	}
+	if d.incomplete.CompareAndSwap(true, false) {
+		d.admission.RefuseWrites(nil)
+		d.admission.SaveSoon()
+	}
+}
+
+// Declare makes the store complete, because the operator has declared that no member has more. It
+// returns when that is saved.
+func (s *Sync) Declare() error {
+	s.mu.Lock()
+	s.readiness.unproven = false
+	s.mu.Unlock()
+	s.identity.noteComplete()
+	s.identity.atHome()
+	s.cfg.View.Reassess()
+	return s.admission.SaveRecord()
+}
+
+// Found founds the cluster on an agent that waits for it, and returns when the agent is ready.
+func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api.ClusterFoundResponse, err error) {
+	ctx, cancel := context.WithTimeout(ctx, foundWait)
+	defer cancel()
+	if resp.Founded, err = s.found(req); err != nil || req.Restoring {
+		return resp, err
+	}
+	for {
+		_, changed := s.cfg.View.Watch()
+		if err = s.cfg.Store.Ready(); err == nil {
+			return resp, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
+		}
+	}
+}
+
+// found reports whether the agent has waited for a founding.
+func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
+	s.identity.changing.Lock()
+	defer s.identity.changing.Unlock()
+	if s.admission.Phase() == kv.InConflict {
+		return false, s.admission.Conflict()
+	}
+	if !s.unfounded() || s.completePeer() {
+		return false, nil
+	}
+	if err := s.cfg.Cluster.Elsewhere(); err != nil && !req.Force {
+		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
+	}
+	if req.Restoring {
+		s.admission.RefuseWrites(nil)
+		return true, nil
+	}
+	s.log.Info("founding the cluster", "store", s.admission.ID().Name)
+	err := s.Declare()
+	s.cfg.Cluster.Found()
+	s.cfg.Repairs.Wake()
+	if err != nil {
+		return true, fmt.Errorf("the cluster is founded, but this agent cannot save that: %w", err)
+	}
+	return true, nil
+}
+
+// unfounded reports whether the agent waits for a complete store.
+func (s *Sync) unfounded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.readiness.unfounded()
+}
+
+// completePeer reports whether a member is ready, so that this agent only has to fetch its entries.
+func (s *Sync) completePeer() (ready bool) {
+	s.identity.inquireAll(s.identity.peers(), func(e encounter) bool {
+		ready = ready || e.theirs.Ready || e.theirs.Lacking
+		return ready
+	})
+	return ready
+}

@@ -1,0 +1,275 @@
+package agent
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/keyfile"
+	"github.com/gossip/gossip/agent/internal/nodedir"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+func (f fleet) invitation(name string, seeds ...int) invitation.Invitation {
+	var addrs []string
+	for _, seed := range seeds {
+		addrs = append(addrs, nthAddr(seed).String())
+	}
+	inv, err := invitation.New(name, addrs)
+	f.must(err)
+	return inv
+}
+
+func (f fleet) dataDir(host int) string { return filepath.Join(f.dir, fmt.Sprint("host", host)) }
+
+func (f fleet) invitedConfig(inv invitation.Invitation, host int) func(*Config) {
+	text, err := inv.Encode()
+	f.must(err)
+	return func(cfg *Config) { cfg.Invitation, cfg.DataDir, cfg.DNSAddr = Secret(text), f.dataDir(host), "" }
+}
+
+// invite starts hosts with an invitation, and gives them the time that the manual promises.
+func (f fleet) invite(inv invitation.Invitation, hosts ...int) {
+	for _, i := range hosts {
+		f.Start(nthName(i), nthAddr(i), f.invitedConfig(inv, i))
+	}
+	time.Sleep(10 * time.Second)
+}
+
+func (f fleet) markFounder(inv invitation.Invitation, host int) {
+	f.must(os.MkdirAll(f.dataDir(host), 0o700))
+	f.must(os.WriteFile(filepath.Join(f.dataDir(host), nodedir.FounderFile), []byte(inv.Store+"\n"), 0o600))
+}
+
+func (f fleet) rebuild(hosts ...int) {
+	for _, i := range hosts {
+		f.down(i)
+		f.must(os.RemoveAll(f.dataDir(i)))
+	}
+}
+
+// part separates some hosts from all others; without hosts, it ends that.
+func (f fleet) part(hosts ...int) {
+	inside := func(addr netip.AddrPort) bool {
+		return slices.ContainsFunc(hosts, func(i int) bool { return nthAddr(i).Addr() == addr.Addr() })
+	}
+	f.Net.Drop(func(from, to netip.AddrPort) bool { return inside(from) != inside(to) })
+}
+
+// unfounded checks that hosts deny no key, accept no write, and name the remedy.
+func (f fleet) unfounded(hosts ...int) {
+	f.T.Helper()
+	for _, i := range hosts {
+		a, ctx := f.nth(i), f.T.Context()
+		_, read := a.KVList(ctx, api.KVListRequest{Key: "absent"})
+		_, write := a.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: "x"}}, Force: true})
+		_, freeze := a.KVFreeze(ctx, api.KVFreezeRequest{Frozen: true})
+		ready := fmt.Sprint(a.backend.Ready())
+		if read == nil || freeze == nil || !strings.Contains(ready, "founding") || !strings.Contains(fmt.Sprint(write), "gossip cluster found") {
+			f.T.Errorf("host %d: read: %v; write: %v; freeze: %v; ready: %s", i, read, write, freeze, ready)
+		}
+	}
+}
+
+func (f fleet) found(host int, req api.ClusterFoundRequest, want bool) {
+	f.T.Helper()
+	if resp, err := f.nth(host).session().ClusterFound(f.T.Context(), req); err != nil || resp.Founded != want {
+		f.T.Fatalf("founding on host %d: got %+v, %v", host, resp, err)
+	}
+}
+
+func TestFounderStartsAloneOnlyWithItsData(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		for range 2 {
+			f.invite(inv, 0)
+			f.want("", 0)
+			f.down(0)
+		}
+		f.must(os.Remove(filepath.Join(f.dataDir(0), nthName(0), "kv.db")))
+		f.invite(inv, 0)
+		f.unfounded(0)
+		f.rebuild(0)
+		f.markFounder(f.invitation("prod", 0), 0)
+		f.invite(inv, 0)
+		f.unfounded(0)
+	})
+}
+
+func TestRebuiltSeedAndNewHostsWaitForTheCluster(t *testing.T) {
+	for _, away := range []time.Duration{time.Minute, time.Hour} {
+		withFleet(t, func(t *testing.T, f fleet) {
+			inv := f.invitation("prod", 0)
+			f.markFounder(inv, 0)
+			f.invite(inv, 0, 1, 2)
+			f.put(1, "a=1")
+			f.rebuild(0)
+			f.part(1, 2)
+			f.invite(inv, 0, 3, 4)
+			time.Sleep(away)
+			f.unfounded(0, 3, 4)
+			f.down(0, 3, 4) // they now remember each other
+			f.invite(inv, 0, 3, 4)
+			f.unfounded(0, 3, 4)
+			f.part()
+			time.Sleep(10 * time.Second)
+			f.want("a=1", 0, 1, 2, 3, 4)
+			f.down(0, 1, 2, 3, 4)
+			f.invite(inv, 3, 0)
+			time.Sleep(time.Minute)
+			if got := f.nth(3).View().Load().Confidence.Unready(); strings.Contains(got, "founding") {
+				t.Errorf("a complete store %s", got)
+			}
+		})
+	}
+}
+
+func TestClusterFound(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv := f.invitation("prod", 0, 1)
+		f.invite(inv, 0, 1, 2, 3, 4)
+		time.Sleep(5 * time.Minute)
+		f.unfounded(0, 1, 2, 3, 4)
+		f.found(2, api.ClusterFoundRequest{}, true)
+		f.found(3, api.ClusterFoundRequest{}, false)
+		time.Sleep(3 * time.Second)
+		f.want("", 0, 1, 2, 3, 4)
+		f.put(4, "a=1")
+		f.want("a=1", 0, 1, 2, 3, 4)
+		if id := f.nth(0).kv.Admission().ID().Name; id != inv.Store {
+			t.Errorf("the store is %s, not that of the invitation", id)
+		}
+	})
+}
+
+func TestFoundingNeedsForceAgainstEvidence(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		refuses := func(host int, cause string) {
+			t.Helper()
+			if _, err := f.nth(host).session().ClusterFound(t.Context(), api.ClusterFoundRequest{}); !strings.Contains(fmt.Sprint(err), cause) {
+				t.Errorf("host %d: got %v, want %q", host, err, cause)
+			}
+			f.unfounded(host)
+		}
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0, 1)
+		f.put(0, "a=1")
+		f.invite(f.invitation("prod", 0), 2)
+		refuses(2, "a seed refuses")
+		f.down(1)
+		f.must(os.Remove(filepath.Join(f.dataDir(1), nthName(1), "kv.db")))
+		f.part(1)
+		f.invite(inv, 1)
+		refuses(1, nthName(0))
+		f.found(1, api.ClusterFoundRequest{Force: true}, true)
+		f.put(1, "b=2")
+		f.part()
+		time.Sleep(time.Minute)
+		f.want("a=1 b=2", 0, 1) // the invitation has given both the same store
+	})
+}
+
+func TestRestoringHidesHalfAStore(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		inv := f.invitation("prod", 0)
+		f.invite(inv, 0, 1)
+		f.found(1, api.ClusterFoundRequest{Restoring: true}, true)
+		f.put(1, "a=1")
+		f.unfounded(0)
+		f.down(1)
+		f.invite(inv, 1)
+		f.unfounded(0, 1)
+		f.found(1, api.ClusterFoundRequest{}, true)
+		time.Sleep(3 * time.Second)
+		f.want("a=1", 0, 1)
+	})
+}
+
+func TestInvitationToAClusterOfToday(t *testing.T) {
+	for _, entries := range []string{"", "a=1"} {
+		for _, hosts := range [][]int{{0}, {0, 1, 2, 3}} {
+			withFleet(t, func(t *testing.T, f fleet) {
+				f.run(place{key: "prod"}.with(0), hosts...)
+				f.put(0, strings.Fields(entries)...)
+				resp, err := f.nth(0).session().Invite(t.Context(), api.InviteRequest{})
+				f.must(err)
+				inv, err := invitation.Parse(resp.Invitation)
+				if err != nil || len(inv.Seeds) != min(len(hosts), 3) || inv.Seeds[0] != nthAddr(0).String() {
+					t.Fatalf("seeds %v, %v", inv.Seeds, err)
+				}
+				f.invite(inv, 4)
+				f.want(entries, append(hosts, 4)...)
+				if mine, theirs := f.nth(4).kv.Admission().ID(), f.nth(0).kv.Admission().ID(); entries != "" && (mine != theirs || mine.Birth == "") {
+					t.Errorf("the IDs are %v and %v", mine, theirs)
+				}
+			})
+		}
+	}
+}
+
+func TestInvitationAndKeyring(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv, next := f.invitation("prod", 0), bytes.Repeat([]byte{7}, 32)
+		keyring := filepath.Join(f.dataDir(0), config.KeyringName)
+		has := func(when string, key []byte) {
+			t.Helper()
+			if keys, err := keyfile.Read(keyring); err != nil || len(keys) != 1 || !bytes.Equal(keys[0], key) {
+				t.Fatalf("%s: the keyring has %x, %v", when, keys, err)
+			}
+		}
+		f.markFounder(inv, 0)
+		f.must(os.WriteFile(keyring, keyfile.Encode(make([]byte, 32)), 0o600))
+		f.invite(inv, 0)
+		has("instead of the key of the package", inv.Key)
+		for _, step := range [][2]any{{api.CommandInstallKey, next}, {api.CommandUseKey, next}, {api.CommandRemoveKey, inv.Key}} {
+			_, err := f.nth(0).session().Keys(t.Context(), step[0].(string), base64.StdEncoding.EncodeToString(step[1].([]byte)))
+			f.must(err)
+		}
+		f.down(0)
+		f.invite(inv, 0)
+		f.want("", 0)
+		has("after a rotation", next)
+		resp, err := f.nth(0).session().Invite(t.Context(), api.InviteRequest{})
+		f.must(err)
+		if today, err := invitation.Parse(resp.Invitation); err != nil || !bytes.Equal(today.Key, next) || today.Store != inv.Store {
+			t.Errorf("the invitation lacks the present key or the store: %v", err)
+		}
+		cfg := DefaultConfig()
+		f.invitedConfig(f.invitation("prod", 0), 0)(&cfg)
+		if _, err := New(cfg, Options{}); !strings.Contains(fmt.Sprint(err), keyfile.ErrOtherCluster.Error()) {
+			t.Errorf("with the invitation of another cluster: got %v", err)
+		}
+		has("after a refusal", next)
+	})
+}
+
+func TestWrongInvitationSettings(t *testing.T) {
+	t.Parallel()
+	inv, _ := invitation.New("prod", nil)
+	text, _ := inv.Encode()
+	for want, change := range map[string]func(*Config){
+		"cut off":             func(c *Config) { c.Invitation = Secret(text[:60]) },
+		"remove that setting": func(c *Config) { c.Invitation, c.Cluster = Secret(text), "stage" },
+		"two invitations":     func(c *Config) { c.Invitation, c.InvitationFile = Secret(text), "file" },
+		"drop encrypt_key":    func(c *Config) { c.Invitation, c.EncryptKey = Secret(text), "MDEyMzQ1Njc4OWFiY2RlZg==" },
+		"not the name of a":   func(c *Config) { c.InvitationFile = text },
+		"invitation_file: ":   func(c *Config) { c.InvitationFile = filepath.Join(t.TempDir(), "missing") },
+	} {
+		cfg := DefaultConfig()
+		change(&cfg)
+		if _, err := New(cfg, Options{}); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), text[20:40]) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
