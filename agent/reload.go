@@ -27,8 +27,8 @@ func reloadHook(r Reloader) func(context.Context) (api.ReloadResponse, error) {
 	return r.Reload
 }
 
-// Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, sites, and the keys and
-// access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run
+// Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, sites, the access of
+// clients, and the keys and access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run
 // time stay. Other changes are only logged. After an error nothing has changed, except if valid tags could not be saved or
 // announced. Then all other settings are applied, and the error says so.
 func (a *Agent) Reload(cfg Config) (Config, error) {
@@ -62,6 +62,10 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err != nil {
 		return a.settings, err
 	}
+	reloadAccess, err := a.frontend.PrepareAccess(next)
+	if err != nil {
+		return a.settings, err
+	}
 	if err := gateway.CheckFiles(next.Sites); err != nil {
 		return a.settings, err
 	}
@@ -80,7 +84,9 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.kv.SetHandlers(entrySpecs)
 	reloadDNS()
 	a.gateway.Configure(next.Sites)
+	reloadAccess()
 	a.backend.SetCredentials(credentialFiles(next))
+	a.backend.SetPending(a.settings.Kept(cfg))
 	a.settings = next
 	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
 		return next, fmt.Errorf("failed to update tags: %w (%w)", err, config.ErrOthersApplied)
@@ -90,7 +96,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 }
 
 func credentialFiles(cfg Config) access.Files {
-	files := access.Files{Tokens: cfg.TokensFile, Cert: cfg.TLSCert, Key: cfg.TLSKey}
+	files := access.Files{Tokens: cfg.TokensFile, Cert: cfg.TLSCert, Key: cfg.TLSKey, ClusterTokens: cfg.ClusterTokens}
 	if cfg.TLSCert != "" {
 		files.ClientCA = cfg.TLSClientCA
 	}

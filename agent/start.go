@@ -192,6 +192,7 @@ func (a *Agent) openBackend() {
 		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,
 	})
 	a.backend.SetCredentials(credentialFiles(a.cfg))
+	a.backend.FollowTokens()
 	a.backend.AnswerMembers()
 }
 

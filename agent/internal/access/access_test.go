@@ -132,9 +132,9 @@ func TestWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		revoked := make(chan string, 3)
-		g.Watch(a, Read, func() { revoked <- "stopped" })()
-		defer g.Watch(a, Read, func() { revoked <- "a" })()
-		defer g.Watch(b, Read, func() { revoked <- "b" })()
+		g.Watch(Client{Token: a}, g.Caller(Client{Token: a}), func() { revoked <- "stopped" })()
+		defer g.Watch(Client{Token: a}, g.Caller(Client{Token: a}), func() { revoked <- "a" })()
+		defer g.Watch(Client{Token: b}, g.Caller(Client{Token: b}), func() { revoked <- "b" })()
 		expect := func(name string, err error) {
 			time.Sleep(checkInterval)
 			synctest.Wait()

@@ -17,8 +17,10 @@ type Caller struct {
 	// Unprivileged callers are users of this host outside admin_group. They have the level Write only
 	// for tags, services and checks, which start no handler and run no command.
 	Unprivileged bool
-	Addr         string    // for the log
-	Expires      time.Time // of its token; zero: never
+	// Unchecked callers have no level, because the agent cannot tell now whether their token is valid.
+	Unchecked bool
+	Addr      string    // for the log
+	Expires   time.Time // of its token; zero: never
 }
 
 // MaxCachedScopes limits the scopes for which a part of the agent keeps a cache.
@@ -49,6 +51,7 @@ const (
 	Store    Kind = "the whole store"
 	Events   Kind = "events and queries"
 	Keys     Kind = "gossip keys"
+	Tokens   Kind = "tokens"
 	Settings Kind = "the configuration"
 	Log      Kind = "the log" // has the commands and the output of handlers
 

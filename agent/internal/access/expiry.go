@@ -65,7 +65,11 @@ func OfPair(name, certFile, keyFile string) (Credential, error) {
 }
 
 // Files has the paths of the tokens and certificates of an agent. Each may be "".
-type Files struct{ Tokens, Cert, Key, ClientCA, DNSCert, DNSKey string }
+type Files struct {
+	Tokens, Cert, Key, ClientCA, DNSCert, DNSKey string
+	// ClusterTokens means that the agent also accepts the tokens of its cluster.
+	ClusterTokens bool
+}
 
 // Credentials reads those that expire, by the name of their setting. The errors are about files that
 // would stop the next start.
@@ -113,13 +117,17 @@ func readAuthorities(path string, now time.Time) (list []Credential, _ error) {
 	return slices.DeleteFunc(list, func(c Credential) bool { return c.Expires.Before(now) && c != last }), nil
 }
 
-// readExpiring leaves out expired tokens, because many are meant to end.
-func readExpiring(path string, now time.Time) (list []Credential, _ error) {
+func readExpiring(path string, now time.Time) ([]Credential, error) {
 	tokens, err := ReadFile(path)
+	return Expiring(tokens, now), err
+}
+
+// Expiring returns the tokens that will expire. It leaves out expired ones, because many are meant to end.
+func Expiring(tokens []Token, now time.Time) (list []Credential) {
 	for _, t := range tokens {
 		if !t.Expires.IsZero() && !t.Expired(now) {
 			list = append(list, Credential{Name: fmt.Sprintf("the token %q", t.Name), Expires: t.Expires})
 		}
 	}
-	return list, err
+	return list
 }

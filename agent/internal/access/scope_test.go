@@ -107,7 +107,7 @@ func TestExpiry(t *testing.T) {
 			t.Fatal(err)
 		}
 		revoked := make(chan struct{}, 1)
-		defer g.Watch(secret, Write, func() { revoked <- struct{}{} })()
+		defer g.Watch(Client{Token: secret}, g.Caller(Client{Token: secret}), func() { revoked <- struct{}{} })()
 		for i, want := range []Caller{{Name: "ci", Level: Write, Expires: time.Now().Add(10 * time.Second).UTC()}, {Name: "ci (expired)"}} {
 			time.Sleep(5 * time.Second)
 			synctest.Wait()

@@ -25,7 +25,7 @@ type Token struct {
 	Level   Level
 	Scope   *Scope    // nil: all names
 	Expires time.Time // zero: never
-	hash    [sha256.Size]byte
+	hash    digest
 	// label and stored are the first two fields of the line; see encode.
 	label  string
 	stored Level
@@ -58,20 +58,10 @@ func parse(data []byte) ([]Token, error) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		fields := strings.Fields(line)
-		if len(fields) != 3 {
-			return nil, fmt.Errorf("line %d: %w", n, errFormat)
-		}
-		hash, err := hex.DecodeString(fields[2])
-		if err != nil || len(hash) != sha256.Size {
-			return nil, fmt.Errorf("line %d: %w", n, errFormat)
-		}
-		level, err := ParseLevel(fields[1])
+		t, err := parseLine(line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
-		t := decode(fields[0], level)
-		t.label, t.stored, t.hash = fields[0], level, [sha256.Size]byte(hash)
 		// An earlier release may have added a token with the name of a limited one.
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)
@@ -81,12 +71,63 @@ func parse(data []byte) ([]Token, error) {
 	return tokens, nil
 }
 
+func parseLine(line string) (Token, error) {
+	fields := strings.Fields(line)
+	if len(fields) != 3 {
+		return Token{}, errFormat
+	}
+	hash, ok := parseHash(fields[2])
+	if !ok {
+		return Token{}, errFormat
+	}
+	level, err := ParseLevel(fields[1])
+	if err != nil {
+		return Token{}, err
+	}
+	t := decode(fields[0], level)
+	t.label, t.stored, t.hash = fields[0], level, hash
+	return t, nil
+}
+
+func parseHash(text string) (digest, bool) {
+	hash, err := hex.DecodeString(text)
+	if err != nil || len(hash) != sha256.Size {
+		return digest{}, false
+	}
+	return digest(hash), true
+}
+
+func (t Token) line() string { return fmt.Sprintf("%s %s %x", t.label, t.stored, t.hash) }
+
+// issue gives a token its secret.
+func (t *Token) issue() (secret string, err error) {
+	if t.label, t.stored, err = t.encode(); err != nil {
+		return "", err
+	}
+	secret = rand.Text()
+	t.hash = sha256.Sum256([]byte(secret))
+	return secret, nil
+}
+
+func checkName(name string) error {
+	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.@", r))
+	}) {
+		return fmt.Errorf("invalid token name %q: use letters, digits and - _ . @", name)
+	}
+	return nil
+}
+
+func errExists(name string) error {
+	return fmt.Errorf("token %q exists; delete it with 'gossip token rm %s', or choose another name", name, name)
+}
+
 func write(path string, tokens []Token) error {
 	var text bytes.Buffer
 	text.WriteString("# Tokens for HTTP and RPC clients. Change this file with 'gossip token'.\n")
 	fmt.Fprintf(&text, "%s%d\n", formatPrefix, formatVersion)
 	for _, t := range tokens {
-		fmt.Fprintf(&text, "%s %s %x\n", t.label, t.stored, t.hash)
+		text.WriteString(t.line() + "\n")
 	}
 	safefile.RemoveLeftovers(path)
 	return safefile.Write(path, text.Bytes(), safefile.Options{})
@@ -116,12 +157,10 @@ func Add(path, name string, level Level) (secret string, err error) {
 // AddToken creates a token and returns its secret, which is not stored. A missing file is created.
 func AddToken(path string, token Token) (secret string, err error) {
 	name := token.Name
-	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.@", r))
-	}) {
-		return "", fmt.Errorf("invalid token name %q: use letters, digits and - _ . @", name)
+	if err := checkName(name); err != nil {
+		return "", err
 	}
-	if token.label, token.stored, err = token.encode(); err != nil {
+	if secret, err = token.issue(); err != nil {
 		return "", err
 	}
 	unlock, err := lockFile(path)
@@ -134,10 +173,8 @@ func AddToken(path string, token Token) (secret string, err error) {
 		return "", err
 	}
 	if slices.ContainsFunc(tokens, func(t Token) bool { return t.Name == name }) {
-		return "", fmt.Errorf("token %q exists; delete it with 'gossip token rm %s', or choose another name", name, name)
+		return "", errExists(name)
 	}
-	secret = rand.Text()
-	token.hash = sha256.Sum256([]byte(secret))
 	return secret, write(path, append(tokens, token))
 }
 

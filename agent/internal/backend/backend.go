@@ -72,9 +72,11 @@ type Backend struct {
 	// The listeners start after the backend, which reports on them.
 	rpc         atomic.Pointer[rpcListener]
 	dns         atomic.Pointer[dnsbridge.Bridge]
+	pending     atomic.Pointer[[]string]
 	credentials atomic.Pointer[access.Files]
 
 	audit       access.Audit
+	tokens      clusterTokens
 	views       scopedViews
 	sample      siteSample
 	baselines   baselines
@@ -85,16 +87,23 @@ type Backend struct {
 }
 
 type rpcListener struct {
-	addr        string
-	restricted  bool
-	openToUsers bool
+	addr string
+	Exposure
+}
+
+// Exposure is what clients may do without credentials.
+type Exposure struct {
+	RPCRestricted bool         // a setting restricts RPC clients
+	Users         access.Level // of every user of this host
+	AdminGroup    bool         // these users are unprivileged
 }
 
 // New returns a Backend. Operations that wait end with ctx.
 func New(ctx context.Context, cfg Config) *Backend {
 	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
 	b.audit = access.Audit{Log: cfg.Logs.Logger("access")}
-	b.SetRPC("", false, false)
+	b.SetRPC("", Exposure{})
+	b.SetPending(nil)
 	b.SetCredentials(access.Files{})
 	return b
 }
@@ -109,13 +118,14 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
 	b.cfg.Cluster.Handle(peer.KindChecks, b.answerChecks)
 	b.cfg.Cluster.Handle(peer.KindGate, b.answerGate)
+	b.cfg.Cluster.Handle(peer.KindToken, b.answerToken)
 }
 
-// SetRPC records the address of RPC, whether any setting restricts its clients, and whether every
-// user of this host can start handlers.
-func (b *Backend) SetRPC(addr string, restricted, openToUsers bool) {
-	b.rpc.Store(&rpcListener{addr, restricted, openToUsers})
-}
+// SetRPC records the address of RPC, and what clients may do.
+func (b *Backend) SetRPC(addr string, e Exposure) { b.rpc.Store(&rpcListener{addr, e}) }
+
+// SetPending records the settings that the last reload could not apply, because they need a restart.
+func (b *Backend) SetPending(settings []string) { b.pending.Store(&settings) }
 
 // SetDNS records the running DNS server.
 func (b *Backend) SetDNS(dns *dnsbridge.Bridge) { b.dns.Store(dns) }

@@ -14,16 +14,31 @@ import (
 // SetCredentials records the files with the tokens and certificates of this agent.
 func (b *Backend) SetCredentials(files access.Files) { b.credentials.Store(&files) }
 
+// expiring is access.Files.Credentials with the tokens of the cluster.
+func (b *Backend) expiring(now time.Time) (map[string][]access.Credential, []error) {
+	files := b.credentials.Load()
+	found, errs := files.Credentials(now)
+	if !files.ClusterTokens {
+		return found, errs
+	}
+	if tokens, _ := b.Tokens(); tokens != nil {
+		if list := access.Expiring(tokens.List(), now); len(list) > 0 {
+			found["cluster_tokens"] = list
+		}
+	}
+	return found, errs
+}
+
 func (b *Backend) examineCredentials() []api.Finding {
 	now := time.Now()
-	found, errs := b.credentials.Load().Credentials(now)
+	found, errs := b.expiring(now)
 	return doctor.ExamineCredentials(now, slices.Concat(slices.Collect(maps.Values(found))...), errs)
 }
 
 // collectCredentials adds their metrics by setting, because a scope does not include the names of tokens.
 func (s Session) collectCredentials(p *monitoring.Page) {
 	now := time.Now()
-	found, errs := s.b.credentials.Load().Credentials(now)
+	found, errs := s.b.expiring(now)
 	var expiry []monitoring.Sample
 	faults := len(errs)
 	for _, setting := range slices.Sorted(maps.Keys(found)) {

@@ -108,11 +108,12 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 	status := b.cfg.Cluster.Status()
 	rpc, dns := b.rpc.Load(), b.dns.Load()
 	l := doctor.Local{
-		Name: b.cfg.Self, Addr: status.Addr, RPCAddr: rpc.addr, RPCAuth: rpc.restricted, Queues: queueDepths(status),
+		Name: b.cfg.Self, Addr: status.Addr, RPCAddr: rpc.addr, RPCAuth: rpc.RPCRestricted, Queues: queueDepths(status),
 		Score: status.Score, Alive: snap.Count(view.StatusAlive), Failed: snap.Count(view.StatusFailed),
 		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, b.cfg.Self, status.Addr),
-		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.openToUsers, Unready: snap.Confidence.Unready(),
+		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.Users >= access.Write && !rpc.AdminGroup, Unready: snap.Confidence.Unready(),
 	}
+	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
 	l.Host.LostAddress = b.cfg.Cluster.LostAddress()
 	if b.cfg.Folders != nil {
 		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()

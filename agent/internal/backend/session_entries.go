@@ -13,6 +13,8 @@ import (
 // kindOf returns the kind of the entry with a key.
 func kindOf(key string) access.Kind {
 	switch {
+	case kv.KindOf(key).Secret:
+		return access.Tokens
 	case rollout.IsRecord(key):
 		return access.RolloutRecords
 	case kv.Internal(key) && !kv.Reserved(key):

@@ -167,6 +167,7 @@ type Config struct {
 	TLSCert         string            // Complete uses both for DNS as well, unless DNS has its own
 	TLSKey          string
 	TokensFile      string
+	ClusterTokens   bool
 	DefaultLevel    string // see package access
 	AdminGroup      string
 	SocketMode      string // of Unix sockets, octal

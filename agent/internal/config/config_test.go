@@ -45,6 +45,7 @@ var keyCases = map[string]keyCase{
 	"tls_client_ca":        {`"f"`, `"f"`, []string{"-tls-client-ca", "f"}, func(c *Config) { c.TLSClientCA = "f" }},
 	"tls_key":              {`"k"`, `"k"`, []string{"-tls-key", "k"}, func(c *Config) { c.TLSKey = "k" }},
 	"tokens_file":          {`"t"`, `"t"`, []string{"-tokens-file", "t"}, func(c *Config) { c.TokensFile = "t" }},
+	"cluster_tokens":       {`true`, `true`, []string{"-cluster-tokens"}, func(c *Config) { c.ClusterTokens = true }},
 	"default_level":        {`"read"`, `"read"`, []string{"-default-level", "read"}, func(c *Config) { c.DefaultLevel = "read" }},
 	"recursors":            {`["10.0.0.2"]`, `["10.0.0.2"]`, []string{"-recursor", "10.0.0.2"}, func(c *Config) { c.DNS.Recursors = []string{"10.0.0.2"} }},
 	"dns_recursor_clients": {`"private"`, `"private"`, []string{"-dns-recursor-clients", "private"}, func(c *Config) { c.DNS.RecursorClients = "private" }},

@@ -404,6 +404,11 @@ func (s *Store) Freeze(ctx context.Context, req api.KVFreezeRequest) (resp api.D
 
 func (s *Store) spreadAndSave(ctx context.Context, entries []*kv.Entry) error {
 	s.replicator.Spread(entries...)
+	return s.AwaitSaved(ctx)
+}
+
+// AwaitSaved waits until the changes of WriteReserved are saved on this host.
+func (s *Store) AwaitSaved(ctx context.Context) error {
 	if err := s.awaitDisk(ctx); err != nil {
 		return fmt.Errorf("the change was sent to the other members, but this agent cannot save it on its disk: %w", err)
 	}

@@ -33,5 +33,11 @@ func (s *Store) reachable() error {
 // current returns an error unless a key that this agent lacks does not exist in the cluster.
 func (s *Store) current() error { return cmp.Or(s.reachable(), s.replicator.Lack()) }
 
+// Usable returns an error while the entries of operators may be outdated copies, or of another cluster.
+func (s *Store) Usable() error { return cmp.Or(s.admission.Usable(), s.Synced()) }
+
+// Complete is Usable, and also returns an error if the cluster may have entries that this agent lacks.
+func (s *Store) Complete() error { return cmp.Or(s.admission.Usable(), s.current()) }
+
 // whole is current without regard to isolation.
 func (s *Store) whole() error { return cmp.Or(s.Ready(), s.replicator.Lack()) }

@@ -10,51 +10,28 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/backend"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/frontend/httpserver"
 	"github.com/gossip/gossip/agent/internal/system/localuser"
 )
 
 // openAccess reads the tokens of HTTP and RPC clients, and the certificate for them.
 func (f *Frontend) openAccess() (err error) {
-	level := access.Operate
-	if f.cfg.Settings.RPCAuth != "" {
-		level = access.None // this secret protects the agent from other users of the host, too
-	}
-	if level, err = access.ParseLevel(cmp.Or(f.cfg.Settings.DefaultLevel, level.String())); err != nil {
-		return err
-	}
 	if _, _, err := f.socketAccess(); err != nil {
 		return err
 	}
-	if err := f.checkExposure(); err != nil {
-		return err
-	}
-	admins, err := f.admins()
+	cfg, err := f.accessConfig(f.cfg.Settings)
 	if err != nil {
 		return err
 	}
-	f.openToUsers = admins == nil && level >= access.Write && f.reachableByUsers()
-	names := map[string]access.Level{}
-	for name, text := range f.cfg.Settings.TLSClientLevels {
-		if name == "" || f.cfg.Settings.TLSClientCA == "" {
-			return errors.New("tls_client_levels requires tls_client_ca, and a name for each level")
-		}
-		if names[name], err = access.ParseLevel(text); err != nil {
-			return fmt.Errorf("tls_client_levels of %q: %w", name, err)
-		}
+	if f.access, err = access.New(cfg); err != nil {
+		return explainTokensFile(err)
 	}
-	f.access, err = access.New(access.Config{
-		TokensFile: f.cfg.Settings.TokensFile, Secret: string(f.cfg.Settings.RPCAuth), Names: names, Default: level, Admins: admins,
-		Failed: func(err error) {
-			if errors.Is(err, fs.ErrNotExist) {
-				f.log.Error("the tokens file is missing; its tokens are rejected", "err", err)
-				return
-			}
-			f.log.Error("the tokens cannot be read again; those from before stay valid", "err", err)
-		},
-	})
-	if err != nil || f.cfg.Settings.TLSCert == "" {
-		return err
+	f.exposure = f.exposureOf(cfg)
+	f.cfg.Backend.OnTokens(f.access.Check)
+	if f.cfg.Settings.TLSCert == "" {
+		return nil
 	}
 	f.tls, err = httpserver.LoadTLS(f.cfg.Settings.TLSCert, f.cfg.Settings.TLSKey, f.cfg.Settings.TLSClientCA, func(err error) {
 		f.log.Error("the previous certificate stays in use", "err", err)
@@ -62,15 +39,103 @@ func (f *Frontend) openAccess() (err error) {
 	return err
 }
 
+// PrepareAccess checks the settings for access, and returns a function that applies them. That closes
+// the connections whose rights change.
+func (f *Frontend) PrepareAccess(settings config.Config) (commit func(), err error) {
+	cfg, err := f.accessConfig(settings)
+	if err != nil {
+		return nil, err
+	}
+	apply, err := f.access.Prepare(cfg)
+	if err != nil {
+		return nil, explainTokensFile(err)
+	}
+	return func() {
+		apply()
+		f.exposure = f.exposureOf(cfg)
+		f.reportExposure()
+	}, nil
+}
+
+func explainTokensFile(err error) error {
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return fmt.Errorf("tokens_file: %w; copy the file from another host, or replace this setting with cluster_tokens = true "+
+		"and create the tokens with 'gossip token new'", err)
+}
+
+// accessConfig translates settings.
+func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) {
+	cfg = access.Config{
+		TokensFile: s.TokensFile, Secret: string(s.RPCAuth), Names: map[string]access.Level{}, AdminGroup: s.AdminGroup,
+		OpenRPC: !hasTokens(s) && len(s.TLSClientLevels) == 0 && s.DefaultLevel == "" && s.AdminGroup == "",
+		Failed: func(err error) {
+			if errors.Is(err, fs.ErrNotExist) {
+				f.log.Error("the tokens file is missing; its tokens are rejected", "err", err)
+				return
+			}
+			f.log.Error("the tokens cannot be read again; those from before stay valid", "err", err)
+		},
+	}
+	if s.ClusterTokens {
+		cfg.Cluster = f.cfg.Backend.Tokens
+	}
+	level := access.Operate
+	if s.RPCAuth != "" {
+		level = access.None // this secret protects the agent from other users of the host, too
+	}
+	if cfg.Default, err = access.ParseLevel(cmp.Or(s.DefaultLevel, level.String())); err != nil {
+		return cfg, err
+	}
+	if err := f.checkExposure(s); err != nil {
+		return cfg, err
+	}
+	if cfg.Admins, err = f.admins(s.AdminGroup); err != nil {
+		return cfg, err
+	}
+	for name, text := range s.TLSClientLevels {
+		if name == "" || s.TLSClientCA == "" {
+			return cfg, errors.New("tls_client_levels requires tls_client_ca, and a name for each level")
+		}
+		if cfg.Names[name], err = access.ParseLevel(text); err != nil {
+			return cfg, fmt.Errorf("tls_client_levels of %q: %w", name, err)
+		}
+	}
+	return cfg, nil
+}
+
+func hasTokens(s config.Config) bool { return s.RPCAuth != "" || s.TokensFile != "" || s.ClusterTokens }
+
+// exposureOf describes what clients may do without credentials.
+func (f *Frontend) exposureOf(cfg access.Config) backend.Exposure {
+	e := backend.Exposure{RPCRestricted: !cfg.OpenRPC}
+	if f.reachableByUsers() {
+		e.Users = cfg.Default
+		e.AdminGroup = cfg.Admins != nil
+	}
+	return e
+}
+
+// reportExposure passes it to doctor, and warns if RPC is open to other hosts.
+func (f *Frontend) reportExposure() {
+	f.cfg.Backend.SetRPC(f.rpcAddr, f.exposure)
+	if !f.exposure.RPCRestricted && f.rpcRemote {
+		f.cfg.Logs.Logger("agent.ipc").Warn(
+			"RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
+			"addr", f.rpcAddr)
+	}
+}
+
 // admins returns access.Config.Admins.
-func (f *Frontend) admins() (func(net.Conn) (string, bool), error) {
-	if f.cfg.Settings.AdminGroup == "" {
+func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), error) {
+	if groupName == "" {
 		return nil, nil //nolint:nilnil // users do not differ
 	}
 	if !localuser.Supported {
 		return nil, errors.New("admin_group works only on Linux; set default_level, and use tokens")
 	}
-	group, err := localuser.GroupID(f.cfg.Settings.AdminGroup)
+	group, err := localuser.GroupID(groupName)
 	if err != nil {
 		return nil, fmt.Errorf("admin_group %w", err)
 	}
@@ -92,15 +157,15 @@ func (f *Frontend) reachableByUsers() bool {
 }
 
 // checkExposure rejects listeners for other hosts if their clients cannot have credentials.
-func (f *Frontend) checkExposure() error {
-	if f.cfg.Settings.RPCAuth != "" || f.cfg.Settings.TokensFile != "" {
+func (f *Frontend) checkExposure(s config.Config) error {
+	if hasTokens(s) {
 		return nil
 	}
 	for _, l := range []struct {
 		setting, addr string
 		tls           bool
 	}{{"http_addr", f.cfg.Addrs.HTTP, false}, {"https_addr", f.cfg.Addrs.HTTPS, true}, {"rpc_tls_addr", f.cfg.Addrs.RPCTLS, true}} {
-		if l.addr == "" || strings.HasPrefix(l.addr, "unix://") || l.tls && len(f.cfg.Settings.TLSClientLevels) > 0 {
+		if l.addr == "" || strings.HasPrefix(l.addr, "unix://") || l.tls && len(s.TLSClientLevels) > 0 {
 			continue
 		}
 		addr, err := net.ResolveTCPAddr("tcp", l.addr)
@@ -110,30 +175,11 @@ func (f *Frontend) checkExposure() error {
 		if isLocal(addr) {
 			continue
 		}
-		missing := "tokens_file"
+		missing := "cluster_tokens or tokens_file"
 		if l.tls {
 			missing += " or tls_client_levels"
 		}
 		return fmt.Errorf("the %s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1", l.setting, l.addr, missing)
 	}
 	return nil
-}
-
-// rpcRestricted reports whether any setting restricts clients. If not, every RPC client may do
-// everything, as with Serf.
-func (f *Frontend) rpcRestricted() bool {
-	return f.cfg.Settings.RPCAuth != "" || f.cfg.Settings.TokensFile != "" || len(f.cfg.Settings.TLSClientLevels) > 0 || f.cfg.Settings.DefaultLevel != "" ||
-		f.cfg.Settings.AdminGroup != ""
-}
-
-// rpcCaller identifies an RPC client.
-func (f *Frontend) rpcCaller(c access.Client) access.Caller {
-	switch {
-	case f.rpcRestricted():
-		return f.access.Caller(c)
-	case c.Token != "":
-		return access.Caller{}
-	default:
-		return access.Caller{Name: access.Anonymous, Level: access.Operate}
-	}
 }

@@ -31,13 +31,13 @@ type Config struct {
 
 // Frontend serves the clients of an agent. The zero value has no listeners.
 type Frontend struct {
-	cfg    Config
-	log    hclog.Logger
-	life   *life.Group
-	access *access.Guard
-	tls    *tls.Config // nil: no TLS
-	// openToUsers means that every user of this host may change entries.
-	openToUsers bool
+	cfg       Config
+	log       hclog.Logger
+	life      *life.Group
+	access    *access.Guard
+	tls       *tls.Config // nil: no TLS
+	exposure  backend.Exposure
+	rpcRemote bool // other hosts can reach RPC
 
 	rpcAddr, rpcTLSAddr string
 	httpAddr            net.Addr // nil: no HTTP

@@ -21,15 +21,11 @@ func (f *Frontend) StartRPC() error {
 	if err != nil {
 		return fmt.Errorf("cannot listen for RPC: %w; choose another address with -rpc-addr", err)
 	}
-	f.rpcAddr = l.Addr().String()
-	if !f.rpcRestricted() && !isLocal(l.Addr()) {
-		log.Warn("RPC is open to the network: anyone who can reach this address can control the agent; set rpc_auth, or listen on 127.0.0.1",
-			"addr", f.rpcAddr)
-	}
-	f.cfg.Backend.SetRPC(f.rpcAddr, f.rpcRestricted(), f.openToUsers)
+	f.rpcAddr, f.rpcRemote = l.Addr().String(), !isLocal(l.Addr())
+	f.reportExposure()
 	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
 	audit := access.Audit{Log: f.cfg.Logs.Logger("access")}
-	server := rpc.New(rpc.Config{Access: f.rpcCaller, Watch: f.access.Watch, Audit: audit, Logger: log}, open)
+	server := rpc.New(rpc.Config{Access: f.access.Caller, Watch: f.access.Watch, Audit: audit, Logger: log}, open)
 	f.life.Go(func() {
 		if err := server.Serve(l); err != nil {
 			f.cfg.Quit(fmt.Errorf("RPC listener failed: %w", err))

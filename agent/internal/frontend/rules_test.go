@@ -166,6 +166,12 @@ var rpcRules = map[string]rule{
 	api.CommandKVHistory:   {access: named, request: func(n string) any { return api.KVHistoryRequest{Key: n + "/key"} }},
 	api.CommandKVStatus:    {access: named, request: func(n string) any { return api.KVStatusRequest{Key: n + "/key"} }},
 	api.CommandKVRoom:      {access: named, request: func(n string) any { return api.KVRoomRequest{Sizes: []api.KVSize{{Key: n + "/key"}}} }},
+	api.CommandTokenList:   {access: whole, request: always(api.TokenListRequest{})},
+	api.CommandTokenNew:    {access: whole, request: always(api.Token{Name: "t", Level: "read"})},
+	api.CommandTokenRemove: {access: whole, request: always(api.TokenRemoveRequest{Name: "t"})},
+	api.CommandTokenExport: {access: whole, request: always(api.TokenExportRequest{})},
+	api.CommandTokenImport: {access: whole, request: always(api.TokenImportRequest{})},
+
 	api.CommandKVProtected: {access: listed, request: always(api.KVProtectedRequest{})},
 	api.CommandKVProtect:   {access: named, logs: "kv-protect", request: func(n string) any { return api.KVProtectRequest{Key: n + "/protected"} }},
 	api.CommandKVWrite: {access: named, logs: "kv-put", request: func(n string) any {

@@ -154,6 +154,9 @@ type Local struct {
 	Host Host
 
 	OpenToUsers bool // every user of this host can send events or change entries
+	// UsersPublish means that users outside admin_group can change the services of this agent.
+	UsersPublish bool
+	Pending      []string // changed settings that wait for a restart
 
 	OtherFamily []string // alive or failed members that announce IPv6 if this agent announces IPv4, or the reverse
 	FailedNames []string // of the failed members, if all members are tested
@@ -339,6 +342,19 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		found = append(found, api.Finding{
 			Check: "keys", Level: api.LevelFault, Text: "a restart can lock this agent out: " + l.KeyringFile.Error(),
 			Remedy: "copy the keyring file of another member; if you have changed the file to move this host, restart the agent",
+		})
+	}
+	if len(l.Pending) > 0 {
+		found = append(found, api.Finding{
+			Check: "settings", Level: api.LevelWarn, Text: "these settings have changed, and are not in use yet: " + strings.Join(l.Pending, ", "),
+			Remedy: "restart the agent",
+		})
+	}
+	if l.UsersPublish {
+		found = append(found, api.Finding{
+			Check: "access", Level: api.LevelWarn,
+			Text:   "every user of this host can read all entries, publish any service, and put this host into maintenance, without a token",
+			Remedy: "set default_level to read or none, reload the agent, and give tokens to the programs that register services",
 		})
 	}
 	if l.OpenToUsers {

@@ -8,7 +8,7 @@ type Capability uint8
 // Current is the capability of this agent. Raise it once in each release that adds a request or
 // changes the meaning of one, and list the change here.
 //
-//	1: KindGate, KindClaim, KindComparePublic, KindLosses, KindRollout; protected keys
+//	1: KindGate, KindClaim, KindComparePublic, KindLosses, KindRollout, KindToken; protected keys
 const Current Capability = 1
 
 // The kinds of requests between gossip agents. Numbers are never reused.
@@ -40,4 +40,5 @@ const (
 
 	KindLosses  uint8 = 24 // the members whose loss isolates the other agent: nothing, JSON
 	KindRollout uint8 = 41 // what the other agent knows of a rollout or its key: package rollout
+	KindToken   uint8 = 50 // how the other agent treats a token of the cluster: name and hash, JSON
 )

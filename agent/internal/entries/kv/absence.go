@@ -93,7 +93,7 @@ func (s *Store) missed(now time.Time, w peerPresence) func(*Entry) bool {
 			forgot = w.Expired
 		}
 		written := e.Version.Time()
-		return !e.Deleted && !IsID(e.Key) && forgot.Time().After(current) &&
+		return !e.Deleted && !KindOf(e.Key).kept && forgot.Time().After(current) &&
 			!written.After(current) && !written.After(w.Current)
 	}
 }

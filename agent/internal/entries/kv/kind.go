@@ -15,6 +15,7 @@ const (
 	FailoverPrefix = reserved + "failover/" // sites/failover
 	clusterPrefix  = reserved + "cluster/"  // cluster.go
 	ProtectPrefix  = reserved + "protect/"  // protect.go
+	TokenPrefix    = reserved + "token/"    // backend/tokens.go
 	FreezeKey      = reserved + "freeze"    // freeze.go
 )
 
@@ -31,10 +32,13 @@ type Kind struct {
 	Renewed bool
 	// Previewed entries are named when an operator merges two stores.
 	Previewed bool
-	Pace      Pace
+	// Secret entries are for operators only. Lists, watches and handlers get them only with their own prefix.
+	Secret bool
+	Pace   Pace
 
 	id     bool // it identifies the store
 	mark   bool // it protects the key that follows its prefix
+	kept   bool // it is never deleted, so a peer that lacks it is behind
 	budget budget
 }
 
@@ -54,9 +58,10 @@ var kinds = [...]Kind{
 	{Prefix: SitePrefix, Reserved: true, Public: true, Renewed: true, Pace: Paced, budget: ofCopies},
 	{Prefix: BalancerPrefix, Reserved: true, Public: true, budget: ofAgents},
 	{Prefix: RolloutPrefix, Reserved: true, budget: ofAgents},
-	{Prefix: clusterPrefix, Reserved: true, id: true, budget: ofAgents},
+	{Prefix: clusterPrefix, Reserved: true, id: true, kept: true, budget: ofAgents},
 	{Prefix: ProtectPrefix, Reserved: true, mark: true, budget: ofAgents},
 	{Prefix: FreezeKey, Reserved: true, Previewed: true, budget: ofAgents},
+	{Prefix: TokenPrefix, Reserved: true, Previewed: true, Secret: true, kept: true, budget: ofAgents},
 	// No agent could write these again, so they are kept like entries of users.
 	{Prefix: ExternalPrefix, Previewed: true, budget: ofUsers},
 	{Prefix: FailoverPrefix, Previewed: true, budget: ofUsers},
@@ -80,7 +85,9 @@ func Internal(key string) bool { return strings.HasPrefix(key, reserved) }
 
 // Hidden reports whether a key is left out of a list. Internal keys are listed only if the
 // prefix selects them.
-func Hidden(prefix, key string) bool { return Internal(key) && !Internal(prefix) }
+func Hidden(prefix, key string) bool {
+	return Internal(key) && (!Internal(prefix) || KindOf(key).Secret && !KindOf(prefix).Secret)
+}
 
 // Reserved is Kind.Reserved for a key.
 func Reserved(key string) bool { return KindOf(key).Reserved }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
@@ -159,7 +160,13 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	default:
 		client.Local = true
 	}
-	caller := s.cfg.Guard.Caller(client)
+	identified := s.cfg.Guard.Caller(client)
+	if identified.Unchecked {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, api.ErrTokenUnchecked.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	caller := identified
 	caller.Addr = r.RemoteAddr
 	if check && client.Local && client.Token == "" { // the output of the check shows the answer
 		caller.Level = min(caller.Level, access.Read)
@@ -181,8 +188,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, refusal, http.StatusTooManyRequests)
 		return
 	}
-	if client.Token != "" {
-		defer s.cfg.Guard.Watch(client.Token, needs, c.close)()
+	if client.Token != "" || needs == access.Read { // a reload must get its answer, and only reads last
+		defer s.cfg.Guard.Watch(client, identified, c.close)()
 	}
 	if batch, ok := c.nc.(*batchConn); ok {
 		w = batchWriter{w, batch}

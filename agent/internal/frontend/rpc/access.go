@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -33,25 +34,52 @@ func (c *conn) handshakeTLS() bool {
 }
 
 // identify returns the caller with a token, or without one.
-func (c *conn) identify(token string) access.Caller {
-	if c.srv.cfg.Access != nil {
-		tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
-		client := access.Client{Token: token, Local: !ok || tcp.IP.IsLoopback(), Peer: &access.Peer{Conn: c.nc}}
-		if secure, ok := c.nc.(*tls.Conn); ok {
-			client.TLS = new(secure.ConnectionState())
-		}
-		return c.srv.cfg.Access(client)
+func (c *conn) identify(token string) (access.Client, access.Caller) {
+	tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
+	client := access.Client{Token: token, RPC: true, Local: !ok || tcp.IP.IsLoopback(), Peer: &access.Peer{Conn: c.nc}}
+	if secure, ok := c.nc.(*tls.Conn); ok {
+		client.TLS = new(secure.ConnectionState())
 	}
-	if token != "" {
-		return access.Caller{}
+	switch {
+	case c.srv.cfg.Access != nil:
+		return client, c.srv.cfg.Access(client)
+	case token != "":
+		return client, access.Caller{}
 	}
-	return access.Caller{Name: access.Anonymous, Level: access.Operate}
+	return client, access.Caller{Name: access.Anonymous, Level: access.Operate}
 }
 
-// become makes all further requests those of a caller.
-func (c *conn) become(caller access.Caller) {
+// become makes all further requests those of a caller, until its rights change.
+func (c *conn) become(client access.Client, caller access.Caller) {
+	if watch := c.srv.cfg.Watch; watch != nil {
+		c.unwatch()
+		c.unwatch = watch(client, caller, c.revoke)
+	}
 	caller.Addr = c.name
 	c.caller, c.level, c.backend = caller.Name, caller.Level, c.srv.open(caller)
+}
+
+// revoke ends the connection and its streams at once. Only a command of changesAccess is still answered.
+func (c *conn) revoke() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cancel(); !c.answering {
+		c.abort()
+	}
+}
+
+// changesAccess is call for a command that may take the rights of its own client. That must learn the result.
+func changesAccess[Req, Resp any](method func(Backend, context.Context, Req) (Resp, error)) command {
+	return with(func(c *conn, _ uint64, req Req) answer {
+		c.setAnswering(true)
+		return result(method(c.backend, c.srv.ctx, req))
+	})
+}
+
+func (c *conn) setAnswering(answering bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.answering = answering
 }
 
 // permit rejects the commands of unknown clients. The backend decides about all others.

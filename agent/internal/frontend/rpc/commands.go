@@ -55,6 +55,11 @@ type Backend interface {
 	Reload(context.Context, api.ReloadRequest) (api.ReloadResponse, error)
 	KVWrite(context.Context, api.KVWriteRequest) (api.KVWriteResponse, error)
 	KVProtect(context.Context, api.KVProtectRequest) (api.KVProtectResponse, error)
+	TokenList(context.Context, api.TokenListRequest) (api.TokenListResponse, error)
+	TokenNew(context.Context, api.Token) (api.TokenResponse, error)
+	TokenRemove(context.Context, api.TokenRemoveRequest) (api.TokenResponse, error)
+	TokenExport(context.Context, api.TokenExportRequest) (api.TokenExportResponse, error)
+	TokenImport(context.Context, api.TokenImportRequest) (api.TokenImportResponse, error)
 	KVProtected(context.Context, api.KVProtectedRequest) (api.KVProtectedResponse, error)
 	KVRoom(context.Context, api.KVRoomRequest) (api.KVRoomResponse, error)
 	KVList(context.Context, api.KVListRequest) (api.KVListResponse, error)
@@ -124,7 +129,7 @@ var commands = map[string]command{
 	api.CommandDoctor:        call(Backend.Doctor),
 	api.CommandVersions:      call(Backend.Versions),
 	api.CommandGate:          call(Backend.Gate),
-	api.CommandReload:        call(Backend.Reload),
+	api.CommandReload:        changesAccess(Backend.Reload),
 	api.CommandKVWrite:       call(Backend.KVWrite),
 	api.CommandKVProtect:     call(Backend.KVProtect),
 	api.CommandKVProtected:   call(Backend.KVProtected),
@@ -159,6 +164,12 @@ var commands = map[string]command{
 	api.CommandBalancer:            streamed(Backend.Balancer),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
 	api.CommandBalancerForget:      call(Backend.BalancerForget),
+
+	api.CommandTokenList:   call(Backend.TokenList),
+	api.CommandTokenNew:    call(Backend.TokenNew),
+	api.CommandTokenRemove: changesAccess(Backend.TokenRemove),
+	api.CommandTokenExport: call(Backend.TokenExport),
+	api.CommandTokenImport: changesAccess(Backend.TokenImport),
 
 	api.CommandSites:          call(Backend.Sites),
 	api.CommandSiteAccept:     call(Backend.SiteAccept),
@@ -218,17 +229,16 @@ func (c *conn) handshake(_ uint64, req api.HandshakeRequest) answer {
 }
 
 func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
-	caller := c.identify(req.AuthKey)
+	client, caller := c.identify(req.AuthKey)
+	if caller.Unchecked {
+		return answer{err: api.ErrTokenUnchecked}
+	}
 	if caller.Level == access.None {
 		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: "+c.name, "caller", caller.Name)
 		c.refused(caller.Name, api.CommandAuth)
 		return answer{err: api.ErrInvalidToken}
 	}
-	c.become(caller)
-	if watch := c.srv.cfg.Watch; watch != nil {
-		c.unwatch()
-		c.unwatch = watch(req.AuthKey, caller.Level, c.abort)
-	}
+	c.become(client, caller)
 	return answer{}
 }
 

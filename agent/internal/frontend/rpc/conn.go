@@ -46,12 +46,13 @@ type conn struct {
 	writing sync.Mutex // keeps header and body together
 	out     []byte     // reused under writing
 
-	mu      sync.Mutex
-	closing bool
-	idle    time.Time // since when the connection waits for a request; zero if it has one
-	streams streams
-	queries pendingQueries
-	tasks   sync.WaitGroup // goroutines of streams and queries
+	mu        sync.Mutex
+	closing   bool
+	answering bool      // see revoke
+	idle      time.Time // since when the connection waits for a request; zero if it has one
+	streams   streams
+	queries   pendingQueries
+	tasks     sync.WaitGroup // goroutines of streams and queries
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -179,6 +180,7 @@ func (c *conn) request() bool {
 		return c.undecodable(h, err)
 	}
 	ok := c.reply(h.Seq, a)
+	c.setAnswering(false)
 	if a.then != nil {
 		a.then()
 	}

@@ -28,8 +28,8 @@ type Config struct {
 	// Access identifies a client. nil allows everything without a token, and accepts no
 	// token.
 	Access func(access.Client) access.Caller
-	// Watch is that of access.Guard. If a token is revoked, its connections are closed. Optional.
-	Watch func(token string, level access.Level, revoked func()) (stop func())
+	// Watch is that of access.Guard. A connection is closed when its rights change. Optional.
+	Watch func(access.Client, access.Caller, func()) (stop func())
 	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a limit, the longest idle connection is
 	// closed to make room. If none is idle, the new connection is refused. Defaults 1024, and half of MaxConns.
 	MaxConns, MaxPerClient int

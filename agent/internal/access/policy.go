@@ -1,0 +1,155 @@
+package access
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Config sets up a Guard.
+type Config struct {
+	TokensFile string // "": no tokens
+	// Cluster, unless nil, returns the tokens of the cluster, or nil if none may be used now. The
+	// error says why some may be missing. Call Guard.Check after they have changed.
+	Cluster func() (_ *ClusterTokens, incomplete error)
+	// OpenRPC gives all RPC clients without a token the level Operate, as Serf does.
+	OpenRPC bool
+	// Secret has the level Operate; "": none.
+	Secret string
+	// Names has the levels of client certificates, by common name or DNS name.
+	Names map[string]Level
+	// Default is the level of clients on this host without credentials. Other clients have None.
+	Default Level
+	// Admins, unless nil, identifies the local user of a connection. Admins have the level Operate.
+	// Other users have at most Write, and are unprivileged.
+	Admins func(net.Conn) (user string, admin bool)
+	// AdminGroup names the group of Admins. Open connections are identified again if it changes.
+	AdminGroup string
+	// Failed is called once for each new error of the file; it may be nil. If the file is missing,
+	// its tokens are revoked. After other errors, they stay valid.
+	Failed func(error)
+}
+
+// Client is what the agent knows of a client.
+type Client struct {
+	Token string               // "": none
+	TLS   *tls.ConnectionState // nil without TLS
+	Local bool                 // runs on this host
+	RPC   bool
+	Peer  *Peer // nil: the user is unknown
+}
+
+// Peer is the other end of a connection. It remembers the user, which is costly to find.
+type Peer struct {
+	Conn net.Conn
+
+	mu    sync.Mutex
+	known bool
+	group string // for which admin holds
+	user  string
+	admin bool
+}
+
+// policy is a Config with the tokens of its file. It is immutable.
+type policy struct {
+	Config
+	file []Token
+}
+
+func (p *policy) caller(c Client) Caller {
+	switch {
+	case c.RPC && p.OpenRPC && c.Token != "":
+		return Caller{}
+	case c.RPC && p.OpenRPC:
+		return Caller{Name: Anonymous, Level: Operate}
+	case c.Token != "" && (p.TokensFile != "" || p.Secret != "" || p.Cluster != nil):
+		return p.tokenCaller(sha256.Sum256([]byte(c.Token)))
+	}
+	if caller, ok := p.certificateCaller(c.TLS); ok {
+		return caller
+	}
+	if c.Local {
+		return p.localCaller(c.Peer)
+	}
+	return Caller{Name: Anonymous}
+}
+
+// localCaller identifies a client on this host that has no credentials.
+func (p *policy) localCaller(peer *Peer) Caller {
+	if p.Admins == nil {
+		return Caller{Name: Anonymous, Level: p.Default}
+	}
+	caller := Caller{Name: Anonymous, Level: min(p.Default, Write), Unprivileged: true}
+	if peer == nil {
+		return caller
+	}
+	peer.mu.Lock()
+	defer peer.mu.Unlock()
+	if !peer.known || peer.group != p.AdminGroup {
+		peer.known, peer.group = true, p.AdminGroup
+		peer.user, peer.admin = p.Admins(peer.Conn)
+	}
+	if peer.user != "" {
+		caller.Name = "user:" + peer.user
+	}
+	if peer.admin {
+		caller.Level, caller.Unprivileged = Operate, false
+	}
+	return caller
+}
+
+// certificateCaller returns the name with the highest level in a verified certificate.
+func (p *policy) certificateCaller(state *tls.ConnectionState) (caller Caller, found bool) {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return Caller{}, false
+	}
+	cert := state.VerifiedChains[0][0]
+	for name, l := range p.Names {
+		if name == cert.Subject.CommonName || slices.Contains(cert.DNSNames, name) {
+			if !found || l > caller.Level {
+				caller, found = Caller{Name: name, Level: l}, true
+			}
+		}
+	}
+	return caller, found
+}
+
+// tokenCaller compares hashes, so its duration reveals nothing about a token.
+func (p *policy) tokenCaller(hash digest) Caller {
+	if p.Secret != "" && hash == sha256.Sum256([]byte(p.Secret)) {
+		return Caller{Name: "rpc_auth", Level: Operate}
+	}
+	caller, inFile := Caller{Name: Anonymous}, false
+	for _, t := range p.file {
+		if t.hash != hash {
+			continue
+		}
+		if found := t.caller(); found.Level >= caller.Level {
+			caller, inFile = found, true
+		}
+	}
+	if inFile || p.Cluster == nil {
+		return caller
+	}
+	tokens, incomplete := p.Cluster()
+	if tokens != nil {
+		if t, ok := tokens.valid[hash]; ok {
+			return t.caller()
+		}
+		if name, ok := tokens.revoked[hash]; ok {
+			return Caller{Name: name + " (revoked)"}
+		}
+	}
+	caller.Unchecked = incomplete != nil
+	return caller
+}
+
+func (t Token) caller() Caller {
+	if t.Expired(time.Now()) {
+		return Caller{Name: t.Name + " (expired)"}
+	}
+	return Caller{Name: t.Name, Level: t.Level, Scope: t.Scope, Expires: t.Expires}
+}

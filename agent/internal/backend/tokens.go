@@ -1,0 +1,355 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// clusterTokens follows the entries of tokens; access/cluster.go has their format.
+type clusterTokens struct {
+	present atomic.Pointer[access.ClusterTokens]
+	size    atomic.Int64 // of the entries, in bytes
+	changed atomic.Pointer[func()]
+	catchUp func()
+	writing sync.Mutex // from reading the tokens until a change is stored
+}
+
+// tokensLimit is the size of the entries above which no token is added. They share their budget with
+// services, and revocations stay forever.
+const tokensLimit = 16 << 20
+
+// FollowTokens reads the tokens of the cluster from now on. Call it before the cluster listens.
+func (b *Backend) FollowTokens() {
+	t, records := &b.tokens, map[string]string{}
+	t.catchUp = b.cfg.Entries.Follow(kv.TokenPrefix, func(changes []*kv.Entry, all bool) {
+		if all {
+			clear(records)
+		}
+		for _, e := range changes {
+			if key := strings.TrimPrefix(e.Key, kv.TokenPrefix); e.Deleted {
+				delete(records, key)
+			} else {
+				records[key] = string(e.Value)
+			}
+		}
+		size := 0
+		for key, value := range records {
+			size += kv.Size(key, nil) + len(value)
+		}
+		t.size.Store(int64(size))
+		t.present.Store(access.ReadRecords(records))
+		if changed := t.changed.Load(); changed != nil {
+			(*changed)()
+		}
+	})
+}
+
+// latest returns the tokens with all changes that the store has.
+func (t *clusterTokens) latest() *access.ClusterTokens {
+	t.catchUp()
+	return t.present.Load()
+}
+
+// OnTokens sets the function that is called after each change of the cluster's tokens. The agent
+// confirms a revocation only after it has returned.
+func (b *Backend) OnTokens(changed func()) { b.tokens.changed.Store(&changed) }
+
+// Tokens is access.Config.Cluster. A saved store may lack revocations, and one in a conflict may be of
+// another cluster. An isolated agent keeps its tokens, or monitoring would fail when it is needed most.
+func (b *Backend) Tokens() (_ *access.ClusterTokens, incomplete error) {
+	if err := b.cfg.Entries.Usable(); err != nil {
+		return nil, err
+	}
+	incomplete = b.cfg.Entries.Complete() // before reading, because entries arrive in the meantime
+	return b.tokens.present.Load(), incomplete
+}
+
+// fileTokens returns those in tokens_file.
+func (b *Backend) fileTokens() ([]access.Token, error) {
+	if path := b.credentials.Load().Tokens; path != "" {
+		return access.ReadFile(path)
+	}
+	return nil, nil
+}
+
+func (b *Backend) hasFileToken(name string) bool {
+	tokens, _ := b.fileTokens() // doctor reports the error
+	return slices.ContainsFunc(tokens, func(t access.Token) bool { return t.Name == name })
+}
+
+// TokenList lists the tokens of the cluster, and those in the file of this agent.
+func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.TokenListResponse, _ error) {
+	if err := s.allow(access.See, access.Tokens, ""); err != nil {
+		return resp, err
+	}
+	if err := s.b.cfg.Entries.Usable(); err != nil {
+		return resp, err
+	}
+	if err := s.b.cfg.Entries.Complete(); err != nil {
+		resp.Warnings = append(resp.Warnings, "this agent may lack changes of the cluster's tokens: "+err.Error())
+	}
+	file, err := s.b.fileTokens()
+	if err != nil {
+		resp.Warnings = append(resp.Warnings, err.Error())
+	}
+	resp.Cluster, resp.File = describeTokens(s.b.tokens.latest().List()), describeTokens(file)
+	if len(resp.Cluster) > 0 && !s.b.credentials.Load().ClusterTokens {
+		resp.Warnings = append(resp.Warnings, ignoredTokensWarning([]string{s.b.cfg.Self}))
+	}
+	return resp, nil
+}
+
+func describeTokens(tokens []access.Token) []api.Token {
+	out := make([]api.Token, len(tokens))
+	for i, t := range tokens {
+		out[i] = t.Describe()
+	}
+	return out
+}
+
+// TokenNew creates a token of the cluster.
+func (s Session) TokenNew(ctx context.Context, req api.Token) (resp api.TokenResponse, err error) {
+	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
+		return resp, err
+	}
+	hash, secret, err := s.b.createToken(req)
+	if err := s.changed("token-new", err, req.Name); err != nil {
+		return resp, err
+	}
+	resp = s.b.confirmToken(ctx, req.Name, hash, access.Valid)
+	if s.b.tokens.latest().State(hash) != access.Valid {
+		return api.TokenResponse{}, fmt.Errorf("another command has changed the token %q at the same time; see 'gossip token ls'", req.Name)
+	}
+	resp.Secret = secret
+	return resp, nil
+}
+
+func (b *Backend) createToken(req api.Token) (hash, secret string, err error) {
+	token, err := access.Described(req)
+	switch {
+	case err != nil || token.Level == access.None:
+		return "", "", fmt.Errorf("the level is %q, but must be read, write or operate", req.Level)
+	case token.Expired(time.Now()):
+		return "", "", errors.New("by the clock of the agent, the token has expired already")
+	}
+	if err := b.cfg.Entries.Complete(); err != nil {
+		return "", "", fmt.Errorf("cannot tell whether the token exists already: %w", err)
+	}
+	b.tokens.writing.Lock()
+	defer b.tokens.writing.Unlock()
+	record, hash, secret, err := b.tokens.latest().Create(token)
+	if err != nil {
+		return "", "", err
+	}
+	if b.tokens.size.Load() > tokensLimit {
+		return "", "", fmt.Errorf("tokens and their revocations have used up their %d MiB; use a tokens_file for further tokens", tokensLimit>>20)
+	}
+	return hash, secret, b.writeTokens(record)
+}
+
+// writeTokens stores records, all or none. Neither a freeze nor kv_limit applies.
+func (b *Backend) writeTokens(records ...access.Record) error {
+	writes := make([]kv.Write, len(records))
+	for i, r := range records {
+		writes[i] = kv.Write{Key: kv.TokenPrefix + r.Key, Value: []byte(r.Value)}
+	}
+	defer b.tokens.catchUp()
+	return b.cfg.Entries.WriteReserved(writes...)
+}
+
+// TokenRemove revokes a token of the cluster.
+func (s Session) TokenRemove(ctx context.Context, req api.TokenRemoveRequest) (resp api.TokenResponse, err error) {
+	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
+		return resp, err
+	}
+	hash, err := s.b.revokeToken(req.Name)
+	if err := s.changed("token-remove", err, req.Name); err != nil {
+		return resp, err
+	}
+	resp = s.b.confirmToken(ctx, req.Name, hash, access.Revoked)
+	if now := s.b.tokens.latest(); now.State(now.Last(req.Name)) == access.Valid {
+		resp.Incomplete = "another token with this name was created at the same time, and is valid"
+	}
+	return resp, nil
+}
+
+func (b *Backend) revokeToken(name string) (hash string, err error) {
+	if err := b.cfg.Entries.Usable(); err != nil { // the name may have a newer token
+		return "", err
+	}
+	b.tokens.writing.Lock()
+	defer b.tokens.writing.Unlock()
+	incomplete, tokens := b.cfg.Entries.Complete(), b.tokens.latest()
+	switch hash = tokens.Last(name); {
+	case hash == "" && incomplete != nil:
+		return "", fmt.Errorf("cannot tell whether the token exists: %w", incomplete)
+	case hash == "" && b.hasFileToken(name):
+		return "", fmt.Errorf("the token %q is not in the cluster, but in a file; add -tokens-file %s, and repeat that on each host",
+			name, b.credentials.Load().Tokens)
+	case hash == "":
+		return "", fmt.Errorf("there is no token %q in the cluster; see 'gossip token ls'", name)
+	case tokens.State(hash) == access.Revoked:
+		return hash, nil
+	}
+	records := access.Revocation(name, hash)
+	if err = b.writeTokens(records...); errors.Is(err, kv.ErrReservedFull) {
+		err = b.writeTokens(records[0])
+	}
+	return hash, err
+}
+
+// TokenExport returns the tokens and revocations of the cluster.
+func (s Session) TokenExport(context.Context, api.TokenExportRequest) (resp api.TokenExportResponse, err error) {
+	if err := s.allow(access.See, access.Tokens, ""); err != nil {
+		return resp, err
+	}
+	if err := s.b.cfg.Entries.Complete(); err != nil {
+		return resp, err
+	}
+	resp.Records, err = s.b.tokens.latest().Export()
+	return resp, err
+}
+
+// TokenImport adds the tokens and revocations of an export.
+func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (resp api.TokenImportResponse, err error) {
+	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
+		return resp, err
+	}
+	if err := s.b.cfg.Entries.Complete(); err != nil {
+		return resp, err
+	}
+	s.b.tokens.writing.Lock()
+	defer s.b.tokens.writing.Unlock()
+	records, changes, err := s.b.tokens.latest().Import(req.Records)
+	if resp.Changes = append([]api.TokenChange{}, changes...); err != nil || req.DryRun || len(records) == 0 {
+		return resp, err
+	}
+	if err = s.b.writeTokens(records...); err == nil {
+		err = s.b.cfg.Entries.AwaitSaved(ctx)
+	}
+	var names []string
+	for _, c := range changes {
+		if c.Change == api.TokenAdded || c.Change == api.TokenRevoked {
+			names = append(names, c.Name)
+		}
+	}
+	return resp, s.changed("token-import", err, names...)
+}
+
+// tokenAnswer is the answer to peer.KindToken.
+type tokenAnswer struct {
+	Accepts bool         `json:"accepts"` // it has cluster_tokens
+	Ready   bool         `json:"ready"`   // otherwise it refuses all tokens of the cluster
+	State   access.State `json:"state"`
+	InFile  bool         `json:"in_file"` // its tokens_file has the name, too
+}
+
+func (b *Backend) tokenAnswer(name, hash string) tokenAnswer {
+	return tokenAnswer{
+		Accepts: b.credentials.Load().ClusterTokens, Ready: b.cfg.Entries.Usable() == nil,
+		State: b.tokens.latest().State(hash), InFile: b.hasFileToken(name),
+	}
+}
+
+func (b *Backend) answerToken(_ string, body []byte, _ int) ([]byte, error) {
+	name, hash, _ := strings.Cut(string(body), " ")
+	return json.Marshal(b.tokenAnswer(name, hash))
+}
+
+// tokenWait is how long the members may take to confirm a change of a token.
+const tokenWait = 3 * time.Second
+
+// tokenHolder is a member that is asked about a token.
+type tokenHolder struct {
+	name     string
+	asked    int
+	answered bool
+	tokenAnswer
+}
+
+// confirms reports whether a member treats the token as its state requires, or ignores all such tokens.
+func (m *tokenHolder) confirms(want access.State) bool {
+	return m.answered && (!m.Accepts || m.State == want && (m.Ready || want == access.Revoked))
+}
+
+// askToken asks one member. It reports whether that has confirmed.
+func (b *Backend) askToken(ctx context.Context, m *tokenHolder, name, hash string, want access.State) bool {
+	if m.name == b.cfg.Self {
+		m.answered, m.tokenAnswer = true, b.tokenAnswer(name, hash)
+		return true
+	}
+	reply, err := b.cfg.Cluster.Call(ctx, m.name, peer.KindToken, []byte(name+" "+hash), peer.Options{Tries: 1, Wait: answerWait})
+	m.answered = peer.Unsupported(err) || err == nil && json.Unmarshal(reply.Body, &m.tokenAnswer) == nil
+	const lostPush = 4 // answers in about 70 ms
+	if m.asked++; m.asked == lostPush && m.answered && !m.confirms(want) {
+		b.cfg.Entries.Differs(m.name)
+	}
+	return m.confirms(want)
+}
+
+// confirmToken waits until the change of a token is saved, and applies on all live members.
+func (b *Backend) confirmToken(ctx context.Context, name, hash string, want access.State) (resp api.TokenResponse) {
+	var members []*tokenHolder
+	var failed, behind, ignoring, inFile, faults []string
+	for _, m := range b.cfg.View.Load().Members {
+		if m.Status == view.StatusFailed {
+			failed = append(failed, m.Name)
+		} else if m.Status != view.StatusLeft {
+			members = append(members, &tokenHolder{name: m.Name})
+		}
+	}
+	peer.AskAll(ctx, members, peer.Survey{Timeout: tokenWait, Again: backOff}, func(ctx context.Context, _ int, m *tokenHolder) bool {
+		return b.askToken(ctx, m, name, hash, want)
+	})
+	for _, m := range members {
+		if !m.confirms(want) {
+			behind = append(behind, m.name)
+		} else if !m.Accepts {
+			ignoring = append(ignoring, m.name)
+		}
+		if m.InFile {
+			inFile = append(inFile, m.name)
+		}
+	}
+	if len(behind) > 0 {
+		faults = append(faults, "these live members have not confirmed it: "+phrase.Some(behind))
+	}
+	if err := cmp.Or(b.cfg.Entries.Complete(), b.cfg.Entries.AwaitSaved(ctx)); err != nil {
+		faults = append(faults, err.Error())
+	}
+	switch {
+	case want == access.Revoked || len(ignoring) == 0:
+	case len(ignoring) == len(members):
+		faults = append(faults, ignoredTokensWarning(ignoring))
+	default:
+		resp.Warnings = append(resp.Warnings, ignoredTokensWarning(ignoring))
+	}
+	if len(failed) > 0 {
+		resp.Warnings = append(resp.Warnings, "these members have failed; if they still run, the change applies there only when they return: "+phrase.Some(failed))
+	}
+	if len(inFile) > 0 {
+		resp.Warnings = append(resp.Warnings, fmt.Sprintf("another token with the name %q stays valid in the tokens_file of %s", name, phrase.Some(inFile)))
+	}
+	resp.Incomplete = strings.Join(faults, "; ")
+	return resp
+}
+
+func ignoredTokensWarning(members []string) string {
+	return "these members do not accept tokens of the cluster: " + phrase.Some(members) +
+		"; upgrade them if necessary, set cluster_tokens = true, and reload them"
+}
