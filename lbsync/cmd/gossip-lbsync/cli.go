@@ -154,7 +154,7 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	code, err := dispatch(ctx, args, stdout, stderr)
 	if err != nil {
-		for line := range strings.Lines(err.Error()) {
+		for line := range strings.Lines(explain(err, os.Geteuid())) {
 			_, _ = fmt.Fprintf(stderr, "gossip-lbsync: %s\n", strings.TrimSuffix(line, "\n"))
 		}
 		if errors.As(err, &usageError{}) {
@@ -165,6 +165,14 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 	}
 	return code
+}
+
+// explain returns the text of an error for a user. Windows has no user IDs, and reports -1.
+func explain(err error, uid int) string {
+	if errors.Is(err, os.ErrPermission) && uid > 0 {
+		return err.Error() + "\nthis command requires root, or the user that runs gossip-lbsync; repeat it with sudo"
+	}
+	return err.Error()
 }
 
 func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {

@@ -48,6 +48,20 @@ func TestDefaultConfiguration(t *testing.T) {
 	}
 }
 
+func TestHintForOtherUsers(t *testing.T) {
+	t.Parallel()
+	denied := &net.OpError{Op: "dial", Net: "unix", Err: os.ErrPermission}
+	for _, tt := range []struct {
+		err  error
+		uid  int
+		hint bool
+	}{{denied, 1000, true}, {denied, 0, false}, {denied, -1, false}, {os.ErrNotExist, 1000, false}} {
+		if got := explain(tt.err, tt.uid); strings.Contains(got, "sudo") != tt.hint || !strings.HasPrefix(got, tt.err.Error()) {
+			t.Errorf("%v for user %d: got %q", tt.err, tt.uid, got)
+		}
+	}
+}
+
 func TestUsage(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -72,6 +86,11 @@ func TestUsage(t *testing.T) {
 		{"why -config x web", 64, "why requires 2 arguments; see: gossip-lbsync help"},
 		{"hold -config x web -for 9000h", 64, "-for is 9000h0m0s; want 1s to 720h0m0s"},
 		{"run -config x -log-format xml", 64, `-log-format is "xml"; want text or json`},
+		{"init caddy", 64, `init cannot set up "caddy"; want haproxy or nginx`},
+		{"init nginx -service web", 64, "init requires -service and -listen, for example: gossip-lbsync init nginx -service web -listen :80"},
+		{"init nginx -service web -listen 80", 64, `-listen is "80"; want :PORT or IP:PORT, such as :80`},
+		{"init nginx -service a;b -listen :80", 64, `-service is "a;b"; want up to 63 letters, digits, and _ . - beginning with a letter or digit`},
+		{"init nginx -service web -listen :80 -restart", 64, "-restart has no effect on nginx"},
 		{"check -config /nowhere.hcl", 1, "configuration: open /nowhere.hcl: no such file or directory"},
 	} {
 		t.Run(tt.args, func(t *testing.T) {

@@ -8,20 +8,17 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
-	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/haproxy"
 	"github.com/gossip/gossip/lbsync/internal/lbtest"
-	"github.com/gossip/gossip/lbsync/internal/nginx"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/record"
 	"github.com/gossip/gossip/lbsync/internal/render"
 )
 
-// TestDocumentation checks the configurations of tutorial.md, load-balancers.md and lbsync.md with the
+// TestDocumentation checks the configurations of load-balancers.md and lbsync.md with the
 // real load balancers, and compares the generated files with those in the documentation.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
@@ -39,13 +36,7 @@ func TestDocumentation(t *testing.T) {
 		}
 		return out
 	}
-	tutorial, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "tutorial.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, setup, _ := strings.Cut(string(tutorial), "lbsync.hcl <<'END'\n")
-	setup, _, _ = strings.Cut(setup, "END\n")
-	hcl, cfg := append([]string{setup}, blocks("hcl")...), blocks("haproxy")
+	hcl, cfg := blocks("hcl"), blocks("haproxy")
 	if len(hcl) != 5 || len(cfg) != 2 {
 		t.Fatalf("the page has %d and %d blocks; the test must learn of them", len(hcl), len(cfg))
 	}
@@ -83,55 +74,12 @@ func TestDocumentation(t *testing.T) {
 	t.Run("nginx", func(t *testing.T) {
 		t.Parallel()
 		lbtest.Program(t, "nginx")
-		path := lbtest.Write(t, t.TempDir(), "lbsync.hcl", hcl[1])
+		dir := t.TempDir()
+		lbtest.Write(t, dir, "nginx.conf", "pid "+dir+"/pid;\nevents {}\nhttp {\n    include lbsync.conf;\n}\n")
+		lbtest.Write(t, dir, "lbsync.conf", "")
+		path := lbtest.Write(t, dir, "lbsync.hcl", strings.NewReplacer("/etc/nginx/conf.d/", dir+"/", "/etc/nginx/", dir+"/").Replace(hcl[1]))
 		if r := command(context.Background(), "check", "-config", path); r.code != exitOK {
 			t.Errorf("got %+v", r)
-		}
-	})
-	t.Run("nginx serves", func(t *testing.T) {
-		t.Parallel()
-		servers := blocks("nginx")
-		if len(servers) != 1 {
-			t.Fatalf("the page has %d blocks for nginx; the test must learn of them", len(servers))
-		}
-		b := lbtest.Nginx(t) // its configuration becomes what the page says, with the file for gossip-lbsync beside it
-		main, err := os.ReadFile(b.Main)
-		if err != nil {
-			t.Fatal(err)
-		}
-		head, _, _ := strings.Cut(string(main), "    server {")
-		lbtest.Write(t, b.Dir, "nginx.conf", head+strings.Replace(servers[0], "listen 80;", "listen "+b.Addr+";", 1)+"}\n")
-		web := lbtest.Web(t, "web-1")
-		one := netip.MustParseAddrPort(web.Listener.Addr().String())
-		dead := netip.MustParseAddrPort(lbtest.FreeAddr(t, "127.0.0.1"))
-		conf, err := config.Load(lbtest.Write(t, b.Dir, "lbsync.hcl", strings.NewReplacer("/etc/nginx/conf.d/lbsync-web.conf", b.Dest,
-			"/run/nginx.pid", b.PIDFile, "target \"nginx\" \"www\" {\n", "target \"nginx\" \"www\" {\n  config = \"nginx.conf\"\n").Replace(hcl[1])))
-		if err != nil {
-			t.Fatal(err)
-		}
-		conf.Targets[0].Files[0].Adopt = true // lbtest made it
-		conf.Targets[0].Reload.Timeout = time.Minute
-		store, err := record.Open(filepath.Join(b.Dir, "state"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = store.Close() }) // the folder goes anyway
-		a, err := nginx.New(conf.Targets[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		pools := adapter.Pools{Services: adapter.Services{"web": {Name: "web", Servers: []pool.Server{
-			{Name: "web-1", Addr: one.Addr(), Port: one.Port(), Weight: 100, State: pool.Active},
-			{Name: "web-2", Addr: dead.Addr(), Port: dead.Port(), Weight: 100, State: pool.Suspect},
-		}}}}
-		if _, err := apply.New(conf.Targets[0], a, store).Apply(context.Background(), pools,
-			func(context.Context, apply.Need) (func(error), error) { return func(error) {}, nil }); err != nil {
-			t.Fatal(err)
-		}
-		for i := range 20 { // the one that is dead is passed over
-			if got, err := b.Get(); err != nil || got != "web-1" {
-				t.Errorf("request %d: got %q, %v", i, got, err)
-			}
 		}
 	})
 	t.Run("twemproxy", func(t *testing.T) {

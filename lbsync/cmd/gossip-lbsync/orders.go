@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -20,9 +19,6 @@ import (
 // ask sends a request to the gossip-lbsync that uses the state directory. offline means that none runs.
 func ask[T any](ctx context.Context, in invocation, request string, argument any) (answer T, offline bool, err error) {
 	answer, err = control.Ask[T](ctx, in.cfg.StateDir, request, argument)
-	if errors.Is(err, fs.ErrPermission) {
-		return answer, false, fmt.Errorf("%w; only root and the user that runs gossip-lbsync may use this command: repeat it with sudo", err)
-	}
 	if !errors.Is(err, control.ErrNotRunning) {
 		return answer, false, err
 	}

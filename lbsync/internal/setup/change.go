@@ -79,7 +79,12 @@ func (r *run) write(c change) error {
 		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
 			return err
 		}
-		r.onFailure(func() error { return remove(c.path) })
+		r.onFailure(func() error {
+			if err := remove(c.path); err != nil {
+				return fmt.Errorf("%w %s: %w", errRestore, filepath.Dir(c.path), err)
+			}
+			return nil
+		})
 		return safefile.Write(c.path, c.next, safefile.Options{NewMode: 0o644})
 	}
 	info, err := os.Stat(c.path)
@@ -101,7 +106,7 @@ func (r *run) write(c change) error {
 	r.onFailure(func() error {
 		if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
 			if err := safefile.Write(c.path, c.old, safefile.Options{}); err != nil {
-				return fmt.Errorf("cannot restore %s from %s: %w", c.path, saved, err)
+				return fmt.Errorf("%w %s from %s: %w", errRestore, c.path, saved, err)
 			}
 		}
 		return remove(saved)

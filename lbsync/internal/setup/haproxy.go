@@ -18,6 +18,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
+// haproxyFile is the name of the generated file of a new target.
+const haproxyFile = "lbsync.cfg"
+
 // haproxyPlanner plans for HAProxy. It has no include directive, and keeps its command line in a
 // reload. So the generated file needs a directory that HAProxy reads, as on RHEL, or one restart.
 type haproxyPlanner struct {
@@ -42,7 +45,7 @@ func planHAProxy(f facts) (*plan, error) {
 			return nil, fmt.Errorf("haproxy is started with the relative path %s; use an absolute one", path)
 		}
 	}
-	paths := h.configFiles("")
+	paths := slices.DeleteFunc(h.configFiles(""), func(path string) bool { return filepath.Base(path) == haproxyFile })
 	if len(paths) == 0 {
 		return nil, fmt.Errorf("the command line of haproxy has no configuration file: %s", strings.Join(h.argv, " "))
 	}
@@ -63,7 +66,7 @@ func planHAProxy(f facts) (*plan, error) {
 			return nil, err
 		}
 	}
-	h.balancer = append(h.env.files, h.main)
+	h.balancer = append(slices.Clone(h.env.files), h.main)
 	h.check = func(ctx context.Context, staged map[string]string) error {
 		argv := []string{h.argv[0], "-c"}
 		for _, path := range h.configFiles(h.generated.path) {
@@ -145,7 +148,7 @@ func (h *haproxyPlanner) addBackend() error {
 	if i := slices.IndexFunc(sources(h.argv), h.isDir); i >= 0 {
 		dir = sources(h.argv)[i]
 	}
-	dest := filepath.Join(cmp.Or(h.Dir, dir), "lbsync.cfg")
+	dest := filepath.Join(cmp.Or(h.Dir, dir), haproxyFile)
 	sections, err := h.sections(dest)
 	if err != nil {
 		return err

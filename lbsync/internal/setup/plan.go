@@ -87,6 +87,8 @@ func (p *plan) extend(f facts, t newTarget) (err error) {
 			return fmt.Errorf("%s uses the name %s for service %s; choose another with -name", f.Config, f.Name, service)
 		case targets[i].Files[0].Template != "":
 			return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand", targets[i].ID(), f.Config)
+		case targets[i].Reload.Timeout == 0:
+			return fmt.Errorf("target %s in %s has no reload block; add one", targets[i].ID(), f.Config)
 		case service == "":
 			p.own.insert(blocks[find("target", f.Kind, name)].End, t.member)
 		}

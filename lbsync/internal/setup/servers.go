@@ -17,11 +17,14 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 )
 
-// pause is the time between two attempts.
-const pause = 100 * time.Millisecond
+const (
+	pause        = 100 * time.Millisecond // between two attempts
+	connectLimit = 3 * time.Second
+)
 
 // await repeats a test until it passes. After the timeout, it returns the last error.
 func (r *run) await(ctx context.Context, test func(context.Context) error) error {
@@ -66,6 +69,9 @@ func (r *run) render(ctx context.Context) error {
 		case o.Skipped != "":
 			err = fmt.Errorf("target %s cannot be changed now: %s", o.ID, o.Skipped)
 		default:
+			err = reachable(ctx, st.Service)
+		}
+		if err == nil {
 			if !slices.Contains(r.names(r.generated.old), r.Name) {
 				r.generated.next = o.New[0]
 			}
@@ -93,6 +99,29 @@ func noInstances(st decide.Status) error {
 	return fmt.Errorf("service %s has no instance that can take requests; %s", st.Service.Name, strings.Join(reasons, "\n"))
 }
 
+// reachable returns an error unless a server of the service accepts a connection.
+func reachable(ctx context.Context, s pool.Service) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	servers := s.Ready()
+	results := make(chan error, len(servers))
+	for _, server := range servers {
+		go func() {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", server.HostPort())
+			if err == nil {
+				_ = conn.Close()
+			}
+			results <- err
+		}()
+	}
+	for range servers {
+		if err = <-results; err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("this host can reach no instance of service %s: %w; check its port, and the firewalls", s.Name, err)
+}
+
 // inUse reports whether a program listens at the address. HAProxy would not notice another HAProxy
 // there, because both set SO_REUSEPORT.
 func inUse(at netip.AddrPort) (bool, error) {
@@ -107,7 +136,7 @@ func inUse(at netip.AddrPort) (bool, error) {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return true, nil
 	case errors.Is(err, fs.ErrPermission): // a low port, without root
-		conn, err := net.DialTimeout("tcp", local(at).String(), time.Second)
+		conn, err := net.DialTimeout("tcp", local(at).String(), connectLimit)
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -176,7 +205,7 @@ func (r *run) awaitServing(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\ncheck that this host can reach the servers by HTTP; see: gossip-lbsync status", r.Kind, r.Service, err)
+		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\ncheck that the service answers HTTP; see: gossip-lbsync status", r.Kind, r.Service, err)
 	}
 	r.say("%s serves %s at %s.", r.Kind, r.Service, r.Listen)
 	return nil

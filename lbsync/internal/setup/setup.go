@@ -11,19 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/filelock"
-	"github.com/gossip/gossip/agent/safefile"
-	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/control"
-	"github.com/gossip/gossip/lbsync/internal/haproxy"
-	"github.com/gossip/gossip/lbsync/internal/nginx"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/record"
 	"github.com/gossip/gossip/lbsync/internal/reload"
@@ -64,11 +59,7 @@ func Run(ctx context.Context, req Request, host Host) error {
 			r.RunDir = filepath.Dir(r.PIDFile)
 		}
 	}
-	err := r.run(ctx)
-	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
-		return fmt.Errorf("%w; repeat the command with sudo", err)
-	}
-	return err
+	return r.run(ctx)
 }
 
 func (r *run) run(ctx context.Context) error {
@@ -93,7 +84,7 @@ func (r *run) run(ctx context.Context) error {
 		return r.rollBack(err)
 	}
 	for _, path := range r.copies {
-		r.say("kept a copy: %s", path)
+		r.say("Kept a copy: %s", path)
 	}
 	if err := r.awaitServing(ctx); err != nil {
 		return err
@@ -132,10 +123,11 @@ func (r *run) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. Stop it, or choose another -listen", r.at.Port())
 	}
 	status, err := r.status(ctx)
-	if r.daemon = err == nil; !r.daemon && !errors.Is(err, control.ErrNotRunning) && !r.DryRun {
+	switch r.daemon = err == nil; {
+	case r.daemon || r.DryRun:
+	case !errors.Is(err, control.ErrNotRunning):
 		return err
-	}
-	if errors.Is(err, control.ErrNotRunning) && record.Owned(r.cfg.StateDir) {
+	case record.Owned(r.cfg.StateDir):
 		return fmt.Errorf("state directory %s: %w, which does not answer", r.cfg.StateDir, record.ErrLocked)
 	}
 	r.follows = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool { return t.Target == r.target.ID() })
@@ -206,7 +198,7 @@ func (r *run) show() {
 	if r.load {
 		steps = append(steps, r.verb()+" "+r.Kind)
 	}
-	if r.service.found && !r.daemon {
+	if r.service.found && r.service.pid == 0 {
 		steps = append(steps, "start "+ownUnit)
 	}
 	for _, u := range []unit{r.unit, r.service} {
@@ -222,179 +214,4 @@ func (r *run) show() {
 	default:
 		r.say("Steps: %s.", strings.Join(steps, ", "))
 	}
-}
-
-// apply makes the changes. Each step first registers how to undo it.
-func (r *run) apply(ctx context.Context) error {
-	if r.load {
-		if err := r.install(ctx); err != nil {
-			return err
-		}
-	}
-	if err := r.startDaemon(ctx); err != nil {
-		return err
-	}
-	for _, u := range []unit{r.unit, r.service} {
-		if !u.disabled {
-			continue
-		}
-		if err := r.systemctl(ctx, "enable", u.name); err != nil {
-			return err
-		}
-		r.onFailure(func() error { return r.systemctl(context.WithoutCancel(ctx), "disable", u.name) })
-	}
-	return remove(r.unloaded())
-}
-
-// install writes the files, and makes the load balancer load them.
-func (r *run) install(ctx context.Context) error {
-	always := context.WithoutCancel(ctx)
-	if err := safefile.Create(r.unloaded(), nil, 0o644); err == nil {
-		r.onFailure(func() error { return remove(r.unloaded()) })
-	} else if !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	for _, c := range r.support {
-		if err := r.write(c); err != nil {
-			return err
-		}
-	}
-	if err := r.checkStaged(ctx); err != nil {
-		return err
-	}
-	if r.daemon && r.own.due() {
-		r.onFailure(func() error { return r.reloadDaemon(always) })
-	}
-	if err := r.write(r.own); err != nil {
-		return err
-	}
-	if err := r.generate(ctx); err != nil {
-		return err
-	}
-	loaded := false
-	r.onFailure(func() error { // after the files below are restored
-		switch {
-		case !loaded:
-			return nil
-		case r.running == nil:
-			return r.systemctl(always, "stop", r.unit.name)
-		}
-		return r.activate(always)
-	})
-	for _, c := range r.balancer {
-		if err := r.write(c); err != nil {
-			return err
-		}
-	}
-	if err := r.check(ctx, nil); err != nil {
-		return fmt.Errorf("the new configuration is invalid: %w", err)
-	}
-	loaded = true
-	return r.activate(ctx)
-}
-
-// checkStaged validates the changes before they are made.
-func (r *run) checkStaged(ctx context.Context) error {
-	staged := map[string]string{}
-	for _, c := range append([]change{r.generated}, r.balancer...) {
-		if !c.due() {
-			continue
-		}
-		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
-			return err
-		}
-		s, err := safefile.Stage(c.path, c.next, safefile.Options{})
-		if err != nil {
-			return err
-		}
-		defer s.Discard()
-		staged[c.path] = s.Path()
-	}
-	if err := r.check(ctx, staged); err != nil {
-		return fmt.Errorf("the new configuration is invalid: %w", err)
-	}
-	return nil
-}
-
-// generate writes the file of the target, or waits until the running gossip-lbsync has done that.
-func (r *run) generate(ctx context.Context) error {
-	if !r.follows {
-		return r.write(r.generated)
-	}
-	if err := r.reloadDaemon(ctx); err != nil {
-		return err
-	}
-	return r.await(ctx, func(ctx context.Context) error {
-		if c, err := edit(r.files, r.generated.path); err != nil || !slices.Contains(r.names(c.old), r.Name) {
-			return errors.Join(fmt.Errorf("the running gossip-lbsync has not added %s to %s; does it read %s?", r.Name, r.generated.path, r.Config), err, r.inSync(ctx))
-		}
-		if r.verb() != "reload" {
-			return nil
-		}
-		return r.inSync(ctx) // two reloads at the same time would lose the states of the servers
-	})
-}
-
-// activate makes the load balancer load its files.
-func (r *run) activate(ctx context.Context) error {
-	if verb := r.verb(); verb != "reload" {
-		return r.systemctl(ctx, verb, r.unit.name)
-	}
-	if how := r.target.Reload; how.Master == "" && how.PIDFile == "" && len(how.Command) == 0 {
-		return fmt.Errorf("target %s in %s has no reload block", r.target.ID(), r.Config)
-	}
-	cause := adapter.Cause{Reason: "init has changed its configuration"}
-	if r.Kind == config.KindNginx {
-		a, err := nginx.New(r.target)
-		if err != nil {
-			return err
-		}
-		return a.Reload(ctx, cause)
-	}
-	a, err := haproxy.New(r.target, record.Peek(r.cfg.StateDir).Memory(r.target.ID()))
-	if err != nil {
-		return err
-	}
-	return a.ReloadInstalled(ctx, cause)
-}
-
-// startDaemon makes gossip-lbsync follow the target.
-func (r *run) startDaemon(ctx context.Context) error {
-	switch {
-	case r.daemon && !r.follows:
-		return r.reloadDaemon(ctx)
-	case r.daemon || !r.service.found:
-		return nil
-	}
-	r.onFailure(func() error { return r.systemctl(context.WithoutCancel(ctx), "stop", ownUnit) })
-	return r.systemctl(ctx, "start", ownUnit)
-}
-
-func (r *run) reloadDaemon(ctx context.Context) error {
-	if _, err := control.Ask[[]string](ctx, r.cfg.StateDir, control.Reload, control.Subject{}); err != nil {
-		return fmt.Errorf("cannot reload gossip-lbsync: %w", err)
-	}
-	return nil
-}
-
-func (r *run) systemctl(ctx context.Context, verb, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	if _, err := r.Systemctl(ctx, verb, "--", name); err != nil {
-		return fmt.Errorf("cannot %s %s: %w; see: journalctl -u %[2]s", verb, name, err)
-	}
-	return nil
-}
-
-func (r *run) onFailure(undo func() error) { r.undo = append(r.undo, undo) }
-
-// rollBack undoes the steps in reverse order. It stops at an error, because a file that is not
-// restored needs those that were written before it.
-func (r *run) rollBack(cause error) error {
-	for _, undo := range slices.Backward(r.undo) {
-		if err := undo(); err != nil {
-			return fmt.Errorf("%w\nnot all changes are undone: %w", cause, err)
-		}
-	}
-	return fmt.Errorf("%w\nall changes are undone", cause)
 }
