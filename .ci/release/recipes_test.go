@@ -172,13 +172,11 @@ const requests = "for i in 1 2 3 4; do curl -fsS http://127.0.0.1/; done"
 // nginx replaces HAProxy. After the earlier steps, web-1 answers with v2, and web-2 with v1.
 func (c *cluster) nginx() {
 	const page = "docs/load-balancers.md"
-	c.run(edge, "sudo systemctl stop gossip-lbsync haproxy")
-	c.install(edge, "/etc/nginx/conf.d/web.conf", c.block(page, "proxy_pass http://web"))
-	c.install(edge, "/etc/gossip/lbsync.hcl", c.block(page, `target "nginx"`))
-	prepare, _, _ := strings.Cut(c.block(page, "sites-enabled/default"), "gossip-lbsync run")
-	c.run(edge, "sudo sh -e <<'END'\n"+prepare+"systemctl start gossip-lbsync\nEND")
+	c.run(edge, "sudo systemctl stop gossip-lbsync haproxy; sudo rm /etc/gossip/lbsync.hcl")
+	_, command, _ := strings.Cut(c.block(page, "init nginx"), "\n")
+	c.run(edge, command)
 	c.followsDrain()
-	c.run(edge, "sudo systemctl stop nginx")
+	c.run(edge, "sudo systemctl disable --now nginx")
 }
 
 // followsDrain checks that the load balancer on edge uses web-1 until it drains.
