@@ -277,6 +277,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		api.CommandKVList:        &api.KVListRequest{},
 		api.CommandRolloutList:   &api.RolloutListRequest{},
 		api.CommandGate:          &api.GateRequest{},
+		api.CommandClusterFound:  &api.ClusterFoundRequest{},
 		api.CommandListKeys:      nil,
 		api.CommandMembers:       nil,
 		api.CommandStats:         nil,
@@ -316,6 +317,8 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		a.requests.Events = append(a.requests.Events, api.EventRequest{Name: r.Name, Payload: r.Payload, Coalesce: r.Coalesce})
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
+	case *api.ClusterFoundRequest:
+		body = api.ClusterFoundResponse{Founded: text == ""}
 	case *api.KVListRequest:
 		body = api.KVListResponse{}
 	case *api.RolloutListRequest, *api.GateRequest:

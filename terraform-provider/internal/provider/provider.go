@@ -292,9 +292,11 @@ func (p *gossipProvider) DataSources(context.Context) []func() datasource.DataSo
 func (p *gossipProvider) Resources(context.Context) []func() resource.Resource {
 	return []func() resource.Resource{
 		newBarrierResource,
+		newClusterResource,
 		newEntryResource,
 		newEventResource,
 		newExternalServiceResource,
+		newInvitationResource,
 		newJoinResource,
 		newKeyResource,
 		newPrimaryKeyResource,

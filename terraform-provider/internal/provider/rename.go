@@ -12,7 +12,22 @@ import (
 // not known. The zero value is none.
 type asset struct{ kind, name string }
 
-func (a asset) warn(diags *diag.Diagnostics) {
+// The kinds of assets that a rename must never create again.
+const (
+	invitationKind = "gossip_invitation"
+	clusterKind    = "gossip_cluster"
+)
+
+// report adds the diagnostic for an asset that one plan destroys and creates.
+func (a asset) report(diags *diag.Diagnostics) {
+	if harm, ok := map[string]string{
+		invitationKind: "The new one would have another key, so new hosts could not join the cluster.",
+		clusterKind:    "The new one would found the cluster again, perhaps on a host that is only cut off.",
+	}[a.kind]; ok {
+		diags.AddError(fmt.Sprintf("This plan destroys the %s of %q and creates another", a.kind, a.name), harm+
+			" If you have renamed the resource, add a `moved` block. Otherwise remove the old one in an apply of its own.")
+		return
+	}
 	// Of several warnings with the same summary, Terraform shows only one.
 	summary := fmt.Sprintf("This plan may delete the %s %q", a.kind, a.name)
 	if a == membershipAsset {
@@ -72,7 +87,7 @@ func (r *renames) destroyed(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.add(a, isDestroyed); (r.roles[a]|r.roles[asset{kind: a.kind}])&isCreated != 0 {
-		a.warn(diags)
+		a.report(diags)
 	}
 }
 
@@ -80,14 +95,22 @@ func (r *renames) created(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.add(a, isCreated); r.roles[a]&(isStored|isDestroyed) != 0 && a.name != "" {
-		a.warn(diags)
+		a.report(diags)
 	}
 	if a.name != "" {
 		return
 	}
 	for other, role := range r.roles {
 		if other.kind == a.kind && role&isDestroyed != 0 {
-			other.warn(diags)
+			other.report(diags)
 		}
 	}
+}
+
+// applied forgets an asset that has been created. With create_before_destroy, Terraform then plans
+// to destroy the replaced resource, which is no rename.
+func (r *renames) applied(a asset) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.roles, a)
 }

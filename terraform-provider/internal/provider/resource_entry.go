@@ -134,7 +134,7 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	state.stays = state.staysBehind(seen.Protected)
 	if r.planDestroy(ctx, req, resp, &state) {
 		if known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
-			state.asset().warn(&resp.Diagnostics)
+			state.asset().report(&resp.Diagnostics)
 		}
 		return
 	}

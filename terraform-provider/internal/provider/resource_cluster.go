@@ -1,0 +1,112 @@
+package provider
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+const defaultClusterTimeout = 10 * time.Minute
+
+// clusterResource is the resource gossip_cluster. No argument replaces it: a second founding, on a
+// new host that is cut off, would give empty answers.
+type clusterResource struct{ oneTimeResource }
+
+func newClusterResource() resource.Resource { return &clusterResource{oneTime("cluster")} }
+
+type clusterModel struct {
+	Invitation types.Object `tfsdk:"invitation"`
+	Timeouts   types.Object `tfsdk:"timeouts"`
+	Founded    types.Bool   `tfsdk:"founded"`
+}
+
+// name returns the name of the cluster, or "" while it is not known.
+func (m *clusterModel) name() string {
+	name, _ := m.Invitation.Attributes()["cluster"].(types.String)
+	return name.ValueString()
+}
+
+func (m *clusterModel) imported() bool {
+	imported, _ := m.Invitation.Attributes()["imported"].(types.Bool)
+	return imported.ValueBool()
+}
+
+func (*clusterModel) object(*session.Agent) *session.Object { return nil }
+
+func (m *clusterModel) asset() asset { return asset{clusterKind, m.name()} }
+
+func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
+	resp.Schema = schema.Schema{
+		MarkdownDescription: "Founds a cluster of invited agents during creation, as `gossip cluster found` does. " +
+			"It waits for the agent, and returns when that is ready. Let resources that use the cluster depend on " +
+			"it. It never founds again: no argument replaces it, and reading, changing and destroying do not " +
+			"contact the agent. Never use it with `replace_triggered_by`.",
+		Attributes: map[string]schema.Attribute{
+			"invitation": schema.SingleNestedAttribute{
+				Required: true,
+				MarkdownDescription: "The whole resource `gossip_invitation`, such as `gossip_invitation.prod`. " +
+					"Only these attributes are used and saved.",
+				Attributes: map[string]schema.Attribute{
+					"cluster": schema.StringAttribute{
+						Required:            true,
+						MarkdownDescription: "Name of the cluster. An agent with another name is an error.",
+					},
+					"imported": schema.BoolAttribute{
+						Required: true,
+						MarkdownDescription: "Whether the cluster exists already. The resource then only waits " +
+							"until the agent is ready.",
+					},
+				},
+			},
+			"timeouts": timeoutsAttribute(map[string]string{"create": "Maximum time to wait for the agent. Defaults to 10m."}),
+
+			"founded": computedBool("Whether this resource has founded the cluster, rather than found it running."),
+		},
+	}
+}
+
+func (r *clusterResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	var plan clusterModel
+	if r.planDestroy(ctx, req, resp, &clusterModel{}) || !req.State.Raw.IsNull() {
+		return
+	}
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
+}
+
+func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	var plan clusterModel
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultClusterTimeout))
+	defer cancel()
+	founded := false
+	if !plan.imported() {
+		var err error
+		if founded, err = r.agent.Found(ctx, plan.name()); err != nil {
+			addError(&resp.Diagnostics, "The cluster could not be founded", err)
+			return
+		}
+	}
+	switch err := r.agent.AwaitReady(ctx, plan.name()); {
+	case err != nil && plan.imported():
+		addError(&resp.Diagnostics, "The agent has not joined the imported cluster", err)
+		return
+	case err != nil: // after an error, the next apply would found again, perhaps on another host
+		resp.Diagnostics.AddWarning("The cluster is founded, but the agent is not ready", explain(err))
+	}
+	plan.Founded = types.BoolValue(founded)
+	r.renames.applied(plan.asset())
+	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
+}
+
+func (r *clusterResource) ImportState(_ context.Context, _ resource.ImportStateRequest, resp *resource.ImportStateResponse) {
+	resp.Diagnostics.AddError("A gossip_cluster cannot be imported", "Import its gossip_invitation, and run "+
+		"apply. With an imported invitation, this resource only waits for the agent.")
+}
