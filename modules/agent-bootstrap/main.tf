@@ -1,6 +1,12 @@
 locals {
+  # Only the invitation is secret, not whether there is one.
+  has_invitation  = nonsensitive(sensitive(var.invitation != null))
+  invitation_file = local.has_invitation ? coalesce(var.invitation_file, "${var.config_dir}/invitation") : var.invitation_file
+  secret_files    = local.has_invitation ? [local.invitation_file] : []
+
   # Omit settings without a value, so that the agent uses its defaults.
   settings = { for key, value in merge({
+    invitation_file    = local.invitation_file
     start_join         = var.start_join
     retry_join         = var.retry_join
     tags               = var.tags
@@ -25,11 +31,12 @@ locals {
 
   cloud_init = "#cloud-config\n${yamlencode({
     users = ["default", { name = var.user, system = true, shell = "/usr/sbin/nologin", no_create_home = true }]
-    write_files = [
+    write_files = concat([
       { path = "${var.config_dir}/agent.json", content = local.config, permissions = "0644" },
       { path = "/etc/systemd/system/gossip.service", content = local.unit, permissions = "0644" },
-    ]
-    runcmd = concat(var.install_commands, [
+    ], [for path in local.secret_files : { path = path, content = sensitive(var.invitation), permissions = "0600" }])
+    # cloud-init writes files before it creates users, so the owner is set afterwards.
+    runcmd = concat(var.install_commands, [for path in local.secret_files : ["chown", var.user, path]], [
       ["systemctl", "daemon-reload"],
       ["systemctl", "enable", "--now", "gossip.service"],
     ])

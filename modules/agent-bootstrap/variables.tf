@@ -1,3 +1,26 @@
+# Not declared as sensitive: cloud_init would then be sensitive also without an invitation.
+variable "invitation" {
+  description = "Invitation with the name, key and seeds of the cluster. It becomes part of the user data, which is then sensitive."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.invitation == null || can(regex("^\\s*gossip[0-9]+-", var.invitation))
+    error_message = "The value must be the text of an invitation. For a path, use invitation_file."
+  }
+}
+
+variable "invitation_file" {
+  description = "Path of the invitation on the machine. Without `invitation`, create this file by other means, for the user of the agent."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.invitation_file == null || can(regex("^/", var.invitation_file))
+    error_message = "The path of the invitation must be absolute."
+  }
+}
+
 variable "start_join" {
   description = "Gossip addresses to join at startup: host:port or host. A host name can resolve to several agents."
   type        = list(string)
@@ -5,7 +28,7 @@ variable "start_join" {
 }
 
 variable "retry_join" {
-  description = "Gossip addresses to join. The agent retries until it reaches one of them."
+  description = "Gossip addresses to join. The agent retries until it reaches one of them. They replace the seeds of an invitation."
   type        = list(string)
   default     = []
 }
@@ -35,7 +58,7 @@ variable "dns_addr" {
 }
 
 variable "encrypted" {
-  description = "Whether to encrypt gossip with the keyring file STATE_DIR/keyring. Create this file by other means, since user data is not secret."
+  description = "Whether to encrypt gossip with the keyring file STATE_DIR/keyring. Create this file by other means, since user data is not secret. Not needed with an invitation."
   type        = bool
   default     = false
 }

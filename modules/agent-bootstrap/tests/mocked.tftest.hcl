@@ -92,3 +92,60 @@ run "keep_handlers" {
     error_message = "the unit ends handlers with the agent"
   }
 }
+
+# A root module cannot have a sensitive output without declaring it, so this test calls the module.
+run "invitation" {
+  command = apply
+
+  module {
+    source = "./tests/invited"
+  }
+
+  assert {
+    condition     = jsondecode(output.agent_config).invitation_file == "/etc/gossip/invitation" && !strcontains(output.agent_config, "gossip1-")
+    error_message = "the configuration does not name the invitation, or contains it"
+  }
+
+  assert {
+    condition     = yamldecode(output.cloud_init).write_files[2] == { path = "/etc/gossip/invitation", content = "gossip1-abc", permissions = "0600" }
+    error_message = "the user data has no invitation, or other users can read its file"
+  }
+
+  assert {
+    condition     = join(" ", yamldecode(output.cloud_init).runcmd[0]) == "chown gossip /etc/gossip/invitation"
+    error_message = "the agent cannot read the invitation when it starts"
+  }
+}
+
+run "invitation_file" {
+  command = plan
+
+  variables {
+    invitation_file = "/run/secrets/gossip"
+  }
+
+  assert {
+    condition     = jsondecode(output.agent_config).invitation_file == "/run/secrets/gossip" && length(yamldecode(output.cloud_init).write_files) == 2
+    error_message = "the agent does not read the file, or the user data overwrites it"
+  }
+}
+
+run "bad_invitation_file" {
+  command = plan
+
+  variables {
+    invitation_file = "invitation"
+  }
+
+  expect_failures = [var.invitation_file]
+}
+
+run "path_as_invitation" {
+  command = plan
+
+  variables {
+    invitation = "/run/secrets/gossip"
+  }
+
+  expect_failures = [var.invitation]
+}

@@ -1,0 +1,18 @@
+# Like that of gossip_invitation, this invitation is sensitive, and unknown until the apply.
+resource "terraform_data" "invitation" {
+  input = "gossip1-abc"
+}
+
+module "agent" {
+  source     = "../.."
+  invitation = sensitive(terraform_data.invitation.output)
+}
+
+output "agent_config" {
+  value = module.agent.agent_config
+}
+
+output "cloud_init" {
+  value     = module.agent.cloud_init
+  sensitive = true
+}
