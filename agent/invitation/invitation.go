@@ -49,7 +49,7 @@ var (
 	encoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 	version  = regexp.MustCompile(`^gossip[0-9]{1,3}-`)
 	// A label of a host name has at most 63 characters, and is rarely one long word.
-	looksLike = regexp.MustCompile(`^['"]?(gossip[0-9]{1,3}-[a-z0-9]{16}|[a-z0-9-]{64})[^.:/=]*$`)
+	looksLike = regexp.MustCompile(`^['"]?(gossip[0-9]{1,3}-[a-z0-9]{16}|[a-z0-9-]{64})[^.:/=]*$|[a-z2-7]{64}`)
 )
 
 // New returns the invitation of a new cluster, with a random key.

@@ -46,7 +46,7 @@ func TestEveryCutAndTypoIsRefused(t *testing.T) {
 		refused(released[:i], "cut off")
 		refused(released[:i]+released[i+1:], "copy it again")
 		refused(released[:i]+"a"+released[i:], "copy it again")
-		for _, c := range "az70-" {
+		for _, c := range "az70-.:/=" {
 			if byte(c) != released[i] {
 				refused(released[:i]+string(c)+released[i+1:], "copy it again")
 			}
