@@ -29,7 +29,9 @@ func (f *Frontend) openAccess() (err error) {
 		return explainTokensFile(err)
 	}
 	f.exposure = f.exposureOf(cfg)
-	f.cfg.Backend.OnTokens(f.access.Check)
+	if f.cfg.Backend != nil { // a check of the settings has none
+		f.cfg.Backend.OnTokens(f.access.Check)
+	}
 	if f.cfg.Settings.TLSCert == "" {
 		return nil
 	}
