@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -107,29 +108,99 @@ func TestFounderStartsAloneOnlyWithItsData(t *testing.T) {
 }
 
 func TestRebuiltSeedAndNewHostsWaitForTheCluster(t *testing.T) {
-	for _, away := range []time.Duration{time.Minute, time.Hour} {
-		withFleet(t, func(t *testing.T, f fleet) {
-			inv := f.invitation("prod", 0)
-			f.markFounder(inv, 0)
-			f.invite(inv, 0, 1, 2)
-			f.put(1, "a=1")
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0, 1, 2)
+		f.put(1, "a=1")
+		f.rebuild(0)
+		f.part(1, 2)
+		f.invite(inv, 0, 3, 4)
+		time.Sleep(time.Minute)
+		f.unfounded(0, 3, 4)
+		f.down(0, 3, 4) // they now remember each other
+		f.invite(inv, 0, 3, 4)
+		f.unfounded(0, 3, 4)
+		f.part()
+		time.Sleep(10 * time.Second)
+		f.want("a=1", 0, 1, 2, 3, 4)
+		f.down(0, 1, 2, 3, 4)
+		f.invite(inv, 3, 0)
+		time.Sleep(time.Minute)
+		if got := f.nth(3).View().Load().Confidence.Unready(); strings.Contains(got, "founding") {
+			t.Errorf("a complete store %s", got)
+		}
+	})
+}
+
+// Only the members can find a founder that is rebuilt, because it has no seed but itself.
+func TestFounderThatIsRebuiltLateIsFoundSoon(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f fleet) {
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0, 1)
+		f.put(1, "a=1")
+		for pause := range 4 {
+			f.must(f.nth(0).session().Leave(f.T.Context()))
 			f.rebuild(0)
-			f.part(1, 2)
-			f.invite(inv, 0, 3, 4)
-			time.Sleep(away)
-			f.unfounded(0, 3, 4)
-			f.down(0, 3, 4) // they now remember each other
-			f.invite(inv, 0, 3, 4)
-			f.unfounded(0, 3, 4)
-			f.part()
-			time.Sleep(10 * time.Second)
-			f.want("a=1", 0, 1, 2, 3, 4)
-			f.down(0, 1, 2, 3, 4)
-			f.invite(inv, 3, 0)
-			time.Sleep(time.Minute)
-			if got := f.nth(3).View().Load().Confidence.Unready(); strings.Contains(got, "founding") {
-				t.Errorf("a complete store %s", got)
-			}
+			time.Sleep(6*time.Minute + time.Duration(pause)*7*time.Second)
+			f.invite(inv, 0)
+			f.want("a=1", 0, 1)
+		}
+	})
+}
+
+// Hosts are rebuilt, restarted and cut off at random, all but one that keeps the data.
+func TestInvitedHostsNeverDenyAKey(t *testing.T) {
+	const hosts, keeper = 5, 4
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withFleet(t, func(t *testing.T, f fleet) {
+				random := rand.New(rand.NewPCG(seed, 44))
+				inv := f.invitation("prod", []int{0, 1}[:1+seed%2]...)
+				f.markFounder(inv, 0)
+				f.invite(inv, 0, keeper)
+				f.put(0, "a=1")
+				up := map[int]bool{0: true, keeper: true}
+				start := func(i int) {
+					if !up[i] {
+						f.Start(nthName(i), nthAddr(i), f.invitedConfig(inv, i))
+					}
+					up[i] = true
+				}
+				for step := range 40 {
+					switch i, action := random.IntN(hosts), random.IntN(6); {
+					case action == 0:
+						f.part(random.Perm(hosts)[:random.IntN(hosts)]...)
+					case action == 1 && up[i]:
+						f.down(i)
+						up[i] = false
+					case action == 2 && up[i] && i != keeper:
+						f.rebuild(i)
+						up[i] = false
+						start(i)
+					default:
+						start(i)
+					}
+					for range 1 + random.IntN(5) {
+						time.Sleep(time.Duration(random.IntN(1<<random.IntN(14))) * time.Millisecond)
+						for i := range hosts {
+							if !up[i] {
+								continue
+							}
+							if resp, err := f.nth(i).KVList(t.Context(), api.KVListRequest{Key: "a"}); err == nil && len(resp.Entries) == 0 {
+								t.Fatalf("step %d: host %d denies the key", step, i)
+							}
+						}
+					}
+				}
+				for i := range hosts {
+					start(i)
+				}
+				f.part()
+				time.Sleep(10 * time.Second)
+				f.want("a=1", 0, 1, 2, 3, keeper)
+			})
 		})
 	}
 }
@@ -140,10 +211,12 @@ func TestClusterFound(t *testing.T) {
 		f.invite(inv, 0, 1, 2, 3, 4)
 		time.Sleep(5 * time.Minute)
 		f.unfounded(0, 1, 2, 3, 4)
+		f.faults("gossip cluster found", 4)
 		f.found(2, api.ClusterFoundRequest{}, true)
 		f.found(3, api.ClusterFoundRequest{}, false)
 		time.Sleep(3 * time.Second)
 		f.want("", 0, 1, 2, 3, 4)
+		f.faults("", 4)
 		f.put(4, "a=1")
 		f.want("a=1", 0, 1, 2, 3, 4)
 		if id := f.nth(0).kv.Admission().ID().Name; id != inv.Store {

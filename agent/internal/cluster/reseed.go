@@ -47,6 +47,7 @@ func (c *Cluster) reseed() {
 		for _, text := range texts {
 			if kept[text] == nil {
 				kept[text] = &keptSeed{Seed: plan}
+				kept[text].Eager = config.Invited(c.cfg) && !config.IsSeedCommand(text)
 			}
 			s := kept[text]
 			contact, next := s.Turn(now, c.seeds.state(text, live), len(live), snap.Confidence.Synced)

@@ -61,6 +61,9 @@ func (c *Confidence) Await(w Wait, reason string) {
 	}
 }
 
+// Reason returns why the agent has a wait, or "" if it has not.
+func (c *Confidence) Reason(w Wait) string { return c.waits[w] }
+
 // Waiting is a wait for users.
 type Waiting struct {
 	Name   string `json:"name"`

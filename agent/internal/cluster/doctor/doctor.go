@@ -142,11 +142,13 @@ type Local struct {
 	Isolated bool
 	Distrust string // why the member list may be wrong
 	Unready  string // what the agent waits for
-	Dropped  uint64 // events that were dropped since the start
-	Waiting  int    // events that wait for handlers
-	DNSAddr  string // "" if it is off
-	DNSError string
-	Shared   []string // other live members that announce the same address
+	// Unfounded is the reason of view.WaitFounding.
+	Unfounded string
+	Dropped   uint64 // events that were dropped since the start
+	Waiting   int    // events that wait for handlers
+	DNSAddr   string // "" if it is off
+	DNSError  string
+	Shared    []string // other live members that announce the same address
 
 	DNSWaiting []string // addresses that the DNS server does not listen on yet
 	Recursors  []string // their problems
@@ -337,6 +339,10 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
 	if l.Unready != "" {
 		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Text: l.Unready, Remedy: `see "Not ready" in docs/failures.md`})
+	}
+	if l.Unfounded != "" {
+		cause, remedy, _ := strings.Cut(l.Unfounded, "; ")
+		found = append(found, api.Finding{Check: "entries", Level: api.LevelFault, Text: cause, Remedy: remedy})
 	}
 	if l.KeyringFile != nil {
 		found = append(found, api.Finding{

@@ -42,7 +42,9 @@ const (
 type Seed struct {
 	Retry   time.Duration // the longest pause while it is lost
 	Refresh time.Duration // the mean time between two lookups in the whole cluster, while it is listed
-	Rand    *rand.Rand
+	// Eager keeps the pauses short for good, because the seed may wait for this agent.
+	Eager bool
+	Rand  *rand.Rand
 
 	state    SeedState
 	attempts int
@@ -60,7 +62,7 @@ func (s *Seed) Turn(now time.Time, state SeedState, alive int, ready bool) (cont
 	case SeedPresent:
 		return false, time.Time{}
 	case SeedLost:
-		pause, share = func() time.Duration { return SeedPause(s.attempts, s.Retry, ready) }, seedShare
+		pause, share = func() time.Duration { return SeedPause(s.attempts, s.Retry, ready && !s.Eager) }, seedShare
 	case SeedListed:
 	}
 	if now.Sub(s.last) >= pause() {
