@@ -265,7 +265,11 @@ func TestInitRestartsHAProxy(t *testing.T) {
 		t.Errorf("no restart: %+v", d.init(listen, true))
 	}()
 	d.before = func(string) error { return nil }
+	leftover := lbtest.Write(t, d.etc, ".haproxy.cfg.123.tmp", "")
 	d.serves(d.init(listen, true), "web", listen)
+	if _, err := os.Stat(leftover); err == nil {
+		t.Errorf("%s is still there", leftover)
+	}
 }
 
 func TestInitNginx(t *testing.T) {

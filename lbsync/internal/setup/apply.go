@@ -48,6 +48,9 @@ func (r *run) install(ctx context.Context) error {
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
+	for _, c := range append([]change{r.own}, r.balancer...) {
+		safefile.RemoveLeftovers(c.path) // of a run that was killed
+	}
 	for _, c := range r.support {
 		if err := r.write(c); err != nil {
 			return err

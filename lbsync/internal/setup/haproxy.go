@@ -68,7 +68,7 @@ func planHAProxy(f facts) (*plan, error) {
 	}
 	h.balancer = append(slices.Clone(h.env.files), h.main)
 	h.check = func(ctx context.Context, staged map[string]string) error {
-		argv := []string{h.argv[0], "-c"}
+		argv := []string{"haproxy", "-c"}
 		for _, path := range h.configFiles(h.generated.path) {
 			argv = append(argv, "-f", cmp.Or(staged[path], path))
 		}
@@ -191,7 +191,7 @@ func (h *haproxyPlanner) fileBlock(dest string) string {
 		return fmt.Sprintf("  file { dest = %s }\n", hclText(dest))
 	}
 	paths[slices.Index(paths, dest)] = config.CandidateArg
-	check := hclText(h.argv[0]) + `, "-c"`
+	check := `"haproxy", "-c"`
 	for _, path := range paths {
 		check += `, "-f", ` + hclText(path)
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +21,9 @@ import (
 // dumpNginx validates the configuration of nginx, and returns it with all included files. An empty
 // main means the default of nginx.
 func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, error) {
+	if _, err := exec.LookPath("nginx"); err != nil {
+		return "", errors.New("nginx is not in PATH; use sudo, or link it into /usr/local/sbin")
+	}
 	out, err := os.CreateTemp("", "gossip-lbsync-nginx-*") // command.Run keeps only the end of its output
 	if err != nil {
 		return "", err
