@@ -1,8 +1,17 @@
 package provider
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent"
+	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
+	"github.com/gossip/gossip/terraform-provider/internal/keyid"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 // Terraform itself decides when it plans a destruction, so only it can show how renames are detected.
@@ -40,4 +49,48 @@ resource "gossip_cluster" "old" {
 	w.Write(t, "main.tf", config)
 	w.Run(t, "apply", "-auto-approve", "-replace=gossip_invitation.old")
 	wantFoundings(t, a, 1)
+}
+
+// This runs "Rotate the key" of docs/terraform.md: afterwards, a host joins with the new invitation.
+func TestInvitationFollowsRotation(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/terraform.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "### Rotate the key")
+	seed, rpc := loopback.Addr(t), loopback.Addr(t)
+	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+rpc)
+	w.UseDevOverrides(t)
+	w.Write(t, "main.tf", source+strings.Replace(example.FindStringSubmatch(section)[1], "seeds.example.com", seed, 1)+`
+resource "terraform_data" "host" {
+  triggers_replace = gossip_invitation.prod.invitation
+  provisioner "local-exec" {
+    environment = { TEXT = gossip_invitation.prod.invitation }
+    command     = "echo $TEXT >invitation"
+  }
+}
+`)
+	invited := func(cfg *agent.Config) {
+		cfg.InvitationFile, cfg.DataDir = filepath.Join(w.Dir, "invitation"), t.TempDir()
+	}
+	printed := w.Run(t, "apply", "-auto-approve", "-target=terraform_data.host")
+	agenttest.Start(t, "first", func(cfg *agent.Config) {
+		invited(cfg)
+		cfg.Bind, cfg.RPCAddr = seed, rpc
+	})
+	agenttest.WaitMembers(t, agenttest.Start(t, "second", invited), 2, "alive")
+	printed += w.Run(t, "apply", "-auto-approve")
+	key := keyid.New(32)
+	printed += w.Run(t, "apply", "-auto-approve", "-var=key="+key)
+	printed += w.Run(t, "plan", "-detailed-exitcode") // fails if there is any change
+	if slices.ContainsFunc([]string{key, "gossip1-"}, func(secret string) bool { return strings.Contains(printed, secret) }) {
+		t.Errorf("Terraform has printed a secret:\n%s", printed)
+	}
+
+	agenttest.WaitMembers(t, agenttest.Start(t, "third", invited), 3, "alive")
+	ring, err := session.New(session.Config{Addrs: []string{rpc}, Timeout: patience}).Keyring(t.Context())
+	if id, _ := keyid.Of(key); err != nil || len(ring.Keys) != 1 || ring.Primary[id] != 3 {
+		t.Errorf("the keys are %v and the primary ones %v, want only %s: %v", ring.Keys, ring.Primary, id, err)
+	}
 }

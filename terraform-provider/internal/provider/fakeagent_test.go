@@ -318,7 +318,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 		failed := slices.ContainsFunc(a.receipts, func(r api.EventReceipt) bool { return !r.Acceptable() })
 		body = api.EventReceiptsResponse{OK: !failed, LTime: uint64(len(a.requests.Events)), Receipts: a.receipts}
 	case *api.ClusterFoundRequest:
-		body = api.ClusterFoundResponse{Founded: text == ""}
+		body = api.ClusterFoundResponse{Founded: text == "" || strings.Contains(text, "is founded")}
 	case *api.KVListRequest:
 		body = api.KVListResponse{}
 	case *api.RolloutListRequest, *api.GateRequest:

@@ -86,20 +86,25 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultClusterTimeout))
 	defer cancel()
-	founded := false
+	var (
+		founded bool
+		err     error
+	)
 	if !plan.imported() {
-		var err error
-		if founded, err = r.agent.Found(ctx, plan.name()); err != nil {
-			addError(&resp.Diagnostics, "The cluster could not be founded", err)
-			return
-		}
+		founded, err = r.agent.Found(ctx, plan.name())
 	}
-	switch err := r.agent.AwaitReady(ctx, plan.name()); {
+	if err == nil {
+		err = r.agent.AwaitReady(ctx, plan.name())
+	}
+	switch {
+	case err != nil && founded: // after an error, the next apply would found again, perhaps on another host
+		resp.Diagnostics.AddWarning("The cluster is founded, but the agent has a problem", explain(err))
 	case err != nil && plan.imported():
 		addError(&resp.Diagnostics, "The agent has not joined the imported cluster", err)
 		return
-	case err != nil: // after an error, the next apply would found again, perhaps on another host
-		resp.Diagnostics.AddWarning("The cluster is founded, but the agent is not ready", explain(err))
+	case err != nil:
+		addError(&resp.Diagnostics, "The cluster could not be founded", err)
+		return
 	}
 	plan.Founded = types.BoolValue(founded)
 	r.renames.applied(plan.asset())

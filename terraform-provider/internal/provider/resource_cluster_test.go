@@ -70,16 +70,6 @@ func TestClusterFoundsOnce(t *testing.T) {
 	wantFoundings(t, a, 2)
 }
 
-func TestClusterIsSavedIfTheAgentStaysUnready(t *testing.T) {
-	t.Parallel()
-	a, c := waitingAgent(t)
-	c.succeeds(clusterBlock("prod", false, "2s"))
-	c.succeeds(clusterBlock("prod", false, "2s"))
-	if wantFoundings(t, a, 1); !strings.Contains(c.warnings.String(), "waits for the founding") {
-		t.Errorf("the warnings are %q", &c.warnings)
-	}
-}
-
 func TestImportedClusterIsNeverFounded(t *testing.T) {
 	t.Parallel()
 	a, c := waitingAgent(t)
@@ -87,4 +77,17 @@ func TestImportedClusterIsNeverFounded(t *testing.T) {
 	a.setDoubt(nil)
 	c.succeeds(clusterBlock("prod", true, "1m"))
 	wantFoundings(t, a, 0)
+}
+
+func TestClusterIsSavedOnceItIsFounded(t *testing.T) {
+	t.Parallel()
+	for failure, want := range map[string]string{"": "waits for the founding", "it is founded, but the disk is full": "disk is full"} {
+		a, c := waitingAgent(t)
+		a.Fail(api.CommandClusterFound, failure)
+		c.succeeds(clusterBlock("prod", false, "2s"))
+		c.succeeds(clusterBlock("prod", false, "2s"))
+		if wantFoundings(t, a, 1); !strings.Contains(c.warnings.String(), want) {
+			t.Errorf("the warnings are %q, want %q", &c.warnings, want)
+		}
+	}
 }

@@ -15,12 +15,13 @@ import (
 const readyPoll = 200 * time.Millisecond
 
 // Found founds the cluster with this name, and returns false if the agent has its store already.
+// It can return true with an error, such as a full disk.
 // Repeating it at the same agent is harmless, so it waits for a host that is still booting, also
 // behind a tunnel that accepts connections before the agent does.
 func (a *Agent) Found(ctx context.Context, cluster string) (founded bool, err error) {
 	err = a.await(ctx, "found the cluster", cluster, func(ctx context.Context, c *client.Client) error {
 		resp, err := c.ClusterFound(ctx, api.ClusterFoundRequest{})
-		founded = resp.Founded
+		founded = founded || resp.Founded
 		return err
 	})
 	return founded, err
