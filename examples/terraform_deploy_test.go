@@ -24,8 +24,8 @@ func TestTerraformDeploy(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
-		`HAProxy answers: web-1 runs v1, web-2 runs v1, web-3 runs v1`, `No changes`, `HAProxy answers: web-1 runs v2, web-2 runs v2\.`,
-		`web-2: the handler failed .*exit status 3`, `Destroy complete`,
+		`7 added.*\nHAProxy answers: web-1 runs v1, web-2 runs v1, web-3 runs v1`, `0 added, 0 changed, 0 destroyed`,
+		`(?s)web-2 failed.*no\s+room\s+for\s+bad.*HAProxy answers: web-1 runs v2, web-2 runs v2, web-3 runs v2`, `Destroy complete`,
 	} {
 		if !regexp.MustCompile(want).Match(out) {
 			t.Errorf("the example does not show %q", want)

@@ -1,6 +1,6 @@
-// Command terraform-deploy deploys releases with Terraform. The configuration joins three agents, fires an event to
-// deploy, queries the members until they run the release, and publishes the web servers, so that HAProxy uses them.
-// A second release follows, and one that fails. Run it with `go run ./examples/terraform-deploy` after `make build`.
+// Command terraform-deploy creates a cluster and deploys releases with Terraform. One apply makes an invitation,
+// starts three agents, founds the cluster, and rolls out a release. A second release follows, and one that fails.
+// Run it with `go run ./examples/terraform-deploy` after `make build`.
 package main
 
 import (
@@ -11,9 +11,12 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
@@ -25,8 +28,9 @@ const patience = time.Minute
 
 func main() {
 	harness.Main("terraform-deploy", []string{"haproxy"}, func(ctx context.Context, shared *harness.Example) error {
-		e := &example{Example: shared, agents: map[string]agent{}}
-		return harness.Steps(ctx, e.start, e.first, e.unchanged, e.second, e.failing, e.destroy)
+		e := &example{Example: shared, hosts: map[string]host{}}
+		defer e.killAgents()
+		return harness.Steps(ctx, e.prepare, e.first, e.unchanged, e.second, e.failing, e.destroy)
 	})
 }
 
@@ -34,52 +38,78 @@ func main() {
 type example struct {
 	*harness.Example
 	tf       *harness.Terraform
-	agents   map[string]agent
+	hosts    map[string]host
 	balancer *harness.Balancer
 }
 
-// agent is an agent with a web server, in the format of the variable agents.
-type agent struct {
-	*harness.Agent `json:"-"`
-	RPC            string `json:"rpc"`
-	Gossip         string `json:"gossip"`
-	WebPort        int    `json:"web_port"`
+// host is a machine for an agent, in the format of the variable hosts.
+type host struct {
+	Dir    string `json:"dir"`
+	RPC    string `json:"rpc"`
+	Gossip string `json:"gossip"`
 }
 
-// start starts three agents that have not joined. Each has a web server that returns its release.
-func (e *example) start(ctx context.Context) error {
-	ready, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
+// install is the handler of a release. One that begins with "bad" cannot be installed on web-2.
+const install = `release=$(cat)
+case $GOSSIP_SELF_NAME/$release in web-2/bad*) echo no room for $release >&2; exit 3 ;; esac
+printf %s "$release" >release
+`
+
+// settings is the configuration of an agent, with the port of its web server.
+const settings = `dns_addr       = ""
+http_addr      = ""
+tags           = { role = "web" }
+event_handlers = ["entry:release/web=sh install"]
+
+service {
+  name = "web"
+  port = %[1]d
+  check {
+    http     = "http://127.0.0.1:%[1]d/"
+    interval = "1s"
+  }
+}
+`
+
+// prepare creates three hosts without agents, and the working directory of Terraform.
+func (e *example) prepare(ctx context.Context) (err error) {
 	for _, name := range []string{"web-1", "web-2", "web-3"} {
-		release, err := e.Write("release-"+name, "none")
-		if err != nil {
+		if e.hosts[name], err = e.newHost(ctx, name); err != nil {
 			return err
 		}
-		// A release that begins with "bad" cannot be installed on web-2.
-		script := "release=$(cat)\ncase $GOSSIP_SELF_NAME/$release in web-2/bad*) echo no room for $release >&2; exit 3 ;; esac\nprintf %s \"$release\" >" + release + "\n"
-		install, err := e.Write("install-"+name, script)
-		if err != nil {
-			return err
-		}
-		port, err := e.web(ctx, name, release)
-		if err != nil {
-			return err
-		}
-		a, err := e.StartAgent(ready, harness.AgentConfig{Name: name, Args: []string{
-			"-event-handler=user:deploy=sh " + install, "-event-handler=query:release=cat " + release,
-		}})
-		if err != nil {
-			return err
-		}
-		e.agents[name] = agent{a, a.RPC, a.Gossip, port}
 	}
-	tf, err := e.Terraform(plan)
+	variables, err := json.Marshal(map[string]any{"program": e.Program("gossip"), "hosts": e.hosts})
 	if err != nil {
 		return err
 	}
-	e.tf = tf
-	_, err = tf.Must(ctx, "init")
+	if _, err := e.Write("terraform/terraform.tfvars.json", string(variables)); err != nil {
+		return err
+	}
+	if e.tf, err = e.Terraform(plan); err != nil {
+		return err
+	}
+	_, err = e.tf.Must(ctx, "init")
 	return err
+}
+
+// newHost creates what the image of a machine would have: a web server, settings and a handler.
+func (e *example) newHost(ctx context.Context, name string) (host, error) {
+	h := host{Dir: e.Path(name)}
+	port, err := e.web(ctx, name, filepath.Join(h.Dir, "release"))
+	if err != nil {
+		return h, err
+	}
+	for file, text := range map[string]string{"release": "none", "install": install, "agent.hcl": fmt.Sprintf(settings, port)} {
+		if _, err := e.Write(filepath.Join(name, file), text); err != nil {
+			return h, err
+		}
+	}
+	for _, addr := range []*string{&h.RPC, &h.Gossip} {
+		if *addr, err = loopback.FreeAddr(harness.Loopback(1)); err != nil {
+			return h, err
+		}
+	}
+	return h, nil
 }
 
 // web starts a web server that returns its name and release, and returns its port. It stops when ctx ends.
@@ -101,121 +131,102 @@ func (e *example) web(ctx context.Context, name, release string) (int, error) {
 	return harness.Port(l.Addr().String()), nil
 }
 
-// variables returns the variables of the configuration.
-func (e *example) variables(release string, draining ...string) ([]string, error) {
-	agents, err := json.Marshal(e.agents)
-	if err != nil {
-		return nil, err
+// killAgents ends the agents that Terraform has started and not destroyed, as after a failure.
+func (e *example) killAgents() {
+	for name, h := range e.hosts {
+		text, _ := os.ReadFile(filepath.Join(h.Dir, "agent.pid"))
+		pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+		if err != nil {
+			continue
+		}
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = p.Kill()
+		}
+		log, _ := os.ReadFile(filepath.Join(h.Dir, "agent.log"))
+		e.Say("\n-- %s\n%s", name, harness.LastLines(string(log), 8))
 	}
-	names, err := json.Marshal(append([]string{}, draining...))
-	return []string{"-var=agents=" + string(agents), "-var=release=" + release, "-var=draining=" + string(names)}, err
 }
 
-// apply applies the configuration and shows the result.
-func (e *example) apply(ctx context.Context, release string, draining ...string) error {
-	e.Say("\n$ %s apply -var=release=%s%s", e.tf.Name(), release, strings.Join(append([]string{""}, draining...), " -var=draining="))
-	vars, err := e.variables(release, draining...)
+// run runs apply or destroy, and shows and returns its summary.
+func (e *example) run(ctx context.Context, command, release string) (string, error) {
+	e.Say("\n$ %s %s -var=release=%s", e.tf.Name(), command, release)
+	out, err := e.tf.Must(ctx, command, "-auto-approve", "-var=release="+release)
 	if err != nil {
-		return err
+		return "", err
 	}
-	out, err := e.tf.Must(ctx, append([]string{"apply", "-auto-approve"}, vars...)...)
-	if err != nil {
-		return err
-	}
-	if i := strings.LastIndex(out, "Apply complete!"); i >= 0 {
-		e.Say("%s", strings.TrimSpace(out[i:]))
-	}
-	return nil
+	summary := harness.LastLines(out, 1)
+	e.Say("%s", summary)
+	return summary, nil
 }
 
-// first deploys v1 and starts HAProxy.
+// first creates the cluster with v1, and starts HAProxy.
 func (e *example) first(ctx context.Context) error {
-	if err := e.apply(ctx, "v1"); err != nil {
+	_, err := e.run(ctx, "apply", "v1")
+	if err != nil {
 		return err
 	}
 	ready, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	var err error
-	if e.balancer, err = e.StartBalancer(ready, e.agents["web-1"].Agent); err != nil {
+	if e.balancer, err = e.StartBalancer(ready, &harness.Agent{RPC: e.hosts["web-1"].RPC}); err != nil {
 		return err
 	}
-	return e.answers(ready, "web-1 runs v1", "web-2 runs v1", "web-3 runs v1")
+	return e.answers(ctx, "v1")
 }
 
-// unchanged shows that a second plan has no changes.
+// unchanged shows that a second apply changes nothing.
 func (e *example) unchanged(ctx context.Context) error {
-	vars, err := e.variables("v1")
-	if err != nil {
-		return err
+	summary, err := e.run(ctx, "apply", "v1")
+	if err == nil && !strings.Contains(summary, " 0 added, 0 changed, 0 destroyed") {
+		err = fmt.Errorf("a second apply has made changes: %s", summary)
 	}
-	r, err := e.tf.Run(ctx, append([]string{"plan", "-detailed-exitcode"}, vars...)...)
-	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("a second plan is not empty: %s", r.Stdout)
-	}
-	e.Say("\n$ %s plan\nNo changes.", e.tf.Name())
 	return err
 }
 
-// second deploys v2 and drains web-3.
+// second deploys v2.
 func (e *example) second(ctx context.Context) error {
-	if err := e.apply(ctx, "v2", "web-3"); err != nil {
+	if _, err := e.run(ctx, "apply", "v2"); err != nil {
+		return err
+	}
+	return e.answers(ctx, "v2")
+}
+
+// failing deploys a release that web-2 cannot install, so the apply fails and the hosts return to v2.
+func (e *example) failing(ctx context.Context) error {
+	e.Say("\n$ %s apply -var=release=bad", e.tf.Name())
+	r, err := e.tf.Run(ctx, "apply", "-auto-approve", "-var=release=bad")
+	if err != nil {
+		return err
+	}
+	if r.Code == 0 || !strings.Contains(r.Stderr, "web-2 failed") {
+		return fmt.Errorf("a deploy that failed on web-2 ended with exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
+	}
+	e.Say("%s", strings.TrimSpace(r.Stderr))
+	return e.answers(ctx, "v2")
+}
+
+// destroy stops the agents.
+func (e *example) destroy(ctx context.Context) error {
+	if _, err := e.run(ctx, "destroy", "v2"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return e.answers(ctx, "web-1 runs v2", "web-2 runs v2")
-}
-
-// failing deploys a release that web-2 cannot install, so the apply fails.
-func (e *example) failing(ctx context.Context) error {
-	e.Say("\n$ %s apply -var=release=bad", e.tf.Name())
-	vars, err := e.variables("bad", "web-3")
-	if err != nil {
-		return err
-	}
-	r, err := e.tf.Run(ctx, append([]string{"apply", "-auto-approve"}, vars...)...)
-	if err != nil {
-		return err
-	}
-	if r.Code == 0 || !strings.Contains(r.Stderr, "web-2: the handler failed") {
-		return fmt.Errorf("a deploy that failed on web-2 ended with exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
-	}
-	for line := range strings.Lines(r.Stderr) {
-		if strings.Contains(line, "web-2") || strings.Contains(line, "Error:") {
-			e.Say("%s", strings.TrimSpace(line))
+	return harness.Eventually(ctx, func() error {
+		for name, h := range e.hosts {
+			if conn, err := net.DialTimeout("tcp", h.RPC, time.Second); err == nil {
+				_ = conn.Close()
+				return fmt.Errorf("the agent %s still runs", name)
+			}
 		}
-	}
-	return e.apply(ctx, "v3", "web-3")
+		return nil
+	})
 }
 
-// destroy removes the services. The agents remain in the cluster.
-func (e *example) destroy(ctx context.Context) error {
-	vars, err := e.variables("v3", "web-3")
-	if err != nil {
-		return err
-	}
-	e.Say("\n$ %s destroy", e.tf.Name())
-	if _, err := e.tf.Must(ctx, append([]string{"destroy", "-auto-approve"}, vars...)...); err != nil {
-		return err
-	}
-	members, err := e.agents["web-1"].Members(ctx)
-	if err != nil {
-		return err
-	}
-	if len(members) != len(e.agents) {
-		return fmt.Errorf("there are %d members, not %d", len(members), len(e.agents))
-	}
-	for name, m := range members {
-		if _, there := m.Tags["svc:web"]; there || m.Status != "alive" {
-			return fmt.Errorf("%s is %s with the tags %v", name, m.Status, m.Tags)
-		}
-	}
-	e.Say("Destroy complete! The agents are still there, and none publishes a service.")
-	return nil
-}
-
-// answers waits until HAProxy returns these answers.
-func (e *example) answers(ctx context.Context, want ...string) error {
+// answers waits until HAProxy reaches all hosts, and they run this release.
+func (e *example) answers(ctx context.Context, release string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	want := []string{"web-1 runs " + release, "web-2 runs " + release, "web-3 runs " + release}
 	err := harness.Answers(ctx, e.balancer.Addr, want...)
 	if err == nil {
 		e.Say("HAProxy answers: %s.", strings.Join(want, ", "))

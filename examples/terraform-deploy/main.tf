@@ -1,5 +1,5 @@
-# A cluster, and a release on it: joins three agents, waits for them, deploys, finds out whether that worked, and only then
-# publishes the web servers, which makes gossip-lbsync put them into HAProxy.
+# From nothing to a release in one apply: makes an invitation, starts three agents with it, founds
+# the cluster, and rolls out a release.
 
 terraform {
   required_providers {
@@ -9,9 +9,14 @@ terraform {
   }
 }
 
-variable "agents" {
-  description = "The agents by name: RPC and gossip address, and the port of the web server beside it."
-  type        = map(object({ rpc = string, gossip = string, web_port = number }))
+variable "program" {
+  description = "Path of the gossip binary."
+  type        = string
+}
+
+variable "hosts" {
+  description = "The hosts by name: the directory and the addresses of the agent."
+  type        = map(object({ dir = string, rpc = string, gossip = string }))
 }
 
 variable "release" {
@@ -19,86 +24,64 @@ variable "release" {
   type        = string
 }
 
-variable "draining" {
-  description = "Names of agents whose web server is to get nothing new."
-  type        = set(string)
-  default     = []
-}
-
-# An agent is told of itself only by itself: each has a provider of its own.
+# The hosts depend on the invitation, so its provider must not depend on them.
 provider "gossip" {
-  address = var.agents["web-1"].rpc
+  alias = "offline"
 }
 
-provider "gossip" {
-  alias   = "web_2"
-  address = var.agents["web-2"].rpc
+resource "gossip_invitation" "demo" {
+  provider = gossip.offline
+  cluster  = "demo"
+  seeds    = values(var.hosts)[*].gossip
 }
 
-provider "gossip" {
-  alias   = "web_3"
-  address = var.agents["web-3"].rpc
-}
+# These processes stand for machines. Those would get the invitation in their user data, from the
+# module agent-bootstrap.
+resource "terraform_data" "host" {
+  for_each = var.hosts
+  input    = each.value
 
-resource "gossip_join" "web_2" {
-  provider = gossip.web_2
-  peers    = [var.agents["web-1"].gossip]
-}
-
-resource "gossip_join" "web_3" {
-  provider = gossip.web_3
-  peers    = [var.agents["web-1"].gossip]
-}
-
-resource "gossip_barrier" "all" {
-  min_alive  = length(var.agents)
-  depends_on = [gossip_join.web_2, gossip_join.web_3]
-}
-
-# Handlers of user:deploy install the release; the handler of query:release says what runs.
-resource "gossip_event" "deploy" {
-  name       = "deploy"
-  payload    = var.release
-  coalesce   = true # never run an older release after a newer one
-  depends_on = [gossip_barrier.all]
-
-  wait = {
-    timeout = "1m"
+  provisioner "local-exec" {
+    working_dir = self.input.dir
+    environment = { GOSSIP = var.program, GOSSIP_INVITATION = gossip_invitation.demo.invitation }
+    command     = <<-END
+      "$GOSSIP" agent -node=${each.key} -bind=${self.input.gossip} -rpc-addr=${self.input.rpc} \
+        -config-file=agent.hcl -data-dir=data >agent.log 2>&1 &
+      echo $! >agent.pid
+    END
   }
 
-  gate = {
-    query    = "release"
-    expect   = var.release
-    timeout  = "1m"
-    interval = "200ms"
+  provisioner "local-exec" {
+    when        = destroy
+    working_dir = self.input.dir
+    command     = "kill $(cat agent.pid); rm agent.pid"
   }
 }
 
-locals {
-  service = { for name, agent in var.agents : name => "${agent.web_port}${contains(var.draining, name) ? ",drain" : ""}" }
+provider "gossip" {
+  address = terraform_data.host["web-1"].output.rpc
 }
 
-resource "gossip_tags" "web_1" {
-  node       = "web-1"
-  tags       = { "svc:web" = local.service["web-1"] }
-  depends_on = [gossip_event.deploy]
+resource "gossip_cluster" "demo" {
+  invitation = gossip_invitation.demo
 }
 
-resource "gossip_tags" "web_2" {
-  provider   = gossip.web_2
-  node       = "web-2"
-  tags       = { "svc:web" = local.service["web-2"] }
-  depends_on = [gossip_event.deploy]
+# A rollout selects the members that are there when it starts.
+resource "gossip_barrier" "web" {
+  tags       = { role = "web" }
+  min_alive  = length(var.hosts)
+  depends_on = [gossip_cluster.demo]
 }
 
-resource "gossip_tags" "web_3" {
-  provider   = gossip.web_3
-  node       = "web-3"
-  tags       = { "svc:web" = local.service["web-3"] }
-  depends_on = [gossip_event.deploy]
-}
+# The handler of entry:release/web installs the release.
+resource "gossip_entry" "release" {
+  key     = "release/web"
+  value   = var.release
+  protect = true
 
-output "approved" {
-  description = "Who runs the release."
-  value       = gossip_event.deploy.approved
+  rollout {
+    tags  = gossip_barrier.web.tags
+    drain = "100ms" # the defaults are longer
+    watch = "100ms"
+  }
 }
