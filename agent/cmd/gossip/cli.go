@@ -69,6 +69,8 @@ func commands() []*command {
 		forceLeaveCommand(),
 		helpCommand(),
 		infoCommand(),
+		initCommand(),
+		inviteCommand(),
 		joinCommand(),
 		keygenCommand(),
 		keysCommand(),

@@ -13,16 +13,39 @@ import (
 func joinCommand() *command {
 	return &command{
 		name:     "join",
-		args:     "[options] address ...",
-		synopsis: "Make the agent join a cluster",
-		help: `Make a running agent join the cluster of the given members. Each address is a gossip address,
+		args:     "[options] INVITATION|-|@FILE|address ...",
+		synopsis: "Join a cluster with an invitation, or by addresses",
+		help: `With an invitation, make this host a member of its cluster. 'gossip init' and 'gossip invite' print
+invitations. sudo and the shell log arguments, so - reads it from standard input, and @FILE from a file.
+
+` + setupHelp + `
+
+With addresses, make a running agent join the cluster of these members. Each is a gossip address,
 HOST[:PORT], or srv=NAME for the targets of SRV records. The default port is the agent's own gossip
 port. The join succeeds if at least one member is reached. If both sides already run with peers, their
-entries merge, and the newer write of each key wins.`,
+entries merge, and the newer write of each key wins. Only -format, -replay, and the options for RPC and
+tokens apply.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
+			opts := c.setupFlags(fs)
+			forInvitation := map[string]bool{}
+			fs.VisitAll(func(f *flag.Flag) { forInvitation[f.Name] = true })
 			r := c.requestFlags(fs)
 			replay := fs.Bool("replay", false, "deliver past user events")
 			return func(ctx context.Context, addrs []string) error {
+				misplaced := ""
+				fs.Visit(func(f *flag.Flag) {
+					if forInvitation[f.Name] {
+						misplaced = f.Name
+					}
+				})
+				switch invited := namesInvitation(addrs); {
+				case invited && (*replay || r.addr != ""):
+					return usagef("-replay and -rpc-addr are only for addresses")
+				case invited:
+					return r.joinInvited(ctx, addrs, opts)
+				case misplaced != "":
+					return usagef("-%s needs a whole invitation as the argument", misplaced)
+				}
 				if len(addrs) == 0 || slices.Contains(addrs, "") {
 					return usagef("at least one address to join must be specified")
 				}

@@ -1,0 +1,79 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/system/errno"
+)
+
+// Errors of ListMembers that prove that another cluster, or one with other keys, runs at the address.
+var (
+	ErrOtherName error = refused{errors.New("it has another cluster name")}
+	ErrOtherKey  error = refused{errors.New("it does not have the key")}
+)
+
+// ListMembers is ReadState for a program that is no agent. It returns the addresses of the live members
+// that an agent knows, by name. That agent learns of no new member.
+func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration) (map[string]netip.AddrPort, error) {
+	ring, err := memberlist.NewKeyring(nil, key)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r := &stateReader{dial: func(to string) (net.Conn, error) {
+		conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", to)
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		return newDialedConn(conn), nil
+	}}
+	list, err := memberlist.Create(&memberlist.Config{
+		Name: "reader", Transport: r, Delegate: r, Merge: r, Alive: r,
+		Label: cluster, Keyring: ring, GossipVerifyIncoming: true, GossipVerifyOutgoing: true,
+		ProtocolVersion: memberlistProtocol, TCPTimeout: timeout,
+		QueueCheckInterval: time.Hour, Logger: log.New(io.Discard, "", 0),
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = list.Shutdown() }()
+	if _, err := list.Join([]string{addr.String()}); err != nil {
+		return nil, listError(err)
+	}
+	members := map[string]netip.AddrPort{}
+	for _, n := range r.nodes {
+		members[n.Name] = netip.AddrPortFrom(n.Addr.Unmap(), n.Port)
+	}
+	return members, nil
+}
+
+// listError returns the cause of an error of memberlist, which keeps only its text.
+func listError(err error) error {
+	text := strings.TrimSpace(err.Error())
+	_, names, otherName := strings.Cut(text, mismatch)
+	switch {
+	case otherName:
+		return fmt.Errorf("%w: %s", ErrOtherName, names)
+	case strings.Contains(text, "o installed keys could decrypt"), strings.Contains(text, "remote state is not encrypted"):
+		return ErrOtherKey
+	case strings.Contains(text, errno.ConnRefused.Error()):
+		return errors.New("the connection is refused, so no agent listens there")
+	case strings.Contains(text, "i/o timeout"), strings.Contains(text, net.ErrClosed.Error()):
+		return errors.New("no answer; check the address and the firewall")
+	case strings.HasSuffix(text, "EOF"), strings.Contains(text, errno.ConnReset.Error()):
+		return errors.New("it closed the connection without an answer, so it may not be an agent")
+	}
+	return errors.New(strings.TrimSpace(text[strings.LastIndex(text, ": ")+1:]))
+}

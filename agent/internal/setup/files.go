@@ -1,0 +1,161 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+// errUndo means that a failed run has left changes.
+var errUndo = errors.New("the changes could not be undone")
+
+// undoLog has the reverse of each change.
+type undoLog []func() error
+
+// undo returns cause, and errUndo with it if a step fails.
+func (log undoLog) undo(cause error) error {
+	var failures error
+	for _, step := range slices.Backward(log) {
+		failures = errors.Join(failures, step())
+	}
+	if failures != nil {
+		return fmt.Errorf("%w; %w: %w", cause, errUndo, failures)
+	}
+	return cause
+}
+
+// write changes all files or none.
+func (h host) write(files []file) (log undoLog, err error) {
+	agent := agentOwner(h.paths.dataDir)
+	for _, f := range files {
+		if err := log.change(f, agent, h.paths.dataDir); err != nil {
+			return nil, log.undo(withSudo(err))
+		}
+	}
+	return log, nil
+}
+
+func (log *undoLog) change(f file, agent owner, dataDir string) error {
+	info, err := os.Lstat(f.path)
+	restore := func() error { return remove(f.path) }
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && f.data == nil:
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		if err := log.makeDir(filepath.Dir(f.path), agent, dataDir); err != nil {
+			return err
+		}
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return notRegular(f.path)
+	default:
+		old, err := os.ReadFile(f.path)
+		if err != nil {
+			return err
+		}
+		restore = func() error { return replace(f.path, old, info.Mode().Perm(), ownerOf(info)) }
+	}
+	switch {
+	case f.data == nil:
+		err = remove(f.path)
+	case f.secret:
+		err = replace(f.path, f.data, 0o600, agent)
+	case info != nil:
+		err = replace(f.path, f.data, info.Mode().Perm(), ownerOf(info))
+	default:
+		err = replace(f.path, f.data, 0o644, owner{})
+	}
+	if err == nil {
+		*log = append(*log, restore)
+	}
+	return err
+}
+
+// makeDir creates a directory and its parents, whatever the umask is.
+func (log *undoLog) makeDir(dir string, agent owner, dataDir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+		return err
+	}
+	if err := log.makeDir(filepath.Dir(dir), agent, dataDir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	*log = append(*log, func() error { return os.Remove(dir) })
+	if dir != filepath.Clean(dataDir) {
+		return errors.Join(os.Chmod(dir, 0o755), safefile.SyncDir(dir)) //nolint:gosec // the agent has another user
+	}
+	if agent.known {
+		if err := os.Lchown(dir, agent.uid, agent.gid); err != nil {
+			return err
+		}
+	}
+	return safefile.SyncDir(dir)
+}
+
+// replace follows no link at path: the user of the agent could have put it there for root.
+func replace(path string, data []byte, mode fs.FileMode, o owner) error {
+	dir, err := filepath.EvalSymlinks(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	path = filepath.Join(dir, filepath.Base(path))
+	opts := safefile.Options{Mode: mode}
+	if o.known && os.Geteuid() == 0 {
+		opts.Chown = func(f *os.File) error { return f.Chown(o.uid, o.gid) }
+	}
+	safefile.RemoveLeftovers(path)
+	staged, err := safefile.Stage(path, data, opts)
+	if err != nil {
+		return err
+	}
+	defer staged.Discard()
+	if staged.Target() != path {
+		return notRegular(path)
+	}
+	if err := staged.Rename(); err != nil {
+		return err
+	}
+	return safefile.SyncDir(path)
+}
+
+func notRegular(path string) error {
+	return fmt.Errorf("%s must be replaced, but it is a link or no regular file; remove it", path)
+}
+
+func remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return safefile.SyncDir(path)
+}
+
+// removeNew returns a function that removes what is added to a directory from now on.
+func removeNew(dir string) func() error {
+	before, unreadable := os.ReadDir(dir)
+	return func() error {
+		after, err := os.ReadDir(dir)
+		if unreadable != nil {
+			return nil //nolint:nilerr // nothing is known to be new
+		}
+		for _, e := range after {
+			if !slices.ContainsFunc(before, func(old fs.DirEntry) bool { return old.Name() == e.Name() }) {
+				err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+			}
+		}
+		return err
+	}
+}
+
+// owner is the user and group of a file. The zero value stands for this process.
+type owner struct {
+	uid, gid int
+	known    bool
+}

@@ -1,0 +1,246 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/keyfile"
+	"github.com/gossip/gossip/agent/internal/nodedir"
+	"github.com/gossip/gossip/agent/internal/system/localuser"
+	"github.com/gossip/gossip/agent/invitation"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+const (
+	packageConfigDir = "/etc/gossip/agent.d"
+	packageDataDir   = "/var/lib/gossip"
+	// account is the user of the service, and the group of operators.
+	account = "gossip"
+	// settingsFile is read first, so that all other files override it.
+	settingsFile = "00-cluster.hcl"
+)
+
+// host is what a plan depends on.
+type host struct {
+	cfg     config.Config     // of the files
+	origins map[string]string // file and line of each setting
+	paths   paths
+	// settings is the text of paths.settings; "" if there is none.
+	settings string
+	stored   *invitation.Invitation
+	mark     string // the text of the founder's mark
+	used     bool   // an agent has run in the data directory
+
+	keyring keyringState
+	keys    [][]byte
+
+	node       string
+	bind       netip.AddrPort // with the options
+	advertise  netip.AddrPort // with the options; invalid if the agent chooses
+	candidates []netip.Addr
+	operators  string // the value for admin_group; "" if the system does not support it
+
+	service service
+	ready   bool
+	agent   client.Config
+	dnsUnit string // with Options.DNS
+}
+
+type paths struct{ settings, invitation, dataDir, keyring, mark string }
+
+// keyringState is how the keyring relates to the key of an invitation.
+type keyringState int
+
+const (
+	keyringFree    keyringState = iota // missing, or never used
+	keyringMatches                     // it has the key, or has had it
+	keyringForeign
+)
+
+// locate sets absolute directories, and checks that this host can start the service.
+func (o *Options) locate() (err error) {
+	const files = "add -no-start to only write the files, and then run 'gossip agent -config-dir DIR'"
+	switch {
+	case o.NoStart && o.DNS:
+		return errors.New("-dns needs a running agent, so it does not work with -no-start")
+	case !o.NoStart && !hasSystemd():
+		return errors.New("systemd does not run on this host; " + files)
+	case !o.NoStart && os.Geteuid() != 0:
+		return errors.New("only root can set up the service; use sudo, or " + files)
+	case o.ConfigDir == "" && runtime.GOOS == "windows":
+		return errors.New("name the directory for the settings with -config-dir")
+	}
+	if o.DataDir != "" {
+		if o.DataDir, err = filepath.Abs(o.DataDir); err != nil {
+			return err
+		}
+	}
+	o.ConfigDir, err = filepath.Abs(cmp.Or(o.ConfigDir, packageConfigDir))
+	return err
+}
+
+// inspect reads all that does not depend on the invitation.
+func inspect(ctx context.Context, opts Options) (h host, err error) {
+	var dirs []string
+	if _, err := os.Stat(opts.ConfigDir); !errors.Is(err, fs.ErrNotExist) {
+		dirs = []string{opts.ConfigDir}
+	}
+	if h.cfg, h.origins, err = config.LoadOrigins(dirs...); err != nil {
+		return h, fmt.Errorf("correct the settings first: %w", err)
+	}
+	if err := h.findPaths(opts); err != nil {
+		return h, err
+	}
+	if err := h.readFiles(opts); err != nil {
+		return h, withSudo(err)
+	}
+	if err := h.readAddresses(ctx, opts); err != nil {
+		return h, err
+	}
+	if localuser.Supported {
+		h.operators = "0" // root's group, which need not have a name
+		if _, err := user.LookupGroup(account); err == nil {
+			h.operators = account
+		}
+	}
+	if opts.NoStart {
+		return h, nil
+	}
+	if h.service, err = readService(ctx, opts.ConfigDir, h.paths.dataDir); err != nil {
+		return h, err
+	}
+	if h.service.active {
+		_, err := askAgent(ctx, h.agent)
+		h.ready = err == nil
+	}
+	if opts.DNS {
+		h.dnsUnit, err = resolverUnit(ctx, h.cfg)
+	}
+	return h, err
+}
+
+func (h *host) findPaths(opts Options) error {
+	dataDir := opts.DataDir
+	switch {
+	case h.cfg.DataDirSet && h.cfg.DataDir != "":
+		dataDir = h.cfg.DataDir
+	case h.cfg.DataDirSet:
+		return fmt.Errorf("an invited agent needs a data directory, but data_dir is empty in %s", h.origins["data_dir"])
+	case !opts.NoStart:
+		dataDir = cmp.Or(dataDir, packageDataDir)
+	}
+	if dataDir = cmp.Or(dataDir, config.DefaultDataDir()); dataDir == "" {
+		return errors.New("this user has no home directory; name the data directory with -data-dir")
+	}
+	if abs, _ := filepath.Abs(dataDir); opts.DataDir != "" && abs != opts.DataDir {
+		return fmt.Errorf("-data-dir contradicts data_dir = %q in %s; remove one of them", dataDir, h.origins["data_dir"])
+	}
+	h.paths = paths{
+		settings:   filepath.Join(opts.ConfigDir, settingsFile),
+		invitation: cmp.Or(h.cfg.InvitationFile, filepath.Join(opts.ConfigDir, "invitation")),
+		dataDir:    dataDir,
+		keyring:    cmp.Or(h.cfg.KeyringFile, filepath.Join(dataDir, config.KeyringName)),
+		mark:       filepath.Join(dataDir, nodedir.FounderFile),
+	}
+	for _, s := range []setting{{"data_dir", dataDir}, {"keyring_file", h.paths.keyring}, {"invitation_file", h.paths.invitation}} {
+		if !opts.NoStart && !filepath.IsAbs(s.value) {
+			return fmt.Errorf("%s in %s must be an absolute path", s.key, h.origins[s.key])
+		}
+	}
+	return nil
+}
+
+func (h *host) readFiles(opts Options) (err error) {
+	if h.settings, err = readOptional(h.paths.settings); err != nil {
+		return err
+	}
+	if h.mark, err = readOptional(h.paths.mark); err != nil {
+		return err
+	}
+	h.mark, h.used = strings.TrimSpace(h.mark), nodedir.Used(h.paths.dataDir)
+	text, err := readOptional(h.paths.invitation)
+	if err != nil || text == "" {
+		return err
+	}
+	inv, err := invitation.Parse(text)
+	if err != nil {
+		opts.Note(fmt.Sprintf("%s is damaged, and is not used.", h.paths.invitation))
+		return nil //nolint:nilerr // the keyring decides whether the host belongs to a cluster
+	}
+	// An agent that has run without this file does not belong to its cluster, unless Init was killed.
+	if h.cfg.InvitationFile != "" || !h.used || h.mark == inv.Store {
+		h.stored = &inv
+	}
+	return nil
+}
+
+func readOptional(path string) (string, error) {
+	text, err := textfile.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(text), err
+}
+
+func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
+	cfg := h.cfg
+	cfg.Bind, cfg.Advertise = cmp.Or(opts.Bind, cfg.Bind), cmp.Or(opts.Advertise, cfg.Advertise)
+	addrs, err := cfg.Addresses(ctx)
+	if err != nil {
+		return err
+	}
+	h.bind, h.advertise = addrs.Bind, addrs.Advertise
+	if !h.advertise.IsValid() && !h.bind.Addr().IsUnspecified() {
+		h.advertise = h.bind
+	}
+	h.agent = client.Config{Addr: addrs.RPC, AuthKey: cmp.Or(string(cfg.RPCAuth), opts.Token)}
+	if !strings.HasPrefix(addrs.RPC, "unix://") {
+		if h.agent.Addr, err = config.Reachable(addrs.RPC); err != nil {
+			return err
+		}
+	}
+	if h.node = cmp.Or(opts.Node, cfg.NodeName); h.node == "" {
+		if h.node, err = os.Hostname(); err != nil {
+			return fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
+		}
+	}
+	h.candidates, err = advertise.Candidates()
+	return err
+}
+
+// readKeyring compares the keyring with the key of an invitation.
+func (h *host) readKeyring(key []byte) error {
+	replace, err := keyfile.Check(h.paths.keyring, h.paths.dataDir, key)
+	switch {
+	case errors.Is(err, keyfile.ErrOtherCluster):
+		h.keyring = keyringForeign
+	case errors.Is(err, keyfile.ErrDamaged):
+		return fmt.Errorf("%s is empty or damaged; delete it, and run the command again", h.paths.keyring)
+	case err != nil:
+		return withSudo(err)
+	case !replace:
+		h.keyring = keyringMatches
+		h.keys, err = keyfile.Read(h.paths.keyring)
+		return err
+	}
+	return nil
+}
+
+func withSudo(err error) error {
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() > 0 {
+		return fmt.Errorf("%w; use sudo, or name other directories with -config-dir and -data-dir", err)
+	}
+	return err
+}

@@ -1,0 +1,241 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/keyfile"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// role is what a host is for the cluster of an invitation.
+type role int
+
+const (
+	joiner  role = iota
+	founder      // its agent has not started yet
+	member       // its agent has run with the name and the key
+)
+
+// decision is what follows from the files of a host, without the network.
+type decision struct {
+	role       role
+	move       bool                  // the host belongs to another cluster
+	invitation invitation.Invitation // to store
+	seeds      []string              // that the agent will use
+}
+
+// decide returns an error if the host or its settings contradict the invitation.
+func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
+	if err := checkSettings(h, inv, opts); err != nil {
+		return decision{}, err
+	}
+	name := h.cfg.Cluster
+	if h.stored != nil {
+		name = h.stored.Cluster
+	}
+	sameStore := h.stored != nil && h.stored.Store == inv.Store
+	d := decision{invitation: inv}
+	d.move = h.keyring == keyringForeign || h.used && (name != inv.Cluster || h.keyring == keyringFree && !sameStore)
+	switch {
+	case d.move && !opts.Move:
+		return d, otherCluster(name, inv, sameStore, opts)
+	case h.used && !d.move && h.keyring == keyringMatches && h.mark != inv.Store:
+		d.role = member
+	case opts.Found || h.mark == inv.Store:
+		d.role = founder
+	}
+	// A new invitation may have better seeds for an agent that waits. One with a retired key is older.
+	current := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
+	if h.stored != nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (h.ready || !current) {
+		d.invitation = *h.stored
+	}
+	if len(opts.Seeds) > 0 {
+		d.invitation.Seeds = opts.Seeds
+		if sameStore && !slices.ContainsFunc(opts.Seeds, func(seed string) bool { return !slices.Contains(h.stored.Seeds, seed) }) {
+			d.invitation.Seeds = h.stored.Seeds // a founder may have added itself
+		}
+	}
+	if d.seeds = h.cfg.RetryJoin; len(d.seeds) == 0 {
+		d.seeds = d.invitation.Seeds
+	}
+	return d, nil
+}
+
+func checkSettings(h host, inv invitation.Invitation, opts Options) error {
+	switch {
+	case h.cfg.EncryptKey != "":
+		return fmt.Errorf("an invited agent keeps its keys in a keyring file; remove encrypt_key from %s", h.origins["encrypt_key"])
+	case h.cfg.Cluster != "" && h.cfg.Cluster != inv.Cluster:
+		return fmt.Errorf("cluster = %q in %s contradicts %s; remove that setting", h.cfg.Cluster, h.origins["cluster"], describe(inv.Cluster))
+	}
+	for _, o := range h.options(opts) {
+		if origin := h.origins[o.key]; origin != "" && !strings.HasPrefix(origin, "'"+h.paths.settings+"'") {
+			return fmt.Errorf("%s is set to another value in %s; remove that setting, or the option", o.key, origin)
+		}
+	}
+	for i, text := range slices.Concat(opts.Seeds, inv.Seeds) {
+		if _, err := config.ParseSeed(text, 0); err != nil {
+			return fmt.Errorf("seed %d is invalid: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts Options) error {
+	const move = "add -move: the host then leaves its cluster, and keeps a copy of its entries"
+	switch {
+	case opts.Found:
+		return fmt.Errorf("this host belongs to %s already, and 'gossip invite' invites others to it. To found a new one, %s", describe(name), move)
+	case sameStore && name == inv.Cluster:
+		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. If the invitation is old, " +
+			"the host does not need it. If the host has missed a change of the key, add -move")
+	case name == inv.Cluster:
+		return errors.New("this host has run with other keys than that of the invitation. If it belongs to another cluster, or has missed a change of the key, " + move)
+	}
+	return fmt.Errorf("this host belongs to %s, and the invitation is to %s. To move the host, %s", describe(name), describe(inv.Cluster), move)
+}
+
+func describe(cluster string) string {
+	if cluster == "" {
+		return "a cluster without a name"
+	}
+	return fmt.Sprintf("the cluster %q", cluster)
+}
+
+// plan is all that changes before the service starts.
+type plan struct {
+	files      []file // in the order of writing
+	leave      bool
+	alone      bool                  // the host joins, but has no other seed than itself
+	invitation invitation.Invitation // with the key that encrypts
+	notes      []string
+}
+
+// file is the new content of a path.
+type file struct {
+	path   string
+	data   []byte // nil removes it
+	secret bool   // only the user of the agent may read it
+}
+
+// makePlan lists the files that differ. The invitation follows the mark and the keyring, because a
+// second Init takes it as the sign that the cluster is founded.
+func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
+	p := plan{leave: d.move, alone: d.role == joiner && found.onlySelf, invitation: d.invitation, notes: respected(h, d, opts)}
+	settings := h.options(opts)
+	if d.role == founder || d.role == joiner && !opts.NoStart { // an image may run on another host
+		addr, implied, err := h.address(found.sources)
+		if err != nil {
+			return p, err
+		}
+		if !implied {
+			settings = append(settings, setting{"advertise", strings.TrimSuffix(addr.String(), ":"+strconv.Itoa(config.DefaultBindPort))})
+		}
+		if d.role == founder {
+			if p.invitation.Seeds, err = h.founderSeeds(d.invitation.Seeds, addr, found); err != nil {
+				return p, err
+			}
+		}
+	}
+	text, err := p.invitation.Encode()
+	if err != nil {
+		return p, err
+	}
+
+	switch store := p.invitation.Store; {
+	case d.role == founder && h.mark != store:
+		p.files = append(p.files, file{h.paths.mark, []byte(store), true})
+	case h.mark != "" && h.mark != store:
+		p.files = append(p.files, file{path: h.paths.mark})
+	}
+	if d.move || h.keyring != keyringMatches {
+		p.files = append(p.files, file{path: keyfile.HistoryPath(h.paths.keyring)}, file{h.paths.keyring, keyfile.Encode(p.invitation.Key), true})
+	} else {
+		p.invitation.Key = h.keys[0]
+	}
+	if !h.stores(text) {
+		p.files = append(p.files, file{h.paths.invitation, []byte(text + "\n"), true})
+	}
+	if next := h.settingsText(settings); next != h.settings {
+		p.files = append(p.files, file{path: h.paths.settings, data: []byte(next)})
+	}
+	return p, nil
+}
+
+// founderSeeds adds the address of the founder if it needs that: an agent with seeds is not ready
+// before one of them has answered.
+func (h host) founderSeeds(seeds []string, addr netip.AddrPort, found survey) ([]string, error) {
+	replaced := len(h.cfg.RetryJoin) > 0
+	switch {
+	case replaced && !found.self && !slices.ContainsFunc(h.cfg.RetryJoin, config.IsSeedCommand):
+		return nil, fmt.Errorf("retry_join in %s lists only other hosts; add %s, or remove that setting", h.origins["retry_join"], addr)
+	case len(seeds) > 0 && (found.self && !replaced || slices.Contains(seeds, addr.String())):
+		return seeds, nil
+	case addr.Port() == 0:
+		return nil, errors.New("other hosts cannot find port 0; name a port with -bind")
+	}
+	return append(slices.Clone(seeds), addr.String()), nil
+}
+
+func (h host) stores(text string) bool {
+	if h.stored == nil {
+		return false
+	}
+	stored, err := h.stored.Encode()
+	return err == nil && stored == text
+}
+
+// address returns the address of the agent for other hosts. implied means that the agent finds it
+// without a further setting. sources are the addresses from which the host reaches the seeds.
+func (h host) address(sources []netip.Addr) (addr netip.AddrPort, implied bool, err error) {
+	if h.advertise.IsValid() {
+		return h.advertise, true, nil
+	}
+	candidates := h.candidates
+	if slices.ContainsFunc(candidates, netip.Addr.Is4) {
+		candidates = slices.DeleteFunc(slices.Clone(candidates), netip.Addr.Is6)
+	}
+	only := len(candidates) == 1 && candidates[0].IsPrivate()
+	sources = slices.Compact(slices.SortedFunc(slices.Values(sources), netip.Addr.Compare))
+	switch {
+	case len(sources) == 1:
+		return netip.AddrPortFrom(sources[0], h.bind.Port()), only && sources[0] == candidates[0], nil
+	case only:
+		return netip.AddrPortFrom(candidates[0], h.bind.Port()), true, nil
+	case len(candidates) == 0:
+		return addr, false, errors.New("this host has no address in a network; name one with -bind")
+	case len(candidates) == 1:
+		return addr, false, fmt.Errorf("this host has only a public address; to use it, add -advertise %s", candidates[0])
+	}
+	return addr, false, fmt.Errorf("this host has several addresses: %s; name the one for the cluster with -advertise, or with -bind to listen only there",
+		strings.Trim(fmt.Sprint(candidates), "[]"))
+}
+
+// respected describes what is not as a user of the command may expect.
+func respected(h host, d decision, opts Options) (notes []string) {
+	if len(h.cfg.RetryJoin) > 0 {
+		notes = append(notes, fmt.Sprintf("retry_join in %s replaces the seeds of the invitation.", h.origins["retry_join"]))
+	}
+	if h.cfg.AcceptsPlaintext() {
+		notes = append(notes, fmt.Sprintf("encrypt_mode in %s lets hosts without the key join.", h.origins["encrypt_mode"]))
+	}
+	if open := h.settings == "" && h.cfg.RPCAuth == "" && h.cfg.DefaultLevel == ""; open && h.operators == "" {
+		notes = append(notes, "All users of this host can operate the cluster. To restrict them, set default_level, and use tokens.")
+	} else if open && h.used {
+		notes = append(notes, "Local users outside admin_group can now only read. To let them register services again, set default_level = \"write\".")
+	}
+	if opts.NoStart && d.role == joiner && !h.advertise.IsValid() && len(h.candidates) > 1 {
+		notes = append(notes, "This host has several addresses. The agent chooses one, unless you add -advertise or -bind.")
+	}
+	if opts.NoStart && d.move {
+		notes = append(notes, "Unless the agent has left with 'gossip leave', its old cluster lists it as failed, and it needs 'gossip cluster adopt' after its start.")
+	}
+	return notes
+}

@@ -1,0 +1,140 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/dns/dnspath"
+	"github.com/gossip/gossip/agent/internal/dns/dnssnippet"
+	"github.com/gossip/gossip/dnsserver/dnsclient"
+)
+
+const (
+	dnsUnit     = "gossip-dns.service"
+	dnsUnitPath = "/etc/systemd/system/" + dnsUnit
+	// dnsUnitHead marks the unit as this package's. The scripts of the Linux packages look for it, too.
+	dnsUnitHead = "# Written by 'gossip init -dns' or 'gossip join -dns'.\n"
+
+	resolvConf   = "/etc/resolv.conf"
+	resolvedStub = "127.0.0.53:53"
+	dnsTimeout   = 10 * time.Second
+)
+
+// resolverUnit returns the unit that forwards the zone, if programs of this host use systemd-resolved.
+func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
+	const other = "; leave out -dns, and configure the resolver with 'gossip dns snippet'"
+	props, err := showUnit(ctx, "systemd-resolved.service")
+	if err != nil {
+		return "", err
+	}
+	if !props.service().active {
+		return "", errors.New("-dns needs systemd-resolved, which does not run on this host" + other)
+	}
+	if servers, _ := dnspath.Resolvers(resolvConf); len(servers) == 0 || servers[0] != resolvedStub {
+		return "", errors.New("-dns needs systemd-resolved, but " + resolvConf + " does not name 127.0.0.53 first" + other)
+	}
+	if _, err := exec.LookPath("ip"); err != nil {
+		return "", errors.New("-dns needs the program ip; install iproute2")
+	}
+	addr, err := loopbackDNS(cfg)
+	if err != nil {
+		return "", fmt.Errorf("%w%s", err, other)
+	}
+	text, err := dnssnippet.Render("systemd-resolved", dnssnippet.Params{Zone: cfg.DNSZone, Addr: addr, Service: "web"})
+	_, text, _ = strings.Cut(text, "\n") // the first line says how to install it
+	return dnsUnitHead + text, err
+}
+
+func loopbackDNS(cfg config.Config) (netip.AddrPort, error) {
+	for _, text := range config.SplitDNSAddr(cfg.DNSAddr) {
+		text, _ = config.ExpandDNSAddr(text)
+		text, _ = config.Reachable(text)
+		if addr, err := netip.ParseAddrPort(text); err == nil && addr.Addr().IsLoopback() && addr.Port() != 0 {
+			return addr, nil
+		}
+	}
+	return netip.AddrPort{}, errors.New("-dns needs a loopback address in dns_addr")
+}
+
+// forwardDNS installs and tests the unit. It keeps one that the operator has written.
+func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err error) {
+	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	defer cancel()
+	var log undoLog
+	if changed, err = h.installDNS(steps, &log); err == nil && !opts.NoWait {
+		err = h.awaitDNS(ctx)
+	}
+	if err != nil {
+		return false, log.undo(fmt.Errorf("the agent runs, but the resolver was not set up: %w", err))
+	}
+	return changed, nil
+}
+
+func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err error) {
+	control := func(args ...string) func() error { return func() error { return systemctl(ctx, args...) } }
+	props, err := showUnit(ctx, dnsUnit)
+	if err != nil {
+		return false, err
+	}
+	was := props.service()
+	old, err := os.ReadFile(dnsUnitPath)
+	write := errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(string(old), dnsUnitHead) && string(old) != h.dnsUnit
+	if write {
+		if was.active {
+			*log = append(*log, control("start", dnsUnit))
+			if err := systemctl(ctx, "stop", dnsUnit); err != nil { // the old unit removes its link
+				return false, err
+			}
+		}
+		*log = append(*log, control("daemon-reload"))
+		if err := log.change(file{path: dnsUnitPath, data: []byte(h.dnsUnit)}, owner{}, ""); err != nil {
+			return false, err
+		}
+	}
+	if !write && was.active && was.enabled {
+		return false, nil
+	}
+	if write || !was.active {
+		*log = append(*log, control("stop", dnsUnit))
+	}
+	if !was.enabled {
+		*log = append(*log, control("disable", dnsUnit))
+	}
+	return true, systemctl(ctx, "enable", "--now", dnsUnit) // it also reloads the units
+}
+
+// awaitDNS returns the fault that 'gossip dns check' finds, unless it ends soon.
+func (h host) awaitDNS(ctx context.Context) (last error) {
+	addr, err := loopbackDNS(h.cfg)
+	if err != nil {
+		return err
+	}
+	limit, cancel := context.WithTimeout(ctx, dnsTimeout)
+	defer cancel()
+	for {
+		findings, code := dnspath.Check(ctx, dnspath.Config{
+			Server: addr.String(), Zone: strings.TrimSuffix(h.cfg.DNSZone, ".") + ".", Resolvers: []string{resolvedStub},
+			Ask: dnsclient.Ask, Lookup: dnspath.Lookup,
+		})
+		if code == dnspath.CodeOK {
+			return nil
+		}
+		last = errors.New("programs do not find the names of the zone")
+		if i := slices.IndexFunc(findings, func(f api.Finding) bool { return f.Level == api.LevelFault }); i >= 0 {
+			last = fmt.Errorf("%w: %s", last, findings[i].Text)
+		}
+		if !pause(limit, seedPause) {
+			return last
+		}
+	}
+}

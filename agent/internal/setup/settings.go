@@ -1,0 +1,62 @@
+package setup
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const settingsHead = "# Written by 'gossip init' or 'gossip join'. The other files in this directory override these settings.\n"
+
+// setting is a key with a text.
+type setting struct{ key, value string }
+
+// options returns the settings that the options change.
+func (h host) options(opts Options) (list []setting) {
+	for _, o := range []struct{ key, given, present string }{
+		{"node_name", opts.Node, h.cfg.NodeName}, {"bind", opts.Bind, h.cfg.Bind}, {"advertise", opts.Advertise, h.cfg.Advertise},
+	} {
+		if o.given != "" && o.given != o.present {
+			list = append(list, setting{o.key, o.given})
+		}
+	}
+	return list
+}
+
+// settingsText returns the settings file with changed settings, and with those that no file has.
+func (h host) settingsText(changed []setting) string {
+	text := h.settings
+	put := func(key, value string) {
+		line := key + " = " + value + "\n"
+		switch old := regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=.*\n?`); {
+		case old.MatchString(text):
+			text = old.ReplaceAllLiteralString(text, line)
+		case strings.HasSuffix(text, "\n"):
+			text += line
+		default:
+			text += "\n" + line
+		}
+	}
+	add := func(key, value string) {
+		if h.origins[key] == "" {
+			put(key, value)
+		}
+	}
+	if text == "" {
+		text = settingsHead
+	}
+	add("invitation_file", strconv.Quote(h.paths.invitation))
+	add("data_dir", strconv.Quote(h.paths.dataDir))
+	add("keyring_file", strconv.Quote(h.paths.keyring))
+	if h.settings == "" { // later, a missing line is the choice of the operator
+		add("cluster_tokens", "true")
+		if h.operators != "" && h.cfg.RPCAuth == "" { // rpc_auth is stricter
+			add("admin_group", strconv.Quote(h.operators))
+			add("default_level", `"read"`)
+		}
+	}
+	for _, s := range changed {
+		put(s.key, strconv.Quote(s.value))
+	}
+	return text
+}

@@ -1,0 +1,136 @@
+// Package setup makes a host the founder or a member of a cluster. It writes the settings, the
+// invitation and the keyring, and starts the systemd service.
+//
+// All checks precede the first change. The service is stopped while its files change, and they are
+// written in an order that lets a second run finish the work of a killed one.
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// DefaultTimeout covers the time in which members find a rebuilt seed.
+const DefaultTimeout = time.Minute
+
+// Options describe the host. The zero value joins with the directories of the package.
+type Options struct {
+	// Found leaves the founder's mark, unless the host is a member already. If no seed of the
+	// invitation leads to this host, it becomes a further one.
+	Found bool
+
+	ConfigDir, DataDir    string
+	Node, Bind, Advertise string   // settings; "" keeps the present ones
+	Seeds                 []string // replace those of the invitation
+
+	DNS     bool // forward the zone from systemd-resolved to the agent
+	Move    bool // leave another cluster
+	NoStart bool // only write files
+	NoWait  bool // wait neither for a seed nor for the agent
+
+	Timeout time.Duration // for a seed, and again for the agent; 0 is DefaultTimeout
+	Token   string        // for an agent that requires one
+	// Note receives what the user should know meanwhile. It may be nil.
+	Note func(text string)
+}
+
+// Result describes the host after Run.
+type Result struct {
+	// Invitation is that of the host, with the key that encrypts now.
+	Invitation invitation.Invitation
+	ConfigDir  string
+	Agent      client.Config // connects to the agent
+	Changed    bool          // a file was written, or a service was started
+	Members    int           // live members; 0 with NoStart and NoWait
+}
+
+// Init founds a cluster with a new key. A host that has an invitation to a cluster of this name keeps
+// it, and does not found again.
+func Init(ctx context.Context, name string, opts Options) (Result, error) {
+	return run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
+		if h.stored != nil && h.stored.Cluster == name {
+			return *h.stored, false, nil
+		}
+		inv, err := invitation.New(name, nil)
+		return inv, true, err
+	})
+}
+
+// Run founds or joins the cluster of an invitation, and returns when the agent is ready. If the agent
+// has started, an error leaves it running. Otherwise it leaves the host as it was.
+func Run(ctx context.Context, inv invitation.Invitation, opts Options) (Result, error) {
+	return run(ctx, opts, func(host) (invitation.Invitation, bool, error) { return inv, opts.Found, nil })
+}
+
+func run(ctx context.Context, opts Options, choose func(host) (inv invitation.Invitation, found bool, err error)) (Result, error) {
+	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
+	if opts.Note == nil {
+		opts.Note = func(string) {}
+	}
+	if err := opts.locate(); err != nil {
+		return Result{}, unchanged(err)
+	}
+	unlock, err := lockDir(opts.ConfigDir)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	defer unlock()
+	h, err := inspect(ctx, opts)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	var inv invitation.Invitation
+	if inv, opts.Found, err = choose(h); err != nil {
+		return Result{}, unchanged(err)
+	}
+	p, err := prepare(ctx, h, inv, opts)
+	if err != nil {
+		return Result{}, unchanged(err)
+	}
+	for _, note := range p.notes {
+		opts.Note(note)
+	}
+	result := Result{Invitation: p.invitation, ConfigDir: opts.ConfigDir, Agent: h.agent, Changed: len(p.files) > 0}
+	if opts.NoStart {
+		_, err := h.write(p.files)
+		return result, unchanged(err)
+	}
+	result.Changed = result.Changed || !h.service.active || !h.service.enabled
+	if result.Members, err = h.start(ctx, p, opts); err != nil || !opts.DNS {
+		return result, err
+	}
+	changed, err := h.forwardDNS(ctx, opts)
+	result.Changed = result.Changed || changed
+	return result, err
+}
+
+// prepare makes all checks, and returns the plan.
+func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Options) (plan, error) {
+	if err := h.readKeyring(inv.Key); err != nil {
+		return plan{}, err
+	}
+	d, err := decide(h, inv, opts)
+	if err != nil {
+		return plan{}, err
+	}
+	var found survey
+	if d.role != member {
+		if found, err = h.survey(ctx, d, opts); err != nil {
+			return plan{}, err
+		}
+	}
+	return makePlan(h, d, found, opts)
+}
+
+func unchanged(err error) error {
+	if err == nil || errors.Is(err, errUndo) {
+		return err
+	}
+	return fmt.Errorf("%w. Nothing was changed", err)
+}

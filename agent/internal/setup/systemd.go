@@ -1,0 +1,105 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const agentUnit = "gossip.service"
+
+// service is the state of a unit.
+type service struct{ active, enabled bool }
+
+// hasSystemd is sd_booted(3).
+func hasSystemd() bool {
+	_, err := os.Stat("/run/systemd/system")
+	return err == nil
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+	}
+	return nil
+}
+
+// properties are those of a unit.
+type properties map[string]string
+
+func showUnit(ctx context.Context, unit string) (properties, error) {
+	out, err := exec.CommandContext(ctx, "systemctl", "show", unit,
+		"--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectSystem,ReadWritePaths,StateDirectory").Output()
+	if err != nil {
+		return nil, fmt.Errorf("systemctl show %s: %w", unit, err)
+	}
+	props := properties{}
+	for line := range strings.Lines(string(out)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		props[key] = value
+	}
+	return props, nil
+}
+
+func (p properties) service() service {
+	return service{active: p["ActiveState"] == "active" || p["ActiveState"] == "reloading", enabled: p["UnitFileState"] == "enabled"}
+}
+
+func readService(ctx context.Context, configDir, dataDir string) (service, error) {
+	props, err := showUnit(ctx, agentUnit)
+	if err != nil {
+		return service{}, err
+	}
+	return props.service(), props.checkAgent(configDir, dataDir)
+}
+
+// overriding matches the flags that would replace the settings of this package.
+var overriding = regexp.MustCompile(` --?(data-dir|keyring-file|invitation-file|encrypt|cluster)[= ]`)
+
+// checkAgent returns an error unless the unit of the agent would use the directories.
+func (p properties) checkAgent(configDir, dataDir string) error {
+	writable := strings.Fields(p["ReadWritePaths"])
+	for _, name := range strings.Fields(p["StateDirectory"]) {
+		writable = append(writable, "/var/lib/"+name)
+	}
+	hasData := func(dir string) bool {
+		return strings.HasPrefix(filepath.Clean(dataDir)+"/", strings.TrimSuffix(strings.TrimLeft(dir, "-+"), "/")+"/")
+	}
+	switch flag := overriding.FindStringSubmatch(p["ExecStart"]); {
+	case p["LoadState"] == "not-found":
+		return errors.New("this host has no " + agentUnit + "; install the package, or add -no-start to only write the files")
+	case p["LoadState"] != "loaded":
+		return fmt.Errorf("%s is %s; see 'systemctl status gossip'", agentUnit, p["LoadState"])
+	case !regexp.MustCompile(`-config-dir[= ]` + regexp.QuoteMeta(configDir) + `/? `).MatchString(p["ExecStart"]):
+		return fmt.Errorf("%s does not read %s; name its directory with -config-dir, or add -no-start to only write the files", agentUnit, configDir)
+	case flag != nil:
+		return fmt.Errorf("%s starts the agent with -%s; move that into a file in %s", agentUnit, flag[1], configDir)
+	case p["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, hasData):
+		return fmt.Errorf("%s cannot write to %s; add it to ReadWritePaths of the unit", agentUnit, dataDir)
+	}
+	return nil
+}
+
+// lastError returns the error with which the agent has ended since a time, or "".
+func lastError(ctx context.Context, since time.Time) (text string) {
+	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run()
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", agentUnit, "--output", "cat", "--since", "@"+strconv.FormatInt(since.Unix(), 10)).Output()
+	for line := range strings.Lines(string(out)) {
+		message, ok := strings.CutPrefix(strings.TrimSpace(line), "==> ")
+		if ok && !progress.MatchString(message) {
+			text = message
+		}
+	}
+	return text
+}
+
+// progress matches the messages of the agent that are no errors.
+var progress = regexp.MustCompile(`^(Starting gossip|gossip agent running|Log data|Caught signal)`)
