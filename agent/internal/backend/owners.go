@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,14 +16,15 @@ import (
 // import does.
 type owner struct {
 	prefix   string      // of its row in package kv
+	what     string      // for messages
 	access   access.Kind // a writer must be allowed to change all of these
 	validate func(key string, value []byte) error
 	catchUp  func(*Config) // returns when the part has applied the present entries
 }
 
 var owners = []owner{
-	{kv.ExternalPrefix, access.Services, external.Validate, func(c *Config) { c.Externals.CatchUp() }},
-	{kv.FailoverPrefix, access.Failover, failover.Validate, func(c *Config) { c.Sites.CatchUp() }},
+	{kv.ExternalPrefix, "external services", access.Services, external.Validate, func(c *Config) { c.Externals.CatchUp() }},
+	{kv.FailoverPrefix, "failover rules", access.Failover, failover.Validate, func(c *Config) { c.Sites.CatchUp() }},
 }
 
 // concerns reports whether a write can change keys of the owner. A prefix includes internal keys only
@@ -38,8 +40,12 @@ func (s Session) askOwners(w api.KVWrite) error {
 			continue
 		}
 		err := s.allow(access.Change, o.access, "")
-		if err == nil && !w.Delete {
+		switch {
+		case err != nil:
+		case !w.Delete:
 			err = o.validate(w.Key, w.Value)
+		case !strings.HasPrefix(w.Key, o.prefix):
+			err = fmt.Errorf("nothing was deleted: the prefix %q includes all %s; to delete these, name the prefix %s", w.Key, o.what, o.prefix)
 		}
 		if err != nil {
 			return err

@@ -23,8 +23,10 @@ func TestAWriteConcernsOnlyTheOwnerOfItsKeys(t *testing.T) {
 		{api.KVWrite{Key: "_failover/web", Value: []byte(`{"service":"web","sites":["us"]}`)}, "_failover/", "<nil>"},
 		{api.KVWrite{Key: "_failover/web", Delete: true}, "_failover/", "<nil>"},
 		{deletion(""), "", "<nil>"},
-		{deletion("_fail"), "_failover/", "<nil>"},
-		{deletion("_"), "_external/_failover/", "<nil>"},
+		{deletion("_fail"), "_failover/", "includes all failover rules"},
+		{deletion("_"), "_external/_failover/", "includes all external services; to delete these, name the prefix _external/"},
+		{deletion("_external/"), "_external/", "<nil>"},
+		{deletion("_external/rds/"), "_external/", "<nil>"},
 	} {
 		concerned := ""
 		for _, o := range owners {
