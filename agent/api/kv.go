@@ -194,6 +194,9 @@ type KVStatusRequest struct {
 	Handled bool
 	// Version, unless 0, is the version that the key must keep on this agent. Otherwise the wait ends, and OK is false.
 	Version uint64
+	// Once accepts a member that had the same as this agent at any time during the request, so that
+	// further changes cannot prolong the wait. Earlier agents ignore it.
+	Once bool `codec:",omitempty"`
 }
 
 // KVStatusResponse has the state of all members that are not failed or gone, sorted by name.

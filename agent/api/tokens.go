@@ -56,7 +56,9 @@ type TokenResponse struct {
 }
 
 // TokenExportRequest reads the tokens of the cluster. It fails if the agent may lack some.
-type TokenExportRequest struct{}
+type TokenExportRequest struct {
+	Stale bool `json:"stale,omitempty"` // as in KVListRequest
+}
 
 // TokenExportResponse has one line of text for each token and each revocation. The lines have hashes,
 // and no secrets. Keep them as they are, and in their order.

@@ -20,7 +20,7 @@ func waits(command string) bool {
 	switch command {
 	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave, api.CommandGate,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
-		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch,
+		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch, api.CommandKVReaders,
 		api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:
 		return true
 	}

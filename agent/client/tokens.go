@@ -23,8 +23,8 @@ func (c *Client) TokenRemove(ctx context.Context, req api.TokenRemoveRequest) (a
 }
 
 // TokenExport returns the tokens and revocations of the cluster, for TokenImport.
-func (c *Client) TokenExport(ctx context.Context) ([]string, error) {
-	resp, err := call[api.TokenExportResponse](ctx, c, api.CommandTokenExport, api.TokenExportRequest{})
+func (c *Client) TokenExport(ctx context.Context, req api.TokenExportRequest) ([]string, error) {
+	resp, err := call[api.TokenExportResponse](ctx, c, api.CommandTokenExport, req)
 	return resp.Records, err
 }
 

@@ -60,6 +60,7 @@ type action func(ctx context.Context, args []string) error
 func commands() []*command {
 	return []*command{
 		agentCommand(),
+		backupCommand(),
 		clusterCommand(),
 		completionCommand(),
 		dnsCommand(),
@@ -82,6 +83,7 @@ func commands() []*command {
 		reachabilityCommand(),
 		reloadCommand(),
 		resolveCommand(),
+		restoreCommand(),
 		rolloutCommand(),
 		rttCommand(),
 		serviceCommand(),

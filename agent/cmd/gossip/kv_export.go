@@ -6,6 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -34,7 +36,8 @@ func kvExportCommand() *command {
 		args:     "[options] [prefix]",
 		synopsis: "Print entries as JSON for 'kv import'",
 		help: `Print all entries, or the entries with a prefix, in the JSON format of 'consul kv export'. If the
-agent may lack entries of its cluster, nothing is printed, and the exit code is 1.`,
+agent may lack entries of its cluster, nothing is printed, and the exit code is 1. If the output goes
+to an empty file, only its owner can read it afterwards. For a backup, use 'gossip backup'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			rpc := c.rpcFlags(fs)
 			stale := fs.Bool("stale", false, "Export what the agent has, even if it is isolated or may lack entries")
@@ -49,24 +52,36 @@ agent may lack entries of its cluster, nothing is printed, and the exit code is 
 }
 
 func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, stale bool) error {
-	var entries []api.Entry
+	entries, err := c.readEntries(ctx, cl, prefix, stale)
+	if err != nil {
+		if !stale && !errors.Is(err, client.ErrAuth) {
+			err = fmt.Errorf("%w; -stale exports what this agent has", err)
+		}
+		return failed("Error reading entries", err)
+	}
+	c.protectOutput()
+	if err := export.Write(c.stdout, slices.Values(entries)); err != nil {
+		return failed("Error writing the export", err)
+	}
+	return nil
+}
+
+// readEntries returns the entries of an export, and then the marks of keys without a value.
+func (c *cli) readEntries(ctx context.Context, cl *client.Client, prefix string, stale bool) (entries []api.Entry, err error) {
 	progress := progressLog{out: c.stderr, last: time.Now()} // a quick backup by cron prints nothing
 	for page, err := range cl.KVExport(ctx, prefix, stale) {
 		if err != nil {
-			if !stale && !errors.Is(err, client.ErrAuth) {
-				err = fmt.Errorf("%w; -stale exports what this agent has", err)
-			}
-			return failed("Error reading entries", err)
+			return nil, err
 		}
 		entries = append(entries, page...)
 		progress.printf("Read %d entries\n", len(entries))
 	}
 	if err := kvKnowsCluster(ctx, cl); err != nil && !stale { // earlier agents do not check that
-		return failed("Error reading entries", err)
+		return nil, err
 	}
 	protected, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: prefix, Stale: true})
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
-		return failed("Error reading the protected keys", err)
+		return nil, err
 	}
 	listed := entries
 	for _, key := range protected {
@@ -74,10 +89,23 @@ func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, st
 			entries = append(entries, api.Entry{Key: key, Protected: true, Deleted: true})
 		}
 	}
-	if err := export.Write(c.stdout, slices.Values(entries)); err != nil {
-		return failed("Error writing the export", err)
+	return entries, nil
+}
+
+// protectOutput lets only its owner read the file that the shell has created for standard output. A
+// file with content, such as a log, keeps its mode.
+func (c *cli) protectOutput() {
+	f, ok := c.stdout.(*os.File)
+	if !ok || runtime.GOOS == "windows" {
+		return
 	}
-	return nil
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Size() > 0 || info.Mode()&0o077 == 0 {
+		return
+	}
+	if err := f.Chmod(info.Mode() &^ 0o077); err != nil {
+		fmt.Fprintf(c.stderr, "warning: other users may be able to read the output: %v\n", err)
+	}
 }
 
 // kvKnowsCluster returns an error while the agent has not found its cluster.

@@ -47,8 +47,10 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 				var plan importPlan
 				// An agent closes the connection after a command that it does not know.
 				err = rpc.with(ctx, func(cl *client.Client) (err error) {
-					plan, err = c.planImport(ctx, cl, entries, o)
-					return err
+					if plan, err = c.planImport(ctx, cl, entries, o); err != nil {
+						return failed(nothingImported, err)
+					}
+					return nil
 				})
 				switch {
 				case errors.Is(err, client.ErrUnsupported) && *o.check:
@@ -62,13 +64,17 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 				if err := c.reviewImport(plan, input, o); err != nil || *o.check {
 					return err
 				}
-				return rpc.with(ctx, func(cl *client.Client) error { return c.kvImport(ctx, cl, plan, *o.force) })
+				return rpc.with(ctx, func(cl *client.Client) error { return c.kvImport(ctx, cl, plan, o) })
 			}
 		},
 	}
 }
 
-type importOptions struct{ force, check, skipProtected *bool }
+type importOptions struct {
+	force, check, skipProtected *bool
+	keepRollouts                bool // a key with a running rollout counts as protected
+	founding                    bool // the agent waits for these entries, so it is no surprise that it lacks them
+}
 
 const (
 	nothingImported = "Nothing was imported"
@@ -82,12 +88,15 @@ const (
 	batchOverhead = 100
 )
 
-func (c *cli) readExport(arg string) ([]api.Entry, error) {
+func (c *cli) readExport(arg string) ([]api.Entry, error) { return parseInput(c, arg, export.Parse) }
+
+// parseInput reads an export or a backup from FILE, @FILE, or with - from standard input.
+func parseInput[T any](c *cli, arg string, parse func([]byte) (T, error)) (result T, err error) {
 	in, name := c.stdin, inputName(arg)
 	if arg != "-" {
 		f, err := os.Open(name)
 		if err != nil {
-			return nil, err
+			return result, err
 		}
 		defer func() { _ = f.Close() }()
 		in = f
@@ -98,15 +107,14 @@ func (c *cli) readExport(arg string) ([]api.Entry, error) {
 			limit = maxImport
 		}
 	}
-	var entries []api.Entry
 	text, err := textfile.Read(in, limit)
 	if err == nil {
-		entries, err = export.Parse(text)
+		result, err = parse(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return result, fmt.Errorf("%s: %w", name, err)
 	}
-	return entries, nil
+	return result, nil
 }
 
 // batches splits entries into parts that fit into a request.
@@ -131,22 +139,31 @@ func batches(entries []api.Entry) iter.Seq[[]api.Entry] {
 
 // importPlan is what an import does.
 type importPlan struct {
-	// writes are in the order in which they fit: first those that free room.
+	// writes are in the order in which they fit: first those that free room. An entry that is Deleted
+	// sets only the mark if it is Protected, and otherwise deletes the key.
 	writes    []api.Entry
 	rows      [][]string // describe the changes
 	equal     int
+	changed   []string // keys whose values change
 	protected []string // keys that differ, and that only a rollout should change
 	readers   []string // members that would act on those of them that only the input protects
 	rolledOut []string // keys that change, and have had rollouts, but have no mark
 	running   []string // keys that change during their rollouts
 	blind     bool     // the agent cannot compare entries
+	// versions, unless nil, has the version that each key must still have; 0 if it must not exist.
+	versions map[string]uint64
 }
 
+// onlyMark reports whether an entry stands for the mark of a key without a value.
+func onlyMark(e api.Entry) bool { return e.Deleted && e.Protected }
+
 // add decides about one entry, and reports whether it is written. readers is from api.KVRoomResponse.
-func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, skipProtected bool) bool {
+func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o importOptions) bool {
 	what := change.Change
-	if e.Deleted { // only a mark
+	if onlyMark(e) {
 		what = ""
+	} else if e.Deleted {
+		what = api.KeyDeleted
 	}
 	switch {
 	case what == "" && (!e.Protected || change.Protected):
@@ -154,9 +171,9 @@ func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, sk
 		return false
 	case what == "":
 		what = "marked"
-	case change.Protected || len(readers) > 0:
+	case change.Protected || len(readers) > 0 || o.keepRollouts && change.Rollout != "":
 		p.readers = append(p.readers, readers...)
-		if p.protected = append(p.protected, e.Key); skipProtected {
+		if p.protected = append(p.protected, e.Key); *o.skipProtected {
 			what = "skipped"
 		}
 	}
@@ -167,12 +184,15 @@ func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, sk
 	case change.RolledOut && !change.Protected:
 		p.rolledOut = append(p.rolledOut, e.Key)
 	}
+	if what != "skipped" && what != "marked" {
+		p.changed = append(p.changed, e.Key)
+	}
 	row := []string{what, clean(e.Key)}
 	if state := keyState(e.Protected || change.Protected, change.Rollout); state != "" {
 		row = append(row, state)
 	}
 	p.rows = append(p.rows, row)
-	if what == "skipped" && !change.Protected { // the rollout that follows sets no mark
+	if what == "skipped" && e.Protected && !change.Protected { // the rollout that follows sets no mark
 		p.writes = append(p.writes, api.Entry{Key: e.Key, Protected: true, Deleted: true})
 	}
 	return what != "skipped"
@@ -193,13 +213,13 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 			err = errors.New("the agent's answer is incomplete")
 		}
 		if err != nil {
-			return plan, failed(nothingImported, err)
+			return plan, err
 		}
 		plan.blind = len(resp.Changes) != len(batch)
 		for i, e := range batch {
 			switch growth := resp.Growth[i]; {
-			case !plan.blind && !plan.add(e, resp.Changes[i], resp.Readers[e.Key], *o.skipProtected):
-			case e.Deleted:
+			case !plan.blind && !plan.add(e, resp.Changes[i], resp.Readers[e.Key], o):
+			case onlyMark(e):
 				plan.writes = append(plan.writes, e)
 			case growth > 0:
 				growing, need = append(growing, e), need+int64(growth)
@@ -217,9 +237,9 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 		err = fmt.Errorf("the input has protected keys, and the agent may lack their present values: %s", room.Incomplete)
 	}
 	if err != nil {
-		return plan, failed(nothingImported, err)
+		return plan, err
 	}
-	if room.Incomplete != "" {
+	if room.Incomplete != "" && !o.founding {
 		fmt.Fprintf(c.stderr, "warning: the room was checked only against the entries of this agent: %s\n", clean(room.Incomplete))
 		if plan.equal > 0 {
 			fmt.Fprintln(c.stderr, "warning: skipped entries may have newer values on other members; import again when this agent has all entries")
@@ -244,40 +264,54 @@ func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error
 			return err
 		}
 	}
+	if err := c.reviewProtected(plan, o, importWords, input); err != nil || !*o.check {
+		return err
+	}
+	return c.printf("%d entries can be imported%s\n", len(plan.writes), plan.equalText())
+}
+
+// planWords are the parts of messages in which an import and a restore differ.
+type planWords struct {
+	verb, nothing string
+	held          string // what the keys of importPlan.protected are
+	list          string // selects the entries for jq
+}
+
+var importWords = planWords{"import", nothingImported, api.ErrProtected.Error(), ".[]"}
+
+// reviewProtected warns about keys of rollouts. It returns an error if the options do not allow the plan.
+func (c *cli) reviewProtected(plan importPlan, o importOptions, words planWords, input string) error {
 	switch keys := phrase.Quoted(plan.protected); {
 	case len(plan.protected) == 0:
 	case *o.skipProtected:
-		fmt.Fprintf(c.stderr, "warning: skipping protected keys that differ: %s\n%s\n", keys, rolloutAdvice(plan.protected[0], input))
+		fmt.Fprintf(c.stderr, "warning: skipping protected keys that differ: %s\n%s\n", keys, rolloutAdvice(plan.protected[0], words.list, input))
 	case !*o.force:
-		fmt.Fprintf(c.stderr, "%s: %v: %s\n", nothingImported, api.ErrProtected, keys)
+		fmt.Fprintf(c.stderr, "%s: %s: %s\n", words.nothing, words.held, keys)
 		if names := slices.Compact(slices.Sorted(slices.Values(plan.readers))); len(names) > 0 {
 			fmt.Fprintf(c.stderr, "These members have a handler or template for such a key, or do not answer: %s\n", clean(phrase.Some(names)))
 		}
-		fmt.Fprintf(c.stderr, "To import the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
-			rolloutAdvice(plan.protected[0], input))
+		fmt.Fprintf(c.stderr, "To %s the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
+			words.verb, rolloutAdvice(plan.protected[0], words.list, input))
 		return errSilent
 	}
 	if len(plan.rolledOut) > 0 {
 		c.warnAbout([]string{backend.RolledOutWarning(plan.rolledOut)})
 	}
 	if len(plan.running) > 0 {
-		c.warnAbout([]string{"the import ends the rollout of " + phrase.Quoted(plan.running) + "; all members get the change at once"})
-	}
-	if *o.check {
-		return c.printf("%d entries can be imported%s\n", len(plan.writes), plan.equalText())
+		c.warnAbout([]string{"the " + words.verb + " ends the rollout of " + phrase.Quoted(plan.running) + "; all members get the change at once"})
 	}
 	return nil
 }
 
-// rolloutAdvice returns the command that rolls out a value of an export.
-func rolloutAdvice(key, input string) string {
+// rolloutAdvice returns the command that rolls out a value of an export or a backup.
+func rolloutAdvice(key, list, input string) string {
 	file := "FILE"
 	if input != "-" {
 		file = phrase.Argument(inputName(input), file)
 	}
 	return strings.Join([]string{
 		"To roll out the value that the input has for such a key, run:",
-		fmt.Sprintf(`  jq -r --arg key %s '.[] | select(.key == $key).value' %s | base64 -d > value`, phrase.Argument(key, "KEY"), file),
+		fmt.Sprintf(`  jq -r --arg key %s '%s | select(.key == $key).value' %s | base64 -d > value`, phrase.Argument(key, "KEY"), list, file),
 		fmt.Sprintf("  gossip rollout start %s @value -service NAME", phrase.Argument(key, "KEY")),
 	}, "\n")
 }
@@ -289,16 +323,27 @@ func (p *importPlan) equalText() string {
 	return fmt.Sprintf("; %d are equal, and stay unchanged", p.equal)
 }
 
-func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, force bool) error {
-	progress := progressLog{out: c.stderr}
-	done, unsaved := 0, ""
+func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, o importOptions) error {
+	unsaved, err := c.writePlan(ctx, cl, plan, o)
+	if err != nil {
+		return err
+	}
+	c.warnUnsaved(unsaved)
+	return c.printf("Imported %d entries%s\n", len(plan.writes), plan.equalText())
+}
+
+// writePlan carries out a plan. unsaved is as in api.KVWriteResponse.
+func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan, o importOptions) (unsaved string, err error) {
+	progress, done := progressLog{out: c.stderr}, 0
 	var warnings []string
 	defer func() { c.warnAbout(slices.Compact(slices.Sorted(slices.Values(warnings)))) }()
 	for batch := range batches(plan.writes) {
-		resp, err := writeBatch(ctx, cl, batch, api.KVWriteRequest{Force: force, Warned: plan.rolledOut})
-		warnings = append(warnings, resp.Warnings...)
+		resp, err := plan.writeBatch(ctx, cl, batch, api.KVWriteRequest{Force: *o.force, Warned: plan.rolledOut})
+		if !o.founding {
+			warnings = append(warnings, resp.Warnings...)
+		}
 		if err != nil {
-			return failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(plan.writes), batch[0].Key), err)
+			return "", failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(plan.writes), batch[0].Key), err)
 		}
 		c.warnSuperseded(resp.Superseded)
 		unsaved = resp.Unsaved // a save includes all earlier changes
@@ -306,21 +351,24 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, 
 			progress.printf("Wrote %d of %d entries\n", done, len(plan.writes))
 		}
 	}
-	c.warnUnsaved(unsaved)
-	return c.printf("Imported %d entries%s\n", len(plan.writes), plan.equalText())
+	return unsaved, nil
 }
 
-// writeBatch adds the entries with values to req and sends it. Then it writes the marks of keys without
+// writeBatch adds the values and deletions to req and sends it. Then it writes the marks of keys without
 // a value.
-func writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+func (p *importPlan) writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	for _, e := range batch {
-		if !e.Deleted {
-			req.Writes = append(req.Writes, api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected})
+		w := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected, Delete: e.Deleted}
+		if p.versions != nil {
+			w.If = new(p.versions[e.Key])
+		}
+		if !onlyMark(e) {
+			req.Writes = append(req.Writes, w)
 		}
 	}
 	resp, err := writeWhenAllowed(ctx, cl, req)
 	for _, e := range batch {
-		if e.Deleted && err == nil {
+		if onlyMark(e) && err == nil {
 			var mark api.KVProtectResponse
 			mark, err = cl.KVProtect(ctx, api.KVProtectRequest{Key: e.Key})
 			resp.Warnings = append(resp.Warnings, mark.Warnings...)

@@ -117,6 +117,7 @@ func (b *Backend) AnswerMembers() {
 	b.cfg.Cluster.Handle(peer.KindHealth, b.answerHealth)
 	b.cfg.Cluster.Handle(peer.KindVersion, b.answerVersion)
 	b.cfg.Cluster.Handle(peer.KindChecks, b.answerChecks)
+	b.cfg.Cluster.Handle(peer.KindReaders, b.answerReaders)
 	b.cfg.Cluster.Handle(peer.KindGate, b.answerGate)
 	b.cfg.Cluster.Handle(peer.KindToken, b.answerToken)
 }

@@ -80,7 +80,7 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 			return b.askEntry(ctx, req, m) || over()
 		})
 		own := b.cfg.Entries.Holding(req.Key)
-		open = slices.DeleteFunc(open, func(m *replica) bool { return m.Status != api.KVSame || own.Equals(m.has) })
+		open = slices.DeleteFunc(open, func(m *replica) bool { return req.Once || m.Status != api.KVSame || own.Equals(m.has) })
 		if len(open) == 0 || over() || life.Sleep(ctx, pause) != nil {
 			break
 		}

@@ -214,11 +214,11 @@ func (b *Backend) revokeToken(name string) (hash string, err error) {
 }
 
 // TokenExport returns the tokens and revocations of the cluster.
-func (s Session) TokenExport(context.Context, api.TokenExportRequest) (resp api.TokenExportResponse, err error) {
+func (s Session) TokenExport(_ context.Context, req api.TokenExportRequest) (resp api.TokenExportResponse, err error) {
 	if err := s.allow(access.See, access.Tokens, ""); err != nil {
 		return resp, err
 	}
-	if err := s.b.cfg.Entries.Complete(); err != nil {
+	if err := s.b.cfg.Entries.Complete(); err != nil && !req.Stale {
 		return resp, err
 	}
 	resp.Records, err = s.b.tokens.latest().Export()
@@ -230,7 +230,7 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
 		return resp, err
 	}
-	if err := s.b.cfg.Entries.Complete(); err != nil {
+	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.awaitsFounding() { // the store then decides about writes
 		return resp, err
 	}
 	s.b.tokens.writing.Lock()

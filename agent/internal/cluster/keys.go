@@ -33,6 +33,14 @@ type Keys struct {
 // Keys returns the key management. Call it after Open.
 func (c *Cluster) Keys() *Keys { return c.keys }
 
+// Own returns the keys of this agent, the primary one first. It returns none without encryption.
+func (k *Keys) Own() [][]byte {
+	if k.keyring == nil {
+		return nil
+	}
+	return k.keyring.Keys()
+}
+
 // answerKeyQuery applies a key query to the keyring of this agent and returns the answer.
 func (k *Keys) answerKeyQuery(q state.InternalQuery) []byte {
 	var room int

@@ -135,7 +135,11 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 
 // Room checks writes without applying them.
 func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
-	if err := s.admission.writable(); err != nil {
+	usable := s.admission.writable
+	if req.Force { // a restore shows its changes before the agent accepts writes
+		usable = s.admission.Usable
+	}
+	if err := usable(); err != nil {
 		return resp, err
 	}
 	now := s.cfg.Now()

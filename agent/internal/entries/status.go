@@ -75,6 +75,14 @@ func (s *Store) Status(key string) Status {
 	return status
 }
 
+// Handlers describes the entry handlers of this agent for other agents.
+func (s *Store) Handlers() (list []api.KVReader) {
+	for _, spec := range s.handlers.Specs() {
+		list = append(list, api.KVReader{Command: shorten(spec.Command, maxHandlerCommand), Prefixes: spec.Prefixes})
+	}
+	return list
+}
+
 func shorten(text string, limit int) string {
 	if len(text) <= limit {
 		return text

@@ -155,6 +155,8 @@ var rpcRules = map[string]rule{
 	api.CommandClusterAdopt: {access: whole, request: always(api.ClusterRequest{})},
 	api.CommandClusterMerge: {access: whole, request: always(api.ClusterRequest{Check: true})},
 	api.CommandKVFreeze:     {access: whole, request: always(api.KVFreezeRequest{Frozen: true})},
+	api.CommandKVReaders:    {access: whole, request: always(api.KVReadersRequest{})},
+	api.CommandBackup:       {access: whole, request: always(api.BackupRequest{})},
 	api.CommandUndamp:       {access: whole, request: always(api.UndampRequest{})},
 
 	api.CommandEvent:         {access: named, logs: "event", request: func(n string) any { return api.EventRequest{Name: n, Payload: []byte("secret")} }},

@@ -26,6 +26,7 @@ const (
 	KindVersion      uint8 = 12 // version of the agent: nothing, text
 	KindQueryReceipt uint8 = 13 // KindReceipt for a query
 	KindChecks       uint8 = 14 // health checks of the agent: nothing, backend.Checks
+	KindReaders      uint8 = 44 // entry handlers and templates of the agent: nothing, list of api.KVReader
 	KindGate         uint8 = 40 // checks of a service, after a step: api.GateRequest, api.GateMember
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback

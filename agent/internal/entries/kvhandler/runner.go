@@ -201,6 +201,14 @@ func (r *Runner) Stuck() (list []string) {
 	return list
 }
 
+// Specs returns the handlers, in no order.
+func (r *Runner) Specs() (specs []Spec) {
+	for _, w := range r.all() {
+		specs = append(specs, w.spec)
+	}
+	return specs
+}
+
 func (r *Runner) all() []*worker {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -27,3 +27,6 @@ func matches(s Spec, key string) bool {
 	}
 	return false
 }
+
+// RunsFor reports whether a handler with these prefixes runs for a key.
+func RunsFor(prefixes []string, key string) bool { return matches(Spec{Prefixes: prefixes}, key) }

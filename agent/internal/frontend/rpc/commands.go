@@ -66,6 +66,8 @@ type Backend interface {
 	KVWatch(context.Context, api.KVWatchRequest) (api.KVWatchResponse, error)
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
+	KVReaders(context.Context, api.KVReadersRequest) (api.KVReadersResponse, error)
+	Backup(context.Context, api.BackupRequest) (api.BackupResponse, error)
 	KVFreeze(context.Context, api.KVFreezeRequest) (api.Done, error)
 	Invite(context.Context, api.InviteRequest) (api.InviteResponse, error)
 	ClusterFound(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
@@ -138,6 +140,8 @@ var commands = map[string]command{
 	api.CommandKVWatch:       call(Backend.KVWatch),
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
+	api.CommandKVReaders:     call(Backend.KVReaders),
+	api.CommandBackup:        call(Backend.Backup),
 	api.CommandKVFreeze:      call(Backend.KVFreeze),
 	api.CommandInvite:        call(Backend.Invite),
 	api.CommandClusterFound:  call(Backend.ClusterFound),

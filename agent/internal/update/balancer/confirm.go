@@ -162,6 +162,14 @@ func (b *Balancers) HasTemplate(entry string) bool {
 	return len(b.keys(key(b.cfg.Self, ""), api.BalancerQuestion{Key: entry})) > 0
 }
 
+// TemplatePrefixes returns the prefixes of the keys for which HasTemplate is true.
+func (b *Balancers) TemplatePrefixes() (prefixes []string) {
+	for _, own := range b.keys(key(b.cfg.Self, ""), api.BalancerQuestion{}) {
+		prefixes = append(prefixes, announcementOf(b.cfg.Store.Get(own)).Entries...)
+	}
+	return prefixes
+}
+
 // AwaitTemplates waits until each gossip-lbsync of this agent that reads a key has applied what the
 // agent sees of it. It returns why a template has failed, or what is missing when ctx ends.
 func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {

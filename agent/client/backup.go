@@ -1,0 +1,19 @@
+package client
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Backup returns what a backup has besides KVExport and TokenExport. Earlier agents return
+// ErrUnsupported and close the connection.
+func (c *Client) Backup(ctx context.Context, req api.BackupRequest) (api.BackupResponse, error) {
+	return call[api.BackupResponse](ctx, c, api.CommandBackup, req)
+}
+
+// KVReaders lists the entry handlers and templates of all members. Earlier agents return
+// ErrUnsupported and close the connection.
+func (c *Client) KVReaders(ctx context.Context, req api.KVReadersRequest) (api.KVReadersResponse, error) {
+	return call[api.KVReadersResponse](ctx, c, api.CommandKVReaders, req)
+}

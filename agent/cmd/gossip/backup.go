@@ -1,0 +1,207 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	versions "github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/entries/backup"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+func backupCommand() *command {
+	return &command{
+		name:     "backup",
+		args:     "[options] FILE|-",
+		synopsis: "Save the entries, tokens and keys of the cluster in a file",
+		help: `Save what 'gossip restore' needs to rebuild the cluster: entries, protections, external services,
+failover rules, tokens, gossip keys, and the cluster's name and store ID. Only its owner can read the
+file. With -, write to standard output, unless that is a terminal.
+
+If the agent may lack data, the exit code is 1, and the last file stays. So it does if it has entries
+and the store has none, or if it is of another cluster. A token needs the level operate.
+
+Not saved: configuration files, certificates, DNS keys, the services and tags of hosts, rollouts,
+earlier values, and a freeze.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			rpc := c.rpcFlags(fs)
+			stale := fs.Bool("stale", false, "save what the agent has in a new file, even if it may lack data")
+			wait := fs.Duration("wait", 10*time.Second, "`TIME`: maximum time to wait for members that differ (default 10s)")
+			return func(ctx context.Context, args []string) error {
+				switch {
+				case len(args) != 1 || args[0] == "":
+					return usagef("name one file")
+				case args[0] == "-" && c.terminal:
+					return usagef("a backup has secrets, and standard output is a terminal; name a file")
+				}
+				return rpc.with(ctx, func(cl *client.Client) error {
+					f, agent, err := c.takeBackup(ctx, cl, *stale, *wait)
+					if err == nil {
+						err = c.saveBackup(args[0], f, agent)
+					}
+					if err != nil {
+						return failed("Nothing was saved", err)
+					}
+					if args[0] == "-" {
+						return nil
+					}
+					return c.printf("Saved %s in %s: %s.\n", backup.Name(f.Cluster), args[0], f.Summary())
+				})
+			}
+		},
+	}
+}
+
+// describeAgent returns what a backup has besides the entries.
+func describeAgent(ctx context.Context, cl *client.Client) (api.BackupResponse, error) {
+	agent, err := cl.Backup(ctx, api.BackupRequest{})
+	if errors.Is(err, client.ErrUnsupported) {
+		err = fmt.Errorf("%w: it runs Serf or an earlier release; upgrade and restart it, or use 'gossip kv export' and 'gossip kv import'", err)
+	}
+	return agent, err
+}
+
+func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wait time.Duration) (*backup.File, api.BackupResponse, error) {
+	agent, err := describeAgent(ctx, cl)
+	if err != nil {
+		return nil, agent, err
+	}
+	f := &backup.File{
+		Time: time.Now().UTC().Truncate(time.Second), Node: agent.Node, Stale: stale,
+		Cluster: agent.Cluster, Keys: agent.Keys, FileTokens: agent.FileTokens,
+	}
+	if !stale {
+		err = c.awaitMembers(ctx, cl, wait)
+	}
+	if err == nil && !stale && agent.TokensFileError != "" {
+		err = errors.New(agent.TokensFileError)
+	}
+	if err == nil {
+		f.Entries, err = c.readEntries(ctx, cl, "", stale)
+	}
+	if err == nil {
+		f.Tokens, err = cl.TokenExport(ctx, api.TokenExportRequest{Stale: stale})
+	}
+	if err != nil && !stale {
+		err = fmt.Errorf("the agent may lack data: %w; -stale saves what it has in a new file", err)
+	}
+	if err == nil {
+		agent, err = describeAgent(ctx, cl) // a store that was blank may have taken the ID of its cluster
+	}
+	if err != nil {
+		return nil, agent, err
+	}
+	f.Store = agent.Stores[0]
+	f.Seeds, err = liveAddresses(ctx, cl)
+	return f, agent, err
+}
+
+// savedMembers is the number of addresses at which a rebuild looks for the cluster first.
+const savedMembers = 32
+
+func liveAddresses(ctx context.Context, cl *client.Client) (addrs []string, _ error) {
+	members, err := cl.Members(ctx)
+	for _, m := range members {
+		if m.Status == api.StatusAlive && len(addrs) < savedMembers {
+			addrs = append(addrs, net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port))))
+		}
+	}
+	slices.Sort(addrs)
+	return addrs, err
+}
+
+// awaitMembers returns an error unless each live member with the store of the agent has had the same
+// entries during the call.
+func (c *cli) awaitMembers(ctx context.Context, cl *client.Client, wait time.Duration) error {
+	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: wait, Once: true})
+	if err != nil {
+		return err
+	}
+	if status.Isolated != "" {
+		return errors.New(status.Isolated)
+	}
+	var differing, strangers, unsaved []string
+	for _, m := range status.Members {
+		switch {
+		case m.OtherStore != nil || m.Conflict != "":
+			strangers = append(strangers, m.Name)
+		case m.Status != api.KVSame && m.Status != api.KVUnknown:
+			differing = append(differing, m.Name)
+		case m.Unsaved != "":
+			unsaved = append(unsaved, m.Name)
+		}
+	}
+	if len(strangers) > 0 {
+		c.warnAbout([]string{"these members have another store, see 'gossip doctor': " + phrase.Some(strangers)})
+	}
+	if len(unsaved) > 0 {
+		c.warnAbout([]string{"these members cannot save entries on their disks, see 'gossip doctor': " + phrase.Some(unsaved)})
+	}
+	if len(differing) > 0 {
+		return fmt.Errorf("after %v, these members have other entries or do not answer: %s (see 'gossip kv verify')",
+			wait, phrase.Some(slices.Sorted(slices.Values(differing))))
+	}
+	return nil
+}
+
+func (c *cli) saveBackup(path string, f *backup.File, agent api.BackupResponse) error {
+	text, err := f.Encode()
+	if err != nil {
+		return err
+	}
+	if path == "-" {
+		c.protectOutput()
+		_, err := c.stdout.Write(text)
+		return err
+	}
+	if err := checkLastBackup(path, f, agent); err != nil {
+		return err
+	}
+	safefile.RemoveLeftovers(path)
+	return safefile.Write(path, text, safefile.Options{Mode: 0o600})
+}
+
+// checkLastBackup returns an error if f must not replace what is at path.
+func checkLastBackup(path string, f *backup.File, agent api.BackupResponse) error {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is not a regular file; name a file, or - for standard output", path)
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("cannot compare with the last backup: %w", err)
+	}
+	defer func() { _ = in.Close() }()
+	text, err := textfile.Read(in, maxImport)
+	var last *backup.File
+	if err == nil {
+		last, err = backup.Parse(text)
+	}
+	switch {
+	case err == nil:
+		err = f.CheckReplace(last, agent)
+	case !errors.As(err, new(*versions.NewerError)) && !errors.As(err, new(*fs.PathError)):
+		return nil // it cannot be restored
+	}
+	if err != nil {
+		return fmt.Errorf("%s stays as it is: %w; if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
+	}
+	return nil
+}

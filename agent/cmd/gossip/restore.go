@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/backup"
+)
+
+const nothingRestored = "Nothing was restored"
+
+var restoreWords = planWords{"restore", nothingRestored, "these keys differ, and are protected or have a running rollout", ".entries[]"}
+
+// restore is one run of the command.
+type restore struct {
+	*cli
+	importOptions
+	input string
+	file  *backup.File
+
+	selection                             backup.Selection
+	yes, remove, otherCluster, fileTokens bool
+	found                                 bool
+	rebuilt                               bool // this run has set up the host
+	wait                                  time.Duration
+}
+
+func restoreCommand() *command {
+	return &command{
+		name:     "restore",
+		args:     "[options] FILE|-",
+		synopsis: "Restore a backup into the cluster, or rebuild the cluster from it",
+		help: `Show what a file of 'gossip backup' would change and which handlers would run, ask, and then write the
+differences. Equal entries stay as they are, so their handlers do not run. Keys, protections and
+tokens that are not in the backup stay, and a running cluster keeps its gossip keys.
+
+The exit code is 0 when the changes are saved and all live members have them. If the command is
+interrupted, run it again. A token needs the level operate.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, rpc := &restore{cli: c}, c.rpcFlags(fs)
+			r.flags(fs)
+			return func(ctx context.Context, args []string) (err error) {
+				if len(args) != 1 {
+					return usagef("name one file")
+				}
+				if r.input = args[0]; r.input == "-" && !r.yes && !*r.check {
+					return usagef("standard input has the backup, so it cannot have the answer; add -check or -yes")
+				}
+				if r.file, err = parseInput(c, r.input, backup.Parse); err == nil {
+					err = r.selection.Check(r.file)
+				}
+				if err != nil {
+					return failed(nothingRestored, err)
+				}
+				if err := c.printf("%s", r.headline()); err != nil {
+					return err
+				}
+				return rpc.with(ctx, func(cl *client.Client) error { return r.run(ctx, cl) })
+			}
+		},
+	}
+}
+
+func (r *restore) flags(fs *flag.FlagSet) {
+	r.importOptions = importOptions{
+		force:         fs.Bool("force", false, "write even if the store is frozen, or a key is protected or has a running rollout"),
+		check:         fs.Bool("check", false, "show all that would change, and change nothing"),
+		skipProtected: fs.Bool("skip-protected", false, "leave keys unchanged that are protected or have a running rollout, also with -force"),
+		keepRollouts:  true,
+	}
+	fs.BoolVar(&r.yes, "yes", false, "restore without asking")
+	fs.BoolVar(&r.remove, "delete", false, "also delete the keys, external services and failover rules that are not in the backup")
+	fs.BoolVar(&r.otherCluster, "other-cluster", false, "accept a backup of another cluster")
+	fs.BoolVar(&r.fileTokens, "file-tokens", false, "make tokens of the cluster from those that the agent's tokens_file no longer has")
+	fs.BoolVar(&r.found, "found", false, "if the agent is invited and waits for its cluster, found that with the backup")
+	fs.DurationVar(&r.wait, "wait", time.Minute, "`TIME`: maximum time to wait for the other members (default 1m)")
+	limit := func(name string, list *[]string, usage string) {
+		fs.Func(name, usage+"; may be repeated", func(text string) error {
+			if *list = append(*list, text); text == "" { // an unset variable of a script would select everything
+				return errors.New("it is empty")
+			}
+			return nil
+		})
+	}
+	limit("key", &r.selection.Keys, "`KEY`: restore only this key")
+	limit("key-prefix", &r.selection.Prefixes, "`PREFIX`: restore only the keys that begin with PREFIX; _token/ selects the tokens")
+}
+
+func (r *restore) run(ctx context.Context, cl *client.Client) error {
+	plan, err := r.plan(ctx, cl)
+	if err != nil {
+		return failed(nothingRestored, err)
+	}
+	if err := r.review(plan); err != nil || *r.check {
+		return err
+	}
+	if !r.yes && (plan.count() > 0 || plan.agent.Waiting) {
+		if err := r.ask(ctx, cl, plan); err != nil {
+			return failed(nothingRestored, err)
+		}
+	}
+	if plan.agent.Waiting {
+		if err := r.beginFounding(ctx, cl); err != nil {
+			return failed(nothingRestored, err)
+		}
+	}
+	if err := r.write(ctx, cl, plan); err != nil {
+		return fmt.Errorf("%w; run the command again to complete the restore", err)
+	}
+	return r.printf("Restored %d entries%s\n", plan.count(), plan.equalText())
+}
+
+// ask returns an error unless the operator accepts a plan that is still true after the answer.
+func (r *restore) ask(ctx context.Context, cl *client.Client, shown restorePlan) error {
+	if err := r.agree(ctx); err != nil {
+		return err
+	}
+	now, err := r.plan(ctx, cl)
+	if err == nil && !now.equals(shown) {
+		err = errors.New("the cluster has changed since the preview; run the command again")
+	}
+	return err
+}
+
+func (r *restore) agree(ctx context.Context) error {
+	if !r.yes && !r.confirm(ctx, "Restore? [y/N] ") {
+		return errors.New("answer y, or use -yes")
+	}
+	return nil
+}
+
+// beginFounding lets a waiting agent accept writes. It answers with errors until it has all entries.
+func (r *restore) beginFounding(ctx context.Context, cl *client.Client) error {
+	resp, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Restoring: true, Force: *r.force})
+	if err == nil && !resp.Founded {
+		err = errors.New("the agent has found its cluster in the meantime; run the command again")
+	}
+	return err
+}
+
+// write returns when the plan is saved, and the live members have it.
+func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan) error {
+	if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
+		return failed("Error restoring the tokens", err)
+	}
+	if plan.agent.Waiting {
+		plan.versions = nil // an agent that is not ready refuses conditions
+	}
+	if _, err := r.writePlan(ctx, cl, plan.importPlan, plan.options); err != nil {
+		return err
+	}
+	if _, err := cl.Backup(ctx, api.BackupRequest{Saved: true}); err != nil { // also what an earlier run has written
+		return failed("The entries were written, but are not saved", err)
+	}
+	if plan.agent.Waiting {
+		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *r.force}); err != nil {
+			return failed("Error founding the cluster", err)
+		}
+	}
+	if plan.agent.Volatile {
+		r.warnAbout([]string{"this agent has no data_dir, so it has the entries only in memory"})
+	}
+	if err := r.awaitMembers(ctx, cl, r.wait); err != nil {
+		return failed("The entries are saved, but may not have reached all members", err)
+	}
+	return nil
+}

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/backup"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// restorePlan is what a restore does.
+type restorePlan struct {
+	importPlan
+	options  importOptions
+	agent    api.BackupResponse
+	tokens   tokenPlan
+	kept     [][]string // rows for what is not in the backup
+	handlers [][]string // rows for what acts on the changes
+	unknown  []string   // members whose handlers are not known
+}
+
+func (p restorePlan) count() int { return len(p.writes) + p.tokens.changes }
+
+// equals reports whether two plans replace the same versions, with the same effects.
+func (p restorePlan) equals(other restorePlan) bool {
+	return reflect.DeepEqual([]any{p.rows, p.tokens.rows, p.handlers}, []any{other.rows, other.tokens.rows, other.handlers}) &&
+		p.agent.Waiting == other.agent.Waiting &&
+		!slices.ContainsFunc(p.writes, func(e api.Entry) bool { return p.versions[e.Key] != other.versions[e.Key] })
+}
+
+// plan compares the backup with the cluster.
+func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, err error) {
+	if p.agent, err = describeAgent(ctx, cl); err != nil {
+		return p, err
+	}
+	if p.options = r.importOptions; p.agent.Waiting {
+		if err := r.checkFounding(); err != nil {
+			return p, err
+		}
+		p.options.founding, p.options.force = true, new(true) // there is no release that a rollout could replace
+	}
+	// The versions are read before the comparison, so a write fails if its key changes after that.
+	present, err := r.readEntries(ctx, cl, "", p.agent.Waiting)
+	if err != nil {
+		return p, fmt.Errorf("the agent may lack data: %w", err)
+	}
+	entries, others := r.selection.Of(r.file.Entries), r.file.Lacks(present)
+	for _, e := range r.selection.Of(others) {
+		if r.remove {
+			entries = append(entries, api.Entry{Key: e.Key, Deleted: true})
+		} else {
+			p.kept = append(p.kept, []string{"kept", clean(e.Key), "not in the backup"})
+		}
+	}
+	for _, key := range r.file.Unprotected(r.selection.Of(present)) {
+		p.kept = append(p.kept, []string{"kept", clean(key), "its protection, which is not in the backup"})
+	}
+	if p.importPlan, err = r.planImport(ctx, cl, entries, p.options); err != nil {
+		return p, err
+	}
+	p.versions = make(map[string]uint64, len(present))
+	for _, e := range present {
+		p.versions[e.Key] = e.Version
+	}
+	replaces := slices.ContainsFunc(p.changed, func(key string) bool { return p.versions[key] != 0 })
+	if err := r.file.CheckTarget(p.agent, len(others) == 0 && !replaces); err != nil && !r.otherCluster {
+		return p, fmt.Errorf("%w; to restore it here, add -other-cluster", err)
+	}
+	if p.tokens, err = r.planTokens(ctx, cl, p.agent); err != nil || len(p.changed) == 0 {
+		return p, err
+	}
+	readers, err := cl.KVReaders(ctx, api.KVReadersRequest{})
+	p.handlers, p.unknown = handlerRows(readers.Readers, p.changed), readers.Unknown
+	return p, err
+}
+
+const foundingRisk = "If other hosts still run it and are only unreachable, they get the old values when they are reached.\n"
+
+var errPartialFounding = errors.New("a cluster can only be founded with the whole backup; remove -key and -key-prefix")
+
+// checkFounding returns an error unless the options allow a restore on an agent that waits.
+func (r *restore) checkFounding() error {
+	switch {
+	case !r.found && !*r.check:
+		return errors.New("the agent has reached no member with the entries of its cluster; " +
+			"if all hosts were lost, add -found; otherwise see 'gossip doctor'")
+	case !r.selection.All():
+		return errPartialFounding
+	}
+	return nil
+}
+
+// handlerRows has a row for each handler that runs for some of the keys, with its members.
+func handlerRows(readers []api.KVReader, keys []string) (rows [][]string) {
+	members, matched := map[[2]string][]string{}, map[string]string{}
+	for _, reader := range readers {
+		id := fmt.Sprintf("%q", reader.Prefixes)
+		if _, known := matched[id]; !known { // most members have the same handlers
+			matched[id] = phrase.Some(slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !kvhandler.RunsFor(reader.Prefixes, key) }))
+		}
+		if matched[id] == "" {
+			continue
+		}
+		group := [2]string{reader.Command, matched[id]}
+		if reader.Command == "" {
+			group[0] = "templates of gossip-lbsync"
+		}
+		members[group] = append(members[group], reader.Member)
+	}
+	for _, group := range slices.SortedFunc(maps.Keys(members), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		rows = append(rows, []string{clean(group[0]), "for " + clean(group[1]), "on " + clean(strings.Join(slices.Compact(members[group]), ", "))})
+	}
+	return rows
+}
+
+// shownRows limits each list of a preview without -check.
+const shownRows = 40
+
+// review prints a plan, and returns an error if the options do not allow it.
+func (r *restore) review(p restorePlan) error {
+	var text strings.Builder
+	section := func(title string, rows [][]string) {
+		if len(rows) == 0 {
+			return
+		}
+		shown := rows
+		if !*r.check {
+			shown = rows[:min(len(rows), shownRows)]
+		}
+		fmt.Fprintf(&text, "%s:\n%s\n", title, indent(columns(shown)))
+		if len(shown) < len(rows) {
+			fmt.Fprintf(&text, "  and %d more; -check lists all\n", len(rows)-len(shown))
+		}
+	}
+	section("Changes", p.rows)
+	section("Tokens", p.tokens.rows)
+	section("Only in the cluster (-delete deletes keys)", p.kept)
+	section("Handlers that will run", p.handlers)
+	switch {
+	case len(p.unknown) > 0:
+		fmt.Fprintf(&text, "Handlers may also run on these members, which are down, do not answer, or run an earlier release: %s\n",
+			clean(phrase.Some(p.unknown)))
+	case len(p.handlers) == 0:
+		text.WriteString("No handler will run.\n")
+	}
+	if !slices.EqualFunc(r.file.Keys, p.agent.Keys, bytes.Equal) {
+		text.WriteString("The cluster keeps its gossip keys, which differ from those of the backup. Make a new backup afterwards.\n")
+	}
+	if p.agent.Waiting && !r.rebuilt {
+		text.WriteString("This agent will found the cluster.\n" + foundingRisk)
+	}
+	if err := r.printf("%s", text.String()); err != nil {
+		return err
+	}
+	r.warnAbout(p.tokens.warnings)
+	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil || !*r.check {
+		return err
+	}
+	return r.printf("%d entries can be restored%s\n", p.count(), p.equalText())
+}
+
+func (r *restore) headline() string {
+	f := r.file
+	text := fmt.Sprintf("Backup of %s, made on %s at %s: %s.\n", backup.Name(f.Cluster), clean(f.Node), f.Date(), f.Summary())
+	if f.Stale {
+		text += "It was made with -stale, so it may lack entries or have old values.\n"
+	}
+	return text
+}

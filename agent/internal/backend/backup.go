@@ -1,0 +1,40 @@
+package backend
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// Backup returns the identity and the secrets of the cluster.
+func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupResponse, error) {
+	if err := s.allow(access.See, access.Keys, ""); err != nil {
+		return api.BackupResponse{}, err
+	}
+	cfg, files := &s.b.cfg, s.b.credentials.Load()
+	if req.Saved {
+		if err := cfg.Entries.AwaitSaved(ctx); err != nil {
+			return api.BackupResponse{}, err
+		}
+	}
+	store := cfg.Entries.Admission().Entries()
+	persistent, _ := cfg.Entries.Saved()
+	resp := api.BackupResponse{
+		Node: cfg.Self, Cluster: cfg.ClusterName, Keys: cfg.Cluster.Keys().Own(), Blank: store.Blank(), Volatile: !persistent,
+		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: s.b.awaitsFounding(),
+	}
+	for _, id := range store.IDs() {
+		resp.Stores = append(resp.Stores, id.Name)
+	}
+	tokens, err := s.b.fileTokens()
+	if resp.FileTokens = access.FileRecords(tokens); err != nil {
+		resp.TokensFileError = err.Error()
+	}
+	return resp, s.changed("secrets-read", nil)
+}
+
+func (b *Backend) awaitsFounding() bool {
+	return b.cfg.View.Load().Confidence.Reason(view.WaitFounding) != ""
+}

@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/textfile"
+)
+
+func sample() *File {
+	hash := func(digit string) string { return strings.Repeat(digit, 64) }
+	return &File{
+		Time: time.Date(2026, 12, 1, 3, 0, 0, 0, time.UTC), Node: "web-1", Cluster: "prod", Store: "0123456789abcdef",
+		Keys: [][]byte{bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 16)}, Seeds: []string{"10.0.0.11:7946"},
+		Tokens: []string{"ci revoked " + hash("a"), "ci write " + hash("b")}, FileTokens: []string{"prometheus read " + hash("c")},
+		Entries: []api.Entry{
+			{Key: "_failover/web", Value: []byte(`{"service":"web","sites":["us"]}`)},
+			{Key: "app/binary", Value: []byte{0, 255, '\r', '\n'}, Flags: 1<<64 - 1},
+			{Key: "app/empty", Value: []byte{}},
+			{Key: "app/release", Value: []byte("v1"), Protected: true},
+			{Key: "app/next", Protected: true, Deleted: true},
+		},
+	}
+}
+
+// fixture is a file of version 1. Never change it.
+func fixture(t *testing.T) []byte {
+	t.Helper()
+	text, err := textfile.ReadFile("testdata/version1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestVersion1(t *testing.T) {
+	t.Parallel()
+	text := fixture(t)
+	if got, err := sample().Encode(); err != nil || !bytes.Equal(got, text) {
+		t.Errorf("encoded (%v):\n%s", err, got)
+	}
+	saved := "\uFEFF" + strings.ReplaceAll(string(text), "\n", "\r\n") + "\r\n"
+	for _, form := range []string{string(text), strings.TrimSpace(string(text)), saved} {
+		read, err := textfile.Read(strings.NewReader(form), textfile.MaxSize)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f, err := Parse(read); err != nil || !reflect.DeepEqual(f, sample()) {
+			t.Errorf("parsed %+v, %v", f, err)
+		}
+	}
+	if got, want := sample().Summary(), "5 entries, 2 tokens, 2 gossip keys"; got != want {
+		t.Errorf("summary %q, want %q", got, want)
+	}
+}
+
+func TestEveryCutAndEditIsRefused(t *testing.T) {
+	t.Parallel()
+	text := bytes.TrimSpace(fixture(t))
+	for i := range text {
+		edited := bytes.Clone(text)
+		edited[i] ^= 1
+		for _, bad := range [][]byte{text[:i], edited, append(bytes.Clone(text), text[:i+1]...)} {
+			if _, err := Parse(bad); err == nil || strings.Contains(err.Error(), "AQEB") {
+				t.Fatalf("%v for:\n%s", err, bad)
+			}
+		}
+	}
+}
+
+func TestOtherFiles(t *testing.T) {
+	t.Parallel()
+	if _, err := Parse([]byte(`{"type": "gossip backup", "format": 2, anything`)); !errors.As(err, new(*format.NewerError)) {
+		t.Errorf("a later version: %v", err)
+	}
+	if _, err := Parse([]byte("[]\n")); !strings.Contains(fmt.Sprint(err), "gossip kv import") {
+		t.Errorf("an export: %v", err)
+	}
+}
+
+func TestCheckReplace(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		change func(next, last *File, agent *api.BackupResponse)
+		want   string
+	}{
+		"equal":        {func(*File, *File, *api.BackupResponse) {}, "<nil>"},
+		"keys deleted": {func(f, _ *File, _ *api.BackupResponse) { f.Entries = f.Entries[:1] }, "<nil>"},
+		"renamed":      {func(_, _ *File, a *api.BackupResponse) { a.Cluster = "new" }, "<nil>"},
+		"merged":       {func(_, _ *File, a *api.BackupResponse) { a.Stores = append([]string{"0"}, a.Stores...) }, "<nil>"},
+		"restored":     {func(_, _ *File, a *api.BackupResponse) { a.Stores = []string{"0"} }, "<nil>"},
+		"stale":        {func(f, _ *File, _ *api.BackupResponse) { f.Stale = true }, "never replaces"},
+		"emptied":      {func(f, _ *File, _ *api.BackupResponse) { f.Entries = nil }, "the store has none"},
+		"tokens lost":  {func(f, last *File, a *api.BackupResponse) { f.Entries, last.Entries, a.Blank = nil, nil, true }, "the store has none"},
+		"rebuilt":      {func(f, _ *File, a *api.BackupResponse) { f.Entries, a.Stores = f.Entries[:1], []string{"0"} }, "another store"},
+		"a clone":      {func(_, _ *File, a *api.BackupResponse) { a.Cluster, a.Stores = "test", []string{"0"} }, "another store"},
+	} {
+		next, last, agent := sample(), sample(), api.BackupResponse{Cluster: "prod", Stores: []string{sample().Store}}
+		tt.change(next, last, &agent)
+		if err := next.CheckReplace(last, agent); !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%s: %v, want %s", name, err, tt.want)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package backup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+)
+
+// CheckReplace returns an error if f must not replace the last backup, because that may be the only
+// copy of a cluster that was lost. agent has made f.
+func (f *File) CheckReplace(last *File, agent api.BackupResponse) error {
+	switch {
+	case f.Stale:
+		return fmt.Errorf("it has a backup of %s, which one with -stale never replaces", last.Date())
+	case len(f.Entries) == 0 && len(last.Entries) > 0, agent.Blank && len(last.Tokens) > 0:
+		return fmt.Errorf("it has a backup of %s with entries, and the store has none", last.Date())
+	case !last.sameCluster(agent, len(f.Lacks(last.Entries)) == 0):
+		return fmt.Errorf("it has a backup of %s, with another store, and with data that this one lacks", Name(last.Cluster))
+	}
+	return nil
+}
+
+// CheckTarget returns an error if the agent belongs to another cluster. onlyAdds means that all its
+// entries are in the backup.
+func (f *File) CheckTarget(agent api.BackupResponse, onlyAdds bool) error {
+	if f.sameCluster(agent, onlyAdds) {
+		return nil
+	}
+	return fmt.Errorf("the backup is of %s with the store %s, but this agent is in %s with the store %s",
+		Name(f.Cluster), f.Store, Name(agent.Cluster), strings.Join(agent.Stores, ", "))
+}
+
+// sameCluster compares the IDs. A cluster that is rebuilt without its invitation gets a new one, so an
+// equal name is enough if nothing would be lost.
+func (f *File) sameCluster(agent api.BackupResponse, lossless bool) bool {
+	return slices.Contains(agent.Stores, f.Store) || f.Cluster == agent.Cluster && lossless
+}
+
+// Date returns the time of the backup for messages.
+func (f *File) Date() string { return f.Time.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+// Lacks returns those of some entries that have a value, while the backup has none for their keys.
+func (f *File) Lacks(entries []api.Entry) []api.Entry {
+	has := make(map[string]bool, len(f.Entries))
+	for _, e := range f.Entries {
+		has[e.Key] = !e.Deleted
+	}
+	return slices.DeleteFunc(slices.Clone(entries), func(e api.Entry) bool { return e.Deleted || has[e.Key] })
+}
+
+// Selection limits a restore to some keys. The zero value has all.
+type Selection struct{ Keys, Prefixes []string }
+
+// All reports whether nothing is left out.
+func (s Selection) All() bool { return len(s.Keys)+len(s.Prefixes) == 0 }
+
+// Has reports whether a key is selected.
+func (s Selection) Has(key string) bool {
+	return s.All() || slices.Contains(s.Keys, key) ||
+		slices.ContainsFunc(s.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// Of returns the selected entries.
+func (s Selection) Of(entries []api.Entry) []api.Entry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e api.Entry) bool { return !s.Has(e.Key) })
+}
+
+// Check returns an error if a key or a prefix selects nothing of a backup. The tokens have their prefix
+// as one key.
+func (s Selection) Check(f *File) error {
+	keys := []string{kv.TokenPrefix}
+	for _, e := range f.Entries {
+		keys = append(keys, e.Key)
+	}
+	for _, key := range s.Keys {
+		if !slices.Contains(keys, key) {
+			return fmt.Errorf("the backup has no key %q", key)
+		}
+	}
+	for _, prefix := range s.Prefixes {
+		if !slices.ContainsFunc(keys, Selection{Prefixes: []string{prefix}}.Has) {
+			return fmt.Errorf("the backup has no key that begins with %q", prefix)
+		}
+	}
+	return nil
+}
+
+// Unprotected returns the keys of some entries that are protected, but not in the backup.
+func (f *File) Unprotected(entries []api.Entry) (keys []string) {
+	protected := map[string]bool{}
+	for _, e := range f.Entries {
+		if e.Protected {
+			protected[e.Key] = true
+		}
+	}
+	for _, e := range entries {
+		if e.Protected && !protected[e.Key] {
+			keys = append(keys, e.Key)
+		}
+	}
+	return keys
+}
