@@ -154,7 +154,9 @@ func (s *Store) Start(start Start) {
 	if cfg.Direction != nil {
 		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
-	handlers.Paused = func() bool { return s.admission.Usable() != nil }
+	handlers.Paused = func() bool { // before a founding, the store may have half a backup
+		return s.admission.Usable() != nil || cfg.View.Load().Confidence.Reason(view.WaitFounding) != ""
+	}
 	handlers.OnTrial = s.hasCandidate // a repetition would restart the service without a drain
 	if s.file != nil {
 		handlers.Marks = s.file
