@@ -199,6 +199,12 @@ func TestInvitedHostsNeverDenyAKey(t *testing.T) {
 				}
 				f.part()
 				time.Sleep(10 * time.Second)
+				for i := range hosts {
+					if resp, err := f.nth(i).KVList(t.Context(), api.KVListRequest{Prefix: true}); err != nil || len(resp.Entries) != 1 {
+						t.Errorf("host %d lists %v, %v", i, resp.Entries, err)
+					}
+				}
+				time.Sleep(30 * time.Second) // an isolation ends later
 				f.want("a=1", 0, 1, 2, 3, keeper)
 			})
 		})
