@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/invitation"
@@ -61,6 +63,7 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 			},
 			"seeds": schema.ListAttribute{
 				ElementType: types.StringType, Optional: true,
+				Validators: []validator.List{listvalidator.ValueStringsAre(validate.Seed())},
 				MarkdownDescription: "Seeds in any form of `retry_join`. They must not depend on hosts that need the " +
 					"invitation, so use DNS names, fixed addresses, `srv=` or `exec=`. Without seeds, set " +
 					"`retry_join` on the hosts. A change keeps the key and the store ID.",

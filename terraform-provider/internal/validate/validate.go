@@ -150,20 +150,34 @@ func checkName(s, kind string) error {
 }
 
 // Peer requires a gossip address: host or host:port.
-func Peer() validator.String {
-	return text{"the gossip address of an agent", func(s string) error {
-		if s == "" || strings.ContainsAny(s, " \t\n") || strings.Contains(s, "://") {
-			return fmt.Errorf("%q is not an address; write host or host:port, such as 10.0.0.2:7946", s)
+func Peer() validator.String { return text{"the gossip address of an agent", checkPeer} }
+
+// Seed requires a gossip address, srv=NAME or exec=COMMAND.
+func Seed() validator.String {
+	return text{"a seed", func(s string) error {
+		kind, rest, ok := strings.Cut(s, "=")
+		switch {
+		case !ok:
+			return checkPeer(s)
+		case kind == "exec" && strings.TrimSpace(rest) != "", kind == "srv" && rest != "" && !strings.ContainsAny(rest, ":/ \t"):
+			return nil
 		}
-		_, port, err := net.SplitHostPort(s)
-		if err != nil {
-			return nil //nolint:nilerr // there is no port, so the agent assumes its default
-		}
-		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-			return fmt.Errorf("%q: port %q is not a number from 1 to 65535", s, port)
-		}
-		return nil
+		return errors.New("write an address, exec=COMMAND, or srv=NAME without a port")
 	}}
+}
+
+func checkPeer(s string) error {
+	if s == "" || strings.ContainsAny(s, " \t\n") || strings.Contains(s, "://") {
+		return fmt.Errorf("%q is not an address; write host or host:port, such as 10.0.0.2:7946", s)
+	}
+	_, port, err := net.SplitHostPort(s)
+	if err != nil {
+		return nil //nolint:nilerr // there is no port, so the agent assumes its default
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return fmt.Errorf("%q: port %q is not a number from 1 to 65535", s, port)
+	}
+	return nil
 }
 
 // TagKey requires the key of a tag, which must not be empty or contain equals signs or control

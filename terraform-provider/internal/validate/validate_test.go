@@ -55,6 +55,12 @@ func TestRules(t *testing.T) {
 		{"peer", Peer(), "", "write host or host:port"},
 		{"peer", Peer(), "tcp://10.0.0.1:7946", "write host or host:port"},
 		{"peer", Peer(), "10.0.0.1:0", "is not a number from 1 to 65535"},
+		{"seed", Seed(), "exec=list --tag=prod", ""},
+		{"seed", Seed(), "srv=_gossip._tcp.example.com", ""},
+		{"seed", Seed(), "srv=example.com:53", "without a port"},
+		{"seed", Seed(), "exec= ", "exec=COMMAND"},
+		{"seed", Seed(), "provider=aws", "exec=COMMAND"},
+		{"seed", Seed(), "10.0.0.1, 10.0.0.2", "write host or host:port"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.what+" "+tt.value, func(t *testing.T) {
