@@ -18,16 +18,19 @@ b from --name agent --pull=false gossip
 health=$(field "slice .Docker.Config.Healthcheck.Test 1")
 if b run agent $health; then exit 1; fi
 
-b run -v "$example:/etc/gossip:ro" agent $(field .Docker.Config.Entrypoint) $(field .Docker.Config.Cmd) \
+invitation=$(b run agent gossip invite -new demo -seed 127.0.0.1)
+b run --env "GOSSIP_INVITATION=$invitation" -v "$example:/etc/gossip:ro" agent $(field .Docker.Config.Entrypoint) $(field .Docker.Config.Cmd) \
 	-bind=127.0.0.1 -config-dir=/etc/gossip &
 until b run agent $health >/dev/null; do kill -0 $!; sleep 0.1; done
+b run agent gossip cluster found
 b run agent gossip service ls | grep web
 haproxy -c -f "$example/haproxy.cfg"
 find "$storage" -name kv.db -printf 'data of user %U'
 `
 
 // testImage builds the Containerfile, and runs the image with the configuration of the Compose file.
-// The health check must fail without an agent, and the agent must save its data without being root.
+// The health check must fail without an agent, and pass before the founding. The agent must save its data
+// without being root.
 func testImage(t *testing.T, programs string) {
 	needRoot(t, "buildah", "haproxy", "unshare", "ip")
 	example, err := filepath.Abs(filepath.Join(root, "examples", "containers"))

@@ -1,4 +1,3 @@
-retry_join     = ["edge", "web-1", "web-2"]
 retry_interval = "1s"
 
 # A stopped container often does not return, or returns with another address.

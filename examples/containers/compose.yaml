@@ -3,7 +3,9 @@ x-agent: &agent
   build:
     context: ../..
     dockerfile: examples/containers/Containerfile
-  command: ["agent", "-config-dir=/etc/gossip", "-encrypt=${GOSSIP_KEY:?create it with gossip keygen}"]
+  command: ["agent", "-config-dir=/etc/gossip"]
+  environment:
+    GOSSIP_INVITATION: ${GOSSIP_INVITATION:?create it as in README.md}
   read_only: true
   cap_drop: [ALL]
 
