@@ -168,8 +168,21 @@ func (c *Client) greet(ctx context.Context, authKey string) error {
 	if authKey == "" {
 		return nil
 	}
-	return c.call(ctx, api.CommandAuth, api.AuthRequest{AuthKey: authKey}, nil)
+	for end := time.Now().Add(min(tokenWait, c.timeout/2)); ; {
+		err := c.call(ctx, api.CommandAuth, api.AuthRequest{AuthKey: authKey}, nil)
+		if !errors.Is(err, api.ErrTokenUnchecked) || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-time.After(tokenPause):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
+
+// An agent that has just started needs a moment until it can check the tokens of its cluster.
+const tokenWait, tokenPause = 3 * time.Second, 100 * time.Millisecond
 
 // Close closes the connection, and ends all calls and streams. It may be called more than once.
 func (c *Client) Close() error {

@@ -88,6 +88,7 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 		return cl, nil
 	case errors.Is(err, client.ErrAuth):
 		err = withAuthHint(err)
+	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
 	case strings.HasPrefix(cfg.Addr, "tls://"):

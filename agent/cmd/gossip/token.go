@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
@@ -16,47 +19,62 @@ func tokenCommand() *command {
 		name:     "token",
 		args:     "<command>",
 		synopsis: "Manage the tokens of HTTP and RPC clients",
-		help: `Manage the tokens of HTTP and RPC clients, in the file of 'gossip agent -tokens-file'. The file
-contains only hashes of the tokens. Copy it to every host. Agents notice changes within a second.`,
+		help: `Manage the tokens of HTTP and RPC clients. The cluster stores their hashes, and all agents with
+cluster_tokens = true accept them. These commands need the level operate.
+
+With -tokens-file, they change that file instead, and need no agent.`,
 		subs: []*command{tokenListCommand(), tokenNewCommand(), tokenRemoveCommand()},
 	}
 }
 
 func tokenListCommand() *command {
 	return &command{
-		name: "token ls", args: onlyOptions, synopsis: "List tokens with their levels and limits", help: "List tokens with their levels, expiry and scope.",
+		name: "token ls", args: onlyOptions, synopsis: "List tokens with their levels and limits",
+		help: "List the tokens of the cluster, and those in the tokens_file of the agent, with their levels, expiry and scope.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			path := tokensFile(c, fs)
-			return func(context.Context, []string) error {
-				file, err := path()
-				if err != nil {
-					return err
-				}
-				tokens, err := access.ReadFile(file)
-				if err != nil {
-					return err
-				}
-				limited := slices.ContainsFunc(tokens, func(t access.Token) bool { return t.Scope != nil || !t.Expires.IsZero() })
-				var rows [][]string
-				for _, t := range tokens {
-					row := []string{t.Name, t.Level.String()}
-					if limited {
-						row = append(row, expiryText(t), cmp.Or(t.Scope.String(), "all"))
-					}
-					rows = append(rows, row)
-				}
-				header := []string{"NAME", "LEVEL"}
-				if limited {
-					header = append(header, "EXPIRES", "SCOPE")
-				}
-				text := c.table(rows, header...)
-				if c.terminal && text != "" {
-					text += "\n"
-				}
-				return c.printf("%s", text)
+			o := c.tokenFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return o.run(ctx, "Error listing tokens", func(file string) (any, string, error) {
+					tokens, err := access.ReadFile(file)
+					return api.TokenListResponse{Cluster: []api.Token{}, File: access.Describe(tokens)}, c.fileTokensText(tokens), err
+				}, func(cl *client.Client) (any, string, error) {
+					resp, err := cl.TokenList(ctx)
+					c.warnAbout(resp.Warnings)
+					rows := slices.Concat(tokenRows(resp.Cluster, "cluster"), tokenRows(resp.File, "file"))
+					return resp, c.tokenTable(rows, "NAME", "LEVEL", "SOURCE", "EXPIRES", "SCOPE"), err
+				})
 			}
 		},
 	}
+}
+
+func tokenRows(tokens []api.Token, source string) (rows [][]string) {
+	for _, described := range tokens {
+		t, _ := access.Described(described) // a level of a later release is shown as text
+		rows = append(rows, []string{clean(t.Name), clean(described.Level), source, expiryText(t), cmp.Or(t.Scope.String(), "all")})
+	}
+	return rows
+}
+
+// fileTokensText has columns for limits only if a token has one.
+func (c *cli) fileTokensText(tokens []access.Token) string {
+	limited := slices.ContainsFunc(tokens, func(t access.Token) bool { return t.Scope != nil || !t.Expires.IsZero() })
+	var rows [][]string
+	for _, t := range tokens {
+		row := []string{t.Name, t.Level.String()}
+		if limited {
+			row = append(row, expiryText(t), cmp.Or(t.Scope.String(), "all"))
+		}
+		rows = append(rows, row)
+	}
+	return c.tokenTable(rows, "NAME", "LEVEL", "EXPIRES", "SCOPE")
+}
+
+func (c *cli) tokenTable(rows [][]string, header ...string) string {
+	if len(rows) == 0 {
+		return ""
+	}
+	return c.table(rows, header...) + "\n"
 }
 
 func expiryText(t access.Token) string {
@@ -66,7 +84,7 @@ func expiryText(t access.Token) string {
 	case t.Expired(time.Now()):
 		return "expired"
 	default:
-		return t.Expires.Format(time.RFC3339)
+		return t.Expires.UTC().Format(time.RFC3339)
 	}
 }
 
@@ -92,7 +110,8 @@ func tokenNewCommand() *command {
 	return &command{
 		name: "token new", args: "[options] NAME", synopsis: "Create a token and print it",
 		help: `Create a token and print it. It cannot be shown again: save it now. NAME is a label for the client
-that will use the token.
+that will use the token. If a live member has not confirmed the token, or no member accepts it, the
+command prints it, too, and exits with 1.
 
 Levels:
 
@@ -103,7 +122,7 @@ Levels:
 With -key, -key-prefix, -service or -event, the token has its level only for these names, and can
 list the members. An agent of an earlier release rejects a token with a limit that it does not know.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			path := tokensFile(c, fs)
+			o := c.tokenFlags(fs)
 			name := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")
 			var token access.Token
 			var scope access.Scope
@@ -121,7 +140,7 @@ list the members. An agent of an earlier release rejects a token with a limit th
 				token.Expires, err = parseExpiry(text, time.Now())
 				return err
 			})
-			return func(_ context.Context, args []string) error {
+			return func(ctx context.Context, args []string) error {
 				level, err := access.ParseLevel(*name)
 				switch {
 				case len(args) != 1:
@@ -129,16 +148,14 @@ list the members. An agent of an earlier release rejects a token with a limit th
 				case err != nil || level == access.None:
 					return usagef("-level is %q, but must be read, write or operate", *name)
 				}
-				file, err := path()
-				if err != nil {
-					return err
-				}
 				token.Name, token.Level = args[0], level
-				secret, err := access.AddToken(file, token)
-				if err != nil {
-					return err
-				}
-				return c.printf("%s\n", secret)
+				return o.run(ctx, "Error creating the token", func(file string) (any, string, error) {
+					secret, err := access.AddToken(file, token)
+					return api.TokenResponse{Secret: secret}, secret + "\n", err
+				}, func(cl *client.Client) (any, string, error) {
+					resp, err := cl.TokenNew(ctx, token.Describe())
+					return resp, resp.Secret + "\n", cmp.Or(err, c.reportToken(resp, "The token is stored, but may not work everywhere"))
+				})
 			}
 		},
 	}
@@ -146,31 +163,72 @@ list the members. An agent of an earlier release rejects a token with a limit th
 
 func tokenRemoveCommand() *command {
 	return &command{
-		name: "token rm", args: "[options] NAME", synopsis: "Delete a token", help: "Delete a token. Agents reject it within a second.",
+		name: "token rm", args: "[options] NAME", synopsis: "Revoke a token",
+		help: `Revoke a token. Agents reject it within a second, and close its connections. If a live member has not
+confirmed that, the exit code is 1. Run the command again to repeat the check.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			path := tokensFile(c, fs)
-			return func(_ context.Context, args []string) error {
+			o := c.tokenFlags(fs)
+			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 {
 					return usagef("name the token")
 				}
-				file, err := path()
-				if err != nil {
-					return err
-				}
-				return access.Remove(file, args[0])
+				return o.run(ctx, "Error revoking the token", func(file string) (any, string, error) {
+					return api.TokenResponse{}, "", access.Remove(file, args[0])
+				}, func(cl *client.Client) (any, string, error) {
+					resp, err := cl.TokenRemove(ctx, api.TokenRemoveRequest{Name: args[0]})
+					if err = cmp.Or(err, c.reportToken(resp, "The revocation is stored, but the token may still work")); err != nil {
+						return resp, "", err
+					}
+					return resp, clean(args[0]) + " is revoked on all live members\n", nil
+				})
 			}
 		},
 	}
 }
 
-// tokensFile defines the flag for the file, and returns a function for its value.
-func tokensFile(c *cli, fs *flag.FlagSet) func() (string, error) {
-	path := fs.String("tokens-file", "", "`FILE`: file with the tokens (default $GOSSIP_TOKENS_FILE)")
-	return func() (string, error) {
-		file := cmp.Or(*path, c.getenv("GOSSIP_TOKENS_FILE"))
-		if file == "" {
-			return "", usagef("name the file with -tokens-file")
-		}
-		return file, nil
+// reportToken prints the warnings of a change. It returns errSilent if the change is incomplete.
+func (c *cli) reportToken(resp api.TokenResponse, incomplete string) error {
+	c.warnAbout(resp.Warnings)
+	if resp.Incomplete == "" {
+		return nil
 	}
+	fmt.Fprintf(c.stderr, "%s: %s\n", incomplete, clean(resp.Incomplete))
+	return errSilent
+}
+
+// tokenOptions say whether a command uses a file or an agent.
+type tokenOptions struct {
+	request
+	file *string // nil without the flag
+}
+
+func (c *cli) tokenFlags(fs *flag.FlagSet) *tokenOptions {
+	o := &tokenOptions{request: c.requestFlags(fs)}
+	fs.Func("tokens-file", "`FILE`: use this file instead of the cluster (default $GOSSIP_TOKENS_FILE)", func(path string) error {
+		o.file = &path
+		return nil
+	})
+	return o
+}
+
+// run is request.run, unless the options name a file.
+func (o *tokenOptions) run(
+	ctx context.Context, fault string, inFile func(path string) (any, string, error), inCluster func(*client.Client) (any, string, error),
+) error {
+	path := o.cli.getenv("GOSSIP_TOKENS_FILE")
+	switch {
+	case o.file != nil && o.addr != "":
+		return usagef("-tokens-file is a file on this host; use it without -rpc-addr")
+	case o.file != nil:
+		if path = cmp.Or(*o.file, path); path == "" { // an empty variable of a script must not change the cluster
+			return usagef("name the file with -tokens-file")
+		}
+	case path == "" || o.addr != "":
+		return o.request.run(ctx, fault, inCluster)
+	}
+	value, text, err := inFile(path)
+	if err != nil {
+		return err
+	}
+	return o.cli.print(*o.format, value, text)
 }

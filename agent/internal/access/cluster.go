@@ -199,6 +199,15 @@ func (t Token) Describe() api.Token {
 	return out
 }
 
+// Describe is Token.Describe for a list.
+func Describe(tokens []Token) []api.Token {
+	out := make([]api.Token, len(tokens))
+	for i, t := range tokens {
+		out[i] = t.Describe()
+	}
+	return out
+}
+
 // Described is the reverse of Token.Describe.
 func Described(in api.Token) (t Token, err error) {
 	t = Token{Name: in.Name, Expires: in.Expires}

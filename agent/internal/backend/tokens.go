@@ -107,19 +107,11 @@ func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.Toke
 	if err != nil {
 		resp.Warnings = append(resp.Warnings, err.Error())
 	}
-	resp.Cluster, resp.File = describeTokens(s.b.tokens.latest().List()), describeTokens(file)
+	resp.Cluster, resp.File = access.Describe(s.b.tokens.latest().List()), access.Describe(file)
 	if len(resp.Cluster) > 0 && !s.b.credentials.Load().ClusterTokens {
 		resp.Warnings = append(resp.Warnings, ignoredTokensWarning([]string{s.b.cfg.Self}))
 	}
 	return resp, nil
-}
-
-func describeTokens(tokens []access.Token) []api.Token {
-	out := make([]api.Token, len(tokens))
-	for i, t := range tokens {
-		out[i] = t.Describe()
-	}
-	return out
 }
 
 // TokenNew creates a token of the cluster.

@@ -332,7 +332,7 @@ func (l *loader) noteConsulDefaults() {
 	if len(l.cfg.DNS.Recursors) > 0 && l.cfg.DNS.RecursorClients == "" && slices.ContainsFunc(SplitDNSAddr(l.cfg.DNSAddr), open) {
 		l.note("unlike in Consul, only clients on loopback may use the recursors: list other networks in dns_recursor_clients")
 	}
-	if (open(l.cfg.HTTPAddr) || open(l.cfg.HTTPSAddr)) && l.cfg.TokensFile == "" {
+	if (open(l.cfg.HTTPAddr) || open(l.cfg.HTTPSAddr)) && l.cfg.TokensFile == "" && !l.cfg.ClusterTokens {
 		l.note("unlike in Consul, HTTP clients on other hosts always need a token or a certificate: set tokens_file")
 	}
 	if l.cfg.DefaultLevel == "" && l.cfg.RPCAuth == "" && l.cfg.RPCAddr == DefaultRPCAddr && (l.cfg.HTTPAddr == "" || strings.HasPrefix(l.cfg.HTTPAddr, "unix://")) {

@@ -177,7 +177,7 @@ func (f *Frontend) checkExposure(s config.Config) error {
 		if isLocal(addr) {
 			continue
 		}
-		missing := "cluster_tokens or tokens_file"
+		missing := "tokens_file or cluster_tokens"
 		if l.tls {
 			missing += " or tls_client_levels"
 		}

@@ -46,10 +46,11 @@ func TestAdminGroup(t *testing.T) {
 func TestDoctorWarnsOfLocalUsers(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*agent.Config){
-		"default":     nil,
-		"write":       func(cfg *agent.Config) { cfg.DefaultLevel = "write" },
-		"safe: read":  func(cfg *agent.Config) { cfg.DefaultLevel = "read" },
-		"safe: group": func(cfg *agent.Config) { cfg.AdminGroup = "0" },
+		"default":    nil,
+		"write":      func(cfg *agent.Config) { cfg.DefaultLevel = "write" },
+		"safe: read": func(cfg *agent.Config) { cfg.DefaultLevel = "read" },
+		"group":      func(cfg *agent.Config) { cfg.AdminGroup = "0" },
+		"safe: both": func(cfg *agent.Config) { cfg.AdminGroup, cfg.DefaultLevel = "0", "read" },
 	} {
 		resp, err := newFixture(t, change).agent.Doctor(t.Context(), api.DoctorRequest{})
 		warns := slices.ContainsFunc(resp.Local, func(f api.Finding) bool { return f.Check == "access" && f.Level == api.LevelWarn })

@@ -74,7 +74,7 @@ func (e *Error) NotSent() bool {
 // Refused reports whether the agent rejected the request.
 func (e *Error) Refused() bool {
 	var refusal *client.RemoteError
-	return errors.Is(e.Err, client.ErrAuth) || errors.As(e.Err, &refusal)
+	return errors.Is(e.Err, client.ErrAuth) || errors.As(e.Err, &refusal) && !errors.Is(e.Err, api.ErrTokenUnchecked)
 }
 
 // Hint returns advice on how to fix the error, or "".

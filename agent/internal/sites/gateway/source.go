@@ -227,7 +227,7 @@ func explain(err error) (problem string, pause time.Duration) {
 	case errors.Is(err, errTooLarge):
 		return err.Error(), sizePause
 	case errors.Is(err, client.ErrAuth):
-		return "the token is missing or was refused; check token_file, and tokens_file in that site", refusalPause
+		return "the token is missing or was refused; check token_file, and 'gossip token ls' in that site", refusalPause
 	case errors.Is(err, client.ErrUnsupported):
 		return "the agent cannot export services; upgrade it", refusalPause
 	case invalid.Reason == x509.Expired && invalid.Cert != nil:
@@ -241,6 +241,8 @@ func explain(err error) (problem string, pause time.Duration) {
 		return "it does not answer with TLS; use its rpc_tls_addr", refusalPause
 	case lookup != nil:
 		return "cannot resolve the host name " + lookup.Name, refusalPause
+	case errors.Is(err, api.ErrTokenUnchecked):
+		return "it is not ready, and cannot check the token", retryPause
 	case errors.Is(err, errno.ConnRefused):
 		return "connection refused", retryPause
 	case errors.Is(err, errSilent), errors.Is(err, context.DeadlineExceeded), op != nil && op.Op == "dial":
