@@ -25,7 +25,7 @@ func withTokenFleet(t *testing.T, test func(*testing.T, tokenFleet)) {
 func (f tokenFleet) start(seed int, hosts ...int) {
 	for _, i := range hosts {
 		f.Start(nthName(i), nthAddr(i), func(cfg *Config) {
-			cfg.DataDir, cfg.ClusterTokens, cfg.KVTombstoneTTL = f.dir, true, 10*time.Minute
+			cfg.DataDir, cfg.ClusterTokens, cfg.KVTombstoneTTL = f.dir, true, time.Hour
 			cfg.RetryJoin = []string{nthAddr(seed).String()}
 		})
 	}
@@ -74,6 +74,8 @@ func (f tokenFleet) cut(host int) {
 	f.Net.Drop(func(from, to netip.AddrPort) bool { return (from == nthAddr(host)) != (to == nthAddr(host)) })
 }
 
+func (f tokenFleet) heal() { f.Net.Drop(func(_, _ netip.AddrPort) bool { return false }) }
+
 func TestRevokedTokenDoesNotReturnWithAHost(t *testing.T) {
 	withTokenFleet(t, func(t *testing.T, f tokenFleet) {
 		f.start(0, 0, 1, 2)
@@ -91,7 +93,7 @@ func TestRevokedTokenDoesNotReturnWithAHost(t *testing.T) {
 		}
 		f.expect("revoked in a freeze", old, "none", 0, 1)
 		renewed := f.create(1, "ci")
-		time.Sleep(30 * time.Minute)
+		time.Sleep(90 * time.Minute)
 		f.start(0, 2)
 		for range 1000 {
 			if f.verdict(2, old) == "read" || f.verdict(2, renewed) == "none" {
@@ -133,7 +135,7 @@ func TestTokensInAPartition(t *testing.T) {
 		written, err := kv.New(kv.Config{Writer: "ahead"}).WriteReserved(time.Now().AddDate(0, 1, 0), kv.Write{Key: ahead.Key, Value: list.Entries[0].Value})
 		f.must(err)
 		f.nth(2).kv.Admission().Entries().Merge(time.Now(), written...)
-		f.Net.Drop(nil)
+		f.heal()
 		time.Sleep(2 * time.Minute)
 		if e := f.nth(0).kv.Stored(ahead.Key); e.Writer != "ahead" {
 			t.Errorf("the later write has not won: %+v", e)
@@ -200,7 +202,7 @@ func TestRevocationWithLostPushes(t *testing.T) {
 		secret := f.create(0, "ci")
 		time.Sleep(10 * time.Minute)
 		f.cut(2)
-		time.AfterFunc(200*time.Millisecond, func() { f.Net.Drop(nil) })
+		time.AfterFunc(200*time.Millisecond, f.heal)
 		start := time.Now()
 		if resp := f.revoke(0, "ci"); resp.Incomplete != "" || time.Since(start) > time.Second {
 			t.Errorf("got %+v after %v", resp, time.Since(start))

@@ -158,16 +158,15 @@ func (c *cluster) permissions() {
 }
 
 func (c *cluster) monitoring() {
-	c.run(web1, c.script("SECURITY", "token new")+"\necho $TOKEN >token")
+	c.run(web1, c.script("SECURITY", "token new prometheus")+"\necho $TOKEN >token")
 	c.follow("SECURITY", "-key release/web", web1)
 	c.follow("SECURITY", "http.hcl", web2)
 	c.follow("monitoring", "metrics.hcl", web2)
-	c.run(edge, "sudo -u gossip test -s /var/lib/gossip/tokens")
 	c.await(web1, "TOKEN=$(cat token)\n"+c.script("SECURITY", "Bearer"), `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
 	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
-	c.await(web2, "sudo -u gossip gossip token ls -tokens-file /var/lib/gossip/tokens", "prometheus")
-	c.run(web2, "sudo -u gossip gossip token rm prometheus -tokens-file /var/lib/gossip/tokens")
+	c.await(web2, "sudo gossip token ls", "prometheus read cluster")
+	c.follow("SECURITY", "token rm", edge)
 	c.await(web1, "TOKEN=$(cat token)\n! "+c.script("SECURITY", "Bearer"), "error: 40")
 	c.run(web2, "sudo rm /etc/gossip/agent.d/{http,metrics}.hcl; sudo systemctl restart gossip")
 	c.healthy()

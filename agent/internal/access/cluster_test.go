@@ -53,6 +53,16 @@ func TestRevocationHoldsInEveryOrder(t *testing.T) {
 	}
 }
 
+func TestRevocationAlsoAppliesToTheFile(t *testing.T) {
+	t.Parallel()
+	s := store{}
+	secret := s.create(t, Token{Name: "a", Level: Read})
+	p := policy{Config{Cluster: func() (*ClusterTokens, error) { return ReadRecords(s), nil }}, ReadRecords(s).List()}
+	if s.revoke("a"); p.caller(Client{Token: secret}).Level != None {
+		t.Error("the copy in the file is valid")
+	}
+}
+
 func TestTokenOfALaterRelease(t *testing.T) {
 	t.Parallel()
 	s := store{}

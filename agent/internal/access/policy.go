@@ -131,19 +131,19 @@ func (p *policy) tokenCaller(hash digest) Caller {
 			caller, inFile = found, true
 		}
 	}
-	if inFile || p.Cluster == nil {
+	if p.Cluster == nil {
 		return caller
 	}
 	tokens, incomplete := p.Cluster()
 	if tokens != nil {
-		if t, ok := tokens.valid[hash]; ok {
-			return t.caller()
-		}
-		if name, ok := tokens.revoked[hash]; ok {
+		if name, ok := tokens.revoked[hash]; ok { // a restore can copy a token of the file into the cluster
 			return Caller{Name: name + " (revoked)"}
 		}
+		if t, ok := tokens.valid[hash]; ok && !inFile {
+			return t.caller()
+		}
 	}
-	caller.Unchecked = incomplete != nil
+	caller.Unchecked = !inFile && incomplete != nil
 	return caller
 }
 

@@ -335,7 +335,7 @@ func (b *Backend) confirmToken(ctx context.Context, name, hash string, want acce
 		resp.Warnings = append(resp.Warnings, "these members have failed; if they still run, the change applies there only when they return: "+phrase.Some(failed))
 	}
 	if len(inFile) > 0 {
-		resp.Warnings = append(resp.Warnings, fmt.Sprintf("another token with the name %q stays valid in the tokens_file of %s", name, phrase.Some(inFile)))
+		resp.Warnings = append(resp.Warnings, fmt.Sprintf("a token with the name %q is also in the tokens_file of %s; remove it there with -tokens-file", name, phrase.Some(inFile)))
 	}
 	resp.Incomplete = strings.Join(faults, "; ")
 	return resp
