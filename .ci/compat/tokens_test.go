@@ -32,13 +32,11 @@ func TestClusterTokensBesideReleases(t *testing.T) {
 			earlier.await("kv ls _token/", "_token/kept", "_token/revoked/")
 			current.await("kv verify")
 
-			// Roll all hosts back, and upgrade only the one that has never had this version.
+			// After this rollback, only stores of the release have the tokens.
 			current.settings = nil
 			current.start(release)
-			current.stop()
 			earlier.settings = accepting
 			earlier.start(tree)
-			earlier.cli("force-leave", "n1")
 			earlier.await("members -rpc-auth "+kept, "n2")
 			if r, list := earlier.cli("members", "-rpc-auth", revoked), earlier.cli("token", "ls").ok(t); r.code == 0 || strings.Contains(list, "\n") {
 				t.Errorf("got %v, and the tokens %q", r, list)
