@@ -124,7 +124,7 @@ func TestOnlyOperatorsReachTokens(t *testing.T) {
 	wide := f.newToken(api.Token{Name: "wide", Level: "operate", Scope: &api.TokenScope{KeyPrefixes: []string{"*"}, Services: []string{"*"}}})
 	const key = "_token/victim"
 	hash, root := fmt.Sprintf("%x", sha256.Sum256([]byte(secret))), f.newToken(api.Token{Name: "root", Level: "operate"})
-	before, err := f.dial("").TokenExport(t.Context())
+	before, err := f.dial("").TokenExport(t.Context(), api.TokenExportRequest{})
 	f.check(err)
 	position, err := f.agent.KVWatch(t.Context(), api.KVWatchRequest{})
 	f.check(err)
@@ -170,9 +170,9 @@ func TestOnlyOperatorsReachTokens(t *testing.T) {
 		if strings.Contains(shown, "victim") != (name == "operate") || strings.Contains(shown, hash) != (name == "operate") {
 			t.Errorf("%s sees %s", name, shown)
 		}
-		after, err := f.dial("").TokenExport(t.Context())
+		after, err := f.dial("").TokenExport(t.Context(), api.TokenExportRequest{})
 		protected, _ := f.dial("").KVProtected(t.Context(), api.KVProtectedRequest{Prefix: "_"})
-		if err != nil || !slices.Equal(before, after) || len(protected) > 0 {
+		if err != nil || !slices.Equal(before.Records, after.Records) || len(protected) > 0 {
 			t.Fatalf("%s has changed the tokens to %q and protected %q: %v", name, after, protected, err)
 		}
 	}
