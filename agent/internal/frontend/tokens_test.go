@@ -14,6 +14,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
@@ -172,7 +173,7 @@ func TestOnlyOperatorsReachTokens(t *testing.T) {
 		}
 		after, err := f.dial("").TokenExport(t.Context(), api.TokenExportRequest{})
 		protected, _ := f.dial("").KVProtected(t.Context(), api.KVProtectedRequest{Prefix: "_"})
-		if err != nil || !slices.Equal(before.Records, after.Records) || len(protected) > 0 {
+		if err != nil || !slices.Equal(before, after) || len(protected) > 0 {
 			t.Fatalf("%s has changed the tokens to %q and protected %q: %v", name, after, protected, err)
 		}
 	}
@@ -229,5 +230,23 @@ func TestReloadOfAccess(t *testing.T) {
 		if named := slices.ContainsFunc(resp.Local, func(f api.Finding) bool { return strings.HasSuffix(f.Text, ": kv_limit") }); err != nil || named != pending {
 			t.Errorf("pending is %t: got %+v, %v", pending, resp.Local, err)
 		}
+	}
+}
+
+func TestTokenAtAnAgentThatIsNotReady(t *testing.T) {
+	t.Parallel()
+	f := &fixture{T: t, agent: agenttest.Start(t, "n1", func(cfg *agent.Config) {
+		withClusterTokens(cfg)
+		cfg.RetryJoin = []string{loopback.Addr(t)}
+	})}
+	_, err := client.Dial(t.Context(), client.Config{Addr: f.agent.RPCAddr(), AuthKey: "unknown", Timeout: time.Second})
+	if !errors.Is(err, api.ErrTokenUnchecked) || errors.Is(err, client.ErrAuth) {
+		t.Errorf("RPC: got %v", err)
+	}
+	if r := f.http("unknown", "GET", "/metrics", ""); !strings.HasPrefix(r.failure, "503") {
+		t.Errorf("HTTP: got %+v", r)
+	}
+	if resp, err := f.dial("").TokenNew(t.Context(), api.Token{Name: "ci", Level: "read"}); err == nil {
+		t.Errorf("got %+v", resp)
 	}
 }
