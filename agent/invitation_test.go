@@ -15,6 +15,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/internal/nodedir"
 	"github.com/gossip/gossip/agent/invitation"
@@ -85,6 +86,13 @@ func (f fleet) found(host int, req api.ClusterFoundRequest, want bool) {
 	f.T.Helper()
 	if resp, err := f.nth(host).session().ClusterFound(f.T.Context(), req); err != nil || resp.Founded != want {
 		f.T.Fatalf("founding on host %d: got %+v, %v", host, resp, err)
+	}
+}
+
+func (f fleet) rotate(host int, old, next []byte) {
+	for i, command := range []string{api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey} {
+		_, err := f.nth(host).session().Keys(f.T.Context(), command, base64.StdEncoding.EncodeToString([][]byte{next, next, old}[i]))
+		f.must(err)
 	}
 }
 
@@ -311,10 +319,7 @@ func TestInvitationAndKeyring(t *testing.T) {
 		f.must(os.WriteFile(keyring, keyfile.Encode(make([]byte, 32)), 0o600))
 		f.invite(inv, 0)
 		has("instead of the key of the package", inv.Key)
-		for _, step := range [][2]any{{api.CommandInstallKey, next}, {api.CommandUseKey, next}, {api.CommandRemoveKey, inv.Key}} {
-			_, err := f.nth(0).session().Keys(t.Context(), step[0].(string), base64.StdEncoding.EncodeToString(step[1].([]byte)))
-			f.must(err)
-		}
+		f.rotate(0, inv.Key, next)
 		f.down(0)
 		f.invite(inv, 0)
 		f.want("", 0)
@@ -330,6 +335,30 @@ func TestInvitationAndKeyring(t *testing.T) {
 			t.Errorf("with the invitation of another cluster: got %v", err)
 		}
 		has("after a refusal", next)
+	})
+}
+
+// The founder is alone at first, so nothing empties its queue of queries.
+func TestFirstJoinerRunsNoOldQueries(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv, next := f.invitation("prod", 0), bytes.Repeat([]byte{7}, 32)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0)
+		_, err := f.nth(0).session().Query(t.Context(), api.QueryRequest{Name: "restart", Timeout: time.Second})
+		f.must(err)
+		time.Sleep(time.Minute)
+		f.rotate(0, inv.Key, next)
+		inv.Key = next
+		cursor := f.Start(nthName(1), nthAddr(1), f.invitedConfig(inv, 1)).events.Subscribe()
+		time.Sleep(10 * time.Second)
+		if keys, err := keyfile.Read(filepath.Join(f.dataDir(1), config.KeyringName)); err != nil || len(keys) != 1 {
+			t.Errorf("the joiner has %d keys, %v", len(keys), err)
+		}
+		for e, _ := cursor.TryNext(); e != nil; e, _ = cursor.TryNext() {
+			if q, ok := e.(*event.Query); ok {
+				t.Errorf("the joiner runs the query %s", q.Name)
+			}
+		}
 	})
 }
 

@@ -21,7 +21,7 @@ func waits(command string) bool {
 	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave, api.CommandGate,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
 		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch, api.CommandKVReaders,
-		api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:
+		api.CommandClusterFound, api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:
 		return true
 	}
 	return false

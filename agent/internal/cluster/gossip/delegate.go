@@ -86,6 +86,7 @@ func (d *delegate) NotifyMsg(buf []byte) {
 // GetBroadcasts fills a packet.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	d.pauses.tick()
+	d.queryExpiry.expire(d.queues[state.QueueQuery])
 	msgs := d.queues.drain(overhead, limit)
 	if empty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead; !empty {
 		msgs = d.lazy.fill(msgs, overhead, limit)

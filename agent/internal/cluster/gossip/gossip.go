@@ -123,6 +123,7 @@ type Gossip struct {
 	packetFilter *packetFilter
 	pushPull     time.Duration // PushPullInterval of the profile
 	queues       queues
+	queryExpiry  queryExpiry
 	lazy         lazyQueue
 	peerList     peerList
 	eagerPush    *eagerPush
@@ -321,6 +322,11 @@ func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 		// Serf agents depend on gossip rounds, because they do not fetch missed events.
 		others, extended := g.peerList.size()
 		if others == extended && g.lazy.add(msg, time.Duration(others)*copyDelay) {
+			return
+		}
+	}
+	if q == state.QueueQuery {
+		if others, _ := g.peerList.size(); !g.queryExpiry.admit(g.queues[q], msg, others) {
 			return
 		}
 	}
