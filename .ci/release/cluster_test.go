@@ -175,10 +175,10 @@ func (c *cluster) monitoring() {
 
 func (c *cluster) backup() {
 	c.run(web1, "gossip kv put color blue")
-	c.follow("operations", "kv export", web1)
+	c.follow("operations", "gossip backup", web1)
 	c.run(web1, "gossip kv rm color; gossip kv history color")
 	c.await(edge, "! gossip kv get color", "")
-	c.run(web1, "gossip kv import entries.json")
+	c.run(web1, "sudo gossip restore -yes gossip.backup")
 	c.await(edge, "gossip kv get color", "blue")
 	c.run(web1, "gossip kv put color red; gossip kv rollback color")
 	c.await(web1, "gossip kv get color", "blue")

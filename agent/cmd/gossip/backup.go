@@ -30,8 +30,8 @@ func backupCommand() *command {
 failover rules, tokens, gossip keys, and the cluster's name and store ID. Only its owner can read the
 file. With -, write to standard output, unless that is a terminal.
 
-If the agent may lack data, the exit code is 1, and the last file stays. So it does if it has entries
-and the store has none, or if it is of another cluster. A token needs the level operate.
+If the agent may lack data, the exit code is 1, and the last file stays. So it does if the store is
+empty, is another one, or has never had the keys of that file. A token needs the level operate.
 
 Not saved: configuration files, certificates, DNS keys, the services and tags of hosts, rollouts,
 earlier values, and a freeze.`,
@@ -49,7 +49,9 @@ earlier values, and a freeze.`,
 				return rpc.with(ctx, func(cl *client.Client) error {
 					f, agent, err := c.takeBackup(ctx, cl, *stale, *wait)
 					if err == nil {
-						err = c.saveBackup(args[0], f, agent)
+						err = c.saveBackup(args[0], f, func(last *backup.File) error {
+							return f.CheckReplace(last, agent, func(e api.Entry) bool { return hasHistory(ctx, cl, e.Key) })
+						})
 					}
 					if err != nil {
 						return failed("Nothing was saved", err)
@@ -156,7 +158,13 @@ func (c *cli) awaitMembers(ctx context.Context, cl *client.Client, wait time.Dur
 	return nil
 }
 
-func (c *cli) saveBackup(path string, f *backup.File, agent api.BackupResponse) error {
+// hasHistory reports whether the agent is known to have a version or a tombstone of a key.
+func hasHistory(ctx context.Context, cl *client.Client, key string) bool {
+	history, err := cl.KVHistory(ctx, key)
+	return err == nil && len(history) > 0
+}
+
+func (c *cli) saveBackup(path string, f *backup.File, mayReplace func(last *backup.File) error) error {
 	text, err := f.Encode()
 	if err != nil {
 		return err
@@ -166,15 +174,15 @@ func (c *cli) saveBackup(path string, f *backup.File, agent api.BackupResponse) 
 		_, err := c.stdout.Write(text)
 		return err
 	}
-	if err := checkLastBackup(path, f, agent); err != nil {
+	if err := checkLastBackup(path, mayReplace); err != nil {
 		return err
 	}
 	safefile.RemoveLeftovers(path)
 	return safefile.Write(path, text, safefile.Options{Mode: 0o600})
 }
 
-// checkLastBackup returns an error if f must not replace what is at path.
-func checkLastBackup(path string, f *backup.File, agent api.BackupResponse) error {
+// checkLastBackup returns an error if what is at path must not be replaced.
+func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -196,7 +204,7 @@ func checkLastBackup(path string, f *backup.File, agent api.BackupResponse) erro
 	}
 	switch {
 	case err == nil:
-		err = f.CheckReplace(last, agent)
+		err = mayReplace(last)
 	case !errors.As(err, new(*versions.NewerError)) && !errors.As(err, new(*fs.PathError)):
 		return nil // it cannot be restored
 	}

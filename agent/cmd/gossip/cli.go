@@ -196,6 +196,9 @@ func (c *cli) pick(args []string, cmds []*command) (name string, rest []string) 
 		all := flag.NewFlagSet("", flag.ContinueOnError)
 		for _, cmd := range cmds {
 			fs, _ := cmd.prepare(c)
+			if own := flags.First(fs, args); own >= 0 && args[own] == cmd.lastName() && definesAll(fs, args[:own]) {
+				return args[own], slices.Concat(args[:own], args[own+1:]) // other commands may read these flags differently
+			}
 			fs.VisitAll(func(f *flag.Flag) {
 				if all.Lookup(f.Name) == nil {
 					all.Var(f.Value, f.Name, "")
@@ -208,6 +211,14 @@ func (c *cli) pick(args []string, cmds []*command) (name string, rest []string) 
 		return "", args
 	}
 	return args[i], slices.Concat(args[:i], args[i+1:])
+}
+
+// definesAll reports whether fs has each flag in args.
+func definesAll(fs *flag.FlagSet, args []string) bool {
+	return !slices.ContainsFunc(args, func(arg string) bool {
+		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		return strings.HasPrefix(arg, "-") && fs.Lookup(name) == nil
+	})
 }
 
 // lastName returns the name without that of the parent.

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
-	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/export"
@@ -158,77 +156,6 @@ func TestImportNeedsRoom(t *testing.T) {
 		t.Errorf("with entries that free the room: %+v", r)
 	}
 	wantStore(t, cl, added)
-}
-
-// TestBackupAndRestore destroys all hosts, and runs the commands of the operations guide.
-func TestBackupAndRestore(t *testing.T) {
-	t.Parallel()
-	guide, err := os.ReadFile("../../../docs/operations.md")
-	if err != nil {
-		t.Skip("the guide is not part of the module:", err)
-	}
-	_, section, _ := strings.Cut(string(guide), "\n## Backup and restore\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the section has %d blocks of commands, want: back up, install the keys, import", len(blocks))
-	}
-	backup := t.TempDir()
-	// Each host has a folder of its own in place of /var/lib/gossip, and the test needs no privileges.
-	onHost := func(dir, rpc, script string) {
-		t.Helper()
-		script = strings.NewReplacer("/var/lib/gossip", dir, "sudo ", "", " -o gossip -g gossip", "").Replace(script)
-		if r := runProgram(t, "sh", "-ec", `cd "$0"; export GOSSIP_RPC_ADDR="$1"`+"\n"+script, backup, rpc); r.code != 0 {
-			t.Fatalf("%s: %+v", script, r)
-		}
-	}
-	install := func(prepare string) map[string]*restartable {
-		hosts, seed := map[string]*restartable{}, loopback.Addr(t)
-		for i := range 3 {
-			dir, rpc, join := t.TempDir(), loopback.Addr(t), []string{"-bind=" + seed}
-			if i > 0 {
-				join = []string{"-bind=" + loopback.Addr(t), "-join=" + seed}
-			}
-			onHost(dir, rpc, prepare)
-			h := &restartable{name: fmt.Sprint("host-", i), dir: dir}
-			h.args = append([]string{"agent", "-node=" + h.name, "-dns-addr=", "-http-addr=", "-rpc-addr=" + rpc, "-data-dir=" + dir, "-keyring-file=" + dir + "/keyring"}, join...)
-			h.args = append(h.args, "-profile=wan") // 'kv verify' does not wait for a busy host that is taken for a failed one
-			h.start(t)
-			t.Cleanup(func() { h.Kill() })
-			hosts[rpc] = h
-		}
-		for rpc, h := range hosts {
-			cl := dialKV(t, rpc)
-			if err := harness.Until(h.name+" knows its cluster", func() bool {
-				members, confidence, err := cl.View(t.Context())
-				return err == nil && len(members) == len(hosts) && confidence.Synced
-			}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return hosts
-	}
-
-	hosts := install(`echo '["` + strings.Repeat("A", 43) + `="]' >/var/lib/gossip/keyring`)
-	rpcs := slices.Sorted(maps.Keys(hosts))
-	cl := dialKV(t, rpcs[0])
-	want := randomEntries(t, cl, 1, 30<<20+200_000, anySize)
-	fillStore(t, cl, want)
-	onHost("", rpcs[0], "gossip kv verify -wait 1m")
-	onHost(hosts[rpcs[1]].dir, rpcs[1], blocks[0][1])
-	for _, h := range hosts {
-		h.stop(t, syscall.SIGKILL)
-		if err := os.RemoveAll(h.dir); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	hosts = install(blocks[1][1])
-	rpcs = slices.Sorted(maps.Keys(hosts))
-	onHost(hosts[rpcs[2]].dir, rpcs[2], blocks[2][1])
-	for _, rpc := range rpcs {
-		wantStore(t, dialKV(t, rpc), want)
-	}
 }
 
 // BenchmarkImport reports the processor time of the command and a single agent with a disk.

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
+	"github.com/gossip/gossip/agent/internal/setup"
 )
 
 const nothingRestored = "Nothing was restored"
@@ -22,6 +23,7 @@ type restore struct {
 	importOptions
 	input string
 	file  *backup.File
+	host  *setup.Options
 
 	selection                             backup.Selection
 	yes, remove, otherCluster, fileTokens bool
@@ -40,10 +42,15 @@ differences. Equal entries stay as they are, so their handlers do not run. Keys,
 tokens that are not in the backup stay, and a running cluster keeps its gossip keys.
 
 The exit code is 0 when the changes are saved and all live members have them. If the command is
-interrupted, run it again. A token needs the level operate.`,
+interrupted, run it again. A token needs the level operate.
+
+On a host that has never had an agent, set it up as 'gossip init' does, found the cluster with the
+name, keys and store ID of the backup, and print the command with which other hosts join. If the new
+hosts have an invitation already and wait, run the command with -found on one of them.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, rpc := &restore{cli: c}, c.rpcFlags(fs)
 			r.flags(fs)
+			r.hostFlags(fs)
 			return func(ctx context.Context, args []string) (err error) {
 				if len(args) != 1 {
 					return usagef("name one file")
@@ -60,7 +67,7 @@ interrupted, run it again. A token needs the level operate.`,
 				if err := c.printf("%s", r.headline()); err != nil {
 					return err
 				}
-				return rpc.with(ctx, func(cl *client.Client) error { return r.run(ctx, cl) })
+				return r.start(ctx, rpc)
 			}
 		},
 	}
@@ -68,7 +75,7 @@ interrupted, run it again. A token needs the level operate.`,
 
 func (r *restore) flags(fs *flag.FlagSet) {
 	r.importOptions = importOptions{
-		force:         fs.Bool("force", false, "write even if the store is frozen, or a key is protected or has a running rollout"),
+		force:         fs.Bool("force", false, "write even if the store is frozen, or a key is protected or has a running rollout; found even if other hosts may still run"),
 		check:         fs.Bool("check", false, "show all that would change, and change nothing"),
 		skipProtected: fs.Bool("skip-protected", false, "leave keys unchanged that are protected or have a running rollout, also with -force"),
 		keepRollouts:  true,

@@ -57,11 +57,16 @@ func (c *cli) rpcFlags(fs *flag.FlagSet) *rpcOptions {
 	return o
 }
 
+// namedAddr returns the address that a flag or the environment names, or "".
+func (o *rpcOptions) namedAddr() string {
+	return cmp.Or(o.addr, o.cli.getenv("GOSSIP_RPC_ADDR"), o.cli.getenv("SERF_RPC_ADDR"))
+}
+
 // config returns the address of the agent and the credentials. Flags override the environment.
 func (o *rpcOptions) config() (client.Config, error) {
 	env := o.cli.getenv
 	cfg := client.Config{
-		Addr:    cmp.Or(o.addr, env("GOSSIP_RPC_ADDR"), env("SERF_RPC_ADDR"), api.DefaultAddr),
+		Addr:    cmp.Or(o.namedAddr(), api.DefaultAddr),
 		AuthKey: cmp.Or(o.auth, env("GOSSIP_RPC_AUTH"), env("SERF_RPC_AUTH")),
 	}
 	if path := cmp.Or(o.tokenFile, env("GOSSIP_TOKEN_FILE")); path != "" && o.auth == "" {

@@ -150,13 +150,17 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	}
 
 	switch store := p.invitation.Store; {
-	case d.role == founder && h.mark != store:
+	case d.role == founder && h.mark != store && opts.rebuild == nil:
 		p.files = append(p.files, file{h.paths.mark, []byte(store), true})
 	case h.mark != "" && h.mark != store:
 		p.files = append(p.files, file{path: h.paths.mark})
 	}
 	if d.move || h.keyring != keyringMatches {
-		p.files = append(p.files, file{path: keyfile.HistoryPath(h.paths.keyring)}, file{h.paths.keyring, keyfile.Encode(p.invitation.Key), true})
+		keys := [][]byte{p.invitation.Key}
+		if opts.rebuild != nil {
+			keys = append(keys, opts.rebuild.MoreKeys...)
+		}
+		p.files = append(p.files, file{path: keyfile.HistoryPath(h.paths.keyring)}, file{h.paths.keyring, keyfile.Encode(keys...), true})
 	} else {
 		p.invitation.Key = h.keys[0]
 	}

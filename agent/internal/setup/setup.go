@@ -38,6 +38,8 @@ type Options struct {
 	Token   string        // for an agent that requires one
 	// Note receives what the user should know meanwhile. It may be nil.
 	Note func(text string)
+
+	rebuild *Lost // see Rebuild
 }
 
 // Result describes the host after Run.

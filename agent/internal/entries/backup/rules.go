@@ -9,16 +9,23 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
+// askedKeys limits the search for a tombstone.
+const askedKeys = 100
+
 // CheckReplace returns an error if f must not replace the last backup, because that may be the only
-// copy of a cluster that was lost. agent has made f.
-func (f *File) CheckReplace(last *File, agent api.BackupResponse) error {
-	switch {
+// copy of a cluster that was lost. agent has made f. deleted reports whether its store has the
+// tombstone of a key: a cluster that was founded again has the same ID, but not these.
+func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(api.Entry) bool) error {
+	switch missing := f.Lacks(last.Entries); {
 	case f.Stale:
 		return fmt.Errorf("it has a backup of %s, which one with -stale never replaces", last.Date())
 	case len(f.Entries) == 0 && len(last.Entries) > 0, agent.Blank && len(last.Tokens) > 0:
 		return fmt.Errorf("it has a backup of %s with entries, and the store has none", last.Date())
-	case !last.sameCluster(agent, len(f.Lacks(last.Entries)) == 0):
+	case !last.sameCluster(agent, len(missing) == 0):
 		return fmt.Errorf("it has a backup of %s, with another store, and with data that this one lacks", Name(last.Cluster))
+	case len(missing) > 0 && !slices.ContainsFunc(missing[:min(len(missing), askedKeys)], deleted):
+		return fmt.Errorf("it has a backup of %s with keys such as %q, which the store lacks without a record of their deletion",
+			last.Date(), missing[0].Key)
 	}
 	return nil
 }

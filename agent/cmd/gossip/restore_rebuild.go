@@ -1,0 +1,124 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/entries/backup"
+	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// hostFlags defines the options of init that apply to a rebuild.
+func (r *restore) hostFlags(fs *flag.FlagSet) {
+	all := flag.NewFlagSet("", flag.ContinueOnError)
+	r.host = r.setupFlags(all)
+	all.VisitAll(func(f *flag.Flag) {
+		if f.Name != "move" && f.Name != "no-wait" {
+			fs.Var(f.Value, f.Name, f.Usage)
+		}
+	})
+}
+
+// start restores through the agent of this host. Only a host that has never had one is set up, so an
+// agent that is merely stopped causes no second cluster.
+func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
+	cfg, err := rpc.config()
+	if err != nil {
+		return err
+	}
+	run := func(cl *client.Client) error { return r.run(ctx, cl) }
+	named, ownDirs := rpc.namedAddr() != "", r.host.ConfigDir+r.host.DataDir != ""
+	if !ownDirs && (named || agentListens(ctx, cfg)) {
+		return withAgent(ctx, cfg, run)
+	}
+	occupied, agent, err := setup.Occupied(ctx, *r.host)
+	switch {
+	case err != nil:
+		return failed(nothingRestored, fmt.Errorf("no agent answers, and this host cannot be examined: %w", err))
+	case !occupied:
+		return r.rebuild(ctx)
+	case !named:
+		cfg.Addr, cfg.AuthKey = agent.Addr, cmp.Or(cfg.AuthKey, agent.AuthKey)
+	}
+	if !agentListens(ctx, cfg) {
+		return failed(nothingRestored, fmt.Errorf("this host has an agent, but it does not answer at %s; start it, and run the command again", cfg.Addr))
+	}
+	return withAgent(ctx, cfg, run)
+}
+
+// agentListens reports whether an agent listens, even if it refuses the token.
+func agentListens(ctx context.Context, cfg client.Config) bool {
+	cl, err := client.Dial(ctx, client.Config{Addr: cfg.Addr, TLS: cfg.TLS})
+	if err == nil {
+		_ = cl.Close()
+	}
+	return err == nil || errors.Is(err, client.ErrAuth)
+}
+
+var errOnlyChecked = errors.New("only checked")
+
+// rebuild sets this host up with the identity in the backup, and restores into its new agent.
+func (r *restore) rebuild(ctx context.Context) error {
+	f, opts := r.file, *r.host
+	if err := completeSetup(&opts, &rpcOptions{cli: r.cli}); err != nil {
+		return err
+	}
+	opts.Token = "" // the new agent knows no token of the cluster yet
+	switch {
+	case opts.DNS && opts.NoStart:
+		return usagef("-dns needs a running agent, so it does not work with -no-start")
+	case len(f.Keys) == 0:
+		return failed(nothingRestored, errors.New("no agent runs on this host, and only an encrypted cluster can be set up from its backup; "+
+			"start the new agents with their former settings, and run the command again"))
+	case !r.selection.All():
+		return failed(nothingRestored, errPartialFounding)
+	}
+	lost := setup.Lost{
+		Invitation: invitation.Invitation{Cluster: f.Cluster, Key: f.Keys[0], Store: f.Store, Seeds: f.Seeds},
+		MoreKeys:   f.Keys[1:], Force: *r.force,
+	}
+	opts.NoStart = opts.NoStart || *r.check
+	result, err := setup.Rebuild(ctx, lost, opts, func() error {
+		const text = "This host has no agent. It will found %s again, with all that is in the backup.\n" +
+			"Its entry handlers will run for all their keys, and so will those of each host that joins.\n%s"
+		if err := r.printf(text, backup.Name(f.Cluster), foundingRisk); err != nil {
+			return err
+		}
+		if *r.check {
+			return errOnlyChecked
+		}
+		return r.agree(ctx)
+	})
+	switch {
+	case errors.Is(err, errOnlyChecked):
+		return nil
+	case err != nil:
+		return failed(nothingRestored, err)
+	case opts.NoStart:
+		return r.printf("%sThen restore the entries, and found the cluster:\n\n    gossip restore -found -config-dir %s %s\n\n",
+			startHint(result, backup.Name(f.Cluster)), phrase.Argument(result.ConfigDir, "DIR"), phrase.Argument(r.input, "FILE"))
+	}
+	for until := time.Now().Add(opts.Timeout); !agentListens(ctx, result.Agent) && time.Now().Before(until); {
+		if err := life.Sleep(ctx, 50*time.Millisecond); err != nil {
+			break
+		}
+	}
+	r.yes, r.found, r.rebuilt = true, true, true
+	if err := withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) }); err != nil {
+		return fmt.Errorf("%w. This host is set up; to continue, run 'gossip restore -found FILE'", err)
+	}
+	if opts.DNS {
+		if _, err := setup.Run(ctx, result.Invitation, opts); err != nil {
+			return failed("The cluster is restored, but DNS is not set up", err)
+		}
+	}
+	return r.printFounded(formatText, result, opts)
+}

@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// Lost describes a cluster that has no hosts any more.
+type Lost struct {
+	// Invitation has the addresses of former members as its seeds.
+	Invitation invitation.Invitation
+	MoreKeys   [][]byte
+	// Force goes on although a former member answers.
+	Force bool
+}
+
+// Occupied reports whether the host has an agent, running or not, that has or awaits a cluster. agent
+// connects to it. This needs neither root nor systemd, but access to the files.
+func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Config, err error) {
+	opts.NoStart, opts.DNS, opts.Note = true, false, func(string) {}
+	if err := opts.locate(); err != nil {
+		return false, agent, err
+	}
+	h, err := inspect(ctx, opts)
+	return h.occupied(), h.agent, err
+}
+
+func (h host) occupied() bool { return h.used || h.stored != nil }
+
+// Rebuild makes an unoccupied host the seed of a lost cluster, if agree returns nil after the checks.
+// It leaves no founder's mark, and does not wait: the agent is not ready until the caller has restored
+// the entries and founded the cluster.
+func Rebuild(ctx context.Context, lost Lost, opts Options, agree func() error) (Result, error) {
+	opts.NoWait, opts.DNS, opts.rebuild = true, false, &lost
+	return run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
+		inv := lost.Invitation
+		if h.occupied() {
+			return inv, false, errors.New("this host has an agent already")
+		}
+		if err := h.checkLost(ctx, inv, slices.Concat(inv.Seeds, opts.Seeds, h.cfg.RetryJoin)); err != nil && !lost.Force {
+			return inv, false, err
+		}
+		inv.Seeds = nil // a former member that returns must not get the old values
+		return inv, true, agree()
+	})
+}
+
+// checkLost returns an error if an agent answers at one of the seeds.
+func (h host) checkLost(ctx context.Context, inv invitation.Invitation, seeds []string) error {
+	_, others, _ := h.resolve(ctx, seeds) // names may be gone with their hosts
+	addr, _, failures := askSeeds(ctx, others, decision{invitation: inv})
+	if addr.IsValid() {
+		return fmt.Errorf("a member of the cluster answers at %s; restore on that host, and add this one with 'gossip join'", addr)
+	}
+	if i := slices.IndexFunc(failures, func(err error) bool { return errors.Is(err, gossip.ErrRefused) }); i >= 0 {
+		return fmt.Errorf("the cluster may still run, with another key or name: %w; if that host belongs to another cluster, add -force", failures[i])
+	}
+	return ctx.Err()
+}
