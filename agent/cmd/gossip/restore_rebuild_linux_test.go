@@ -83,10 +83,11 @@ func TestBackupAndRestore(t *testing.T) {
 	on(old, "gossip init prod"+old.options(), 0, "")
 	old.boot(t, ready)
 	cl := dialKV(t, old.rpc)
-	want := randomEntries(t, cl, 1, 30<<20+200_000, anySize)
-	fillStore(t, cl, want)
 	invited := on(old, "gossip invite", 0, "")
 	on(old, "gossip token new ci >token; gossip keys -install $(gossip keygen); "+save, 0, "1 token, 2 gossip keys")
+	want := randomEntries(t, cl, 1, 30<<20+200_000, anySize)
+	fillStore(t, cl, want)
+	on(old, "gossip backup full", 0, "") // reading it takes seconds, so the steps without entries use the first file
 
 	// Neither a cluster that runs nor an agent that is stopped leads to a second cluster.
 	first := newSetUpHost(t, "first", loopback.Addr(t))
@@ -104,8 +105,8 @@ func TestBackupAndRestore(t *testing.T) {
 	on(first, "echo y | "+restore+first.options(), 0, "gossip restore -found")
 	first.boot(t, func(state api.BackupResponse, _ *api.Confidence) bool { return state.Waiting })
 	on(first, "gossip kv get key", 1, "it was invited")
-	on(first, "unset GOSSIP_RPC_ADDR; "+restore+" -yes -found -config-dir "+first.args[2], 0, fmt.Sprint("Restored ", len(want)+1))
-	on(first, save, 0, "1 token, 2 gossip keys")
+	on(first, "mv full gossip.backup; unset GOSSIP_RPC_ADDR; "+restore+" -yes -found -config-dir "+first.args[2], 0, fmt.Sprint("Restored ", len(want)+1))
+	on(first, "gossip backup again", 0, "1 token, 2 gossip keys")
 
 	second := newSetUpHost(t, "second", loopback.Addr(t))
 	on(second, "gossip join "+invited+second.options(), 0, "")
