@@ -55,7 +55,10 @@ func (a *Agent) openKV() error {
 	a.life.OnStop("comparisons", a.storeSync.Stop)
 	a.identity = a.storeSync.Identity()
 	if invited != "" && a.dataDir != "" {
-		if err := nodedir.ConsumeFounder(a.cfg.DataDir, invited, a.storeSync.Declare); err != nil {
+		if err := nodedir.Consume(a.cfg.DataDir, nodedir.MoveFile, invited, a.identity.MoveIn); err != nil {
+			return fmt.Errorf("cannot put the entries of the former cluster aside: %w", err)
+		}
+		if err := nodedir.Consume(a.cfg.DataDir, nodedir.FounderFile, invited, a.storeSync.Declare); err != nil {
 			return fmt.Errorf("cannot found the cluster: %w", err)
 		}
 	}

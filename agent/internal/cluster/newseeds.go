@@ -90,6 +90,9 @@ func (c *Cluster) Moved() {
 	if c.move.moved.Swap(true) || len(c.last) == 0 {
 		return
 	}
+	c.mu.Lock()
+	c.joining.waitUntil = time.Time{} // none of them will answer
+	c.mu.Unlock()
 	var names []string
 	var former []*view.Member
 	snap := c.view.Load()

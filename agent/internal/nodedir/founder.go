@@ -11,12 +11,15 @@ import (
 	"github.com/gossip/gossip/agent/safefile"
 )
 
-// FounderFile is the founder's mark in data_dir. Its text is the store ID of an invitation.
-const FounderFile = "founder"
+// Marks in data_dir for the next invited agent. The text of each is the store ID of an invitation.
+const (
+	FounderFile = "founder"  // it founds the cluster
+	MoveFile    = "moved-to" // its entries are those of another cluster
+)
 
-// ConsumeFounder calls found and removes the founder's mark, if there is one for a store.
-func ConsumeFounder(dataDir, store string, found func() error) error {
-	path := filepath.Join(dataDir, FounderFile)
+// Consume calls act and removes a mark, if there is one for a store.
+func Consume(dataDir, mark, store string, act func() error) error {
+	path := filepath.Join(dataDir, mark)
 	if info, err := os.Stat(path); err == nil && info.IsDir() { // the folder of a node with that name
 		return nil
 	}
@@ -25,7 +28,7 @@ func ConsumeFounder(dataDir, store string, found func() error) error {
 		return nil
 	}
 	if err == nil {
-		err = found()
+		err = act()
 	}
 	if err == nil {
 		err = os.Remove(path)

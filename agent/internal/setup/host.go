@@ -58,7 +58,7 @@ type host struct {
 	dnsUnit string // with Options.DNS
 }
 
-type paths struct{ settings, invitation, dataDir, keyring, mark string }
+type paths struct{ settings, invitation, dataDir, keyring, mark, moveMark string }
 
 // keyringState is how the keyring relates to the key of an invitation.
 type keyringState int
@@ -153,6 +153,7 @@ func (h *host) findPaths(opts Options) error {
 		dataDir:    dataDir,
 		keyring:    cmp.Or(h.cfg.KeyringFile, filepath.Join(dataDir, config.KeyringName)),
 		mark:       filepath.Join(dataDir, nodedir.FounderFile),
+		moveMark:   filepath.Join(dataDir, nodedir.MoveFile),
 	}
 	for _, s := range []setting{{"data_dir", dataDir}, {"keyring_file", h.paths.keyring}, {"invitation_file", h.paths.invitation}} {
 		if !opts.NoStart && !filepath.IsAbs(s.value) {

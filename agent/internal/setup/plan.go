@@ -148,6 +148,9 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	if err != nil {
 		return p, err
 	}
+	if d.move {
+		p.files = append(p.files, file{h.paths.moveMark, []byte(p.invitation.Store), true})
+	}
 
 	switch store := p.invitation.Store; {
 	case d.role == founder && h.mark != store && opts.rebuild == nil:
@@ -239,7 +242,7 @@ func respected(h host, d decision, opts Options) (notes []string) {
 		notes = append(notes, "This host has several addresses. The agent chooses one, unless you add -advertise or -bind.")
 	}
 	if opts.NoStart && d.move {
-		notes = append(notes, "Unless the agent has left with 'gossip leave', its old cluster lists it as failed, and it needs 'gossip cluster adopt' after its start.")
+		notes = append(notes, "Unless the agent has left with 'gossip leave', its old cluster lists it as failed.")
 	}
 	return notes
 }

@@ -27,7 +27,7 @@ func prod(seeds ...string) invitation.Invitation {
 func freshHost() host {
 	return host{
 		cfg: config.Default(), origins: map[string]string{}, operators: account, candidates: addrs("10.0.0.12", "fd00::12"),
-		bind: netip.MustParseAddrPort("0.0.0.0:7946"), paths: paths{"settings", "invitation", "data", "keyring", "mark"},
+		bind: netip.MustParseAddrPort("0.0.0.0:7946"), paths: paths{"settings", "invitation", "data", "keyring", "mark", "moved"},
 	}
 }
 
@@ -82,7 +82,7 @@ func TestPlan(t *testing.T) {
 		{name: "a cluster without a key", change: func(h *host) { h.used = true }, inv: invitation.Invitation{Key: key(1), Store: "s1"}, fault: "-move"},
 		{name: "a missed rotation", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: prod("10.0.0.11"), fault: "missed a change of the key"},
 		{name: "init on a member", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Found: true}, fault: "gossip invite"},
-		{name: "move", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Move: true}, files: "-keyring.history keyring invitation"},
+		{name: "move", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Move: true}, files: "moved -keyring.history keyring invitation"},
 
 		{name: "cluster", change: func(h *host) { h.cfg.Cluster, h.origins["cluster"] = "x", "'a' line 3" }, inv: stage, fault: `cluster = "x" in 'a' line 3`},
 		{name: "encrypt_key", change: func(h *host) { h.cfg.EncryptKey, h.origins["encrypt_key"] = "k", "'a' line 3" }, inv: stage, fault: "encrypt_key from 'a' line 3"},

@@ -85,8 +85,7 @@ func startError(ctx context.Context, since time.Time) error {
 	return errors.New("the agent does not start; see 'journalctl -u gossip'")
 }
 
-// leave makes the agent leave its present cluster. A stopped agent starts for that: the leave also
-// lets it put its entries aside.
+// leave makes the agent leave its present cluster. A stopped agent starts for that.
 func (h host) leave(ctx context.Context, opts Options) error {
 	if !h.used {
 		return nil
