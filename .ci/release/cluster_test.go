@@ -22,11 +22,12 @@ func testGuide(t *testing.T, dir string) {
 		name string
 		run  func()
 	}{
-		{"setup", c.setup}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
+		{"tutorial", c.tutorial}, {"again", c.again}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
-		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"purge", c.purge},
+		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"move", c.move}, {"purge", c.purge},
+		{"restore", c.restore},
 	} {
 		start := time.Now()
 		step.run()
@@ -37,29 +38,13 @@ func testGuide(t *testing.T, dir string) {
 	}
 }
 
-// setup uses only commands of the guide.
-func (c *cluster) setup() {
-	c.follow("SECURITY", "nft -f", allHosts...)
-	c.follow("tutorial", "./gossip_", allHosts...)
-	c.follow("tutorial", "admin_group", allHosts...)
-	c.follow("tutorial", "ssh web-2", web1)
-	c.follow("tutorial", "retry_join", allHosts...)
-	c.follow("tutorial", "web.hcl", web1, web2)
-	c.healthy()
-	c.await(edge, "gossip info", "encrypted = true")
-	c.await(edge, "gossip dns check || true", "do not find")
-	c.follow("tutorial", "gossip-dns", allHosts...)
-	c.follow("tutorial", "install -y haproxy", edge)
-	c.follow("tutorial", "-no-reload", edge)
-}
-
 // healthy waits until all hosts see each other and both web servers.
 func (c *cluster) healthy() {
 	c.Helper()
 	for _, host := range allHosts {
 		c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
-		c.shows("tutorial", "gossip members", host)
-		c.shows("tutorial", "gossip service ls", host)
+		c.await(host, "gossip members", "edge 10.0.0.13:7946 alive web-1 10.0.0.11:7946 alive web-2 10.0.0.12:7946 alive")
+		c.await(host, "gossip service ls -all", "web-1 web web :8080 passing web-2 web web :8080 passing")
 	}
 }
 
@@ -102,6 +87,7 @@ func (c *cluster) upgrade() {
 		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.1.0"`)
 	})
 	c.await(web2, files, before)
+	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")
 	c.await(web2, "gossip version", runtime.Version())
 	c.await(web2, "man gossip", "-retry-join")
 	c.run(web2, "gossip completion bash | diff -B - /usr/share/bash-completion/completions/gossip")
@@ -109,7 +95,8 @@ func (c *cluster) upgrade() {
 
 func (c *cluster) encryption() {
 	for _, host := range allHosts {
-		c.run(host, "sudo systemctl stop gossip; sudo sed -i 's/^keyring_file/#&/' /etc/gossip/agent.d/agent.hcl")
+		c.run(host, `sudo systemctl stop gossip; cd /etc/gossip/agent.d; sudo sed -i 's/^keyring_file/#&/' agent.hcl
+			sudo rm 00-cluster.hcl; printf 'cluster = "prod"\nretry_join = ["10.0.0.11", "10.0.0.12"]\n' | sudo tee join.hcl`)
 	}
 	for _, host := range allHosts {
 		c.run(host, "sudo systemctl start gossip")
@@ -136,6 +123,9 @@ func (c *cluster) encryption() {
 	if strings.Contains(c.run(edge, "sudo cat /var/lib/gossip/keyring"), key) {
 		c.Error("edge still has the old key after the rotation")
 	}
+	for _, host := range allHosts { // a cluster that was set up by hand can invite, also its own hosts
+		c.run(host, "gossip invite | sudo gossip join -; sudo rm /etc/gossip/agent.d/join.hcl")
+	}
 }
 
 func (c *cluster) permissions() {
@@ -155,6 +145,7 @@ func (c *cluster) permissions() {
 	c.follow("systemd", "handlers.conf", web1)
 	c.await(web1, "gossip query -node web-1 id", "uid=0")
 	c.run(edge, "systemd-analyze verify gossip.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
+	c.run(edge, "sudo gossip-lbsync check -config /etc/gossip/lbsync.hcl")
 }
 
 func (c *cluster) monitoring() {
@@ -176,7 +167,7 @@ func (c *cluster) monitoring() {
 func (c *cluster) backup() {
 	c.run(web1, "gossip kv put color blue")
 	c.follow("operations", "gossip backup", web1)
-	c.run(web1, "gossip kv rm color; gossip kv history color")
+	c.run(web1, "gossip backup - >/dev/null; gossip kv rm color; gossip kv history color")
 	c.await(edge, "! gossip kv get color", "")
 	c.run(web1, "sudo gossip restore -yes gossip.backup")
 	c.await(edge, "gossip kv get color", "blue")
@@ -206,7 +197,7 @@ func (c *cluster) troubleshooting() {
 	key := c.run(web1, "gossip keygen")
 	c.await(web1, "gossip keys -install "+key, "")
 	c.run(edge, "sudo systemctl stop gossip")
-	c.shows(page, "connection refused", edge)
+	c.await(edge, "! gossip members", "connection refused")
 	c.await(web1, "gossip members -status failed", edge)
 	refusal := c.guide.find(c.T, "encryption", "has failed")
 	c.await(web1, "NEW="+key+"; ! "+refusal.script, refusal.output)
@@ -214,16 +205,16 @@ func (c *cluster) troubleshooting() {
 	c.healthy()
 }
 
-// replace loses web-1 with its data, and installs it again from the backup of the keyring.
+// replace loses web-1 with its data, and installs it again.
 func (c *cluster) replace() {
 	c.run(web1, "sudo systemctl stop gossip")
 	c.await(edge, "gossip members -status failed", web1)
 	c.follow("install", "purge", web1)
 	c.follow("operations", "force-leave", edge)
 	c.follow("install", "apt install", web1)
-	c.run(web1, "sudo cp keyring /var/lib/gossip/keyring")
-	c.follow("tutorial", "retry_join", web1)
-	c.follow("tutorial", "web.hcl", web1)
+	c.rebuild()
+	c.follow("tutorial", "usermod", web1)
+	c.follow("tutorial", "service register", web1)
 	c.healthy()
 	c.follow("operations", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")
@@ -248,21 +239,32 @@ func (c *cluster) stores() {
 }
 
 func (c *cluster) purge() {
-	c.run(edge, "sudo cp /usr/bin/gossip /usr/local/bin/; sudo systemctl disable --now gossip-dns; sudo apt purge gossip-lbsync")
+	c.run(edge, "sudo cp /usr/bin/gossip /usr/local/bin/; sudo apt purge gossip-lbsync")
 	c.install(edge, "/etc/gossip/agent.d/left.hcl", `event_handlers = ["user:left=sleep 600 >/dev/null 2>&1 &"]`)
 	c.await(edge, "sudo systemctl reload gossip; gossip event -wait -coalesce=false left", "1 handler succeeded")
 	c.follow("install", "purge", edge)
 	c.await(web1, "gossip members -status left", edge)
-	if left := c.run(edge, `sudo find /etc /usr /var -name '*gossip*' ! -name gossip-dns.service ! -path '/usr/local/*'
-		grep gossip /etc/passwd /etc/group /proc/[0-9]*/comm -s || true`); left != "" {
+	if left := c.run(edge, `sudo find /etc /usr /var -name '*gossip*' ! -path '/usr/local/*'
+		grep gossip /etc/passwd /etc/group /proc/[0-9]*/comm /proc/net/dev -s || true`); left != "" {
 		c.Errorf("after the purge, edge still has:\n%s", left)
 	}
-	c.follow("systemd", "useradd", edge)
+	c.withoutPackage()
 
 	c.run(web2, "gossip leave; sudo systemctl disable gossip")
 	c.await(web2, "! systemctl is-active gossip", "inactive")
 	c.follow("troubleshooting", "-prune", web1)
 	c.await(web1, "! gossip members web-2", "")
+}
+
+// restore loses the last hosts, and rebuilds the cluster from its backup.
+func (c *cluster) restore() {
+	c.run(edge, "sudo systemctl stop gossip")
+	c.follow("install", "purge", web1)
+	c.follow("install", "apt install", web1)
+	c.await(web1, "echo y | sudo gossip restore gossip.backup -dns", "sudo gossip join -dns gossip1-")
+	c.await(web1, "gossip kv get color", "blue")
+	c.await(web1, "getent hosts web-1.node.gossip", "10.0.0.11")
+	c.run(web1, "sudo gossip restore -found gossip.backup; sudo gossip reload")
 }
 
 // cluster is the hosts of .ci/hosts.
@@ -271,6 +273,7 @@ type cluster struct {
 	dir      string
 	guide    guide
 	executed []string
+	secret   string // the invitation of the tutorial
 }
 
 func boot(t *testing.T, dir string) *cluster {

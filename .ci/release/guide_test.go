@@ -12,7 +12,7 @@ import (
 
 // guidePages are the pages of the operations guide.
 var guidePages = []string{
-	"install", "tutorial", "systemd", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
+	"install", "tutorial", "joining", "systemd", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
 	"troubleshooting", "SECURITY", "deploy",
 }
 
@@ -28,7 +28,7 @@ var (
 	codeBlock   = regexp.MustCompile("(?ms)^(?: *<!-- (?:Executed by (\\w+)\\.|(Not executed by tests): \\w[^\n]*) -->\n)?( *)```(\\w*)\n(.*?)^ *```")
 	command     = regexp.MustCompile(`^(sudo|gossip|gossip-lbsync|systemctl|journalctl|curl|docker|man)\s`)
 	codeSpan    = regexp.MustCompile("`([^`]+)`")
-	placeholder = regexp.MustCompile(`\b(NAME|KEY)\b`)
+	placeholder = regexp.MustCompile(`\b(NAME|KEY|FILE|INVITATION)\b|gossip1-\\\.\\\.\\\.`) // in a quoted pattern
 )
 
 // parsePage returns the commands of a page, except those that are marked as not executed.
@@ -70,7 +70,7 @@ func readGuide(t *testing.T) (g guide) {
 func (g guide) find(t *testing.T, page, text string) example {
 	t.Helper()
 	i := slices.IndexFunc(g, func(e example) bool {
-		return e.page == page && !e.inline && strings.Contains(e.script+"\n"+e.output, text)
+		return e.page == page && !e.inline && strings.Contains("\n"+e.script+"\n"+e.output, text)
 	})
 	if i < 0 {
 		t.Fatalf("docs/%s.md has no block with %q", page, text)

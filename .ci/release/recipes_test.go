@@ -33,7 +33,7 @@ func (c *cluster) install(host, path, content string) {
 // restrict removes the handlers and permissions of earlier steps.
 func (c *cluster) restrict(host string) {
 	c.Helper()
-	c.run(host, `sudo find /etc/gossip/agent.d -type f ! -name agent.hcl ! -name access.hcl ! -name join.hcl ! -name web.hcl -delete
+	c.run(host, `sudo find /etc/gossip/agent.d -type f ! -name agent.hcl ! -name 00-cluster.hcl ! -name invitation -delete
 		sudo rm -f /etc/systemd/system/gossip.service.d/* /etc/sudoers.d/gossip*
 		sudo systemctl daemon-reload; sudo systemctl restart gossip`)
 	c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
@@ -238,7 +238,7 @@ func (c *cluster) twemproxy() {
 	for _, host := range []string{web1, web2} {
 		c.await(host, `exec 3<>/dev/tcp/127.0.0.1/11211; printf 'stats\r\nquit\r\n' >&3; grep 'curr_items [1-9]' <&3`, "")
 	}
-	c.run(edge, "sudo systemctl stop gossip-lbsync nutcracker")
+	c.run(edge, "sudo systemctl stop gossip-lbsync; sudo gossip-lbsync once -config /etc/gossip/lbsync.hcl; sudo systemctl stop nutcracker")
 	for _, host := range []string{web1, web2} {
 		c.run(host, "gossip service deregister memcached")
 	}

@@ -4,12 +4,9 @@
 #   test changes:   sudo gossip agent -check -config-dir=/etc/gossip/agent.d
 #   apply changes:  sudo systemctl reload gossip
 
-# Encryption key. All hosts of a cluster need the same file. The installation creates a new key: copy
-# the file of the first host to the others.
+# "gossip init NAME" and "gossip join INVITATION" write the settings of the cluster to 00-cluster.hcl,
+# and its encryption key to this file:
 keyring_file = "/var/lib/gossip/keyring"
-
-# Two or three hosts of the cluster. The list can be the same on every host.
-# retry_join = ["10.0.0.11", "10.0.0.12", "10.0.0.13"]
 
 # A service of this host, with a health check:
 # service {
@@ -21,5 +18,5 @@ keyring_file = "/var/lib/gossip/keyring"
 #   }
 # }
 
-# A script that runs on each "gossip event deploy VERSION", as the user gossip:
-# event_handlers = ["user:deploy=/usr/local/bin/deploy"]
+# A script that installs the value of an entry, as the user gossip; see deploy.md:
+# event_handlers = ["entry:release/web=/usr/local/bin/install-web"]

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// mostCommands limits the commands of the tutorial, on all hosts together.
+const mostCommands = 12
+
+// tutorial runs the page as a user would, and counts its commands.
+func (c *cluster) tutorial() {
+	const page, shortened = "tutorial", "gossip1-..."
+	c.follow("SECURITY", "nft -f", allHosts...)
+	var typed []string
+	enter := func(text string, hosts ...string) (out string) {
+		c.Helper()
+		for _, host := range hosts {
+			e := c.guide.find(c.T, page, text)
+			typed = append(typed, strings.Split(e.script, "\n")...)
+			if strings.HasPrefix(e.script, "curl") { // the first health check takes a moment
+				c.await(host, e.script, "web-")
+				continue
+			}
+			out = c.run(host, strings.ReplaceAll(e.script, shortened, c.secret))
+			if c.secret == "" {
+				c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(out)
+			}
+			if want := strings.ReplaceAll(e.output, shortened, c.secret); !strings.Contains(normalize(out), normalize(want)) {
+				c.Errorf("%s prints:\n%s\nwant:\n%s", e.script, out, want)
+			}
+		}
+		return out
+	}
+	enter("install ./gossip_", web1, web2)
+	enter("install -y haproxy", edge)
+	enter("gossip init", web1)
+	c.refusals()
+	if out := enter("\nsudo gossip join", web2, edge); out != "Joined prod: 3 members." {
+		c.Errorf("join prints %q", out)
+	}
+	enter("service register", web1, web2)
+	enter("web.service.gossip", edge)
+	if out := enter("gossip-lbsync init", edge); !regexp.MustCompile(`web-[12]$`).MatchString(out) {
+		c.Errorf("HAProxy does not serve:\n%s", out)
+	}
+	if out := enter("gossip status", edge); !strings.Contains(out, "prod, encrypted") {
+		c.Errorf("status prints:\n%s", out)
+	}
+
+	c.Logf("the tutorial has %d commands", len(typed))
+	if len(typed) > mostCommands {
+		c.Errorf("the tutorial has more than %d commands: %q", mostCommands, typed)
+	}
+	plain := regexp.MustCompile(`^(sudo )?(apt|gossip|gossip-lbsync|curl) [^|;&<>$]+$`)
+	for _, line := range slices.DeleteFunc(typed, plain.MatchString) {
+		c.Errorf("this may be several commands, or edit a file: %s", line)
+	}
+	c.healthy()
+	c.run(web2, "gossip dns check")
+	for _, change := range []string{"service register -name web -port 1", "service maintenance on", "tags -set role=web", "kv put a b", "invite"} {
+		c.await(edge, "! gossip "+change, "admin_group")
+	}
+	c.follow(page, "usermod", allHosts...)
+}
+
+// hostState prints all that init and join may change.
+const hostState = `sudo find /etc/gossip /var/lib/gossip /etc/systemd/system -name '*.lock' -o -printf '%p %u %m\n' | sort
+	sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring
+	systemctl show -p MainPID -p UnitFileState gossip`
+
+// refuses checks that a command fails with a cause, and leaves the host as it was.
+func (c *cluster) refuses(host, script, cause string) {
+	c.Helper()
+	before := c.run(host, hostState)
+	out, err := c.try(host, "! "+script, cause)
+	check(c.T, err)
+	if after := c.run(host, hostState); after != before || strings.Contains(out, c.secret[20:40]) {
+		c.Errorf("%s\nprints the invitation, or has changed\n%s\nto\n%s", out, before, after)
+	}
+}
+
+// refusals runs on web-2, which has only the package.
+func (c *cluster) refusals() {
+	other := func(name string) string {
+		return "gossip init -no-start -config-dir " + name + " -data-dir " + name + " -seed 10.0.0.11 " + name + " | grep -o 'gossip1-.*' | sudo gossip join -"
+	}
+	c.refuses(web2, "gossip join "+c.secret, "use sudo")
+	c.refuses(web2, "sudo gossip join "+c.secret[:len(c.secret)-9], "cut off")
+	c.refuses(web2, "sudo gossip join -timeout 100ms -seed 10.0.0.13 "+c.secret, "10.0.0.13:7946: the connection is refused")
+	c.refuses(web2, "sudo gossip join -timeout 100ms -node web-1 "+c.secret, "has the name")
+	c.refuses(web2, other("prod"), "The key has been replaced")
+	c.refuses(web2, other("stage"), "another cluster name")
+	c.refuses(web2, "sudo gossip join -bind 10.0.0.12:8080 "+c.secret, "the address is taken")
+	c.run(web2, "sudo ip addr add 192.168.9.9/24 dev eth0; sudo systemctl stop systemd-resolved")
+	c.refuses(web2, "sudo gossip init stage", "several addresses")
+	c.refuses(web2, "sudo gossip join -dns "+c.secret, "needs systemd-resolved")
+	c.run(web2, "sudo ip addr del 192.168.9.9/24 dev eth0; sudo systemctl start systemd-resolved")
+}
+
+// again repeats the commands, and looks for the invitation in the logs.
+func (c *cluster) again() {
+	for host, script := range map[string]string{web1: "sudo gossip init -dns prod", web2: "sudo gossip join -dns " + c.secret} {
+		const dns = "; systemctl show -p InvocationID gossip-dns"
+		before := c.run(host, hostState+dns)
+		c.await(host, script+" -format json", `"changed": false`)
+		if after := c.run(host, hostState+dns); after != before {
+			c.Errorf("%s has changed\n%s\nto\n%s", script, before, after)
+		}
+	}
+	c.refuses(web2, "sudo gossip init stage", "-move")
+	c.await(web1, "! cat /etc/gossip/agent.d/invitation", "Permission denied")
+	c.run(web1, "sudo systemd-run --wait -u boot-script gossip init prod")
+	c.await(web1, "sudo journalctl -u boot-script", "'gossip invite' prints")
+	for _, host := range allHosts {
+		if strings.Contains(c.run(host, "sudo journalctl | grep -v ' sudo\\['"), c.secret[20:40]) {
+			c.Errorf("the journal of %s has the invitation", host)
+		}
+	}
+}
+
+// rebuild sets up web-1, which has only the package. First, it is the only seed of its invitation.
+func (c *cluster) rebuild() {
+	c.refuses(web1, "sudo gossip join -seed 10.0.0.12 "+c.secret, "The key has been replaced")
+	c.run(web1, "sudo nft add table inet cut; sudo nft add chain inet cut in '{ type filter hook input priority 0; }'; sudo nft add rule inet cut in tcp dport 7946 drop; sudo nft add rule inet cut in udp dport 7946 drop")
+	c.await(edge, "gossip invite -seed 10.0.0.11 | { ! ssh web-1 sudo gossip join -timeout 1s -; }", "This host is the only seed")
+	c.await(web1, "! gossip kv get color", "has not joined")
+	c.run(web1, "sudo nft delete table inet cut")
+	c.follow("joining", "ssh web-1", edge)
+}
+
+// move takes web-2 to a cluster of its own, and back.
+func (c *cluster) move() {
+	c.run(web2, "gossip invite >invitation; sudo gossip init -move stage")
+	c.await(edge, "gossip members -status left", web2)
+	c.await(web2, "! gossip kv get color", "no key")
+	c.await(web2, "sudo grep -r color /var/lib/gossip/web-2 --include '*.json'; gossip kv put staged 1", "color")
+	c.follow("joining", "-move", web2)
+	c.await(web2, "gossip kv get color", "blue")
+	c.await(web2, "! gossip kv get staged", "no key")
+	c.run(web2, "sudo sh -c 'gossip kv import $(grep -l staged /var/lib/gossip/web-2/entries-other-cluster-*)'")
+	c.await(edge, "gossip kv get staged", "1")
+	c.healthy()
+	c.follow("joining", "-no-start", web2)
+}
+
+// withoutPackage sets up edge, which has only the program.
+func (c *cluster) withoutPackage() {
+	c.await(web1, "gossip invite | { ! ssh edge sudo gossip join -; }", "install the package")
+	c.follow("systemd", "useradd", edge)
+	c.run(web1, `sed s,/usr/bin,/usr/local/bin, /usr/lib/systemd/system/gossip.service | ssh edge sudo tee /etc/systemd/system/gossip.service
+		gossip invite | ssh edge sudo gossip join -no-wait -`)
+	c.await(web1, "gossip members -status alive", edge)
+}
