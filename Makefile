@@ -32,7 +32,7 @@ test: build ## Test all modules, with real agents, load balancers and DNS server
 
 .PHONY: test-all
 test-all: build deps ## Run the slow tests: race detector, drills, releases, go install, Consul's clients, browser, packages
-	@.ci/test race tagged benchmarks drill compat consul ui release
+	@.ci/test race tagged benchmarks compat drill consul ui release
 
 .PHONY: check
 check: ## Check the code without tests: gofmt, go vet, linter, pins, go mod tidy, builds for six platforms

@@ -37,7 +37,9 @@ type drill struct {
 	values    int          // written so far
 
 	modules string // the directory with rolling-deploy
-	apps    apps
+	// earlierBin is the directory with the programs of earlierRelease.
+	earlierBin string
+	apps       apps
 	sites
 	deployer
 
@@ -54,11 +56,12 @@ func newRandom(s spec) *rand.Rand {
 	return rand.New(rand.NewPCG(s.seed, name.Sum64()))
 }
 
-func runInside(stage *harness.Stage, modules string, s spec) {
+func runInside(stage *harness.Stage, o options, s spec) {
 	p, _ := findProcedure(s.procedure)
-	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: modules}
+	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: o.modules, earlierBin: o.earlier}
 	d.resource, d.long = "release", s.watch >= longWatch
 	d.fleet = chooseFleet(d.random, p, s.seed)
+	d.fleet.invited = d.fleet.invited && d.offers("invite")
 	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
 	var err error
 	d.network, err = newNetwork(stage)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,6 +34,9 @@ type fleet struct {
 	webs             int // hosts with the service web; edge is one more host
 	named, keyed     bool
 	keyInSettings    bool // encrypt_key instead of keyring_file
+	invited          bool // hosts are set up by gossip init and gossip join
+	oneSeed          bool // the founder is the only seed
+	earlier          bool // the fleet starts with the programs of an earlier release
 	seeds            seedForm
 	leaveOnTerminate bool
 	storage          storage
@@ -67,9 +71,14 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	if p.losesHosts() {
 		chooseLossFleet(r, &f, seed)
 	}
+	// It has its own source, so that the other choices of a seed stay as they are.
+	if seed > p.fixedSeeds() && rand.New(rand.NewPCG(seed, 0)).IntN(3) == 0 {
+		invited(&f)
+	}
 	if p.require != nil {
 		p.require(&f)
 	}
+	f.invited = f.invited && f.named && f.keyed
 	f.reconcile()
 	// Without a name or key, stores that were written to before they met need not merge.
 	f.bootWrites = f.bootWrites && (f.named || f.keyed)
@@ -82,6 +91,7 @@ func (f fleet) keepsData() bool { return f.storage == persistent || f.storage ==
 func (f fleet) String() string {
 	parts := []string{fmt.Sprintf("edge and %d web hosts", f.webs), "seeds by " + string(f.seeds), string(f.storage)}
 	for _, trait := range append([]trait{
+		{f.invited, "an invitation"}, {f.oneSeed, "the founder as the only seed"}, {f.earlier, "an earlier release"},
 		{f.named, "a name"}, {f.keyed, "a key"}, {!f.named && !f.keyed, "no name or key"},
 		{f.leaveOnTerminate, "leave_on_terminate"}, {f.nginx, "nginx"}, {!f.nginx, "HAProxy"},
 		{f.tokens, "tokens"}, {f.tls, "TLS"},
@@ -100,6 +110,8 @@ type settings struct {
 	encryptMode string
 	seeds       string // retry_join, as JSON
 	adopt       bool   // kv_conflict = "adopt"
+	// invitation replaces name and keys in the files, and seeds while they equal invitedSeeds.
+	invitation, invitedSeeds string
 }
 
 // cluster is a group of hosts that the operator means to be one cluster.
@@ -108,7 +120,8 @@ type cluster struct {
 	settings settings // for all its hosts
 	site     string   // its datacenter, if that is not the ID
 	seeds    []*host
-	seedList string // names the DNS records and the file that list the seeds
+	seedList string      // names the DNS records and the file that list the seeds
+	founded  atomic.Bool // all its first hosts have the key app/only-ID
 }
 
 func toJSON(v any) string {
@@ -182,9 +195,16 @@ func (d *drill) publishSeeds(c *cluster, seeds ...*host) {
 // found starts the new hosts of a cluster, of which the first two are seeds, and writes its entries.
 // All clusters have app/db and app/flag, so that mixed stores overwrite each other.
 func (d *drill) found(c *cluster, hosts ...*host) {
-	d.publishSeeds(c, hosts[:min(2, len(hosts))]...)
-	for _, group := range [][]*host{c.seeds, without(hosts, c.seeds...)} {
+	if d.fleet.oneSeed {
+		d.publishSeeds(c, hosts[0])
+	} else {
+		d.publishSeeds(c, hosts[:min(2, len(hosts))]...)
+	}
+	for i, group := range [][]*host{c.seeds, without(hosts, c.seeds...)} {
 		d.boot(group...)
+		if i == 0 && d.fleet.invited && hosts[0].storage != persistent { // its start has removed the founder's mark
+			d.gossip(hosts[0], "cluster", "found")
+		}
 		for _, h := range group {
 			if d.fleet.bootWrites {
 				d.tryWrite(h, "app/boot-"+h.id, d.newValue(c))
@@ -196,6 +216,10 @@ func (d *drill) found(c *cluster, hosts ...*host) {
 		d.put(hosts[0], key)
 	}
 	d.remove(hosts[0], "app/old")
+	if d.fleet.invited {
+		d.gossip(hosts[0], "kv", "verify", "-wait=10s")
+		c.founded.Store(true)
+	}
 }
 
 // setUp starts prod, with its load balancer and steady requests.

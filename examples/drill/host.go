@@ -30,6 +30,7 @@ type host struct {
 	web        bool
 	settings   settings // as in its files
 	on         bool
+	bin        string // the directory with its programs, if they are of an earlier release
 	// arriving is set while the host may still have the entries of another cluster.
 	arriving bool
 
@@ -72,6 +73,9 @@ func (d *drill) newHost(c *cluster, id string) *host {
 	if h.storage == mixed {
 		h.storage = []storage{persistent, emptyDir}[(len(d.hosts)+d.fleet.webs)%2]
 	}
+	if d.fleet.earlier {
+		h.bin = d.earlierBin
+	}
 	d.hosts = append(d.hosts, h)
 	return h
 }
@@ -102,11 +106,19 @@ func (d *drill) read(path string) string {
 
 // configure writes the settings of a host. All others keep their defaults.
 func (d *drill) configure(h *host, s settings) {
-	config := map[string]any{"retry_join": json.RawMessage(s.seeds)}
-	if s.name != "" {
+	if d.fleet.invited && s.invitation == "" {
+		s = d.initCluster(h)
+	} else if s.invitation != "" {
+		d.joinCluster(h, s)
+	}
+	config := map[string]any{}
+	if s.seeds != s.invitedSeeds {
+		config["retry_join"] = json.RawMessage(s.seeds)
+	}
+	if s.name != "" && s.invitation == "" {
 		config["cluster"] = s.name
 	}
-	if s.keys != "" {
+	if s.keys != "" && s.invitation == "" {
 		var keys []string
 		d.must(json.Unmarshal([]byte(s.keys), &keys))
 		if d.fleet.keyInSettings {
@@ -153,11 +165,19 @@ func (d *drill) configure(h *host, s settings) {
 	h.settings = s
 }
 
+// program returns the name or path under which a host has a program.
+func (h *host) program(name string) string {
+	if h.bin != "" && strings.HasPrefix(name, "gossip") {
+		return filepath.Join(h.bin, name)
+	}
+	return name
+}
+
 // spawn starts a program on a host. Each start has its own log.
 func (d *drill) spawn(h *host, log, program string, args ...string) (p *harness.Process) {
 	h.starts++
 	d.must(h.ns.do(func() (err error) {
-		p, err = d.stage.Start(fmt.Sprintf("%s/%02d-%s", h.id, h.starts, log), program, args...)
+		p, err = d.stage.Start(fmt.Sprintf("%s/%02d-%s", h.id, h.starts, log), h.program(program), args...)
 		return err
 	}))
 	return p
@@ -218,7 +238,7 @@ func (d *drill) start(hosts ...*host) {
 		if d.fleet.sudo && h.web {
 			args = append(args, unprivileged...)
 		}
-		args = append(args, d.stage.Program("gossip"), "agent", "-config-file="+d.path(h, "agent.json"))
+		args = slices.Concat(args, []string{d.stage.Program(h.program("gossip"))}, d.agentCommand(h))
 		h.agent = d.spawn(h, "agent", d.system("env"), args...)
 	}
 	for _, h := range hosts {
@@ -232,6 +252,14 @@ func (d *drill) start(hosts ...*host) {
 		d.register(h)
 		d.watch(h)
 	}
+}
+
+func (d *drill) agentCommand(h *host) []string {
+	args := []string{"agent"}
+	if h.settings.invitation != "" {
+		args = append(args, "-config-dir="+d.path(h, configDir))
+	}
+	return append(args, "-config-file="+d.path(h, "agent.json"))
 }
 
 // newBoot returns the prefix of a command that sees the boot ID of a host which has rebooted.
@@ -342,7 +370,7 @@ func (d *drill) run(h *host, env []string, program string, args ...string) (r ha
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
 	err := h.ns.do(func() (err error) {
-		r, err = d.stage.Run(ctx, slices.Concat(d.operatorEnv(), env), program, args...)
+		r, err = d.stage.Run(ctx, slices.Concat(d.operatorEnv(), env), h.program(program), args...)
 		return err
 	})
 	if ctx.Err() != nil {

@@ -43,16 +43,19 @@ type spec struct {
 func (s spec) String() string { return fmt.Sprintf("%s %d", s.procedure, s.seed) }
 
 type options struct {
-	bin, modules, procedure string
-	seed                    uint64
-	count, parallel         int
-	duration, watch         time.Duration
-	fixed, long, verbose    bool
+	bin, earlier         string
+	modules, procedure   string
+	seed                 uint64
+	count, parallel      int
+	duration, watch      time.Duration
+	fixed, long, verbose bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
+	cache, _ := os.UserCacheDir() // without one, the drill of the upgrade is skipped
+	flag.StringVar(&o.earlier, "earlier", filepath.Join(cache, "gossip", "release-"+earlierRelease, "bin"), "directory with the programs to upgrade from")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
 	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", "))
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
@@ -70,7 +73,7 @@ func main() {
 		os.Exit(2)
 	}
 	if *inside != "" {
-		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, o.modules, spec{o.procedure, o.seed, o.watch})
+		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, o, spec{o.procedure, o.seed, o.watch})
 		return
 	}
 	if err := runAll(o); err != nil {
@@ -146,6 +149,9 @@ func (o options) missing(s spec) error {
 		if _, err := harness.LookPath(program); needed && err != nil {
 			return fmt.Errorf("%s is not installed; run `make deps`", program)
 		}
+	}
+	if _, err := os.Stat(filepath.Join(o.earlier, "gossip")); f.earlier && err != nil {
+		return fmt.Errorf("%w; `.ci/test compat` builds that release", err)
 	}
 	if !f.way.usesTerraform() && !f.plans {
 		return nil
@@ -245,12 +251,13 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	self, err2 := os.Executable()
 	attributes, err3 := isolated()
 	modules, err4 := filepath.Abs(o.modules)
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
+	earlier, err5 := filepath.Abs(o.earlier)
+	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return fmt.Sprintf("FAIL %s: %v\n", s, err), false
 	}
 	// The shell is the init process. As on a real host, it reaps the orphans of killed handlers.
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `"$@"; exit $?`, "init", self,
-		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules,
+		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules, "-earlier", earlier,
 		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
 	var steps, verdict strings.Builder
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &steps, &verdict, attributes

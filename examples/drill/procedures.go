@@ -41,9 +41,16 @@ var procedures = []procedure{
 
 	{"name", "give a running cluster a name", func(f *fleet) { f.named = false }, nameCluster, nil},
 	{"encrypt", "encrypt a running cluster", func(f *fleet) { f.keyed, f.keyInSettings = false, false }, encryptCluster, nil},
-	{"rotate-key", "replace the key", func(f *fleet) { f.keyed = true }, rotateKey, nil},
+	{"rotate-key", "replace the key", forRotation, rotateKey, nil},
 	{"rotate-tokens", "replace the tokens", func(f *fleet) { f.tokens = true }, rotateTokens, nil},
 	{"rotate-certificates", "replace all certificates and their authority", func(f *fleet) { f.tls = true }, rotateCertificates, nil},
+
+	{"invited-new", "start new hosts that reach only each other", both(small, forCuts), startApart, nil},
+	{"invited-seeds", "rebuild all seeds, which then reach only each other", both(large, forCuts), rebuildApart, nil},
+	{"invited-founder", "rebuild the founder, the only seed, which then reaches no host", forFounder, rebuildApart, nil},
+	{"invited-upgrade", "upgrade an encrypted cluster, and invite a host", forUpgrade, upgradeAndInvite, nil},
+	{"restore", "restore a backup into the running cluster, and after the loss of all hosts", forTokens, restoreAll, nil},
+	{"revoke-token", "revoke a token of the cluster", forTokens, revokeToken, nil},
 
 	{"deploy-good", "deploy a good release", nil, deployGood, allWays},
 	{"deploy-sticky", "deploy a good release to hosts with sticky sessions", sticky, deployGood, allWays},

@@ -22,6 +22,13 @@ func addHosts(d *drill) {
 
 // bootWithWrongKey starts a host that still has the key which its package has created.
 func (d *drill) bootWithWrongKey(h *host) {
+	if d.fleet.invited { // gossip join replaces it
+		d.step(h, "install the package, which creates a key")
+		d.write(h.id+"/"+invitedKeyring, d.newKeyring())
+		h.settings = settings{}
+		d.boot(h)
+		return
+	}
 	wrong := h.cluster.settings
 	wrong.keys = d.newKeyring()
 	d.mistake(h.id+" does not get the key of the cluster", func() { d.restart(h) })
@@ -168,8 +175,8 @@ func replaceSeeds(d *drill) {
 	seeds := append(without(c.seeds, old...), hosts...)
 	c.seedList = "new-" + c.id
 	// New hosts that list only each other found a cluster. If no host has a disk, a roll to them cannot
-	// carry the entries, so the new hosts first join through the old seeds.
-	if d.chance(4) || !d.fleet.keepsData() {
+	// carry the entries, so the new hosts first join through the old seeds. So do invited hosts.
+	if d.chance(4) || !d.fleet.keepsData() || d.fleet.invited {
 		d.boot(hosts...)
 		d.await(hosts...)
 		d.publishSeeds(c, seeds...)

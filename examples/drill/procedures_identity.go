@@ -74,6 +74,9 @@ func (d *drill) image(source *host, c *cluster, n int) []*host {
 		h.storage = persistent
 		d.step(h, "copy the data directory of %s", source.id)
 		d.must(os.CopyFS(d.path(h, "data"), os.DirFS(d.path(source, "data"))))
+		if d.fleet.invited {
+			d.copySetup(source, h)
+		}
 		d.oracle.Cloned(source.id, h.id)
 	}
 	d.start(source)
@@ -136,7 +139,7 @@ func (d *drill) move(to *cluster, hosts ...*host) {
 	for _, h := range hosts {
 		h.cluster, h.arriving = to, true
 		d.configure(h, s)
-		if s.adopt && d.try(h, "agent", "-check", "-config-file="+d.path(h, "agent.json")).Code != 0 {
+		if s.adopt && d.try(h, append(d.agentCommand(h), "-check")...).Code != 0 {
 			d.configure(h, to.settings) // an earlier release does not have the setting
 		}
 	}

@@ -68,6 +68,13 @@ func encryptCluster(d *drill) {
 	}
 }
 
+// forRotation gives invited hosts disks: without one, a restart brings the key of the invitation back.
+func forRotation(f *fleet) {
+	if f.keyed = true; f.invited {
+		f.storage = persistent
+	}
+}
+
 func rotateKey(d *drill) {
 	c := d.prod
 	if d.fleet.keyInSettings {
@@ -106,10 +113,13 @@ func rotateKey(d *drill) {
 			d.try(h, steps[0]...)
 		}
 		// The agents have changed their files. New hosts get a copy.
-		c.settings.keys = strings.Join(strings.Fields(d.read(d.path(h, "keyring"))), "")
+		c.settings.keys = d.readKeyring(h)
+		if d.fleet.invited {
+			c.settings.invitation = d.invite(h)
+		}
 		for _, m := range d.members(c) {
 			if m.agent != nil {
-				m.settings.keys = c.settings.keys
+				m.settings.keys, m.settings.invitation = c.settings.keys, c.settings.invitation
 			}
 		}
 		d.worstMoment(h)

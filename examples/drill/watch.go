@@ -165,6 +165,9 @@ func (d *drill) watch(h *host) {
 		h.looking.Lock()
 		defer h.looking.Unlock()
 		d.look(h, false)
+		if h.cluster.founded.Load() {
+			d.judge(d.oracle.LookedUp(h.id, h.ns.lookUpKey("app/only-"+h.cluster.id)))
+		}
 	})
 	h.stopWatching = stopLooking
 	if !d.fleet.losses {

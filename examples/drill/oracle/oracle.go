@@ -82,6 +82,8 @@ type host struct {
 	program  program
 	answered time.Time            // the last request that it served
 	left     map[string]time.Time // when it left other clusters
+
+	reconnected time.Time
 }
 
 // Oracle judges one drill. Hosts have IDs that stay when their names change. Its methods may be

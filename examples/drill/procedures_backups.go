@@ -1,0 +1,179 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+// forTokens gives a fleet tokens of the cluster instead of a file.
+func forTokens(f *fleet) {
+	invited(f)
+	f.webs, f.tokens, f.storage, f.newHosts = 2, false, persistent, 0
+}
+
+// clusterToken creates a token that may write the keys below app/.
+func (d *drill) clusterToken(h *host, name string) string {
+	return strings.TrimSpace(d.gossip(h, "token", "new", name, "-level", "write", "-key-prefix", "app/"))
+}
+
+// accepts reports whether the agent answers a request with a token.
+func (n *namespace) accepts(token string) bool {
+	status, _, _ := n.get(httpAddr, "/v1/kv/app/only-prod?token="+token) // an error accepts nothing
+	return status == http.StatusOK
+}
+
+func (d *drill) requireToken(token string) {
+	for _, h := range d.members(d.prod) {
+		if h.agent != nil && !h.ns.accepts(token) {
+			d.judge(&oracle.Finding{Kind: oracle.FailedRequest, Host: h.id, Text: "refuses a valid token"})
+		}
+	}
+}
+
+// tryRevoked uses a token on a host until stop is called. revoked returns the time of the revocation.
+func (d *drill) tryRevoked(h *host, token string, revoked func() time.Time, refused func()) (stop func()) {
+	return every(busyInterval, func() {
+		if asked := time.Now(); h.ns.accepts(token) {
+			d.judge(oracle.Accepted(h.id, asked, revoked()))
+		} else {
+			refused()
+		}
+	})
+}
+
+// revokeToken revokes a token on one host, while the agent of another one is down.
+func revokeToken(d *drill) {
+	d.boot(d.newHosts(d.prod, 1)...)
+	d.settle()
+	hosts := d.shuffled(d.members(d.prod))
+	token, other := d.clusterToken(hosts[0], "old"), d.clusterToken(hosts[1], "new")
+	d.requireToken(token)
+	absent := d.pick(d.webs())
+	d.stop(absent)
+
+	// The time counts from the first refusal by any agent, or else from the end of the command.
+	var (
+		mu    sync.Mutex
+		first time.Time
+		stops []func()
+	)
+	revoked := func() time.Time { mu.Lock(); defer mu.Unlock(); return first }
+	revoke := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if first.IsZero() {
+			first = time.Now()
+		}
+	}
+	live := without(hosts, absent)
+	for _, h := range live {
+		stops = append(stops, d.tryRevoked(h, token, revoked, revoke))
+	}
+	d.gossip(d.pick(live), "token", "rm", "old")
+	revoke()
+	d.pause(2 * oracle.Revocation)
+	stops = append(stops, d.tryRevoked(absent, token, revoked, func() {}))
+	d.start(absent)
+	d.verify(absent)
+	for _, stop := range stops {
+		stop()
+	}
+	d.requireToken(other)
+}
+
+// stored are the commands that list what a backup must bring back, besides the values of entries.
+var stored = [][]string{
+	{"token", "ls"}, {"failover", "ls"}, {"service", "ls", "-all", "db"}, {"kv", "export", "_protect/"}, {"keys", "-list"},
+}
+
+func (d *drill) listStored(h *host) (lists []string) {
+	for _, args := range stored {
+		lists = append(lists, d.gossip(h, args...))
+	}
+	return lists
+}
+
+// checkRestored requires that a host has what the cluster had at the time of the backup.
+func (d *drill) checkRestored(h *host, before []string, valid, revoked string) {
+	for i, now := range d.listStored(h) {
+		if now != before[i] {
+			d.step(h, "# gossip %s has printed\n%s\nand now prints\n%s", strings.Join(stored[i], " "), before[i], now)
+			d.judge(&oracle.Finding{Kind: oracle.LostEntry, Host: h.id, Text: "lacks a part of the backup: " + strings.Join(stored[i], " ")})
+		}
+	}
+	d.requireToken(valid)
+	for _, m := range d.members(d.prod) {
+		if m.ns.accepts(revoked) {
+			d.judge(&oracle.Finding{Kind: oracle.RevokedToken, Host: m.id, Text: "accepts a token that was revoked before the backup"})
+		}
+	}
+	if d.try(h, "kv", "put", "release", "v2").Code == 0 {
+		d.judge(&oracle.Finding{Kind: oracle.LostEntry, Host: h.id, Text: "has lost the protection of release"})
+	}
+}
+
+func restoreAll(d *drill) {
+	hosts := d.shuffled(d.members(d.prod))
+	h := hosts[0]
+	valid, revoked := d.clusterToken(h, "deploy"), d.clusterToken(h, "former")
+	d.gossip(h, "token", "rm", "former")
+	d.gossip(h, "failover", "set", "cache", "-to", "us")
+	d.gossip(h, "service", "register", "-external=managed", "-name=db", "-address=10.9.0.1", "-port=5432")
+	d.gossip(h, "kv", "put", "-protect", "release", "v1")
+	before, entries, file := d.listStored(h), d.backUp(h).entries, d.stage.Path("prod.backup")
+	d.gossip(h, "backup", file)
+
+	// The oracle learns only of the keys that differ, so it finds each other run of a handler.
+	restore := func(h *host, changed []string, args ...string) {
+		for _, key := range changed {
+			defer d.oracle.Write(d.prod.id, key, entries[key], time.Now())(oracle.Confirmed)
+		}
+		d.gossip(h, append([]string{"restore", "-yes", file}, args...)...)
+	}
+	d.step(nil, "# the accident")
+	d.put(h, "app/db")
+	d.remove(h, "app/flag")
+	d.gossip(h, "failover", "delete", "cache")
+	d.settle()
+	restore(hosts[1], []string{"app/db", "app/flag"})
+	restore(hosts[2], nil)
+	d.settle()
+	d.checkRestored(h, before, valid, revoked)
+
+	d.step(nil, "# all hosts are destroyed")
+	d.powerOff(hosts...)
+	d.killBalancer()
+	for _, h := range hosts {
+		d.wipe(h)
+		d.must(os.RemoveAll(d.path(h, configDir)))
+		h.settings = settings{}
+	}
+	d.must(os.RemoveAll(d.path(d.edge, "lbsync")))
+	if d.sometimes(2) { // a boot script starts them with the old invitation
+		d.boot(hosts...)
+	} else {
+		for _, h := range hosts {
+			h.addr = d.newAddress()
+		}
+		d.fleet.seeds, d.fleet.oneSeed = byAddress, true
+		d.publishSeeds(d.prod, h)
+		d.powerOn(h)
+		s := &d.prod.settings
+		s.invitation, s.invitedSeeds = d.setUpHost(h, "restore", "-yes", file), s.seeds
+		h.settings = *s
+		d.configure(h, *s)
+		d.start(h)
+		d.boot(hosts[1:]...)
+	}
+	restore(h, nil, "-found")
+	d.await(hosts...)
+	d.awaitWebs()
+	d.installBalancer()
+	d.settle()
+	d.checkRestored(hosts[1], before, valid, revoked)
+}
