@@ -55,6 +55,8 @@ func revokeToken(d *drill) {
 	d.requireToken(token)
 	absent := d.pick(d.webs())
 	d.stop(absent)
+	live := without(hosts, absent)
+	d.awaitLoss(live[0], absent.name) // until then, the command reports that it has not confirmed
 
 	// The time counts from the first refusal by any agent, or else from the end of the command.
 	var (
@@ -70,11 +72,10 @@ func revokeToken(d *drill) {
 			first = time.Now()
 		}
 	}
-	live := without(hosts, absent)
 	for _, h := range live {
 		stops = append(stops, d.tryRevoked(h, token, revoked, revoke))
 	}
-	d.gossip(d.pick(live), "token", "rm", "old")
+	d.gossip(live[0], "token", "rm", "old")
 	revoke()
 	d.pause(2 * oracle.Revocation)
 	stops = append(stops, d.tryRevoked(absent, token, revoked, func() {}))
