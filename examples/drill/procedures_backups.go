@@ -89,7 +89,7 @@ func revokeToken(d *drill) {
 
 // stored are the commands that list what a backup must bring back, besides the values of entries.
 var stored = [][]string{
-	{"token", "ls"}, {"failover", "ls"}, {"service", "ls", "-all", "db"}, {"kv", "export", "_protect/"}, {"keys", "-list"},
+	{"token", "ls"}, {"kv", "export", "_failover/"}, {"service", "ls", "-all", "db"}, {"kv", "export", "_protect/"}, {"keys", "-list"},
 }
 
 func (d *drill) listStored(h *host) (lists []string) {
@@ -157,21 +157,20 @@ func restoreAll(d *drill) {
 	d.must(os.RemoveAll(d.path(d.edge, "lbsync")))
 	if d.sometimes(2) { // a boot script starts them with the old invitation
 		d.boot(hosts...)
+		restore(h, nil, "-found")
 	} else {
 		for _, h := range hosts {
 			h.addr = d.newAddress()
 		}
-		d.fleet.seeds, d.fleet.oneSeed = byAddress, true
-		d.publishSeeds(d.prod, h)
 		d.powerOn(h)
-		s := &d.prod.settings
-		s.invitation, s.invitedSeeds = d.setUpHost(h, "restore", "-yes", file), s.seeds
-		h.settings = *s
-		d.configure(h, *s)
+		d.setUpHost(h, "restore", "-yes", file)
+		h.settings = d.prod.settings
+		d.configure(h, h.settings)
 		d.start(h)
+		restore(h, nil, "-found")
+		d.prod.settings.invitation = d.invite(h)
 		d.boot(hosts[1:]...)
 	}
-	restore(h, nil, "-found")
 	d.await(hosts...)
 	d.awaitWebs()
 	d.installBalancer()
