@@ -5,7 +5,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
-	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // Backup returns the identity and the secrets of the cluster.
@@ -23,7 +22,7 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	persistent, _ := cfg.Entries.Saved()
 	resp := api.BackupResponse{
 		Node: cfg.Self, Cluster: cfg.ClusterName, Keys: cfg.Cluster.Keys().Own(), Blank: store.Blank(), Volatile: !persistent,
-		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: s.b.awaitsFounding(),
+		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.AwaitsFounding(),
 	}
 	for _, id := range store.IDs() {
 		resp.Stores = append(resp.Stores, id.Name)
@@ -33,8 +32,4 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 		resp.TokensFileError = err.Error()
 	}
 	return resp, s.changed("secrets-read", nil)
-}
-
-func (b *Backend) awaitsFounding() bool {
-	return b.cfg.View.Load().Confidence.Reason(view.WaitFounding) != ""
 }
