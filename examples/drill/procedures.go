@@ -126,11 +126,14 @@ func (p procedure) matches(pattern string) bool {
 
 func (p procedure) losesHosts() bool { return p.matches("loss-*") || p.matches("site-*") }
 
-// fixedSeeds returns the number of fixed drills. The two basic deploys run in all ways. Other
+// fixedSeeds returns the number of fixed drills. The two basic deploys run in all ways. Most other
 // procedures run once, because all fixed drills share a few minutes.
 func (p procedure) fixedSeeds() uint64 {
 	if p.ways != nil && p.require == nil {
 		return uint64(len(p.ways))
+	}
+	if p.name == "restore" { // on a new host, and on hosts that wait
+		return 2
 	}
 	return 1
 }
