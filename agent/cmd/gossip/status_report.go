@@ -41,6 +41,8 @@ const (
 	partAgent, partEntries, partFailover    = "agent", "entries", "failover"
 )
 
+const checkReady = "ready"
+
 type clusterStatus struct {
 	Name       string `json:"name"`
 	Datacenter string `json:"datacenter,omitempty"`
@@ -168,10 +170,10 @@ func (r *statusReport) addCluster(f statusFacts) {
 	}
 	r.Cluster.Ready = &ready
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
-		r.addf(api.LevelFault, "ready", "run `gossip doctor`", "this agent is not ready, and waits for %s: %s", name, waits[name])
+		r.addf(api.LevelFault, checkReady, "run `gossip doctor`", "this agent is not ready, and waits for %s: %s", name, waits[name])
 	}
 	if len(waits) == 0 && (distrust != "" || !ready) {
-		r.addf(api.LevelFault, "ready", "run `gossip doctor`", "%s", cmp.Or(distrust, "this agent is not ready"))
+		r.addf(api.LevelFault, checkReady, "run `gossip doctor`", "%s", cmp.Or(distrust, "this agent is not ready"))
 	}
 }
 
@@ -382,10 +384,12 @@ func (r *statusReport) addAgent(f statusFacts) {
 		return
 	}
 	for _, finding := range f.doctor.value.Local {
-		known := finding.Check == "view" || finding.Check == "ready" || slices.ContainsFunc(r.Attention, func(other api.Finding) bool {
-			return strings.HasSuffix(other.Text, finding.Text)
-		})
-		if !known {
+		same := slices.IndexFunc(r.Attention, func(other api.Finding) bool { return strings.Contains(other.Text, finding.Text) })
+		switch {
+		case finding.Level == api.LevelOK:
+		case same >= 0 && r.Attention[same].Check == checkReady: // the doctor has the better remedy
+			r.Attention[same].Text, r.Attention[same].Remedy = "this agent is not ready: "+finding.Text, finding.Remedy
+		case same < 0 && finding.Check != "view" && finding.Check != checkReady:
 			finding.Text = r.Cluster.Agent + ": " + finding.Text
 			r.add(finding)
 		}

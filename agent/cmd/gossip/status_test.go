@@ -87,6 +87,19 @@ func TestStatusIsNotHealthyIfAPartIsUnread(t *testing.T) {
 	}
 }
 
+func TestStatusNamesTheRemedyOfAWaitOnce(t *testing.T) {
+	t.Parallel()
+	f := healthyFacts()
+	f.stats[api.StatsWaits] = map[string]string{"decision": "two stores; choose one"}
+	f.doctor.value.Local = []api.Finding{
+		{Check: "ready", Level: api.LevelWarn, Text: "waits for: decision"},
+		{Check: "entries", Level: api.LevelFault, Text: "two stores", Remedy: "adopt"},
+	}
+	if r := f.report(); *r.Cluster.Ready || len(r.Attention) != 1 || r.Attention[0].Remedy != "adopt" {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestStatusOfSerf(t *testing.T) {
 	harness.Program(t, "serf")
 	t.Parallel()
