@@ -59,10 +59,10 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 		case commands:
 			return found, nil
 		}
-		if last == nil && limited.Err() == nil {
+		if last == nil && inTime(limited) {
 			opts.Note(fmt.Sprintf("Waiting up to %v: %v.", opts.Timeout, err))
 		}
-		if last == nil || limited.Err() == nil { // otherwise err is only about the time limit
+		if last == nil || inTime(limited) { // otherwise err is only about the time limit
 			last = err
 		}
 		if !pause(limited, seedPause) {
@@ -157,4 +157,10 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 		return true
 	}
+}
+
+// inTime also reads the clock, because a connection can time out before its context has ended.
+func inTime(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() == nil && (!limited || time.Now().Before(deadline))
 }

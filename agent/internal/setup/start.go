@@ -123,7 +123,7 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration) (members in
 		switch {
 		case err == nil, errors.Is(err, client.ErrAuth):
 			return members, err
-		case last == nil || ctx.Err() == nil:
+		case last == nil || inTime(ctx):
 			last = err
 		}
 		if !errors.Is(err, errNotReady) {
