@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -47,9 +48,11 @@ const (
 
 var (
 	encoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
-	version  = regexp.MustCompile(`^gossip[0-9]{1,3}-`)
+	version  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^gossip[0-9]{1,3}-`) })
 	// A label of a host name has at most 63 characters, and is rarely one long word.
-	looksLike = regexp.MustCompile(`^['"]?(gossip[0-9]{1,3}-[a-z0-9]{16}|[a-z0-9-]{64})[^.:/=]*$|[a-z2-7]{64}`)
+	looksLike = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^['"]?(gossip[0-9]{1,3}-[a-z0-9]{16}|[a-z0-9-]{64})[^.:/=]*$|[a-z2-7]{64}`)
+	})
 )
 
 // New returns the invitation of a new cluster, with a random key.
@@ -121,7 +124,7 @@ func normalize(text string) string {
 }
 
 // Is reports whether a text is meant as an invitation, and not as an address. It may be damaged.
-func Is(text string) bool { return looksLike.MatchString(normalize(text)) }
+func Is(text string) bool { return looksLike().MatchString(normalize(text)) }
 
 const again = "; copy it again, or print it with 'gossip invite' on a member"
 
@@ -134,7 +137,7 @@ func Parse(text string) (Invitation, error) {
 	switch {
 	case text == "":
 		return Invitation{}, errors.New("the invitation is empty" + again)
-	case !ok && version.MatchString(text):
+	case !ok && version().MatchString(text):
 		return Invitation{}, errors.New("the invitation is from a later release of gossip; upgrade this host")
 	case !ok:
 		return Invitation{}, errors.New("the text is not an invitation: it does not begin with " + prefix + again)

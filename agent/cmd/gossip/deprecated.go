@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/flags"
@@ -21,7 +22,7 @@ func impliedSubcommand(cmd *command, options []string) string {
 	return ""
 }
 
-var optionLike = regexp.MustCompile(`^--?[A-Za-z][\w-]*(=|$)`)
+var optionLike = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--?[A-Za-z][\w-]*(=|$)`) })
 
 // protectPayload puts "--" before a payload such as -1 at the end of "event" or "query". A word
 // that looks like an option stays one: a mistyped -wait must not send an event.
@@ -30,7 +31,7 @@ func protectPayload(fs *flag.FlagSet, args []string) []string {
 	if fs.Name() != "event" && fs.Name() != "query" || last < 1 || flags.First(fs, args) != last-1 {
 		return args
 	}
-	if payload := args[last]; !strings.HasPrefix(payload, "-") || payload == "--" || optionLike.MatchString(payload) {
+	if payload := args[last]; !strings.HasPrefix(payload, "-") || payload == "--" || optionLike().MatchString(payload) {
 		return args
 	}
 	return slices.Insert(slices.Clone(args), last, "--")

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -53,7 +54,7 @@ func statsJSON(stats api.Stats) map[string]map[string]any {
 			out[section][key] = value
 			text := section == "tags" || section == "event_handlers" || key == "name" || key == "cluster" ||
 				section == "gossip" && key == "version"
-			if !text && number.MatchString(value) {
+			if !text && number().MatchString(value) {
 				out[section][key] = json.Number(value)
 			}
 		}
@@ -61,4 +62,4 @@ func statsJSON(stats api.Stats) map[string]map[string]any {
 	return out
 }
 
-var number = regexp.MustCompile(`^-?(0|[1-9][0-9]*)(\.[0-9]+)?$`)
+var number = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-?(0|[1-9][0-9]*)(\.[0-9]+)?$`) })

@@ -15,12 +15,12 @@ import (
 // DefaultDatacenter is Consul's default, which most of its clients expect.
 const DefaultDatacenter = "dc1"
 
-var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 
 // CheckDatacenter accepts the names that can be the label of a site in DNS names.
 func CheckDatacenter(name string) error {
 	switch {
-	case !datacenterName.MatchString(name):
+	case len(name) > 63 || !datacenterName.MatchString(name): // a count in the expression would take 40 KiB
 		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
 	case slices.Contains([]string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}, name), strings.HasPrefix(name, "ns-"):
 		return fmt.Errorf("%q has another meaning in DNS names", name)

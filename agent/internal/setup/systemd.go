@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -62,7 +63,9 @@ func readService(ctx context.Context, configDir, dataDir string) (service, error
 }
 
 // overriding matches the flags that would replace the settings of this package.
-var overriding = regexp.MustCompile(` --?(data-dir|keyring-file|invitation-file|encrypt|cluster)[= ]`)
+var overriding = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(` --?(data-dir|keyring-file|invitation-file|encrypt|cluster)[= ]`)
+})
 
 // checkAgent returns an error unless the unit of the agent would use the directories.
 func (p properties) checkAgent(configDir, dataDir string) error {
@@ -73,7 +76,7 @@ func (p properties) checkAgent(configDir, dataDir string) error {
 	hasData := func(dir string) bool {
 		return strings.HasPrefix(filepath.Clean(dataDir)+"/", strings.TrimSuffix(strings.TrimLeft(dir, "-+"), "/")+"/")
 	}
-	switch flag := overriding.FindStringSubmatch(p["ExecStart"]); {
+	switch flag := overriding().FindStringSubmatch(p["ExecStart"]); {
 	case p["LoadState"] == "not-found":
 		return errors.New("this host has no " + agentUnit + "; install the package, or add -no-start to only write the files")
 	case p["LoadState"] != "loaded":
@@ -94,7 +97,7 @@ func lastError(ctx context.Context, since time.Time) (text string) {
 	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", agentUnit, "--output", "cat", "--since", "@"+strconv.FormatInt(since.Unix(), 10)).Output()
 	for line := range strings.Lines(string(out)) {
 		message, ok := strings.CutPrefix(strings.TrimSpace(line), "==> ")
-		if ok && !progress.MatchString(message) {
+		if ok && !progress().MatchString(message) {
 			text = message
 		}
 	}
@@ -102,4 +105,6 @@ func lastError(ctx context.Context, since time.Time) (text string) {
 }
 
 // progress matches the messages of the agent that are no errors.
-var progress = regexp.MustCompile(`^(Starting gossip|gossip agent running|Log data|Caught signal)`)
+var progress = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(Starting gossip|gossip agent running|Log data|Caught signal)`)
+})

@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -74,15 +75,17 @@ func NodeOf(key string) string {
 }
 
 var (
-	nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$`)
-	uuid     = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+	nodeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$`) })
+	uuid     = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+	})
 )
 
 func checkName(node string) error {
 	switch {
 	case node == "":
 		return errors.New("Must provide node") //nolint:staticcheck // Consul's text
-	case !nodeName.MatchString(node):
+	case !nodeName().MatchString(node):
 		return fmt.Errorf("the node name %.140q must have up to 128 letters, digits, '-', '_', '.' and ':', and begin with a letter or digit", node)
 	}
 	return nil
@@ -130,7 +133,7 @@ func (n *Node) validate() error {
 	switch {
 	case n.Address == "":
 		return errors.New("Must provide address if SkipNodeUpdate is not set") //nolint:staticcheck // Consul's text
-	case n.ID != "" && !uuid.MatchString(n.ID):
+	case n.ID != "" && !uuid().MatchString(n.ID):
 		return fmt.Errorf("the node ID %.64q is not a UUID", n.ID)
 	}
 	like := definition.Service{Name: kindNode, Address: n.Address, Meta: n.Meta, TaggedAddresses: map[string]definition.Address{}}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -46,7 +47,7 @@ const (
 	lastLine  = `"sha256": "%x"}`
 )
 
-var versionLine = regexp.MustCompile(`^\{"type": "gossip backup", "format": (\d{1,9})\b`)
+var versionLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\{"type": "gossip backup", "format": (\d{1,9})\b`) })
 
 // Encode returns the text of the file, which is JSON.
 func (f *File) Encode() ([]byte, error) {
@@ -67,7 +68,7 @@ func (f *File) Encode() ([]byte, error) {
 // entries. That for a later version is a *format.NewerError.
 func Parse(text []byte) (*File, error) {
 	text = bytes.TrimSpace(text)
-	first := versionLine.FindSubmatch(text)
+	first := versionLine().FindSubmatch(text)
 	switch {
 	case len(text) == 0:
 		return nil, errors.New("the file is empty")
