@@ -114,6 +114,9 @@ func (d *Directory) parseLink(gateway string, e *kv.Entry) link {
 // loadNodes returns old with some nodes read again. Their names are sorted. A node that has not changed
 // keeps its pointer, and so does the list.
 func (d *Directory) loadNodes(site string, old *content, names []string) *content {
+	if len(names) == 0 {
+		return &content{nodes: old.nodes, marks: old.marks}
+	}
 	nodes, rest, changed := make([]*view.Member, 0, len(old.nodes)+len(names)), old.nodes, false
 	marks := map[string]view.Mark{}
 	for _, name := range names {

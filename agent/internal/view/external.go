@@ -71,26 +71,59 @@ func (st *Store) SetExternal(nodes map[string]*Member) {
 	}
 }
 
-// PublishNodes is Publish for the Nodes of another view. The list must not be modified later.
+// PublishNodes is Publish for the Nodes of another view, which have their services already. The list must
+// not be modified later.
 func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.external = part(nodes, true)
-	members := st.catalog.join(part(nodes, false), st.Load().Members)
-	return st.publish(members, st.assess(members))
+	st.parts.update(nodes)
+	st.external = st.parts.external
+	old, v := st.Load(), st.assess(st.parts.members)
+	snap := &Snapshot{Rev: old.Rev + 1, Local: old.Local, Members: st.parts.members, Confidence: v.Confidence, Marks: v.Marks}
+	if len(st.external) > 0 {
+		snap.nodes = nodes
+	}
+	st.install(snap)
+	return snap
 }
 
-// part returns the external nodes, or the others. It copies the list only if that has both, because the
-// garbage is most of the cost of a change in a large site.
-func part(nodes []*Member, external bool) []*Member {
-	other := func(m *Member) bool { return (m.External != nil) != external }
-	switch {
-	case !slices.ContainsFunc(nodes, other):
-		return nodes
-	case !slices.ContainsFunc(nodes, func(m *Member) bool { return !other(m) }):
-		return []*Member{}
+// parts divides nodes into members and external nodes. The lists are immutable.
+type parts struct{ nodes, members, external []*Member }
+
+// update usually reads only the nodes that have changed. Reading all, or copying a list without need,
+// would be most of the cost of a change in a large site.
+func (p *parts) update(nodes []*Member) {
+	isMember := func(m *Member) bool { return m != nil && m.External == nil }
+	isExternal := func(m *Member) bool { return m != nil && m.External != nil }
+	var members, external bool // have changed
+	for was, is := range Changes(p.nodes, nodes) {
+		members, external = members || isMember(was) || isMember(is), external || isExternal(was) || isExternal(is)
 	}
-	return slices.DeleteFunc(slices.Clone(nodes), other)
+	switch p.nodes = nodes; {
+	case members && external:
+		p.external = slices.DeleteFunc(slices.Clone(nodes), isMember)
+		p.members = without(nodes, p.external)
+	case members:
+		p.members = without(nodes, p.external)
+	case external:
+		p.external = without(nodes, p.members)
+	}
+}
+
+// without returns a list without some of its nodes, which are in the same order.
+func without(nodes, some []*Member) []*Member {
+	if len(some) == 0 {
+		return nodes
+	}
+	rest := make([]*Member, 0, len(nodes)-len(some))
+	for _, m := range nodes {
+		if len(some) > 0 && m == some[0] {
+			some = some[1:]
+		} else {
+			rest = append(rest, m)
+		}
+	}
+	return rest
 }
 
 // merge returns Snapshot.nodes.

@@ -1,6 +1,9 @@
 package view
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,4 +37,41 @@ func TestExternalNodes(t *testing.T) {
 		t.Errorf("got the members %v", st.Load().Members)
 	}
 	check("a* b c d*", 4)
+}
+
+func TestPublishNodesAfterRandomChanges(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, percentExternal := range []int{0, 2, 50, 100} {
+		st, slots := NewStore(""), make([]*Member, 300)
+		for step := range 500 {
+			before, changed := slices.Clone(slots), 0
+			for range []int{0, 1, 1, 3, 200}[random.IntN(5)] {
+				at := random.IntN(len(slots))
+				slots[at] = &Member{Name: fmt.Sprintf("%03d", at)}
+				if random.IntN(10) == 0 {
+					slots[at] = nil
+				} else if random.IntN(100) < percentExternal {
+					slots[at].External = &External{}
+				}
+			}
+			for at := range slots {
+				if slots[at] != before[at] {
+					changed++
+				}
+			}
+			nodes := slices.DeleteFunc(slices.Clone(slots), func(m *Member) bool { return m == nil })
+			members := slices.DeleteFunc(slices.Clone(nodes), func(m *Member) bool { return m.External != nil })
+			old := st.Load()
+			snap := st.PublishNodes(nodes)
+			for range Changes(old.Nodes(), snap.Nodes()) {
+				changed--
+			}
+			if changed != 0 || !slices.Equal(snap.Nodes(), nodes) || !slices.Equal(snap.Members, members) ||
+				!slices.Equal(merge(snap.Members, st.external), snap.nodes) {
+				t.Fatalf("%d %% external, step %d: %d changes are missing, and %d members of %d nodes should be %d of %d",
+					percentExternal, step, changed, len(snap.Members), len(snap.Nodes()), len(members), len(nodes))
+			}
+		}
+	}
 }

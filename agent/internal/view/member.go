@@ -96,12 +96,13 @@ func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 		if len(old) == len(next) && len(old) > 0 && &old[0] == &next[0] {
 			return // the same list
 		}
-		for len(old) > 0 || len(next) > 0 {
+		for {
+			same := commonPrefix(old, next)
+			old, next = old[same:], next[same:]
 			var was, is *Member
 			switch {
-			case len(old) > 0 && len(next) > 0 && old[0] == next[0]:
-				old, next = old[1:], next[1:]
-				continue
+			case len(old) == 0 && len(next) == 0:
+				return
 			case len(next) == 0 || len(old) > 0 && old[0].Name < next[0].Name:
 				was, old = old[0], old[1:]
 			case len(old) > 0 && old[0].Name == next[0].Name:
@@ -114,6 +115,19 @@ func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 			}
 		}
 	}
+}
+
+// commonPrefix returns the number of equal pointers at the start of two lists.
+func commonPrefix(a, b []*Member) (n int) {
+	const step = 64 // arrays are compared as memory, which is many times faster
+	end := min(len(a), len(b))
+	for n+step <= end && a[n] == b[n] && *(*[step]*Member)(a[n:]) == *(*[step]*Member)(b[n:]) {
+		n += step
+	}
+	for n < end && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 // NodeChanges is Changes for the Nodes of two snapshots. It also yields those of which only the mark differs.

@@ -19,6 +19,7 @@ type Store struct {
 	catalog  catalog
 	filter   *filter   // see Only
 	external []*Member // sorted by name; immutable
+	parts    parts     // see PublishNodes
 }
 
 // NewStore returns a store with an empty snapshot of revision 0.
