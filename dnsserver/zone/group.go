@@ -22,22 +22,26 @@ type group struct {
 }
 
 // edit makes g the successor of another group, which may be nil. It reports false if they do not
-// differ.
-func (g *group) edit(old *group, changes map[string]*entry) (changed bool) {
+// differ. The changes are as for tree.with.
+func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 	if old == nil {
 		old = new(group)
 	}
 	g.ranks = old.ranks.clone()
 	var edits []entryEdit
-	for member, now := range changes {
-		if was, _ := old.entries.get([]byte(member)); was != now {
-			edits = append(edits, entryEdit{was, now})
-			g.ranks.add(was, -1)
-			g.ranks.add(now, 1)
+	for _, c := range changes {
+		was, _ := old.entries.get([]byte(c.key))
+		if was == c.value {
+			continue
 		}
+		if len(edits) <= maxEdits { // one more shows that there are too many
+			edits = append(edits, entryEdit{was, c.value})
+		}
+		g.ranks.add(was, -1)
+		g.ranks.add(c.value, 1)
 	}
 	g.active = g.ranks.selection()
-	g.entries, changed = old.entries.with(sortedItems(changes))
+	g.entries, changed = old.entries.with(changes)
 	g.reuseSets(old, edits)
 	return changed
 }

@@ -116,14 +116,19 @@ func serviceTags(s *Service) []string {
 }
 
 // newTagged returns the instances by tag. all has all instances, in the order of the services.
-func (n *node) newTagged(services []*Service, all *entry, old []taggedEntry) []taggedEntry {
+func (n *node) newTagged(services []labelled, all *entry, old []taggedEntry) (tagged []taggedEntry) {
+	if len(services) == 1 { // as usual
+		for _, l := range serviceTags(services[0].Service) {
+			tagged = append(tagged, taggedEntry{l, all})
+		}
+		return tagged
+	}
 	byTag := map[string][]instance{}
 	for i, s := range services {
-		for _, l := range serviceTags(s) {
+		for _, l := range serviceTags(s.Service) {
 			byTag[l] = append(byTag[l], all.instances[i])
 		}
 	}
-	var tagged []taggedEntry
 	for _, l := range sortedKeys(byTag) {
 		var was *entry
 		if i := slices.IndexFunc(old, func(t taggedEntry) bool { return t.label == l }); i >= 0 {

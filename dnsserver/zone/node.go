@@ -2,6 +2,7 @@ package zone
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -104,25 +105,30 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 
 // newOffers groups the services by label: names that differ only in case share one.
 func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
-	byLabel := map[string][]*Service{}
 	services = normalServices(services, n.live)
+	all := make([]labelled, 0, len(services))
 	for i := range services {
 		if l, ok := Label(services[i].Name); ok {
-			byLabel[l] = append(byLabel[l], &services[i])
+			all = append(all, labelled{l, &services[i]})
 		}
 	}
-	offers := make([]offer, 0, len(byLabel))
-	for _, l := range sortedKeys(byLabel) {
+	slices.SortStableFunc(all, func(a, b labelled) int { return cmp.Compare(a.label, b.label) })
+	count := 0
+	for range byLabel(all) {
+		count++
+	}
+	offers := make([]offer, 0, count)
+	for l, group := range byLabel(all) {
 		var was offer
 		if i, ok := old.findOffer(l); ok {
 			was = old.offers[i]
 		}
-		instances := make([]instance, len(byLabel[l]))
-		for i, s := range byLabel[l] {
-			instances[i] = n.newInstance(cfg, s, old)
+		instances := make([]instance, len(group))
+		for i, s := range group {
+			instances[i] = n.newInstance(cfg, s.Service, old)
 		}
 		o := offer{label: l, entry: n.newEntry(instances, was.entry)}
-		o.tagged = n.newTagged(byLabel[l], o.entry, was.tagged)
+		o.tagged = n.newTagged(group, o.entry, was.tagged)
 		if o.entry.connectable(upTo(rankKept)) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
 			if o.browse = was.browse; was.entry != o.entry || old.txt != n.txt {
 				o.browse = &instanceSets{policy: cfg.policyFor(l), entry: o.entry, tags: n.txt}
@@ -131,6 +137,27 @@ func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 		offers = append(offers, o)
 	}
 	return offers
+}
+
+// labelled is a service with the label of its name.
+type labelled struct {
+	label string
+	*Service
+}
+
+// byLabel yields the services of each label. They must be ordered by it.
+func byLabel(services []labelled) iter.Seq2[string, []labelled] {
+	return func(yield func(string, []labelled) bool) {
+		for start, end := 0, 1; start < len(services); end++ {
+			if end < len(services) && services[end].label == services[start].label {
+				continue
+			}
+			if !yield(services[start].label, services[start:end]) {
+				return
+			}
+			start = end
+		}
+	}
 }
 
 func (n *node) findOffer(label string) (int, bool) {

@@ -30,7 +30,7 @@ func (u *update) restate(old *node, m *Member) bool {
 		}
 		n.offers[at], changed = o, true
 		u.offerGroups(&n, o, func(k string, p *entry) bool {
-			changesOf(u.groups, k)[n.name] = p
+			changesOf(u.groups, k).set(n.name, p)
 			return true
 		})
 		if o.browse != nil {

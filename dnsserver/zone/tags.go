@@ -58,12 +58,12 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 	case first != nil:
 		return NoData, nil
 	}
-	parts := make(map[string]*entry, len(match))
+	parts := make(groupChanges, 0, len(match))
 	for _, p := range match {
-		parts[p.member] = p
+		parts.set(p.member, p)
 	}
 	g := &group{policy: policy}
-	g.edit(nil, parts)
+	g.edit(nil, parts.final())
 	n := Name{shapeService, g}
 	switch set := n.answer(t); {
 	case set != nil:

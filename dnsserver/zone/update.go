@@ -19,8 +19,8 @@ func (z *Zone) Update(changes []Change) *Zone {
 		servers:        z.servers.edit(),
 		labelConflicts: z.labelConflicts,
 		services:       make(map[string]*Service),
-		groups:         make(map[string]map[string]*entry),
-		pointers:       make(map[pointer]map[string]*entry),
+		groups:         make(map[string]*groupChanges),
+		pointers:       make(map[pointer]*groupChanges),
 	}
 	for _, c := range changes {
 		u.change(c)
@@ -60,10 +60,10 @@ type update struct {
 	names             *treeEdit[Name]
 	servers           *treeEdit[*Host]
 	labelConflicts    map[string][]*node
-	ownLabelConflicts bool                          // labelConflicts was copied and may be modified
-	groups            map[string]map[string]*entry  // by key and member; nil removes the member
-	pointers          map[pointer]map[string]*entry // the same for PTR records
-	services          map[string]*Service           // by name; see share
+	ownLabelConflicts bool                      // labelConflicts was copied and may be modified
+	groups            map[string]*groupChanges  // by key
+	pointers          map[pointer]*groupChanges // the same for PTR records
+	services          map[string]*Service       // by name; see share
 	changed           bool
 	renamed           bool // names of members or services may have changed
 }
@@ -222,7 +222,7 @@ func (u *update) unlink(n *node) {
 		u.names.delete(key(nsPrefix + n.label))
 	}
 	for k := range u.groupsOf(n) {
-		changesOf(u.groups, k)[n.name] = nil
+		changesOf(u.groups, k).set(n.name, nil)
 	}
 	for _, o := range n.offers {
 		if o.browse != nil {
@@ -230,7 +230,7 @@ func (u *update) unlink(n *node) {
 		}
 	}
 	for _, p := range u.zone.pointers(n.host) {
-		changesOf(u.pointers, p)[n.name] = nil
+		changesOf(u.pointers, p).set(n.name, nil)
 	}
 }
 
@@ -248,7 +248,7 @@ func (u *update) link(n *node) {
 		}
 	}
 	for k, p := range u.groupsOf(n) {
-		changesOf(u.groups, k)[n.name] = p
+		changesOf(u.groups, k).set(n.name, p)
 	}
 	for _, o := range n.offers {
 		if o.browse != nil {
@@ -256,7 +256,7 @@ func (u *update) link(n *node) {
 		}
 	}
 	for _, p := range u.zone.pointers(n.host) {
-		changesOf(u.pointers, p)[n.name] = n.tagEntry
+		changesOf(u.pointers, p).set(n.name, n.tagEntry)
 	}
 }
 
@@ -304,11 +304,29 @@ func (u *update) offerGroups(n *node, o offer, yield func(string, *entry) bool) 
 	return true
 }
 
+// groupChanges are the new entries of members in a group, oldest first. nil removes a member.
+type groupChanges []item[*entry]
+
+func (c *groupChanges) set(member string, p *entry) { *c = append(*c, item[*entry]{member, p}) }
+
+// final returns the last change of each member, ordered by name. It overwrites c.
+func (c *groupChanges) final() []item[*entry] {
+	all := *c
+	slices.SortStableFunc(all, func(a, b item[*entry]) int { return strings.Compare(a.key, b.key) })
+	last := all[:0]
+	for i, change := range all {
+		if i+1 == len(all) || all[i+1].key != change.key {
+			last = append(last, change)
+		}
+	}
+	return last
+}
+
 // changesOf returns the changes of a group, which may be extended.
-func changesOf[K comparable](groups map[K]map[string]*entry, key K) map[string]*entry {
+func changesOf[K comparable](groups map[K]*groupChanges, key K) *groupChanges {
 	g, ok := groups[key]
 	if !ok {
-		g = make(map[string]*entry)
+		g = new(groupChanges)
 		groups[key] = g
 	}
 	return g
@@ -332,14 +350,14 @@ func (u *update) finishGroups() {
 			if strings.HasPrefix(k, key(addrLabel)) {
 				g.policy = &u.cfg.nodePolicy
 			}
-			if g.edit(before, changes) {
+			if g.edit(before, changes.final()) {
 				u.setGroup(k, shapeTag, g)
 			}
 			continue
 		}
 		label, tag, _ := strings.Cut(rest, "\x00")
 		g := &group{policy: u.cfg.policyFor(label), instanceSuffix: "._" + label + "." + tcpLabel + "." + u.cfg.origin.text}
-		if !g.edit(before, changes) {
+		if !g.edit(before, changes.final()) {
 			continue
 		}
 		u.setGroup(k, shapeService, g)
@@ -390,7 +408,7 @@ func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 			before = n.source.(*group)
 		}
 		g := &group{policy: &u.cfg.nodePolicy}
-		if !g.edit(before, changes) {
+		if !g.edit(before, changes.final()) {
 			continue
 		}
 		g.active = upTo(rankExcluded) // leaving members, too
