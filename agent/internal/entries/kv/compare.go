@@ -191,7 +191,7 @@ func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit i
 		order = append(order, bucket)
 	}
 	withheld := s.withheld(now, since)
-	var entries []byte
+	var entries, one []byte
 	done := 0
 	var unknown []byte
 	for _, bucket := range order {
@@ -206,11 +206,10 @@ func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit i
 			if withheld != nil && withheld(e) || op == askChanges && !Reserved(e.Key) && e.Previous == 0 {
 				continue
 			}
-			var one []byte
 			if len(e.Value) > inlineSize {
-				one = e.appendAnnouncement(nil)
+				one = e.appendAnnouncement(one[:0])
 			} else {
-				one = e.Append(nil)
+				one = e.Append(one[:0])
 			}
 			entries = appendBytes(entries, one)
 		}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -31,7 +30,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksum returns the record of an encoded entry for sumsBucket.
 func checksum(version kv.Version, encoded []byte) []byte {
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(version)), crc32.Checksum(encoded, castagnoli))
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(make([]byte, 0, 12), uint64(version)), crc32.Checksum(encoded, castagnoli))
 }
 
 // load reads the file. Entries that cannot be read are skipped and reported as damage. current is
@@ -106,11 +105,15 @@ const (
 // save writes changes and removes them from u. The checksums are complete after the last transaction.
 // The IDs are in the first one, so that a kill leaves no entry under those of another store.
 func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
-	keys := slices.Sorted(maps.Keys(u.Keys))
-	if len(keys) > 1 {
-		ids := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !kv.IsID(key) })
-		keys = append(ids, slices.DeleteFunc(keys, kv.IsID)...)
+	keys, ids := make([]string, 0, len(u.Keys)), 0
+	for key := range u.Keys {
+		if keys = append(keys, key); kv.IsID(key) {
+			keys[ids], keys[len(keys)-1] = key, keys[ids]
+			ids++
+		}
 	}
+	slices.Sort(keys[:ids])
+	slices.Sort(keys[ids:])
 	for first := true; first || len(keys) > 0; first = false {
 		n := 0
 		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
@@ -147,14 +150,15 @@ func saveBatch(tx *bbolt.Tx, store *kv.Store, keys []string, earlier map[string]
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return 0, err
 	}
+	var key, encoded []byte // bbolt copies keys, but not values
 	for size := 0; n < min(len(keys), batchKeys) && size < batchSize; n++ {
-		key := []byte(keys[n])
+		key = append(key[:0], keys[n]...)
 		if e := store.Get(keys[n]); e == nil {
 			err = errors.Join(entries.Delete(key), sums.Delete(key))
 		} else {
-			value := e.Append(nil)
-			size += len(value)
-			err = errors.Join(entries.Put(key, value), sums.Put(key, checksum(e.Version, value)))
+			encoded = e.Append(encoded[:0])
+			size += len(encoded)
+			err = errors.Join(entries.Put(key, bytes.Clone(encoded)), sums.Put(key, checksum(e.Version, encoded)))
 		}
 		for _, e := range earlier[keys[n]] {
 			size += len(e.Value)
