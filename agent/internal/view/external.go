@@ -76,45 +76,39 @@ func (st *Store) SetExternal(nodes map[string]*Member) {
 func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.parts.update(nodes)
-	st.external = st.parts.external
-	old, v := st.Load(), st.assess(st.parts.members)
-	snap := &Snapshot{Rev: old.Rev + 1, Local: old.Local, Members: st.parts.members, Confidence: v.Confidence, Marks: v.Marks}
-	if len(st.external) > 0 {
+	old := st.Load()
+	members := membersOf(nodes, old)
+	v := st.assess(members)
+	snap := &Snapshot{Rev: old.Rev + 1, Local: old.Local, Members: members, Confidence: v.Confidence, Marks: v.Marks}
+	if len(members) < len(nodes) {
 		snap.nodes = nodes
 	}
 	st.install(snap)
 	return snap
 }
 
-// parts divides nodes into members and external nodes. The lists are immutable.
-type parts struct{ nodes, members, external []*Member }
-
-// update usually reads only the nodes that have changed. Reading all, or copying a list without need,
-// would be most of the cost of a change in a large site.
-func (p *parts) update(nodes []*Member) {
+// membersOf returns the nodes that are not external. It usually reads only those that old lacks. Reading
+// all, or copying a list without need, would be most of the cost of a change in a large site.
+func membersOf(nodes []*Member, old *Snapshot) []*Member {
 	isMember := func(m *Member) bool { return m != nil && m.External == nil }
 	isExternal := func(m *Member) bool { return m != nil && m.External != nil }
 	var members, external bool // have changed
-	for was, is := range Changes(p.nodes, nodes) {
+	for was, is := range Changes(old.Nodes(), nodes) {
 		members, external = members || isMember(was) || isMember(is), external || isExternal(was) || isExternal(is)
 	}
-	switch p.nodes = nodes; {
-	case members && external:
-		p.external = slices.DeleteFunc(slices.Clone(nodes), isMember)
-		p.members = without(nodes, p.external)
-	case members:
-		p.members = without(nodes, p.external)
+	switch {
+	case !members:
+		return old.Members
 	case external:
-		p.external = without(nodes, p.members)
+		return slices.DeleteFunc(slices.Clone(nodes), isExternal)
+	case old.nodes == nil:
+		return nodes
 	}
+	return without(nodes, without(old.nodes, old.Members))
 }
 
 // without returns a list without some of its nodes, which are in the same order.
 func without(nodes, some []*Member) []*Member {
-	if len(some) == 0 {
-		return nodes
-	}
 	rest := make([]*Member, 0, len(nodes)-len(some))
 	for _, m := range nodes {
 		if len(some) > 0 && m == some[0] {

@@ -67,8 +67,7 @@ func TestPublishNodesAfterRandomChanges(t *testing.T) {
 			for range Changes(old.Nodes(), snap.Nodes()) {
 				changed--
 			}
-			if changed != 0 || !slices.Equal(snap.Nodes(), nodes) || !slices.Equal(snap.Members, members) ||
-				!slices.Equal(merge(snap.Members, st.external), snap.nodes) {
+			if changed != 0 || !slices.Equal(snap.Nodes(), nodes) || !slices.Equal(snap.Members, members) {
 				t.Fatalf("%d %% external, step %d: %d changes are missing, and %d members of %d nodes should be %d of %d",
 					percentExternal, step, changed, len(snap.Members), len(snap.Nodes()), len(members), len(nodes))
 			}

@@ -19,7 +19,6 @@ type Store struct {
 	catalog  catalog
 	filter   *filter   // see Only
 	external []*Member // sorted by name; immutable
-	parts    parts     // see PublishNodes
 }
 
 // NewStore returns a store with an empty snapshot of revision 0.
@@ -136,7 +135,9 @@ func (st *Store) Reassess() bool {
 		v.Confidence.waits == snap.Confidence.waits && v.Marks.Equal(snap.Marks) {
 		return false
 	}
-	st.publish(st.Load().Members, v)
+	next := *st.Load()
+	next.Rev, next.Confidence, next.Marks = next.Rev+1, v.Confidence, v.Marks
+	st.install(&next)
 	return true
 }
 
