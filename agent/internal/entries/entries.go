@@ -127,6 +127,7 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 	}
 	s.file, err = kvfile.Open(kvfile.Config{
 		Path: filepath.Join(cfg.Dir, "kv.db"), Store: s.kv, Origin: func() []byte { return s.record() }, Log: s.log,
+		Loading: s.followers.loading.Load,
 	})
 	if err != nil {
 		return nil, nil, errors.Join(err, s.Stop(ctx))
@@ -204,7 +205,9 @@ const tickInterval = 10 * time.Second
 
 func (s *Store) tick(time.Time) {
 	s.kv.Expire(s.cfg.Now())
-	s.save()
+	if !s.followers.loading.Load() {
+		s.save()
+	}
 	stats := s.Stats()
 	metrics.SetGauge([]string{"gossip", "kv", "entries"}, float32(stats.Entries))
 	metrics.SetGauge([]string{"gossip", "kv", "size"}, float32(stats.Size))

@@ -46,7 +46,10 @@ type Config struct {
 	Store *kv.Store
 	// Origin returns what to save about the cluster of the store. It may be nil.
 	Origin func() []byte
-	Log    hclog.Logger
+	// Loading reports whether the agent fetches the entries of its cluster before it is ready. Run waits
+	// for the end of that, unless a client waits. It may be nil.
+	Loading func() bool
+	Log     hclog.Logger
 }
 
 // File is the file of a store. It is created with the first entry. Safe for concurrent use.
@@ -264,7 +267,7 @@ func (f *File) collect(ctx context.Context) {
 	f.writing.Lock()
 	pauseEnd := f.pauseEnd
 	f.writing.Unlock()
-	for range maxDelays {
+	for delays := 1; ; delays++ {
 		before := f.cfg.Store.Changes()
 		select {
 		case <-time.After(max(batchDelay, time.Until(pauseEnd))):
@@ -273,7 +276,8 @@ func (f *File) collect(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if f.cfg.Store.Changes()-before < floodChanges {
+		flood := f.cfg.Store.Changes()-before >= floodChanges && delays < maxDelays
+		if !flood && (f.cfg.Loading == nil || !f.cfg.Loading()) {
 			return
 		}
 	}
