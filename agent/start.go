@@ -187,7 +187,7 @@ func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Found: a.storeSync.Found, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
-		AwaitsFounding: a.storeSync.AwaitsFounding, Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
+		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
 		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,
 	})

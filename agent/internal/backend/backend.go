@@ -47,21 +47,20 @@ type Config struct {
 	View     *view.Store
 	Entries  *entries.Store
 	Identity *storesync.Identity
-	// AwaitsFounding and Found are those of storesync.Sync.
-	AwaitsFounding func() bool
-	Found          func(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
-	Externals      *catalog.Externals
-	Sites          *sites.Directory
-	Gateway        *gateway.Gateway
-	Rollouts       *rollout.Manager
-	Registry       *registry.Registry
-	CheckRuns      func() uint64
-	Updates        *update.Updater
-	Balancers      *balancer.Balancers
-	Events         *event.Log
-	Handlers       *handler.Runner
-	Receipts       *receipt.Store
-	Logs           *logs.Log
+	// Found is storesync.Sync.Found.
+	Found     func(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
+	Externals *catalog.Externals
+	Sites     *sites.Directory
+	Gateway   *gateway.Gateway
+	Rollouts  *rollout.Manager
+	Registry  *registry.Registry
+	CheckRuns func() uint64
+	Updates   *update.Updater
+	Balancers *balancer.Balancers
+	Events    *event.Log
+	Handlers  *handler.Runner
+	Receipts  *receipt.Store
+	Logs      *logs.Log
 }
 
 // Backend carries out the operations of clients. Safe for concurrent use.

@@ -22,7 +22,7 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	persistent, _ := cfg.Entries.Saved()
 	resp := api.BackupResponse{
 		Node: cfg.Self, Cluster: cfg.ClusterName, Keys: cfg.Cluster.Keys().Own(), Blank: store.Blank(), Volatile: !persistent,
-		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.AwaitsFounding(),
+		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.Entries.Unfounded(),
 	}
 	for _, id := range store.IDs() {
 		resp.Stores = append(resp.Stores, id.Name)

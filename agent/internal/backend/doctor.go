@@ -112,7 +112,9 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		Score: status.Score, Alive: snap.Count(view.StatusAlive), Failed: snap.Count(view.StatusFailed),
 		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, b.cfg.Self, status.Addr),
 		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.Users >= access.Write && !rpc.AdminGroup, Unready: snap.Confidence.Unready(),
-		Unfounded: snap.Confidence.Reason(view.WaitFounding),
+	}
+	if snap.Confidence.Reason(view.WaitEntries) == "" { // otherwise the member that it is asking may have them
+		l.Unfounded = snap.Confidence.Reason(view.WaitFounding)
 	}
 	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
 	l.Host.LostAddress = b.cfg.Cluster.LostAddress()

@@ -222,7 +222,7 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
 		return resp, err
 	}
-	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.AwaitsFounding() { // the store then decides about writes
+	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() { // the store then decides about writes
 		return resp, err
 	}
 	s.b.tokens.writing.Lock()

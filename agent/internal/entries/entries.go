@@ -156,7 +156,7 @@ func (s *Store) Start(start Start) {
 		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
 	handlers.Paused = func() bool { // before a founding, the store may have half a backup
-		return s.admission.Usable() != nil || cfg.View.Load().Confidence.Reason(view.WaitFounding) != ""
+		return s.admission.Usable() != nil || s.Unfounded()
 	}
 	handlers.OnTrial = s.hasCandidate // a repetition would restart the service without a drain
 	if s.file != nil {

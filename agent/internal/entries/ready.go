@@ -3,6 +3,8 @@ package entries
 import (
 	"cmp"
 	"errors"
+
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // ErrNoSpace means that the store lacks entries because of its limit.
@@ -21,6 +23,9 @@ func (s *Store) Synced() error {
 	}
 	return nil
 }
+
+// Unfounded reports whether the agent is invited, and has never had a complete store.
+func (s *Store) Unfounded() bool { return s.cfg.View.Load().Confidence.Reason(view.WaitFounding) != "" }
 
 // reachable is Synced, and also returns an error while the agent is isolated.
 func (s *Store) reachable() error {

@@ -98,10 +98,6 @@ func (s *Sync) unfounded() bool {
 	return s.readiness.unfounded()
 }
 
-// AwaitsFounding reports whether the agent is invited, and has never had a complete store. Unlike the
-// wait in the view, it stays true while the agent compares its store with that of a new member.
-func (s *Sync) AwaitsFounding() bool { return s.unfounded() && s.admission.Phase() != kv.InConflict }
-
 // completePeer reports whether a member is ready, so that this agent only has to fetch its entries.
 func (s *Sync) completePeer() (ready bool) {
 	s.identity.inquireAll(s.identity.peers(), func(e encounter) bool {

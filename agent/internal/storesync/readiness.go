@@ -164,7 +164,10 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 		r.onlySeeds = now
 	}
 	switch {
-	case r.unfounded() && !r.conflict && (missing == 0 || !c.Synced):
+	case r.unfounded() && !r.conflict:
+		if missing > 0 && c.Synced {
+			c.Await(view.WaitEntries, loadingEvidence)
+		}
 		c.Await(view.WaitFounding, unfoundedEvidence)
 	case !c.Synced:
 	case refused && !r.conflict && !r.founder && r.metStores(): // they may be new agents that are refused, too
