@@ -43,8 +43,8 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 	return string(text), err
 }
 
-// planNginx plans for nginx, which gets two kinds of new files in conf.d: the upstreams, and a site
-// for each address. Its existing files stay as they are.
+// planNginx plans for nginx, which gets two kinds of new files: the upstreams, and a site for each
+// address. Its existing files stay as they are.
 func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Duration, string) (string, error)) (*plan, error) {
 	argv := strings.Fields(strings.Join(f.running, " ")) // nginx has one title in the place of its arguments
 	if f.unit.found {
@@ -79,6 +79,10 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	})
 	if err != nil {
 		return nil, err
+	}
+	enabled := func(pattern string) bool { return strings.HasSuffix(pattern, "sites-enabled/*") }
+	if f.Dir == "" && slices.ContainsFunc(arguments(all, "include"), enabled) { // Debian reads it after conf.d
+		dir = filepath.Join(filepath.Dir(files[0]), "sites-enabled")
 	}
 	if err := p.addSite(f, all, dir); err != nil {
 		return nil, err
@@ -140,8 +144,9 @@ func (p *plan) addSite(f facts, all []directive, dir string) error {
 	if both {
 		lines += fmt.Sprintf("    listen %s;\n", ipv6)
 	}
-	lines += "    server_name \"\" ~^; # all names that no other site has\n"
-	name := unused(fmt.Sprintf("%s-%d", f.Name, f.at.Port()), func(name string) bool {
+	lines += "    server_name \"\" ~^; # all names that no other site has, if nginx reads this file last\n"
+	// Of the sites with a regular expression, the first wins. So this one must stay the last.
+	name := unused(fmt.Sprintf("zz-%s-%d", f.Name, f.at.Port()), func(name string) bool {
 		_, err := fs.Lstat(f.files, inFS(filepath.Join(dir, name+".conf")))
 		return err == nil
 	})
@@ -171,9 +176,12 @@ func mayShare(f facts, s directive) error {
 			slices.ContainsFunc(d.words, func(word string) bool { return word == "ssl" || word == "http2" || word == "proxy_protocol" })
 	}
 	switch {
-	case !slices.Contains(addresses(s), f.at), slices.ContainsFunc(arguments(s.block, "server_name"), pattern),
-		slices.ContainsFunc(findAll(s.block, "listen"), special):
-		return errors.New(taken)
+	case !slices.Contains(addresses(s), f.at):
+		return errors.New(taken + ". It listens on another address, so -take-over cannot share the port")
+	case slices.ContainsFunc(arguments(s.block, "server_name"), pattern):
+		return errors.New(taken + ". Its server_name has a regular expression, so -take-over cannot tell which requests remain")
+	case slices.ContainsFunc(findAll(s.block, "listen"), special):
+		return errors.New(taken + ". Its options of listen would also apply to the new site, so -take-over cannot share the port")
 	case f.TakeOver || onlyWelcomes(f.files, s):
 		return nil
 	}

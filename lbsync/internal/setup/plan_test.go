@@ -210,11 +210,13 @@ func TestPlanHAProxy(t *testing.T) {
 
 func TestPlanNginx(t *testing.T) {
 	t.Parallel()
-	const site = "/etc/nginx/conf.d/web-80.conf"
+	const site = "/etc/nginx/conf.d/zz-web-80.conf"
 	both := files{site: "    listen 80;\n    listen [::]:80;\n    server_name \"\" ~^;"}
 	for _, c := range []planCase{
 		{name: "Debian", want: both.with(files{ownFile: `reload { pid_file = "/run/nginx.pid" }`})},
-		{name: "free port", request: Request{Listen: ":81"}, want: files{"/etc/nginx/conf.d/web-81.conf": "listen 81;\n    server_name"}},
+		{name: "after all other sites", files: files{nginxMain: "http { include conf.d/*.conf; include /etc/nginx/sites-enabled/*; }"},
+			want: files{"/etc/nginx/sites-enabled/zz-web-80.conf": "proxy_pass http://web;", ownFile: "/etc/nginx/conf.d/lbsync.conf"}},
+		{name: "free port", request: Request{Listen: ":81"}, want: files{"/etc/nginx/conf.d/zz-web-81.conf": "listen 81;\n    server_name"}},
 		{name: "default site with content", files: files{"/var/www/html/shop.html": ""}, refusal: "a site in " + nginxSite + " uses port 80 already; choose another -listen. With -take-over"},
 		{name: "edited default site", files: files{nginxSite: strings.Replace(welcome, "try_files", "fastcgi_pass", 1)}, refusal: "-take-over"},
 		{name: "-take-over", files: files{"/var/www/html/shop.html": ""}, request: Request{TakeOver: true}, want: both},
@@ -227,8 +229,8 @@ func TestPlanNginx(t *testing.T) {
 		{name: "port of another service", files: files{nginxSite: `server { listen 80; server_name "" ~^; }`}, request: Request{TakeOver: true}, refusal: "uses port 80"},
 		{name: "name of an upstream", files: files{nginxSite: "upstream Web { server a; }"}, refusal: "choose another with -name"},
 		{name: "name of a host", files: files{nginxSite: "server { listen 81; location / { proxy_pass http://web:90/${x}; } }"}, refusal: "choose another with -name"},
-		{name: "name of a file", files: files{site: "# mine"}, want: files{"/etc/nginx/conf.d/web-80-2.conf": "proxy_pass http://web;"}},
-		{name: "-dir", request: Request{Dir: "/etc/nginx/http.d"}, want: files{"/etc/nginx/http.d/web-80.conf": "", ownFile: "/etc/nginx/http.d/lbsync.conf"}},
+		{name: "name of a file", files: files{site: "# mine"}, want: files{"/etc/nginx/conf.d/zz-web-80-2.conf": "proxy_pass http://web;"}},
+		{name: "-dir", request: Request{Dir: "/etc/nginx/http.d"}, want: files{"/etc/nginx/http.d/zz-web-80.conf": "", ownFile: "/etc/nginx/http.d/lbsync.conf"}},
 		{name: "beside HAProxy", files: files{ownFile: byHand}, want: both.with(files{ownFile: "}\n\ntarget \"nginx\" \"edge\" {"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
