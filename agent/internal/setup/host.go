@@ -40,8 +40,10 @@ type host struct {
 	// settings is the text of paths.settings; "" if there is none.
 	settings string
 	stored   *invitation.Invitation
-	mark     string // the text of the founder's mark
-	used     bool   // an agent has run in the data directory
+	// foreignOwner means that the agent may be unable to read the invitation, as after a copy of the directory.
+	foreignOwner bool
+	mark         string // the text of the founder's mark
+	used         bool   // an agent has run in the data directory
 
 	keyring keyringState
 	keys    [][]byte
@@ -50,7 +52,8 @@ type host struct {
 	bind       netip.AddrPort // with the options
 	advertise  netip.AddrPort // with the options; invalid if the agent chooses
 	candidates []netip.Addr
-	operators  string // the value for admin_group; "" if the system does not support it
+	interfaces map[netip.Addr]string // see advertise.Interfaces
+	operators  string                // the value for admin_group; "" if the system does not support it
 
 	service service
 	ready   bool
@@ -175,6 +178,10 @@ func (h *host) readFiles(opts Options) (err error) {
 	if err != nil || text == "" {
 		return err
 	}
+	if info, err := os.Lstat(h.paths.invitation); err == nil && info.Mode().IsRegular() {
+		agent := agentOwner(h.paths.dataDir)
+		h.foreignOwner = !h.used && agent.known && ownerOf(info).uid != agent.uid
+	}
 	inv, err := invitation.Parse(text)
 	if err != nil {
 		opts.Note(fmt.Sprintf("%s is damaged, and is not used.", h.paths.invitation))
@@ -216,6 +223,9 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 		if h.node, err = os.Hostname(); err != nil {
 			return fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
 		}
+	}
+	if h.interfaces, err = advertise.Interfaces(); err != nil {
+		return err
 	}
 	h.candidates, err = advertise.Candidates()
 	return err

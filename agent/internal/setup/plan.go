@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/invitation"
@@ -53,7 +54,7 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	}
 	// A new invitation may have better seeds for an agent that waits. One with a retired key is older.
 	current := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
-	if h.stored != nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (h.ready || !current) {
+	if h.stored != nil && opts.rebuild == nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (h.ready || !current) {
 		d.invitation = *h.stored
 	}
 	if len(opts.Seeds) > 0 {
@@ -76,7 +77,7 @@ func checkSettings(h host, inv invitation.Invitation, opts Options) error {
 		return fmt.Errorf("cluster = %q in %s contradicts %s; remove that setting", h.cfg.Cluster, h.origins["cluster"], describe(inv.Cluster))
 	}
 	for _, o := range h.options(opts) {
-		if origin := h.origins[o.key]; origin != "" && !strings.HasPrefix(origin, "'"+h.paths.settings+"'") {
+		if origin := h.origins[o.key]; origin != "" && !h.ownSetting(o.key) {
 			return fmt.Errorf("%s is set to another value in %s; remove that setting, or the option", o.key, origin)
 		}
 	}
@@ -131,12 +132,15 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	p := plan{leave: d.move, alone: d.role == joiner && found.onlySelf, invitation: d.invitation, notes: respected(h, d, opts)}
 	settings := h.options(opts)
 	if d.role == founder || d.role == joiner && !opts.NoStart { // an image may run on another host
+		if err := h.checkCopiedAddress(opts); err != nil {
+			return p, err
+		}
 		addr, implied, err := h.address(found.sources)
 		if err != nil {
 			return p, err
 		}
 		if !implied {
-			settings = append(settings, setting{"advertise", strings.TrimSuffix(addr.String(), ":"+strconv.Itoa(config.DefaultBindPort))})
+			settings = append(settings, setting{"advertise", h.advertiseSetting(addr)})
 		}
 		if d.role == founder {
 			if p.invitation.Seeds, err = h.founderSeeds(d.invitation.Seeds, addr, found); err != nil {
@@ -155,7 +159,7 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	switch store := p.invitation.Store; {
 	case d.role == founder && h.mark != store && opts.rebuild == nil:
 		p.files = append(p.files, file{h.paths.mark, []byte(store), true})
-	case h.mark != "" && h.mark != store:
+	case h.mark != "" && (h.mark != store || opts.rebuild != nil):
 		p.files = append(p.files, file{path: h.paths.mark})
 	}
 	if d.move || h.keyring != keyringMatches {
@@ -167,7 +171,7 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	} else {
 		p.invitation.Key = h.keys[0]
 	}
-	if !h.stores(text) {
+	if !h.stores(text) || h.foreignOwner {
 		p.files = append(p.files, file{h.paths.invitation, []byte(text + "\n"), true})
 	}
 	if next := h.settingsText(settings); next != h.settings {
@@ -225,10 +229,38 @@ func (h host) address(sources []netip.Addr) (addr netip.AddrPort, implied bool, 
 		strings.Trim(fmt.Sprint(candidates), "[]"))
 }
 
+// advertiseSetting names the interface of an address if possible. Then the setting stays right when the
+// address changes, and in a clone.
+func (h host) advertiseSetting(addr netip.AddrPort) string {
+	text := addr.String()
+	if name, ok := h.interfaces[addr.Addr()]; ok {
+		text = fmt.Sprintf("%s:%d", advertise.Template(name), addr.Port())
+	}
+	return strings.TrimSuffix(text, ":"+strconv.Itoa(config.DefaultBindPort))
+}
+
+// checkCopiedAddress returns an error if an earlier run has saved an address that this host lacks.
+// Only the operator knows whether it is forwarded here, or is that of the host from which the files are.
+func (h host) checkCopiedAddress(opts Options) error {
+	addr := h.advertise.Addr()
+	if opts.Advertise != "" || !h.ownSetting("advertise") || addr.IsLoopback() || slices.Contains(h.candidates, addr) {
+		return nil
+	}
+	return fmt.Errorf("advertise in %s is %s, which this host does not have; name its address with -advertise, or remove that line", h.origins["advertise"], addr)
+}
+
+// ownSetting reports whether a setting is in the file of this package.
+func (h host) ownSetting(key string) bool {
+	return strings.HasPrefix(h.origins[key], "'"+h.paths.settings+"'")
+}
+
 // respected describes what is not as a user of the command may expect.
 func respected(h host, d decision, opts Options) (notes []string) {
 	if len(h.cfg.RetryJoin) > 0 {
 		notes = append(notes, fmt.Sprintf("retry_join in %s replaces the seeds of the invitation.", h.origins["retry_join"]))
+	}
+	if err := h.checkCopiedAddress(opts); err != nil && d.role == member {
+		notes = append(notes, "Unless other hosts reach this one through NAT: "+err.Error()+".")
 	}
 	if h.cfg.AcceptsPlaintext() {
 		notes = append(notes, fmt.Sprintf("encrypt_mode in %s lets hosts without the key join.", h.origins["encrypt_mode"]))

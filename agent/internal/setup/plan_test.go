@@ -3,9 +3,12 @@ package setup
 import (
 	"bytes"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/invitation"
 )
@@ -45,6 +48,9 @@ func TestPlan(t *testing.T) {
 	const join = "-keyring.history keyring invitation settings"
 	stage := invitation.Invitation{Cluster: "stage", Key: key(2), Store: "s2", Seeds: []string{"10.1.0.1"}}
 	several := func(h *host) { h.candidates = addrs("10.0.0.12", "192.168.1.2") }
+	copied := func(h *host) {
+		h.cfg.Advertise, h.advertise, h.origins["advertise"] = "10.0.0.99", netip.MustParseAddrPort("10.0.0.99:7946"), "'settings' line 5"
+	}
 	for _, tt := range []struct {
 		name    string
 		change  func(*host)
@@ -98,6 +104,13 @@ func TestPlan(t *testing.T) {
 
 		{name: "several addresses", change: several, inv: prod(), opts: Options{Found: true}, fault: "10.0.0.12 192.168.1.2"},
 		{name: "the route decides", change: several, inv: stage, sources: addrs("192.168.1.2"), files: join, has: `advertise = "192.168.1.2"`},
+		{name: "the interface follows its address", change: func(h *host) {
+			several(h)
+			h.interfaces = map[netip.Addr]string{h.candidates[1]: "eth1"}
+		}, inv: stage, sources: addrs("192.168.1.2"), files: join, has: "`^eth1$`", lacks: "192.168.1.2"},
+		{name: "the address of another host", change: copied, inv: stage, fault: "10.0.0.99, which this host does not have"},
+		{name: "a forwarded address", change: copied, inv: stage, opts: Options{Advertise: "10.0.0.99"}, files: join},
+		{name: "a copied invitation", change: func(h *host) { h.stored, h.foreignOwner = new(prod("10.0.0.11")), true }, inv: prod("10.0.0.11"), files: join},
 		{name: "two routes", change: several, inv: stage, sources: addrs("10.0.0.12", "192.168.1.2"), fault: "several addresses"},
 		{name: "IPv6", inv: stage, sources: addrs("fd00::12"), files: join, has: `advertise = "[fd00::12]"`},
 		{name: "an image", change: several, inv: stage, opts: Options{NoStart: true}, files: join, lacks: "advertise ="},
@@ -163,6 +176,28 @@ func TestUnitOfTheAgent(t *testing.T) {
 		props[tt.key] = tt.value
 		if err := props.checkAgent(packageConfigDir, tt.dataDir); (err == nil) != (tt.fault == "") || err != nil && !strings.Contains(err.Error(), tt.fault) {
 			t.Errorf("%+v: got %v", tt, err)
+		}
+	}
+}
+
+func TestTemplateFindsTheAddressOfItsInterface(t *testing.T) {
+	t.Parallel()
+	h := freshHost()
+	var err error
+	if h.interfaces, err = advertise.Interfaces(); err != nil || len(h.interfaces) == 0 {
+		t.Skip("this host has no network", err)
+	}
+	for addr := range h.interfaces {
+		want, path := netip.AddrPortFrom(addr, 7000), filepath.Join(t.TempDir(), "a.hcl")
+		if err := os.WriteFile(path, []byte(h.settingsText([]setting{{"advertise", h.advertiseSetting(want)}})), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _, err := config.LoadOrigins(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := cfg.Addresses(t.Context()); err != nil || got.Advertise != want {
+			t.Errorf("%s is %v, %v; want %v", cfg.Advertise, got.Advertise, err, want)
 		}
 	}
 }

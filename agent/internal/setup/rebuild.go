@@ -20,7 +20,7 @@ type Lost struct {
 	Force bool
 }
 
-// Occupied reports whether the host has an agent, running or not, that has or awaits a cluster. agent
+// Occupied reports whether an agent has run on the host. Settings alone may be from a backup. agent
 // connects to it. This needs neither root nor systemd, but access to the files.
 func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Config, err error) {
 	opts.NoStart, opts.DNS, opts.Note = true, false, func(string) {}
@@ -28,10 +28,8 @@ func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Co
 		return false, agent, err
 	}
 	h, err := inspect(ctx, opts)
-	return h.occupied(), h.agent, err
+	return h.used, h.agent, err
 }
-
-func (h host) occupied() bool { return h.used || h.stored != nil }
 
 // Rebuild makes an unoccupied host the seed of a lost cluster, if agree returns nil after the checks.
 // It leaves no founder's mark, and does not wait: the agent is not ready until the caller has restored
@@ -40,10 +38,14 @@ func Rebuild(ctx context.Context, lost Lost, opts Options, agree func() error) (
 	opts.NoWait, opts.DNS, opts.rebuild = true, false, &lost
 	return run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
 		inv := lost.Invitation
-		if h.occupied() {
+		if h.used {
 			return inv, false, errors.New("this host has an agent already")
 		}
-		if err := h.checkLost(ctx, inv, slices.Concat(inv.Seeds, opts.Seeds, h.cfg.RetryJoin)); err != nil && !lost.Force {
+		seeds := slices.Concat(inv.Seeds, opts.Seeds, h.cfg.RetryJoin)
+		if h.stored != nil {
+			seeds = append(seeds, h.stored.Seeds...)
+		}
+		if err := h.checkLost(ctx, inv, seeds); err != nil && !lost.Force {
 			return inv, false, err
 		}
 		inv.Seeds = nil // a former member that returns must not get the old values

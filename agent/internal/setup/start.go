@@ -73,7 +73,8 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 	case errors.Is(err, errEnded):
 		return fail(startError(steps, began))
 	case err != nil:
-		return 0, fmt.Errorf("the agent runs and keeps trying, but %w. To give it other seeds, run 'gossip join' with a new invitation, or with -seed", err)
+		return 0, fmt.Errorf("the agent runs and keeps trying, but %w. The members must reach this host on port %d, UDP and TCP; "+
+			"'gossip doctor' tests that. To give it other seeds, run 'gossip join' with a new invitation, or with -seed", err, h.bind.Port())
 	}
 	return members, nil
 }

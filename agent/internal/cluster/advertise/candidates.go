@@ -1,7 +1,10 @@
 package advertise
 
 import (
+	"fmt"
+	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 )
 
@@ -17,3 +20,26 @@ func Candidates() ([]netip.Addr, error) {
 
 // Source returns the address from which this host sends to another one. It is invalid without a route.
 func Source(to netip.AddrPort) netip.Addr { return source(to) }
+
+// Interfaces returns the name of each interface by its first IPv4 address. Further ones may be virtual
+// addresses, which move between hosts.
+func Interfaces() (map[netip.Addr]string, error) {
+	interfaces, err := net.Interfaces()
+	names := map[netip.Addr]string{}
+	for _, ifi := range interfaces {
+		addrs, _ := ifi.Addrs() // an interface may be gone by now
+		for _, addr := range addrs {
+			if prefix, _ := netip.ParsePrefix(addr.String()); prefix.Addr().Is4() && prefix.Addr().IsGlobalUnicast() {
+				names[prefix.Addr()] = ifi.Name
+				break
+			}
+		}
+	}
+	return names, err
+}
+
+// Template returns a value for the setting advertise that follows the address in Interfaces.
+func Template(name string) string {
+	return fmt.Sprintf("{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | include `flags` `global unicast` | attr `address` }}",
+		regexp.QuoteMeta(name))
+}
