@@ -141,7 +141,7 @@ func (r *run) prepare(ctx context.Context) (err error) {
 
 // inspect finds the units and the running load balancer.
 func (r *run) inspect(ctx context.Context) (err error) {
-	pid := 0
+	var pid int
 	if r.PIDFile != "" {
 		p, err := reload.Identify(r.PIDFile, "")
 		if err != nil {
