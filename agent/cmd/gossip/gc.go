@@ -25,6 +25,9 @@ const (
 	// When the live heap has shrunk by shrinkage, as after a join, free memory is returned at once.
 	// Go would keep a tenth of the heap.
 	shrinkage = 8 << 20
+	// So it is when the live heap has grown by largeRoom, and no collection follows for afterGrowth. An
+	// agent at rest would keep the garbage of its join for minutes.
+	afterGrowth = 2 * time.Second
 	// startGCPercent applies for startGCTime. An agent that joins receives much data at once,
 	// and would collect garbage all the time while others wait for it.
 	startGCPercent = 400
@@ -67,12 +70,21 @@ func heapBytes(metric string) uint64 {
 
 // followHeap adjusts the garbage collector after each collection, until ctx ends.
 func followHeap(ctx context.Context) {
-	var peak uint64
+	var peak, beforeGrowth uint64
 	for percent, busy := gcPercent, false; ; {
 		began, collected := time.Now(), make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
+		var grown <-chan time.Time
+		if peak > beforeGrowth+largeRoom {
+			grown = time.After(afterGrowth)
+		}
 		select {
 		case <-collected:
+		case <-grown:
+			debug.FreeOSMemory()
+			peak = heapBytes("/gc/heap/live:bytes")
+			beforeGrowth = peak
+			continue
 		case <-ctx.Done():
 			return
 		}
@@ -83,7 +95,7 @@ func followHeap(ctx context.Context) {
 			debug.SetGCPercent(percent)
 		}
 		if peak = max(peak, live); peak-live > shrinkage && time.Since(began) >= busyGC {
-			peak = live
+			peak, beforeGrowth = live, live
 			debug.FreeOSMemory()
 		}
 	}
