@@ -142,7 +142,7 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	if cfg.HealInterval > 0 {
 		c.healer.plan = heal.New(heal.Config{Interval: cfg.HealInterval})
 	}
-	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Log: log.Logger("peer")})
+	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Slowdown: func() int { return c.gossip.Slowdown() }, Log: log.Logger("peer")})
 	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced }, c.addWaits)
 	c.view.SetAssessor(c.trustTracker)
 	if err := c.openKeyring(inv); err != nil {

@@ -237,12 +237,12 @@ func (rep *Replicator) rounds() {
 		if ownDue == nil {
 			own := c.take(&c.own, roundSize)
 			rep.pushTogether(own, true)
-			if wait := c.ownPause(rep.cfg.Network.DirectPeers(), rep.strain.slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
+			if wait := c.ownPause(rep.cfg.Network.DirectPeers(), rep.strain.Slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
 				ownDue = time.After(wait)
 			}
 		}
 		count("rounds", 1)
-		if rep.strain.note(time.Now(), time.Since(due)); rep.strained() {
+		if rep.strain.Note(time.Now(), time.Since(due)); rep.strained() {
 			rep.cfg.Network.Overloaded()
 		}
 		if next := min(rep.stretched(roundPause), maxOwnPause); next != period {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/strain"
 )
 
 // Replicator exchanges entries with other members: it pushes new ones, merges those that arrive, and
@@ -25,7 +26,7 @@ type Replicator struct {
 
 	earlier   earlierPeers
 	collector collector
-	strain    strain
+	strain    strain.Meter
 	inbox     inbox
 	// See SetProgress.
 	complete atomic.Bool

@@ -40,6 +40,7 @@ type Network interface {
 	Joined() <-chan struct{}
 	Intervals() (gossip, pushPull time.Duration)
 	ProbeTimeout() time.Duration
+	Slowdown() int
 }
 
 // Comparer compares digests with other agents. Set all fields before the first call. Its functions
@@ -82,7 +83,7 @@ func (c *Comparer) Run(ctx context.Context) {
 	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	for {
 		select {
-		case <-time.After(schedule.Pause()):
+		case <-time.After(schedule.Pause(c.Network.Slowdown())):
 			c.round(ctx, schedule)
 		case <-c.Network.Joined():
 			schedule.Joined()

@@ -71,12 +71,14 @@ func (s *Schedule) Joined() { s.pause = min(s.timing.Gossip/2, idlePause) }
 
 func (s *Schedule) joining() bool { return s.pause < idlePause }
 
-// Pause returns the time until the next comparison. It is random, to spread the load.
-func (s *Schedule) Pause() time.Duration {
+// Pause returns the time until the next comparison. It is random, to spread the load. Short pauses
+// are slowdown times as long.
+func (s *Schedule) Pause(slowdown int) time.Duration {
 	mean := s.pause
 	if s.differ {
 		mean = min(mean, recheckTicks*s.timing.Gossip)
 	}
+	mean = min(mean*time.Duration(slowdown), idlePause)
 	return mean/2 + time.Duration(s.rand.Int64N(int64(mean)))
 }
 

@@ -34,7 +34,7 @@ func TestSchedule(t *testing.T) {
 			s.Joined()
 		}
 		exchanges, hash := 0, uint64(1)
-		for at := s.Pause(); at < tt.span; at += s.Pause() {
+		for at := s.Pause(1); at < tt.span; at += s.Pause(1) {
 			if tt.churn {
 				hash++
 			}

@@ -47,6 +47,7 @@ type Network interface {
 	Watch(ctx context.Context, addr netip.AddrPort) (closed bool)
 	Ping(name string, addr netip.AddrPort) bool
 	ProbeTimeout() time.Duration
+	Slowdown() int
 	Incarnation(name string) (uint32, bool)
 	MarkFailed(name string, incarnation uint32, reason string)
 }

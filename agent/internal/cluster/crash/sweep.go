@@ -26,12 +26,13 @@ func (d *Detector) Sweep(ctx context.Context) {
 		answers, reached bool
 	}
 	members := d.View.Roster().RandomPeers(maxChecks, func(*view.Member) bool { return true })
+	limit := time.Duration(sweepTimeouts*d.Network.Slowdown()) * d.Network.ProbeTimeout()
 	results := make([]result, len(members))
 	peer.AskAll(ctx, members, peer.Survey{AtOnce: maxChecks}, func(_ context.Context, i int, m *view.Member) bool {
 		r := result{member: m}
 		r.incarnation, _ = d.Network.Incarnation(m.Name) // MarkFailed ignores an unknown member
 		r.answers = d.Network.Ping(m.Name, m.AddrPort())
-		r.reached = r.answers || outcomeOf(d.Network.Connect(m.AddrPort(), sweepTimeouts*d.Network.ProbeTimeout())) != unknown
+		r.reached = r.answers || outcomeOf(d.Network.Connect(m.AddrPort(), limit)) != unknown
 		results[i] = r
 		return true
 	})

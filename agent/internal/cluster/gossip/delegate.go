@@ -85,7 +85,7 @@ func (d *delegate) NotifyMsg(buf []byte) {
 
 // GetBroadcasts fills a packet.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
-	d.pauses.tick()
+	d.starvation.tick()
 	d.queryExpiry.expire(d.queues[state.QueueQuery])
 	msgs := d.queues.drain(overhead, limit)
 	if empty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead; !empty {
@@ -112,20 +112,25 @@ func (d *delegate) MergeRemoteState(buf []byte, join bool) {
 
 // NotifyJoin reports a node that is now alive.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
-	d.pauses.tick()
+	d.starvation.tick()
+	if n.Name != d.cfg.Name {
+		d.starvation.watch()
+	}
 	d.packetFilter.join(node(n))
 	d.peerList.put(n)
 	d.piggyback.heard()
-	d.pauses.join(node(n))
+	d.failures.join(node(n))
 }
 
 // NotifyLeave reports a node that failed or left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.starvation.tick()
+	d.starvation.watch()
 	d.incarnations.valid.Store(false)
 	d.packetFilter.leave(node(n))
 	d.peerList.remove(n.Name)
 	d.piggyback.heard()
-	d.pauses.leave(node(n))
+	d.failures.leave(node(n))
 }
 
 // NotifyUpdate reports a node with a new address, meta or version.

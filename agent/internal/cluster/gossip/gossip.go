@@ -121,14 +121,16 @@ type Gossip struct {
 	ml           *memberlist.Config
 	filter       *labelFilter
 	packetFilter *packetFilter
-	pushPull     time.Duration // PushPullInterval of the profile
+	pushPull     time.Duration                        // PushPullInterval of the profile
+	suspicion    struct{ confirmed, unconfirmed int } // its multipliers
 	queues       queues
 	queryExpiry  queryExpiry
 	lazy         lazyQueue
 	peerList     peerList
 	eagerPush    *eagerPush
 	piggyback    *piggyback
-	pauses       *pauseFilter
+	starvation   starvation
+	failures     *failureFilter
 	returns      *returnFilter
 	seen         *seen
 	meta         atomic.Pointer[[]byte]
@@ -189,6 +191,7 @@ func New(cfg Config) (*Gossip, error) {
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
 	g.joining, g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
+	g.suspicion.confirmed, g.suspicion.unconfirmed = ml.SuspicionMult, ml.SuspicionMaxTimeoutMult
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
@@ -197,7 +200,8 @@ func New(cfg Config) (*Gossip, error) {
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
 	g.returns = newReturnFilter(cfg.Inbox.Post)
-	g.pauses = newPauseFilter(ml, &g.peerList, g.returns.post, g.reportPause)
+	g.failures = newFailureFilter(g.returns.post, g.reportRefuted)
+	g.starvation = starvation{ml: ml, peers: &g.peerList, slowed: g.slowProbes, changed: g.stretchSuspicions, paused: g.reportPause, stop: g.stop}
 
 	ml.Name = cfg.Name
 	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
@@ -255,21 +259,21 @@ func (g *Gossip) Listen() (err error) {
 		g.lastPacket = t.LastPacket
 	}
 	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter)
-	g.filter.start()
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return fmt.Errorf("start gossip: %w", err)
 	}
 	g.listening.Store(true)
+	g.failures.verifyBy(g.verifyFailure)
 	if g.piggyback.fanout > 0 { // not with Serf's timing
-		g.pauses.verifyBy(g.verifyFailure)
 		g.returns.verifyBy(g.verifyReturn)
 	}
+	// memberlist answers before it lists this agent. A member that joined then would think it is alone.
+	g.filter.start()
 	g.spawn(g.maintain)
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
-	g.spawn(func() { g.pauses.run(g.askForRefutations, g.stop) })
 	return nil
 }
 

@@ -15,8 +15,11 @@ type Evidence struct {
 }
 
 func (g *Gossip) observe(e Evidence) {
-	if e.Kind == history.DeclaredFailed {
-		g.pauses.declared(e.Member)
+	switch e.Kind {
+	case history.DeclaredFailed:
+		g.failures.declared(e.Member)
+	case history.ProbeFailed:
+		g.starvation.watch()
 	}
 	if g.cfg.Observe != nil {
 		g.cfg.Observe(e)

@@ -33,14 +33,38 @@ func checkPrivateFields(list reflect.Type) error {
 // healthScore is the part of memberlist that knows how slow this agent is.
 type healthScore interface{ ApplyDelta(int) }
 
-// Overloaded sets the health score to its maximum, so that probes wait eight times as long for their
-// answer. memberlist itself raises it only after a failed probe, when a healthy member is already
-// suspected. Each answered probe lowers it by one.
-func (g *Gossip) Overloaded() {
+// slowProbes raises the health score, so that probes wait factor times as long for their answer.
+// memberlist itself raises it only after a failed probe, when a healthy member is already suspected.
+// Each answered probe lowers it by one.
+func (g *Gossip) slowProbes(factor int) {
+	if !g.listening.Load() {
+		return
+	}
 	field := reflect.ValueOf(g.list).Elem().FieldByName("awareness")
 	if score, ok := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(healthScore); ok {
-		score.ApplyDelta(g.ml.AwarenessMaxMultiplier)
+		score.ApplyDelta(max(0, factor-1-g.HealthScore()))
 	}
+}
+
+// maxStretch limits the factor for suspicions. Without confirmations, they then last eight times as long
+// as usual with them, instead of six.
+const maxStretch = 4
+
+// stretchSuspicions makes new suspicions last longer. memberlist reads these settings with its lock held.
+func (g *Gossip) stretchSuspicions(factor int) {
+	if !g.listening.Load() {
+		return
+	}
+	factor = min(factor, maxStretch)
+	mu := nodeLock(g.list)
+	mu.Lock()
+	defer mu.Unlock()
+	g.ml.SuspicionMult = g.suspicion.confirmed * factor
+	g.ml.SuspicionMaxTimeoutMult = (g.suspicion.unconfirmed + factor - 1) / factor
+}
+
+func nodeLock(m *memberlist.Memberlist) *sync.RWMutex {
+	return (*sync.RWMutex)(reflect.ValueOf(m).Elem().FieldByName("nodeLock").Addr().UnsafePointer())
 }
 
 // withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.
@@ -49,12 +73,10 @@ func (g *Gossip) Overloaded() {
 func (g *Gossip) withNodes(f func(nodes reflect.Value)) { withNodesOf(g.list, f) }
 
 func withNodesOf(m *memberlist.Memberlist, f func(nodes reflect.Value)) {
-	list := reflect.ValueOf(m).Elem()
-	lock, nodes := list.FieldByName("nodeLock"), list.FieldByName("nodes")
-	mu := (*sync.RWMutex)(lock.Addr().UnsafePointer())
+	mu := nodeLock(m)
 	mu.RLock()
 	defer mu.RUnlock()
-	f(nodes)
+	f(reflect.ValueOf(m).Elem().FieldByName("nodes"))
 }
 
 // liveNodes calls f with the name of each live member, and its field with the incarnation number.

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"net"
 	"net/netip"
@@ -51,11 +52,13 @@ type held struct {
 
 // packetFilter decides which packets pass. A nil one passes all. Safe for concurrent use.
 type packetFilter struct {
-	ml      *memberlist.Config // for the timing
-	spawn   func(func()) bool
-	verify  func(name string, addr netip.AddrPort, dialTimeout time.Duration) error
-	deliver func(*memberlist.Packet)
-	write   func(packet []byte, to netip.AddrPort)
+	ml       *memberlist.Config // for the timing
+	spawn    func(func()) bool
+	verify   func(name string, addr netip.AddrPort, dialTimeout time.Duration) error
+	deliver  func(*memberlist.Packet)
+	write    func(packet []byte, to netip.AddrPort)
+	slowdown func() int
+	turn     chan struct{} // capacity 1; see check
 
 	mu      sync.Mutex
 	addrs   map[netip.AddrPort]*address
@@ -70,7 +73,7 @@ func (g *Gossip) newPacketFilter() *packetFilter {
 		return nil
 	}
 	return &packetFilter{
-		ml: g.ml, spawn: g.spawn, verify: g.verify,
+		ml: g.ml, spawn: g.spawn, verify: g.verify, slowdown: g.Slowdown, turn: make(chan struct{}, 1),
 		deliver: func(p *memberlist.Packet) { g.filter.deliver(p) },
 		write:   func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
 		addrs:   map[netip.AddrPort]*address{}, held: map[netip.AddrPort]*held{},
@@ -127,6 +130,9 @@ func (t *packetFilter) join(n state.Node) {
 		t.members++
 	}
 	a.member, a.former, a.rejected, a.tried = n.Name, n.Name, time.Time{}, time.Time{}
+	if a.stale.IsZero() {
+		t.release(nodeAddr(n))
+	}
 }
 
 // leave notes a member that failed or left. For a moment it can still be reached, to refute that.
@@ -158,8 +164,8 @@ func (t *packetFilter) accept(addr netip.AddrPort, alive []state.Node) {
 	a.stale, a.rejected = time.Time{}, time.Time{}
 	t.release(unmapped(addr))
 	for _, n := range alive {
-		if a := t.addrs[nodeAddr(n)]; a != nil && a.member == n.Name && a.rejected.IsZero() {
-			a.stale = time.Time{}
+		if a := t.addrs[nodeAddr(n)]; a == nil || a.member == n.Name && a.rejected.IsZero() {
+			t.entry(nodeAddr(n)).stale = time.Time{}
 			t.release(nodeAddr(n))
 		}
 	}
@@ -205,6 +211,15 @@ func (t *packetFilter) isRecent(addr netip.AddrPort) bool {
 	t.checkSilence(time.Now())
 	a := t.addrs[unmapped(addr)]
 	return a != nil && a.member != "" && a.stale.IsZero()
+}
+
+// isAccepted reports whether an address needs no check.
+func (t *packetFilter) isAccepted(addr netip.AddrPort) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.checkSilence(time.Now())
+	a := t.addrs[addr]
+	return a != nil && a.stale.IsZero()
 }
 
 // passesFrom reports whether packets from an address pass without a check.
@@ -263,16 +278,33 @@ func (t *packetFilter) receive(p *memberlist.Packet) bool {
 // pass. Those so far do not: they may be the last ones of an agent of another cluster.
 func (t *packetFilter) checkSender(from netip.AddrPort) {
 	time.Sleep(introduceWait)
-	if t.isRecent(from) {
-		t.accept(from, nil)
-		return
-	}
-	if t.verify("", from, t.ml.ProbeTimeout) == nil {
+	if err := t.check("", from, t.ml.ProbeTimeout); err == nil || errors.Is(err, errNoTurn) {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entry(from)
+}
+
+var errNoTurn = errors.New("another address is being checked")
+
+// check verifies an address. Each check reads a whole state, and often the first one, or gossip, answers
+// the others. So a starved agent lets them take turns.
+func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
+	if slowdown := time.Duration(t.slowdown()); slowdown > 1 {
+		select {
+		case t.turn <- struct{}{}:
+			defer func() { <-t.turn }()
+		case <-time.After(slowdown * t.ml.ProbeInterval):
+			return errNoTurn
+		}
+		dialTimeout *= slowdown
+	}
+	if t.isAccepted(addr) {
+		t.accept(addr, nil)
+		return nil
+	}
+	return t.verify(name, addr, dialTimeout)
 }
 
 // send reports whether a packet may be sent now. Otherwise it is held or dropped.
@@ -291,7 +323,7 @@ func (t *packetFilter) send(packet []byte, addr string) bool {
 	}
 	h, name := t.held[to], a.former
 	if h == nil && now.Sub(a.tried) >= t.ml.ProbeInterval && now.Sub(a.rejected) >= strangerPeriod {
-		if h = t.hold(to, func() { _ = t.verify(name, to, t.ml.ProbeInterval) }); h != nil {
+		if h = t.hold(to, func() { _ = t.check(name, to, t.ml.ProbeInterval) }); h != nil {
 			a.tried = now
 		}
 	}

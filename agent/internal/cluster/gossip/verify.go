@@ -16,6 +16,15 @@ import (
 // An agent that returns from a short partition still gossips the failures that it has declared.
 // memberlist accepts them without a suspicion, so healthy members would mark each other as failed
 // until the refutation arrives. Therefore a failure that another member reports is verified by a ping.
+//
+// A starved agent (starvation.go) doubts all failures, also its own. It asks the member's kernel, which
+// accepts connections for an agent that is only slow.
+
+// maxPatience limits the wait of a starved agent for a member whose host accepts connections.
+const maxPatience = 30 * time.Second
+
+// askedPeers is the number of peers that are asked for refutations. One of them may be paused too.
+const askedPeers = 2
 
 // verifyDivisor divides the probe timeout into the time limit of that ping. It delays real failures.
 const verifyDivisor = 5
@@ -23,7 +32,7 @@ const verifyDivisor = 5
 // An exchange of state brings all refutations, so many failures need no more of them than a few. On
 // overloaded hosts, further ones would take the time that probes need, and cause the next failures.
 const (
-	askBurst = 4 * pauseExchanges
+	askBurst = 4 * askedPeers
 	askPause = 4 // probe intervals for each further exchange
 )
 
@@ -40,21 +49,51 @@ func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) fu
 	}
 }
 
-// verifyFailure calls done when the member does not answer, or has had time to refute its failure.
-func (g *Gossip) verifyFailure(n state.Node, done func()) {
-	g.spawn(func() {
-		defer done()
-		if g.hasLeft(n.Name) || !g.answers(n) || !sleep(g.ml.ProbeInterval, g.stop) {
+// verifyFailure is failureFilter.verify. It confirms a failure when the member does not answer, or has
+// had time to refute it.
+func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confirm func()) bool {
+	starved := g.Slowdown() > 1
+	doubted := own && starved || !own && g.piggyback.fanout > 0 // Serf's timing accepts reports
+	return doubted && n.Name != g.cfg.Name && g.spawn(func() {
+		defer confirm()
+		if g.hasLeft(n.Name) {
 			return
 		}
-		// Gossip can miss this agent. The member itself is not asked; see pauseFilter.run.
-		if _, refuted := g.peerList.find(n.Name); !refuted {
-			for _, p := range g.peerList.choose(pauseExchanges, rand.IntN) {
-				g.askForRefutations(p.name, p.addr)
-			}
+		if starved {
+			g.outwaitStarvation(n, waits)
+		}
+		if waits() && g.answers(n) && sleep(g.ml.ProbeInterval, g.stop) && waits() {
+			g.fetchRefutations()
 			sleep(g.ml.ProbeTimeout, g.stop)
 		}
 	})
+}
+
+// outwaitStarvation returns when this agent runs on time or the failure is refuted, and at once unless
+// the member's host accepts connections. It sends little: a slow member has enough to do.
+func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
+	end := time.Now().Add(maxPatience)
+	for tried := g.Slowdown(); g.Connect(nodeAddr(n), time.Duration(tried)*g.ml.ProbeInterval) != nil; tried = g.Slowdown() {
+		if g.Slowdown() <= tried { // else the attempt had too little time
+			return
+		}
+	}
+	for slowdown := g.Slowdown(); slowdown > 1 && time.Now().Before(end); slowdown = g.Slowdown() {
+		// The ping carries the failure. If the refutation was lost before, only the member has it.
+		if g.Ping(n.Name, nodeAddr(n)) && waits() {
+			g.askForRefutations(n.Name, nodeAddr(n).String())
+		}
+		if !sleep(min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end)), g.stop) || !waits() {
+			return
+		}
+	}
+}
+
+// fetchRefutations repairs what gossip has missed, or a paused virtual machine has lost.
+func (g *Gossip) fetchRefutations() {
+	for _, p := range g.peerList.choose(askedPeers, rand.IntN) {
+		g.askForRefutations(p.name, p.addr)
+	}
 }
 
 // answers pings a member. The ping also carries the failure, so that the member refutes it.

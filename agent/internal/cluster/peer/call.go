@@ -46,7 +46,7 @@ func (o Options) patience() time.Duration {
 
 // AnswersStream reports whether a member answers by TCP within a time.
 func (p *Peer) AnswersStream(ctx context.Context, name string, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, p.stretched(limit))
 	defer cancel()
 	r, err := p.Ask(ctx, name, kindToken, nil, Options{Tries: 1, Wait: limit, ByStream: true, AnswerByStream: true})
 	return err == nil || Predates(r, err)

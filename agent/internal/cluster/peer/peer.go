@@ -83,7 +83,9 @@ type Config struct {
 	Self string
 	// Find returns a member of any status by its name.
 	Find func(name string) (Member, bool)
-	Log  hclog.Logger
+	// Slowdown returns the factor for the time limits of requests. nil means 1.
+	Slowdown func() int
+	Log      hclog.Logger
 }
 
 // Peer sends and answers requests. Safe for concurrent use.
@@ -125,6 +127,9 @@ type answer struct {
 func New(cfg Config) *Peer {
 	if cfg.Log == nil {
 		cfg.Log = hclog.NewNullLogger()
+	}
+	if cfg.Slowdown == nil {
+		cfg.Slowdown = func() int { return 1 }
 	}
 	p := &Peer{
 		cfg:      cfg,
@@ -493,7 +498,7 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 			return wire.Answer{}, Reply{Sent: sent}, err
 		}
 		p.count("asked")
-		timer.Reset(wait)
+		timer.Reset(p.stretched(wait))
 		wait *= 2
 		select {
 		case a := <-came:
@@ -529,6 +534,11 @@ func (p *Peer) send(ctx context.Context, m Member, name string, msg []byte, bySt
 	case <-p.stop:
 		return ErrStopped
 	}
+}
+
+// stretched returns a time limit for the present load. Requests that are repeated too early add to it.
+func (p *Peer) stretched(limit time.Duration) time.Duration {
+	return limit * time.Duration(p.cfg.Slowdown())
 }
 
 func newID() uint64 {

@@ -45,7 +45,7 @@ func (n *node) awaitRound() {
 	c.timer++
 	c.busy = false
 	timer := c.timer
-	n.call(c.schedule.Pause(), func() {
+	n.call(c.schedule.Pause(1), func() {
 		if timer == c.timer {
 			n.compareDigests()
 		}

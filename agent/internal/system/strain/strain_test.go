@@ -1,11 +1,11 @@
-package entries
+package strain
 
 import (
 	"testing"
 	"time"
 )
 
-func TestStrain(t *testing.T) {
+func TestSlowdown(t *testing.T) {
 	for name, tt := range map[string]struct {
 		late   time.Duration
 		rounds int
@@ -14,17 +14,17 @@ func TestStrain(t *testing.T) {
 	}{
 		"punctual rounds":           {10 * time.Millisecond, 50, 0, 1},
 		"late rounds":               {150 * time.Millisecond, 50, 0, 3},
-		"the limit":                 {time.Minute, 50, 0, maxSlowdown},
-		"one pause counts in part":  {time.Minute, 1, 0, 1 + maxSlowdown/2},
+		"the limit":                 {time.Minute, 50, 0, MaxSlowdown},
+		"one pause counts in part":  {time.Minute, 1, 0, 1 + MaxSlowdown/2},
 		"the slowdown ends in time": {time.Minute, 50, 11 * time.Second, 1},
 	} {
-		var s strain
+		var s Meter
 		now := time.Unix(1e9, 0)
 		for range tt.rounds {
-			now = now.Add(roundPause)
-			s.note(now, tt.late)
+			now = now.Add(100 * time.Millisecond)
+			s.Note(now, tt.late)
 		}
-		if got := s.slowdown(now.Add(tt.rest)); got != tt.want {
+		if got := s.Slowdown(now.Add(tt.rest)); got != tt.want {
 			t.Errorf("%s: slowdown %d, want %d", name, got, tt.want)
 		}
 	}

@@ -1,0 +1,122 @@
+package gossip
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/cluster/history"
+	"github.com/gossip/gossip/agent/internal/system/strain"
+)
+
+// An agent that does not run on time cannot tell a failed member from an answer that it has not read
+// yet. Each wrong failure causes refutations and exchanges of state, and so the next ones. This file
+// measures that state, after a pause of the process as well as on a busy host. Suspicions are no input:
+// a rack may have failed. While the slowdown is above 1,
+//
+//   - probes, suspicions and requests to members wait longer;
+//   - members whose hosts accept connections are not marked as failed (verify.go);
+//   - checks of addresses take turns (packetfilter.go), and state is compared less often.
+
+const (
+	// samplePause, times the slowdown, is the time between two measurements. They end sampleTime after
+	// the last reason for them, because they would wake an idle agent.
+	samplePause, sampleTime = 100 * time.Millisecond, 2 * time.Second
+)
+
+// starvation measures how late this agent runs. Safe for concurrent use.
+type starvation struct {
+	ml      *memberlist.Config // for the timing
+	peers   *peerList
+	slowed  func(slowdown int) // is called after each late timer
+	changed func(slowdown int) // is called without locks
+	paused  func(time.Duration)
+	stop    <-chan struct{}
+	meter   strain.Meter
+
+	mu    sync.Mutex
+	last  time.Time // of the last call of tick
+	until time.Time // the end of the measurements; zero if there are none
+}
+
+func (s *starvation) note(late time.Duration) {
+	now := time.Now()
+	if s.meter.Note(now, late); late >= strain.Step {
+		s.slowed(s.meter.Slowdown(now))
+	}
+}
+
+// tick notes that the process runs. It must be called before a peer is added or removed, and in each
+// gossip interval while there are peers. It finds pauses without a timer of its own.
+func (s *starvation) tick() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	pause := now.Sub(s.last)
+	s.last = now
+	if others, _ := s.peers.size(); others == 0 || pause <= s.ml.GossipInterval+s.ml.ProbeTimeout {
+		return
+	}
+	s.note(pause - s.ml.GossipInterval)
+	if pause > 2*s.ml.ProbeInterval {
+		s.paused(pause)
+	}
+}
+
+// watch measures for a while. tick does not notice a busy agent that runs often, but always late.
+func (s *starvation) watch() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.until.IsZero() {
+		s.sample(1)
+	}
+	s.until = time.Now().Add(sampleTime)
+}
+
+// sample measures until the time has passed and the slowdown is 1. was is the last one.
+func (s *starvation) sample(was int) {
+	pause := time.Duration(was) * samplePause
+	due := time.Now().Add(pause)
+	time.AfterFunc(pause, func() {
+		select {
+		case <-s.stop:
+			return
+		default:
+		}
+		late := time.Since(due)
+		s.note(late)
+		slowdown := s.meter.Slowdown(time.Now())
+		if slowdown != was {
+			s.changed(slowdown)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if slowdown > 1 || time.Now().Before(s.until) {
+			s.sample(slowdown)
+		} else {
+			s.until = time.Time{}
+		}
+	})
+}
+
+// Slowdown returns the factor for pauses and time limits: 1 unless this agent has lacked processor time,
+// or was paused, in the last seconds. It is at most strain.MaxSlowdown.
+func (g *Gossip) Slowdown() int {
+	g.starvation.tick() // the caller may be the first to run after a pause
+	return g.starvation.meter.Slowdown(time.Now())
+}
+
+// Overloaded reports that another part of the agent is late. Probes then wait as long as they can.
+func (g *Gossip) Overloaded() {
+	g.starvation.watch()
+	g.slowProbes(g.ml.AwarenessMaxMultiplier)
+}
+
+// reportPause adds a pause to the log and the history.
+func (g *Gossip) reportPause(pause time.Duration) {
+	text := fmt.Sprintf("the agent did not run for about %v; check whether its host was paused or overloaded", pause.Round(time.Second))
+	g.cfg.Log.Info(text, "member", g.cfg.Name)
+	g.observe(Evidence{Kind: history.Paused, Text: text})
+}
