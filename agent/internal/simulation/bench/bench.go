@@ -55,6 +55,7 @@ var sections = []section{
 		{"pause", (*bench).testPauses},
 		{"overlap", (*bench).testOverlap},
 		{"stall", (*bench).testStall},
+		{"start", (*bench).testMassStart},
 	}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"entries", []test{

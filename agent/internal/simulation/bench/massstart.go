@@ -1,0 +1,128 @@
+//go:build linux
+
+package bench
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"time"
+)
+
+const (
+	// massLimit ends a mass start in which the agents do not find each other.
+	massLimit = 100 * time.Second
+	// massAfter is the time in which failures still count after that, until suspicions have ended.
+	massAfter = 15 * time.Second
+	// maxMass is the number of addresses in a cluster.
+	maxMass = 250
+)
+
+// testMassStart starts more agents at once than this host has processor time for, as after a power cut.
+func (b *bench) testMassStart() error {
+	type size struct {
+		agents int
+		goal   target
+	}
+	n := b.set.large
+	return inTurn([]size{{n * 3 / 2, relative(1, serf)}, {n * 2, relative(0.5, serf)}, {n * 5 / 2, noTarget}}, func(s size) error {
+		kinds := b.both(agentKind{})
+		if s.goal == noTarget {
+			kinds = kinds[:1]
+		}
+		return inTurn(kinds, func(kind agentKind) error { return b.massStart(kind, min(s.agents, maxMass), s.goal) })
+	})
+}
+
+// massStart reads the logs of the agents. Connections to them would add load, and miss their start.
+func (b *bench) massStart(kind agentKind, n int, goal target) error {
+	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
+	defer c.stop()
+	logs, began := make([]memberLog, n), time.Now()
+	for i := range n {
+		a := &agent{name: fmt.Sprintf("n%03d", i)}
+		a.cmd = c.command(i, c.massArgs(i, a.name))
+		a.cmd.Stdout, a.cmd.Stderr = &logs[i], &logs[i]
+		if err := c.startOn(i, a.cmd); err != nil {
+			return err
+		}
+		c.agents = append(c.agents, a)
+	}
+	what := fmt.Sprintf("mass start of %d agents with two seeds: ", n)
+	for complete, _ := countLogs(logs); complete < n && b.ctx.Err() == nil; complete, _ = countLogs(logs) {
+		if time.Since(began) >= massLimit {
+			b.note("%s, %sonly %d knew all others after %v.", kind.label, what, complete, massLimit)
+			break
+		}
+		b.sleep(pollEvery)
+	}
+	took := time.Since(began)
+	b.sleep(massAfter)
+	var used time.Duration
+	for _, a := range c.agents {
+		cpu, err := a.cpu()
+		if err != nil {
+			return err
+		}
+		used += cpu
+	}
+	_, failures := countLogs(logs)
+	c.add(what+"false failures", "", atMost(0), float64(failures))
+	c.add(what+"all know all", "s", goal, took.Seconds())
+	c.add(what+fmt.Sprintf("processor time until %v later", massAfter), "s", noTarget, used.Seconds())
+	return nil
+}
+
+func (c *cluster) massArgs(i int, name string) []string {
+	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
+	args := []string{
+		"agent", "-node=" + name, "-bind=" + bind(i), "-rpc-addr=" + c.clientAddr(i, rpcPort).String(),
+		"-retry-join=" + bind(0), "-retry-join=" + bind(1), "-retry-interval=1s",
+	}
+	data := filepath.Join(c.dir, fmt.Sprint(c.id, name))
+	if c.kind.label != gossip {
+		return append(args, "-snapshot="+data)
+	}
+	return append(args, "-data-dir="+data, "-dns-addr="+c.clientAddr(i, dnsPort).String(), "-http-addr="+c.clientAddr(i, httpPort).String())
+}
+
+var memberLine = regexp.MustCompile(`EventMember(Join|Failed): `)
+
+// memberLog counts the joins and failures in the log of an agent. Safe for concurrent use.
+type memberLog struct {
+	mu              sync.Mutex
+	rest            []byte // of an incomplete line
+	joins, failures int
+}
+
+func (l *memberLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rest = append(l.rest, p...)
+	end := bytes.LastIndexByte(l.rest, '\n') + 1
+	for _, m := range memberLine.FindAllSubmatch(l.rest[:end], -1) {
+		if string(m[1]) == "Join" {
+			l.joins++
+		} else {
+			l.failures++
+		}
+	}
+	l.rest = l.rest[end:]
+	return len(p), nil
+}
+
+// countLogs returns how many agents list all as alive, and the sum of their failures.
+func countLogs(logs []memberLog) (complete, failures int) {
+	for i := range logs {
+		l := &logs[i]
+		l.mu.Lock()
+		if failures += l.failures; l.joins-l.failures == len(logs) {
+			complete++
+		}
+		l.mu.Unlock()
+	}
+	return complete, failures
+}
