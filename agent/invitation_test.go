@@ -254,6 +254,10 @@ func TestFoundingNeedsForceAgainstEvidence(t *testing.T) {
 		f.put(0, "a=1")
 		f.invite(f.invitation("prod", 0), 2)
 		refuses(2, "a seed refuses")
+		late := inv
+		late.Seeds = []string{nthAddr(9).String()}
+		f.invite(late, 3)
+		refuses(3, "no seed has answered")
 		f.down(1)
 		f.must(os.Remove(filepath.Join(f.dataDir(1), nthName(1), "kv.db")))
 		f.part(1)
@@ -264,6 +268,32 @@ func TestFoundingNeedsForceAgainstEvidence(t *testing.T) {
 		f.part()
 		time.Sleep(time.Minute)
 		f.want("a=1 b=2", 0, 1) // the invitation has given both the same store
+	})
+}
+
+func TestMembersOutliveTheirOnlySeed(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		warns := func() bool {
+			report, err := f.nth(1).session().Doctor(t.Context(), api.DoctorRequest{})
+			f.must(err)
+			return strings.Contains(fmt.Sprint(report.Local), "no seed of this agent runs")
+		}
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0, 1, 2)
+		f.rotate(1, inv.Key, bytes.Repeat([]byte{7}, 32))
+		before := warns()
+		f.must(f.nth(0).session().Leave(t.Context()))
+		f.rebuild(0)
+		time.Sleep(time.Minute)
+		if after := warns(); before || !after {
+			t.Errorf("doctor warns with the seed: %v; without it: %v", before, after)
+		}
+		f.invite(inv, 0) // with the old key
+		f.unfounded(0)
+		if _, err := f.nth(1).session().Invite(t.Context(), api.InviteRequest{}); err != nil {
+			t.Errorf("a seed with an old key prevents new invitations: %v", err)
+		}
 	})
 }
 

@@ -112,9 +112,12 @@ type MembersFilteredRequest struct {
 // releases lack it.
 const StatsScope = "scope"
 
-// StatReady is a key in the section "view" of the Stats: "true" or "false", as /readyz answers. While it
-// is "false", the section StatsWaits has the reason for each wait by its name. Earlier releases lack both.
-const StatReady, StatsWaits = "ready", "waits"
+// StatReady is a key in the section "view" of the Stats: "true" or "false", as /readyz answers.
+// Earlier releases lack it.
+const StatReady = "ready"
+
+// StatsWaits is the section of the Stats that has the reason for each wait, while StatReady is "false".
+const StatsWaits = "waits"
 
 // MembersResponse lists members.
 type MembersResponse struct {

@@ -21,7 +21,7 @@ type InviteResponse struct {
 
 // ClusterFoundRequest declares that no other host has the entries of the cluster.
 type ClusterFoundRequest struct {
-	// Force founds although a seed refuses the agent, or members that it knows do not answer.
+	// Force founds although no seed answers, one refuses the agent, or members that it knows do not answer.
 	Force bool `json:"force,omitempty"`
 	// Restoring only lets the agent accept writes. It stays unready, so that no client sees half a store,
 	// until a request without Restoring.

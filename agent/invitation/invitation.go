@@ -100,11 +100,11 @@ func (inv Invitation) Encode() (string, error) {
 	if err := inv.check(); err != nil {
 		return "", err
 	}
-	data := make([]byte, lengthSize)
+	var fields []byte
 	for _, field := range append([]string{inv.Cluster, string(inv.Key), inv.Store}, inv.Seeds...) {
-		data = append(binary.AppendUvarint(data, uint64(len(field))), field...)
+		fields = append(binary.AppendUvarint(fields, uint64(len(field))), field...)
 	}
-	binary.BigEndian.PutUint16(data, uint16(len(data)-lengthSize)) //nolint:gosec // check limits it
+	data := append(binary.BigEndian.AppendUint16(nil, uint16(len(fields))), fields...) //nolint:gosec // check limits it
 	return prefix + encoding.EncodeToString(append(data, checksum(data)...)), nil
 }
 

@@ -66,7 +66,7 @@ Do not put it into a boot script: a host that is only cut off would give empty a
 a backup, use 'gossip restore' instead.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			force := fs.Bool("force", false, "found even if a seed refuses this agent, or known members do not answer")
+			force := fs.Bool("force", false, "found even if no seed accepts this agent, or known members do not answer")
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error founding the cluster", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *force})

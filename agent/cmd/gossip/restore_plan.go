@@ -83,7 +83,7 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	return p, err
 }
 
-const foundingRisk = "If other hosts still run the cluster and are only unreachable, the backup overwrites their values when they meet.\n"
+const foundingRisk = "If other hosts still run the cluster and are only unreachable, the backup overwrites their values and newer tokens when they meet.\n"
 
 var errPartialFounding = errors.New("a cluster can only be founded with the whole backup; remove -key and -key-prefix")
 

@@ -249,6 +249,7 @@ type tokenAnswer struct {
 	Ready   bool         `json:"ready"`   // otherwise it refuses all tokens of the cluster
 	State   access.State `json:"state"`
 	InFile  bool         `json:"in_file"` // its tokens_file has the name, too
+	Unsaved bool         `json:"unsaved"` // a restart could bring back the former state
 }
 
 func (b *Backend) tokenAnswer(name, hash string) tokenAnswer {
@@ -260,8 +261,15 @@ func (b *Backend) tokenAnswer(name, hash string) tokenAnswer {
 
 func (b *Backend) answerToken(_ string, body []byte, _ int) ([]byte, error) {
 	name, hash, _ := strings.Cut(string(body), " ")
-	return json.Marshal(b.tokenAnswer(name, hash))
+	answer := b.tokenAnswer(name, hash) // first, so that the save includes it
+	ctx, cancel := context.WithTimeout(context.Background(), tokenSaveWait)
+	defer cancel()
+	answer.Unsaved = b.cfg.Entries.AwaitSaved(ctx) != nil
+	return json.Marshal(answer)
 }
+
+// tokenSaveWait is how long an answer waits for the disk. The member is asked again.
+const tokenSaveWait = 100 * time.Millisecond
 
 // tokenWait is how long the members may take to confirm a change of a token.
 const tokenWait = 3 * time.Second
@@ -276,7 +284,7 @@ type tokenHolder struct {
 
 // confirms reports whether a member treats the token as its state requires, or ignores all such tokens.
 func (m *tokenHolder) confirms(want access.State) bool {
-	return m.answered && (!m.Accepts || m.State == want && (m.Ready || want == access.Revoked))
+	return m.answered && (!m.Accepts || m.State == want && !m.Unsaved && (m.Ready || want == access.Revoked))
 }
 
 // askToken asks one member. It reports whether that has confirmed.
@@ -288,7 +296,7 @@ func (b *Backend) askToken(ctx context.Context, m *tokenHolder, name, hash strin
 	reply, err := b.cfg.Cluster.Call(ctx, m.name, peer.KindToken, []byte(name+" "+hash), peer.Options{Tries: 1, Wait: answerWait})
 	m.answered = peer.Unsupported(err) || err == nil && json.Unmarshal(reply.Body, &m.tokenAnswer) == nil
 	const lostPush = 4 // answers in about 70 ms
-	if m.asked++; m.asked == lostPush && m.answered && !m.confirms(want) {
+	if m.asked++; m.asked == lostPush && m.answered && m.Accepts && m.State != want {
 		b.cfg.Entries.Differs(m.name)
 	}
 	return m.confirms(want)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/config"
@@ -22,7 +23,7 @@ func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, e
 	if c.cfg.AcceptsPlaintext() {
 		return invitation.Invitation{}, fmt.Errorf(`encrypt_mode is %q; invitations need "require"`, c.cfg.EncryptMode)
 	}
-	if c.Refused() {
+	if c.Refused() && !c.view.Roster().Confidence.Synced { // otherwise the seed has the wrong key
 		return invitation.Invitation{}, errors.New("this agent cannot invite: " + view.RefusedText)
 	}
 	for _, text := range seeds {
@@ -87,3 +88,13 @@ func (c *Cluster) Elsewhere() error {
 
 // Found makes the list of members complete, because the operator has declared that there are no others.
 func (c *Cluster) Found() { c.advance(founded) }
+
+// SeedsGone reports whether there are seeds, and none is a live member or has answered the last contact.
+func (c *Cluster) SeedsGone() bool {
+	live := liveAddrs(c.view.Roster())
+	return len(c.seeds.all) > 0 && !slices.ContainsFunc(c.seeds.all, func(text string) bool {
+		return slices.ContainsFunc(c.seeds.lastAddrs(text), func(addr netip.AddrPort) bool {
+			return live[addr] || c.seeds.isOwn(addr) || !c.seeds.result(addr).failed
+		})
+	})
+}

@@ -52,6 +52,7 @@ type seeds struct {
 // seedResult is what an agent knows of one address of a seed.
 type seedResult struct {
 	answered bool  // since the start
+	failed   bool  // the last contact
 	refusal  error // of the last contact
 }
 
@@ -92,7 +93,7 @@ func (s *seeds) note(addr netip.AddrPort, err error) (was seedResult) {
 	if len(s.results) >= maxResults {
 		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return r.refusal == nil })
 	}
-	r := seedResult{answered: was.answered || err == nil}
+	r := seedResult{answered: was.answered || err == nil, failed: err != nil}
 	if errors.Is(err, gossip.ErrRefused) {
 		r.refusal = err
 	}

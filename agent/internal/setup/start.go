@@ -93,7 +93,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 	}
 	if systemctl(ctx, "start", agentUnit) != nil {
 		opts.Note("The agent does not start with its old settings, so it cannot leave its old cluster. Run 'gossip force-leave' there.")
-		return nil //nolint:nilerr // a killed move must be able to finish
+		return nil // a killed move must be able to finish
 	}
 	if !h.service.active {
 		_, _ = h.awaitReady(ctx, askTimeout) // so that the members hear of the leave, if they still exist

@@ -8,13 +8,14 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // An invited agent never founds a cluster by itself. Until its store has been complete once, it is not
 // ready, and accepts no writes.
 
 const unfoundedEvidence = "it was invited, and has reached no member with the entries of the cluster; " +
-	"if the cluster is new, or all its hosts are lost, run 'gossip cluster found' or 'gossip restore' on one host"
+	"if the cluster runs, correct the network or the seeds; if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
 
 var errUnfounded = errors.New("the agent accepts no writes yet: " + unfoundedEvidence)
 
@@ -48,6 +49,9 @@ func (s *Sync) Declare() error {
 func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api.ClusterFoundResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
+	if !req.Force && !req.Restoring {
+		s.awaitSeeds(ctx)
+	}
 	if resp.Founded, err = s.found(req); err != nil || req.Restoring {
 		return resp, err
 	}
@@ -60,6 +64,24 @@ func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api
 		case <-changed:
 		case <-ctx.Done():
 			return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
+		}
+	}
+}
+
+func (s *Sync) awaitsSeeds() bool { return s.cfg.View.Load().Confidence.Reason(view.WaitSeeds) != "" }
+
+// awaitSeeds gives the seeds of an agent that has just started the time to answer.
+func (s *Sync) awaitSeeds(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, seedWait)
+	defer cancel()
+	for ctx.Err() == nil {
+		_, changed := s.cfg.View.Watch()
+		if !s.awaitsSeeds() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 }
@@ -78,8 +100,13 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
 	}
 	if req.Restoring {
+		s.restoring = true
 		s.admission.RefuseWrites(nil)
 		return true, nil
+	}
+	if s.awaitsSeeds() && !s.restoring && !req.Force {
+		return false, errors.New("nothing was founded: no seed has answered, so the cluster may run without them; " +
+			"if it does, print a new invitation with 'gossip invite' on a member; if all its hosts are lost, use -force")
 	}
 	s.log.Info("founding the cluster", "store", s.admission.ID().Name)
 	err := s.Declare()

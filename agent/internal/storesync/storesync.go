@@ -77,6 +77,8 @@ type Sync struct {
 	replicator *entries.Replicator
 	// startedBlank means that all entries of operators are from other members.
 	startedBlank bool
+	// restoring means that the store accepts a backup before the founding. It requires identity.changing.
+	restoring bool
 
 	mu        sync.Mutex
 	readiness readiness

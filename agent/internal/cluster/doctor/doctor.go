@@ -131,17 +131,18 @@ const checkSeeds, checkFamilies = "seeds", "families"
 
 // Local is the state of this agent.
 type Local struct {
-	Name     string
-	Addr     netip.AddrPort // that other members use
-	RPCAddr  string
-	RPCAuth  bool
-	Queues   [3]int
-	Score    int
-	Alive    int
-	Failed   int
-	Isolated bool
-	Distrust string // why the member list may be wrong
-	Unready  string // what the agent waits for
+	Name      string
+	Addr      netip.AddrPort // that other members use
+	RPCAddr   string
+	RPCAuth   bool
+	Queues    [3]int
+	Score     int
+	Alive     int
+	Failed    int
+	Isolated  bool
+	Distrust  string // why the member list may be wrong
+	Unready   string // what the agent waits for
+	SeedsGone bool   // no seed is a live member, or answers
 	// Unfounded is the reason of view.WaitFounding.
 	Unfounded string
 	Dropped   uint64 // events that were dropped since the start
@@ -385,6 +386,12 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
 			Remedy: "check those hosts and the firewall, then run `gossip join`; in -join and -retry-join, replace hosts that no longer exist by members that run",
+		})
+	}
+	if l.SeedsGone && len(l.SilentSeeds)+len(l.Seeds) == 0 {
+		found = append(found, api.Finding{
+			Check: checkSeeds, Level: api.LevelWarn, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
+			Remedy: "give boot scripts a new invitation from `gossip invite`, and this host live members in retry_join",
 		})
 	}
 	if len(l.Host.UnusedFolders) > 0 {

@@ -100,8 +100,12 @@ func TestCheckReplace(t *testing.T) {
 		"stale":         {func(f, _ *File, _ *api.BackupResponse) { f.Stale = true }, "never replaces"},
 		"emptied":       {func(f, _ *File, _ *api.BackupResponse) { f.Entries = nil }, "the store has none"},
 		"tokens lost":   {func(f, last *File, a *api.BackupResponse) { f.Entries, last.Entries, a.Blank = nil, nil, true }, "the store has none"},
-		"rebuilt":       {func(f, _ *File, a *api.BackupResponse) { f.Entries, a.Stores = f.Entries[:1], []string{"0"} }, "another store"},
-		"a clone":       {func(_, _ *File, a *api.BackupResponse) { a.Cluster, a.Stores = "test", []string{"0"} }, "another store"},
+		"no tokens":     {func(f, last *File, _ *api.BackupResponse) { f.Tokens, last.Tokens = nil, []string{"ci read 01"} }, "never had"},
+		"revoked": {func(f, last *File, _ *api.BackupResponse) {
+			f.Tokens, last.Tokens = []string{"ci revoked 01"}, []string{"ci read 01"}
+		}, "<nil>"},
+		"rebuilt": {func(f, _ *File, a *api.BackupResponse) { f.Entries, a.Stores = f.Entries[:1], []string{"0"} }, "another store"},
+		"a clone": {func(_, _ *File, a *api.BackupResponse) { a.Cluster, a.Stores = "test", []string{"0"} }, "another store"},
 	} {
 		next, last, agent := sample(), sample(), api.BackupResponse{Cluster: "prod", Stores: []string{sample().Store}}
 		tt.change(next, last, &agent)

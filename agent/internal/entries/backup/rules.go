@@ -23,11 +23,24 @@ func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(a
 		return fmt.Errorf("it has a backup of %s with entries, and the store has none", last.Date())
 	case !last.sameCluster(agent, len(missing) == 0):
 		return fmt.Errorf("it has a backup of %s, with another store, and with data that this one lacks", Name(last.Cluster))
+	case !f.hasTokenNames(last):
+		return fmt.Errorf("it has a backup of %s with tokens that the store has never had", last.Date())
 	case len(missing) > 0 && !slices.ContainsFunc(missing[:min(len(missing), askedKeys)], deleted):
 		return fmt.Errorf("it has a backup of %s with keys such as %q, which the store lacks without a record of their deletion",
 			last.Date(), missing[0].Key)
 	}
 	return nil
+}
+
+// hasTokenNames reports whether f has a token or a revocation for each name in another backup. A store
+// keeps its revocations for good.
+func (f *File) hasTokenNames(other *File) bool {
+	name := func(line string) string { first, _, _ := strings.Cut(line, " "); return first }
+	names := map[string]bool{}
+	for _, line := range f.Tokens {
+		names[name(line)] = true
+	}
+	return !slices.ContainsFunc(other.Tokens, func(line string) bool { return !names[name(line)] })
 }
 
 // CheckTarget returns an error if the agent belongs to another cluster. onlyAdds means that all its
