@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261227111835-d27ce898cecc
+	github.com/gossip/gossip/agent v0.0.0-20261227134552-f7975dbc2a81
 	golang.org/x/sys v0.49.0
 )
 
