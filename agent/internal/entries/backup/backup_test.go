@@ -87,6 +87,7 @@ func TestOtherFiles(t *testing.T) {
 
 func TestCheckReplace(t *testing.T) {
 	t.Parallel()
+	hash := strings.Repeat("01", 32)
 	for name, tt := range map[string]struct {
 		change func(next, last *File, agent *api.BackupResponse)
 		want   string
@@ -100,9 +101,9 @@ func TestCheckReplace(t *testing.T) {
 		"stale":         {func(f, _ *File, _ *api.BackupResponse) { f.Stale = true }, "never replaces"},
 		"emptied":       {func(f, _ *File, _ *api.BackupResponse) { f.Entries = nil }, "the store has none"},
 		"tokens lost":   {func(f, last *File, a *api.BackupResponse) { f.Entries, last.Entries, a.Blank = nil, nil, true }, "the store has none"},
-		"no tokens":     {func(f, last *File, _ *api.BackupResponse) { f.Tokens, last.Tokens = nil, []string{"ci read 01"} }, "never had"},
+		"no tokens":     {func(f, last *File, _ *api.BackupResponse) { f.Tokens, last.Tokens = nil, []string{"ci read " + hash} }, "never had"},
 		"revoked": {func(f, last *File, _ *api.BackupResponse) {
-			f.Tokens, last.Tokens = []string{"ci revoked 01"}, []string{"ci read 01"}
+			f.Tokens, last.Tokens = []string{"ci revoked " + hash}, []string{"ci read " + hash}
 		}, "<nil>"},
 		"rebuilt": {func(f, _ *File, a *api.BackupResponse) { f.Entries, a.Stores = f.Entries[:1], []string{"0"} }, "another store"},
 		"a clone": {func(_, _ *File, a *api.BackupResponse) { a.Cluster, a.Stores = "test", []string{"0"} }, "another store"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
@@ -32,15 +33,18 @@ func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(a
 	return nil
 }
 
-// hasTokenNames reports whether f has a token or a revocation for each name in another backup. A store
+// hasTokenNames reports whether f has a token or a revocation for each token in another backup. A store
 // keeps its revocations for good.
 func (f *File) hasTokenNames(other *File) bool {
-	name := func(line string) string { first, _, _ := strings.Cut(line, " "); return first }
 	names := map[string]bool{}
-	for _, line := range f.Tokens {
-		names[name(line)] = true
+	for _, name := range access.RecordNames(f.Tokens) {
+		names[name] = true
 	}
-	return !slices.ContainsFunc(other.Tokens, func(line string) bool { return !names[name(line)] })
+	for _, line := range f.Tokens {
+		revoked, _, _ := strings.Cut(line, " ")
+		names[revoked] = true
+	}
+	return !slices.ContainsFunc(access.RecordNames(other.Tokens), func(name string) bool { return !names[name] })
 }
 
 // CheckTarget returns an error if the agent belongs to another cluster. onlyAdds means that all its
