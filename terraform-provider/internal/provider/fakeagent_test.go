@@ -415,8 +415,10 @@ func (a *fakeAgent) stats() api.Stats {
 	}
 	if a.ours {
 		stats["gossip"] = map[string]string{"version": "1.2.3", "cluster": "prod"}
-		stats["kv"] = map[string]string{}
+		stats["kv"] = map[string]string{"store_id": fakeStore}
 		stats["view"] = map[string]string{"last_contact": "1m30s ago"}
 	}
 	return stats
 }
+
+const fakeStore = "store-1"

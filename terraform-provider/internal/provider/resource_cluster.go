@@ -31,6 +31,11 @@ func (m *clusterModel) name() string {
 	return name.ValueString()
 }
 
+func (m *clusterModel) store() string {
+	id, _ := m.Invitation.Attributes()["store_id"].(types.String)
+	return id.ValueString()
+}
+
 func (m *clusterModel) imported() bool {
 	imported, _ := m.Invitation.Attributes()["imported"].(types.Bool)
 	return imported.ValueBool()
@@ -55,6 +60,10 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 					"cluster": schema.StringAttribute{
 						Required:            true,
 						MarkdownDescription: "Name of the cluster. An agent with another name is an error.",
+					},
+					"store_id": schema.StringAttribute{
+						Required:            true,
+						MarkdownDescription: "ID of the store. Unless the invitation is imported, an agent with another one is an error.",
 					},
 					"imported": schema.BoolAttribute{
 						Required: true,
@@ -91,7 +100,7 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 		err     error
 	)
 	if !plan.imported() {
-		founded, err = r.agent.Found(ctx, plan.name())
+		founded, err = r.agent.Found(ctx, plan.name(), plan.store())
 	}
 	if err == nil {
 		err = r.agent.AwaitReady(ctx, plan.name())

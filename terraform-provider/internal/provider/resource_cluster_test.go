@@ -10,6 +10,10 @@ import (
 )
 
 func clusterBlock(name string, imported bool, timeout string) block {
+	return storeBlock(name, fakeStore, imported, timeout)
+}
+
+func storeBlock(name, store string, imported bool, timeout string) block {
 	of := func(values map[string]tftypes.Value) tftypes.Value {
 		kinds := map[string]tftypes.Type{}
 		for name, v := range values {
@@ -18,8 +22,10 @@ func clusterBlock(name string, imported bool, timeout string) block {
 		return tftypes.NewValue(tftypes.Object{AttributeTypes: kinds}, values)
 	}
 	return block{arguments: map[string]tftypes.Value{
-		"invitation": of(map[string]tftypes.Value{"cluster": text(name), "imported": tftypes.NewValue(tftypes.Bool, imported)}),
-		"timeouts":   of(map[string]tftypes.Value{"create": text(timeout)}),
+		"invitation": of(map[string]tftypes.Value{
+			"cluster": text(name), "store_id": text(store), "imported": tftypes.NewValue(tftypes.Bool, imported),
+		}),
+		"timeouts": of(map[string]tftypes.Value{"create": text(timeout)}),
 	}}
 }
 
@@ -49,6 +55,7 @@ func TestClusterFoundsOnce(t *testing.T) {
 	t.Parallel()
 	a, c := waitingAgent(t)
 	c.fails(clusterBlock("staging", false, "1m"), `belongs to the cluster "prod"`)
+	c.fails(storeBlock("prod", "new", false, "1m"), "not started with this invitation")
 	wantFoundings(t, a, 0)
 	a.Fail(api.CommandClusterFound, "a seed refuses it")
 	c.fails(clusterBlock("prod", false, "1m"), "a seed refuses it")

@@ -14,12 +14,20 @@ import (
 // readyPoll is the pause between two requests to an agent that is starting.
 const readyPoll = 200 * time.Millisecond
 
-// Found founds the cluster with this name, and returns false if the agent has its store already.
+// Found founds the cluster with this name and store ID, and returns false if the agent has that store already.
 // It can return true with an error, such as a full disk.
 // Repeating it at the same agent is harmless, so it waits for a host that is still booting, also
 // behind a tunnel that accepts connections before the agent does.
-func (a *Agent) Found(ctx context.Context, cluster string) (founded bool, err error) {
+func (a *Agent) Found(ctx context.Context, cluster, store string) (founded bool, err error) {
 	err = a.await(ctx, "found the cluster", cluster, func(ctx context.Context, c *client.Client) error {
+		stats, err := c.Stats(ctx)
+		if err != nil {
+			return err
+		}
+		if got := stats["kv"]["store_id"]; got != store {
+			return finalError{fmt.Errorf("the agent has the store %q, so it was not started with this invitation, which has %q; "+
+				"for a cluster that runs already, import the output of `gossip invite`", got, store)}
+		}
 		resp, err := c.ClusterFound(ctx, api.ClusterFoundRequest{})
 		founded = founded || resp.Founded
 		return err
