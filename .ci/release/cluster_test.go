@@ -81,6 +81,10 @@ func (c *cluster) upgrade() {
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
 	before := c.run(web2, files)
 	c.underLoad(func() {
+		c.run(web2, "sudo install -m 600 /dev/null /etc/gossip/agent.d/unreadable.hcl")
+		c.await(web2, "! sudo apt install ./gossip_0.2.0_amd64.deb", "the old one keeps running")
+		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.1.0"`)
+		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
 		c.follow("upgrade", "gossip_0.2.0", web2)
 		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.2.0"`)
 		c.follow("upgrade", "--allow-downgrades", web2)
