@@ -100,6 +100,12 @@ func loadConfig(src *config.Source) (cfg config.Config, warnings []string, err e
 	return cfg, warnings, err
 }
 
+// accepted returns the settings as the agent uses them. The agent reports an invitation that cannot be read.
+func accepted(cfg config.Config) config.Config {
+	cfg, _, _ = config.Accept(cfg)
+	return cfg
+}
+
 func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) error {
 	subprocess.RelaxTimers()
 	if os.Getenv("GOGC") == "" {
@@ -110,6 +116,9 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	defer signal.Stop(p.signals)
 
 	src.Invitation = config.Secret(c.getenv(config.InvitationVariable))
+	if text, set := os.LookupEnv(config.InvitationVariable); set && text == "" {
+		return fatal("", errors.New(config.InvitationVariable+" is empty, so the agent would start a cluster of its own; set or remove it"))
+	}
 	_ = os.Unsetenv(config.InvitationVariable) // handlers and checks inherit the environment
 	cfg, files, warnings, err := src.Load()
 	if check {
@@ -124,7 +133,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if cfg.DataDir == "" && !cfg.DataDirSet && cfg.SnapshotPath == "" {
 		p.say("Warning: this agent will not remember its cluster after a restart, because this user has no home directory (set -data-dir)")
 	}
-	p.cfg = cfg
+	p.cfg = accepted(cfg)
 	// The agent continues if its log is not read any more: without this, SIGPIPE would end it.
 	// Handlers get the signal as usual.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
@@ -310,7 +319,7 @@ func (p *process) banner() {
 	rows = append(rows,
 		[2]string{"DNS addr", cmp.Or(dnsAddrsText(dns, waiting), "off")},
 		[2]string{"Web page", cmp.Or(p.agent.WebPage(), "off")},
-		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "" || config.Invited(p.cfg)) && !p.cfg.AcceptsPlaintext())},
+		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "") && !p.cfg.AcceptsPlaintext())},
 		[2]string{"Snapshot", fmt.Sprint(p.agent.HasSnapshot())},
 		[2]string{"Profile", p.cfg.Profile},
 		[2]string{"Message Compression Enabled", fmt.Sprint(p.cfg.EnableCompression)},
@@ -425,7 +434,7 @@ func (p *process) reload() reloaded {
 	for _, w := range warnings {
 		p.say("%s", w)
 	}
-	resp := api.ReloadResponse{Restart: p.cfg.Kept(cfg), Warnings: warnings}
+	resp := api.ReloadResponse{Restart: p.cfg.Kept(accepted(cfg)), Warnings: warnings}
 	if err == nil {
 		cfg, err = p.agent.Reload(cfg)
 	}

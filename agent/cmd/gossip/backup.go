@@ -30,8 +30,9 @@ func backupCommand() *command {
 failover rules, tokens, gossip keys, and the cluster's name and store ID. Only its owner can read the
 file. With -, write to standard output, unless that is a terminal.
 
-If the agent may lack data, the exit code is 1, and the last file stays. So it does if the store is
-empty, is another one, or has never had the keys of that file. A token needs the level operate.
+If the agent may lack data, the exit code is 1, and the last file stays. So it does if that file has
+keys or tokens that the store has never had, or is of another cluster. A token needs the level
+operate.
 
 Not saved: configuration files, certificates, DNS keys, the services and tags of hosts, rollouts,
 earlier values, and a freeze.`,
@@ -55,6 +56,9 @@ earlier values, and a freeze.`,
 					}
 					if err != nil {
 						return failed("Nothing was saved", err)
+					}
+					if len(f.Entries)+len(f.Tokens) == 0 {
+						c.warnAbout([]string{"the cluster has no entries and no tokens; if it was lost and founded again, keep your earlier backups"})
 					}
 					if args[0] == "-" {
 						return nil
