@@ -64,7 +64,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(guide), "\n## Backup and restore\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	blocks := regexp.MustCompile("(?s)```sh\n *sudo (.*?)\n? *```").FindAllStringSubmatch(section, -1)
+	blocks := regexp.MustCompile("(?s)```sh\n *(?:sudo )?(.*?)\n? *```").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {
 		t.Fatalf("the section has %d blocks of commands, want: back up, restore", len(blocks))
 	}
