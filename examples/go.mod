@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261227134552-f7975dbc2a81
+	github.com/gossip/gossip/agent v0.0.0-20261227140159-87153303b74d
 	golang.org/x/sys v0.49.0
 )
 
