@@ -291,14 +291,14 @@ var errNoTurn = errors.New("another address is being checked")
 // check verifies an address. Each check reads a whole state, and often the first one, or gossip, answers
 // the others. So a starved agent lets them take turns.
 func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
-	if slowdown := time.Duration(t.slowdown()); slowdown > 1 {
+	if slowdown := t.slowdown(); slowdown > 1 {
 		select {
 		case t.turn <- struct{}{}:
 			defer func() { <-t.turn }()
-		case <-time.After(slowdown * t.ml.ProbeInterval):
+		case <-time.After(time.Duration(slowdown) * t.ml.ProbeInterval):
 			return errNoTurn
 		}
-		dialTimeout *= slowdown
+		dialTimeout *= time.Duration(slowdown)
 	}
 	if t.isAccepted(addr) {
 		t.accept(addr, nil)
