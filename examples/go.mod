@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261227140159-87153303b74d
+	github.com/gossip/gossip/agent v0.0.0-20261227141848-4b1ab3afdaad
 	golang.org/x/sys v0.49.0
 )
 
