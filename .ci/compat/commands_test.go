@@ -79,6 +79,7 @@ func (b *build) help(t *testing.T) map[string]string {
 		name := gossip + " " + queue[0]
 		texts[name] = b.output(t, b.bin, name+" -h")
 		queue = append(queue, matches(`(?m)^  (`+queue[0]+` [a-z-]+)  `, texts[name])...)
+		queue = append(queue, matches(`(?m)^Earlier name.*: gossip (.+)`, texts[name])...)
 	}
 	for _, word := range lbCommands {
 		texts[lbsync+" "+word] = lbHelp

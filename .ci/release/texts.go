@@ -63,12 +63,13 @@ func (r *release) manualHead(name, summary string) string {
 		strings.ToUpper(name), r.time.Format("2006-01-02"), r.version, name, summary)
 }
 
-var commandList = regexp.MustCompile(`(?m)^(?:Available commands are|Commands):\n+((?:  .*(?:\n|\z))+)`)
+// commandList matches the subcommands of a command, or the commands of one task in the overview.
+var commandList = regexp.MustCompile(`(?m)^(?:Commands:\n|[A-Z][a-z ]+:)\n((?:  .*(?:\n|\z))+)`)
 
 // commandsIn returns the names of the commands that a help text lists.
 func commandsIn(help string) []string {
 	var names []string
-	if list := commandList.FindStringSubmatch(help); list != nil {
+	for _, list := range commandList.FindAllStringSubmatch(help, -1) {
 		for line := range strings.Lines(list[1]) {
 			name, _, _ := strings.Cut(strings.TrimSpace(line), "  ")
 			names = append(names, name)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -33,6 +34,7 @@ const exitNoCommand = 127
 // command is one command of the program.
 type command struct {
 	name     string // with the name of its parent, such as "dns export"
+	was      string // last word of the name in earlier releases, which still works
 	args     string // arguments in the usage line; with onlyOptions, others are rejected
 	synopsis string // one line for the list of commands
 	help     string // paragraphs for its own help
@@ -55,55 +57,6 @@ const onlyOptions = "[options]"
 
 // action runs a command. Its error becomes one line on standard error and exit code 1.
 type action func(ctx context.Context, args []string) error
-
-// commands returns all commands, sorted by name.
-func commands() []*command {
-	return []*command{
-		agentCommand(),
-		backupCommand(),
-		clusterCommand(),
-		completionCommand(),
-		dnsCommand(),
-		doctorCommand(),
-		eventCommand(),
-		failoverCommand(),
-		forceLeaveCommand(),
-		helpCommand(),
-		infoCommand(),
-		initCommand(),
-		inviteCommand(),
-		joinCommand(),
-		keygenCommand(),
-		keysCommand(),
-		kvCommand(),
-		leaveCommand(),
-		membersCommand(),
-		monitorCommand(),
-		queryCommand(),
-		reachabilityCommand(),
-		reloadCommand(),
-		resolveCommand(),
-		restoreCommand(),
-		rolloutCommand(),
-		rttCommand(),
-		serviceCommand(),
-		sitesCommand(),
-		statusCommand(),
-		tagsCommand(),
-		tokenCommand(),
-		versionCommand(),
-		whyCommand(),
-	}
-}
-
-// find returns the command of that name in a list, or nil.
-func find(list []*command, name string) *command {
-	i := slices.IndexFunc(list, func(cmd *command) bool { return cmd.lastName() == name })
-	if i < 0 {
-		return nil
-	}
-	return list[i]
-}
 
 // usageError is an error of the command line.
 type usageError struct{ text string }
@@ -132,7 +85,8 @@ func (c *cli) run(ctx context.Context, args []string) int {
 	case cmd != nil:
 		return c.runCommand(ctx, cmd, rest, help)
 	case name != "":
-		fmt.Fprintf(c.stderr, "gossip: there is no command %q\n\n", name)
+		fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help')\n", noCommand("", commands(), name))
+		return exitNoCommand
 	case help:
 		return c.exit(helpCommand(), writeUsage(c.stdout))
 	}
@@ -196,7 +150,7 @@ func (c *cli) pick(args []string, cmds []*command) (name string, rest []string) 
 		all := flag.NewFlagSet("", flag.ContinueOnError)
 		for _, cmd := range cmds {
 			fs, _ := cmd.prepare(c)
-			if own := flags.First(fs, args); own >= 0 && args[own] == cmd.lastName() && definesAll(fs, args[:own]) {
+			if own := flags.First(fs, args); own >= 0 && slices.Contains(cmd.spellings(), args[own]) && definesAll(fs, args[:own]) {
 				return args[own], slices.Concat(args[:own], args[own+1:]) // other commands may read these flags differently
 			}
 			fs.VisitAll(func(f *flag.Flag) {
@@ -221,9 +175,6 @@ func definesAll(fs *flag.FlagSet, args []string) bool {
 	})
 }
 
-// lastName returns the name without that of the parent.
-func (cmd *command) lastName() string { return cmd.name[strings.LastIndex(cmd.name, " ")+1:] }
-
 // prepare defines the flags of a command and returns its action.
 func (cmd *command) prepare(c *cli) (*flag.FlagSet, action) {
 	fs := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
@@ -233,7 +184,8 @@ func (cmd *command) prepare(c *cli) (*flag.FlagSet, action) {
 	}
 	return fs, func(_ context.Context, args []string) error {
 		if len(args) > 0 {
-			fmt.Fprintf(c.stderr, "gossip: there is no command %q\n\n", cmd.name+" "+args[0])
+			fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help %s')\n", noCommand(cmd.name, cmd.subs, args[0]), cmd.name)
+			return codeError(exitNoCommand)
 		}
 		if err := cmd.writeHelp(c.stderr, fs); err != nil {
 			return err
@@ -249,10 +201,10 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	}
 	words, err := flags.Parse(fs, protectPayload(fs, args))
 	if err != nil {
-		return c.exit(cmd, usagef("%s", flagFault(fs, err.Error(), words)))
+		return c.exit(cmd, usagef("%s", flagFault(fs, err, words)))
 	}
 	if cmd.args == onlyOptions && !cmd.lenient && len(words) > 0 {
-		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmd.advice))
+		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmp.Or(suggestCommand(cmd.subs, words[0]), cmd.advice)))
 	}
 	if cmd.args != onlyOptions {
 		for _, text := range detachedValues(fs, args) {
@@ -294,7 +246,11 @@ func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
 
 // flagFault rewrites an error of package flag so that it suggests a solution. words are the
 // arguments before the flag.
-func flagFault(fs *flag.FlagSet, text string, words []string) string {
+func flagFault(fs *flag.FlagSet, err error, words []string) string {
+	text := err.Error()
+	if similar := flags.SuggestFlag(err, flagNames(fs)); similar != "" {
+		return text + similar
+	}
 	if strings.HasPrefix(text, "flag provided but not defined") && len(words) > 0 {
 		return text + `; write "--" before arguments that begin with "-"`
 	}
@@ -312,6 +268,11 @@ func flagFault(fs *flag.FlagSet, text string, words []string) string {
 		}
 	})
 	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1) // other flags have their own texts
+}
+
+func flagNames(fs *flag.FlagSet) (names []string) {
+	fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
+	return names
 }
 
 // exit reports err and returns the exit code.
@@ -353,74 +314,12 @@ func (c *cli) printf(format string, args ...any) error {
 	return err
 }
 
-// writeUsage writes the list of commands.
-func writeUsage(w io.Writer) error {
-	var b strings.Builder
-	b.WriteString("Usage: gossip [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n")
-	for _, cmd := range commands() {
-		fmt.Fprintf(&b, "    %-15s %s\n", cmd.name, cmd.synopsis)
-	}
-	b.WriteString("\n")
-	_, err := io.WriteString(w, b.String())
-	return err
+// warnf prints a warning to standard error.
+func (c *cli) warnf(format string, args ...any) {
+	fmt.Fprintf(c.stderr, "Warning: %s\n", harmless(fmt.Sprintf(format, args...)))
 }
 
-// writeHelp writes the help of a command.
-func (cmd *command) writeHelp(w io.Writer, fs *flag.FlagSet) error {
-	if _, err := fmt.Fprintf(w, "Usage: %s\n\n%s\n", strings.TrimSpace("gossip "+cmd.name+" "+cmd.args), indent(cmd.help)); err != nil {
-		return err
-	}
-	if len(cmd.subs) > 0 {
-		var rows [][]string
-		for _, s := range cmd.subs {
-			rows = append(rows, []string{s.name, s.synopsis})
-		}
-		if _, err := fmt.Fprintf(w, "\nCommands:\n\n%s\n", indent(columns(rows))); err != nil {
-			return err
-		}
-	}
-	options := cmd.options
-	if options == nil {
-		options = printOptions
-	}
-	return options(w, fs)
-}
-
-func indent(text string) string {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	for i, line := range lines {
-		if line != "" {
-			lines[i] = "  " + line
-		}
-	}
-	return strings.Join(lines, "\n")
-}
-
-// placeholder returns what the help shows in place of the value of a flag, and the description. A
-// usage such as "`FILE`: file with the token" defines both.
-func placeholder(f *flag.Flag) (arg, usage string) {
-	arg, usage = flag.UnquoteUsage(f)
-	usage = strings.TrimPrefix(usage, arg+": ")
-	if setting, ok := f.Value.(interface{ Placeholder() string }); ok {
-		arg = setting.Placeholder()
-	}
-	return arg, usage
-}
-
-// printOptions writes one line for each flag, sorted by name.
-func printOptions(w io.Writer, fs *flag.FlagSet) error {
-	var rows [][]string
-	fs.VisitAll(func(f *flag.Flag) {
-		arg, usage := placeholder(f)
-		name := "-" + f.Name
-		if !strings.HasPrefix(arg, "[") { // [=TIME] follows without a space
-			name += " "
-		}
-		rows = append(rows, []string{strings.TrimSpace(name + arg), usage})
-	})
-	if len(rows) == 0 {
-		return nil
-	}
-	_, err := fmt.Fprintf(w, "\nOptions:\n\n%s\n", indent(columns(rows)))
-	return err
+// notef prints a hint to standard error, so that the output for programs stays the same.
+func (c *cli) notef(format string, args ...any) {
+	fmt.Fprintf(c.stderr, "Note: %s\n", harmless(fmt.Sprintf(format, args...)))
 }

@@ -22,3 +22,39 @@ func TestFlagsBeforeTheirCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestListsAndDeletionsHaveAllSpellings(t *testing.T) {
+	t.Parallel()
+	lines := []string{"rollout ls", "rollout list", "service deregister", "sites forget"}
+	for _, parent := range []string{"failover", "keys", "kv", "members", "service", "sites", "tags", "token"} {
+		for _, word := range []string{"ls", "list", "rm", "delete"} {
+			lines = append(lines, parent+" "+word)
+		}
+	}
+	for _, line := range lines {
+		if code, out := runInProcess(t, nil, strings.Fields(line+" -h")...); code != 0 || !strings.HasPrefix(out, "Usage: gossip "+line+" ") {
+			t.Errorf("%s: got %d, %s", line, code, out)
+		}
+	}
+}
+
+func TestTyposGetSuggestions(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"stauts", 127, `gossip: there is no command "stauts"; did you mean "status"? (see 'gossip help')`},
+		{"drain web", 127, `did you mean "service drain"?`},
+		{"kv hisotry a", 127, `gossip: there is no command "kv hisotry"; did you mean "history"? (see 'gossip help kv')`},
+		{"help kv lsit", 1, `there is no command "kv lsit"; did you mean "list"?`},
+		{"sites acept", 1, `unexpected argument "acept"; did you mean "accept"?`},
+		{"members -detialed", 1, `not defined: -detialed; did you mean "-detailed"?`},
+		{"xyzzy", 127, `gossip: there is no command "xyzzy" (see 'gossip help')`},
+	} {
+		if code, out := runInProcess(t, nil, strings.Fields(tt.line)...); code != tt.code || !strings.Contains(out, tt.want) || strings.Count(out, "\n") != 1 {
+			t.Errorf("%s: got %d, %s", tt.line, code, out)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/flags"
 )
 
@@ -20,6 +22,17 @@ func impliedSubcommand(cmd *command, options []string) string {
 		return "serve"
 	}
 	return ""
+}
+
+// commandAsMember returns the subcommand of "members" if a member has that name, such as "list".
+// The command line then lists that member, as it did before there were subcommands.
+func commandAsMember(ctx context.Context, cl *client.Client, fs *flag.FlagSet) []string {
+	_, word, ok := strings.Cut(fs.Name(), " ")
+	if !ok {
+		return nil
+	}
+	members, _ := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Name: word, NoServices: true}) // the next request reports a failure
+	return memberNames(members)
 }
 
 var optionLike = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^--?[A-Za-z][\w-]*(=|$)`) })

@@ -27,7 +27,7 @@ func failoverCommand() *command {
 		help: `Manage the rules that send the clients of a service to another site while too few local instances
 are healthy. They apply to NAME.query in DNS, to /v1/query/NAME/execute, and to services with failover
 in gossip-lbsync and Terraform. NAME.service stays local. Rules reach all members of this site.`,
-		subs: []*command{failoverCheckCommand(), failoverDeleteCommand(), failoverListCommand(), failoverSetCommand()},
+		subs: []*command{failoverCheckCommand(), failoverListCommand(), failoverRemoveCommand(), failoverSetCommand()},
 	}
 }
 
@@ -96,7 +96,8 @@ func ruleSites(rule api.FailoverRule) string {
 
 func failoverListCommand() *command {
 	return &command{
-		name:     "failover list",
+		name:     "failover ls",
+		was:      "list",
 		args:     onlyOptions,
 		synopsis: "List the rules, and the services that are in another site",
 		help:     "List the rules, and the services whose clients this agent sends to another site now.\nIf a rule has problems, print a warning.",
@@ -210,9 +211,10 @@ func activeFailover(ctx context.Context, cl *client.Client, name string) (*api.F
 	return nil, err
 }
 
-func failoverDeleteCommand() *command {
+func failoverRemoveCommand() *command {
 	return &command{
-		name:     "failover delete",
+		name:     "failover rm",
+		was:      "delete",
 		args:     "[options] service|'*'",
 		synopsis: "Delete the rule of a service",
 		help:     "Delete the rule of a service. Its clients then get the local instances, unless there is a rule for '*'.",

@@ -33,19 +33,25 @@ func keysCommand() *command {
 		name:     "keys",
 		args:     onlyOptions,
 		synopsis: "List and change the encryption keys of the cluster",
-		help: `List or change the keys that encrypt gossip. To replace a key, -install the new key, -use it, then
--remove the old key.
+		help: `List or change the keys that encrypt gossip. To replace a key, install the new key, use it, then
+delete the old key with rm. The options -list, -install, -use and -remove do the same, as in Serf.
 
 Give all members a keyring file first (see 'gossip keys init -h'). A member without a keyring file
 returns to its old key after a restart, and is then locked out.
 
-If a member would lose contact with the cluster, -use and -remove change nothing and list the
+If a member would lose contact with the cluster, use and rm change nothing and list the
 member. This is the case if it has failed, does not have the key, or has no keyring file. Members
 that left are ignored. Serf members do not report whether they have a keyring file, so there is
 only a warning for them.
 
 If a member reports an error or does not answer, the exit code is 1.`,
-		subs: []*command{keysInitCommand()},
+		subs: []*command{
+			keysInitCommand(),
+			keysChangeCommand("install", keyOperations[0], "Install a key on all members, so that they can decrypt with it"),
+			keysListCommand(),
+			keysChangeCommand("rm", keyOperations[2], "Delete a key on all members; it must not be the primary key"),
+			keysChangeCommand("use", keyOperations[1], "Make all members encrypt with a key; install it first"),
+		},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			keys := make([]string, len(keyOperations))
@@ -53,7 +59,7 @@ If a member reports an error or does not answer, the exit code is 1.`,
 				fs.StringVar(&keys[i], op.flag, "", op.help)
 			}
 			list := fs.Bool("list", false, "list the keys and how many members have each")
-			force := fs.Bool("force", false, "change keys even if members lose contact with the cluster")
+			force := fs.Bool("force", false, forceKeysUsage)
 			return func(ctx context.Context, args []string) error {
 				var chosen []int
 				for i, key := range keys {
@@ -67,7 +73,7 @@ If a member reports an error or does not answer, the exit code is 1.`,
 				}
 				switch {
 				case n == 0:
-					return usagef("give one of -install, -use, -remove, or -list")
+					return usagef("give a command: ls, install, use, rm or init")
 				case n > 1:
 					return usagef("only one of -install, -use, -remove, or -list allowed")
 				}
@@ -76,6 +82,40 @@ If a member reports an error or does not answer, the exit code is 1.`,
 						return c.listKeys(ctx, cl, *r.format)
 					}
 					change := keyChange{cli: c, cl: cl, form: *r.format, op: keyOperations[chosen[0]], key: keys[chosen[0]], force: *force}
+					return change.run(ctx)
+				})
+			}
+		},
+	}
+}
+
+const forceKeysUsage = "change keys even if members lose contact with the cluster"
+
+func keysListCommand() *command {
+	return &command{
+		name: "keys ls", args: onlyOptions, synopsis: "List the keys and how many members have each",
+		help: "List the keys and how many members have each. If a member does not answer, the exit code is 1.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r := c.requestFlags(fs)
+			return func(ctx context.Context, _ []string) error {
+				return r.with(ctx, func(cl *client.Client) error { return c.listKeys(ctx, cl, *r.format) })
+			}
+		},
+	}
+}
+
+func keysChangeCommand(name string, op keyOperation, synopsis string) *command {
+	return &command{
+		name: "keys " + name, args: "[options] KEY", synopsis: synopsis,
+		help: synopsis + ".\n'gossip help keys' describes how to replace a key, and when a change is refused.",
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, force := c.requestFlags(fs), fs.Bool("force", false, forceKeysUsage)
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return usagef("give one key")
+				}
+				return r.with(ctx, func(cl *client.Client) error {
+					change := keyChange{cli: c, cl: cl, form: *r.format, op: op, key: args[0], force: *force}
 					return change.run(ctx)
 				})
 			}

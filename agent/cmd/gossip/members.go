@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -15,10 +16,11 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 )
 
 func membersCommand() *command {
-	return &command{
+	cmd := &command{
 		name:     "members",
 		args:     "[options] [name ...]",
 		synopsis: "List the members of the cluster",
@@ -32,7 +34,7 @@ Regular expressions must match the whole value.`,
 			detailed := fs.Bool("detailed", false, "also show versions, services, and why a member is not alive or not used")
 			name := fs.String("name", "", "`REGEXP`: show only members with these names")
 			role := fs.String("role", "", "deprecated: use -tag role=`REGEXP`")
-			status := fs.String("status", "", "`REGEXP`: show only members with these statuses: alive, leaving, left, failed")
+			status := fs.String("status", "", "`REGEXP`: show only members with these statuses: "+strings.Join(memberStatuses, ", "))
 			fs.Var(tags, "tag", "`KEY=REGEXP`: show only members with this tag; if repeated, all must match")
 			return func(ctx context.Context, names []string) error {
 				if *role != "" {
@@ -40,33 +42,78 @@ Regular expressions must match the whole value.`,
 					tags["role"] = *role
 				}
 				return r.with(ctx, func(cl *client.Client) error {
-					members, err := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name, NoServices: !*detailed})
-					if err != nil {
-						return failed("Error retrieving members", err)
-					}
-					members, missing := selectMembers(members, names)
-					var versions map[string]string
-					if *detailed {
-						c.noteScope(ctx, cl, "services")
-						versions = c.askVersions(ctx, cl, members)
-					}
-					switch {
-					case *r.format == formatJSON:
-						err = c.printJSON(membersJSON(members, *detailed, versions))
-					case len(members) == 0 && len(names) > 0:
-					case *detailed:
-						err = c.printf("%s\n", c.detailsText(members, versions, time.Now()))
-					default:
-						err = c.printf("%s\n", c.membersText(members))
-					}
-					if err == nil && len(missing) > 0 {
-						err = fmt.Errorf("no such member: %s ('gossip members' without options and names lists all)", strings.Join(missing, ", "))
-					}
-					return err
+					req := api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name, NoServices: !*detailed}
+					return r.showMembers(ctx, cl, req, append(commandAsMember(ctx, cl, fs), names...))
 				})
 			}
 		},
 	}
+	cmd.subs = []*command{asList(cmd, "List the members; this is the default"), membersRemoveCommand()}
+	return cmd
+}
+
+var memberStatuses = []string{api.StatusAlive, api.StatusLeaving, api.StatusLeft, api.StatusFailed}
+
+// showMembers prints the members that match a request, and that have one of the names if there are any.
+func (r request) showMembers(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest, names []string) error {
+	c, detailed := r.cli, !req.NoServices
+	members, err := cl.MembersFiltered(ctx, req)
+	if err != nil {
+		return failed("Error retrieving members", err)
+	}
+	known := memberNames(members)
+	members, missing := selectMembers(members, names)
+	var versions map[string]string
+	if detailed {
+		c.noteScope(ctx, cl, "services")
+		versions = c.askVersions(ctx, cl, members)
+	}
+	switch {
+	case *r.format == formatJSON:
+		err = c.printJSON(membersJSON(members, detailed, versions))
+	case len(members) == 0 && len(names) > 0:
+	case detailed:
+		err = c.printf("%s\n", c.detailsText(members, versions, time.Now()))
+	default:
+		err = c.printf("%s\n", c.membersText(members))
+	}
+	if len(known) == 0 {
+		c.notef("%s", noMatchText(req))
+	}
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("no such member: %s%s ('gossip members' without options and names lists all)",
+			strings.Join(missing, ", "), suggestMember(names, known))
+	}
+	return err
+}
+
+// noMatchText explains why no member matches a request.
+func noMatchText(req api.MembersFilteredRequest) string {
+	if status, err := regexp.Compile("^(?:" + req.Status + ")$"); err == nil && req.Status != "" && !slices.ContainsFunc(memberStatuses, status.MatchString) {
+		return fmt.Sprintf("there is no status %q; the statuses are %s", req.Status, strings.Join(memberStatuses, ", "))
+	}
+	if req.Name == "" && len(req.Tags) == 0 {
+		return fmt.Sprintf("no member has the status %q", req.Status)
+	}
+	return "no member matches; each expression must match a whole value"
+}
+
+func memberNames(members []api.Member) []string {
+	names := make([]string, len(members))
+	for i, m := range members {
+		names[i] = m.Name
+	}
+	return names
+}
+
+// suggestMember is flags.Suggest for the first name that is not known.
+func suggestMember(names, known []string) string {
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return flags.Suggest(name, known)
+		}
+	}
+	return ""
 }
 
 // listMembers returns all members without their registered services.

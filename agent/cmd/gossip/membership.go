@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 )
 
 func joinCommand() *command {
@@ -98,12 +99,8 @@ seconds.`,
 					return usagef("a node name must be specified to force leave")
 				}
 				return r.run(ctx, "Error force leaving", func(cl *client.Client) (any, string, error) {
-					members, err := listMembers(ctx, cl)
-					if err != nil {
+					if _, err := findMember(ctx, cl, args[0]); err != nil {
 						return nil, "", err
-					}
-					if _, missing := selectMembers(members, args); len(missing) > 0 {
-						return nil, "", fmt.Errorf("no such member: %s ('gossip members' lists all)", missing[0])
 					}
 					return map[string]any{"node": args[0], "pruned": *prune}, "", cl.ForceLeave(ctx, args[0], *prune)
 				})
@@ -112,28 +109,56 @@ seconds.`,
 	}
 }
 
-func tagsCommand() *command {
+func membersRemoveCommand() *command {
 	return &command{
-		name:     "tags",
-		args:     onlyOptions,
-		advice:   ": give each tag its own -set or -delete",
-		synopsis: "Change the tags of the agent",
-		help:     `Change the tags of a running agent. -delete is applied before -set.`,
+		name:     "members rm",
+		args:     "[options] name",
+		synopsis: "Delete a member that has failed or left",
+		help: `Delete a member that will not come back from the list of all members. They then stop trying to
+reconnect. To delete a live member, run 'gossip leave' on its host first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			set, del := tagMap{}, stringList{}
-			fs.Var(set, "set", "`KEY=VALUE`: tag to create or change; may be repeated")
-			fs.Var(&del, "delete", "`KEY`: tag to delete; may be repeated")
 			return func(ctx context.Context, args []string) error {
-				if len(set) == 0 && len(del) == 0 {
-					return usagef("give at least one -set or -delete")
-				}
-				return r.run(ctx, "Error setting tags", func(cl *client.Client) (any, string, error) {
-					return map[string]any{"set": set, "deleted": del}, "Successfully updated agent tags\n", cl.UpdateTags(ctx, set, del)
+				return r.with(ctx, func(cl *client.Client) error {
+					if named := commandAsMember(ctx, cl, fs); len(named) > 0 {
+						c.notef("a member is named %q, so this command lists members; to delete one, run 'gossip force-leave -prune'", named[0])
+						return r.showMembers(ctx, cl, api.MembersFilteredRequest{NoServices: true}, append(named, args...))
+					}
+					if len(args) != 1 || args[0] == "" {
+						return usagef("name one member")
+					}
+					if err := removeMember(ctx, cl, args[0]); err != nil {
+						return failed("Error deleting the member", err)
+					}
+					return c.print(*r.format, map[string]any{"node": args[0], "pruned": true}, "Deleted the member "+clean(args[0])+"\n")
 				})
 			}
 		},
 	}
+}
+
+func removeMember(ctx context.Context, cl *client.Client, name string) error {
+	m, err := findMember(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	if m.Status == api.StatusAlive {
+		return fmt.Errorf("%q is alive, and would rejoin; run 'gossip leave' on its host first", name)
+	}
+	return cl.ForceLeave(ctx, name, true)
+}
+
+// findMember returns the member of that name, or an error for the user.
+func findMember(ctx context.Context, cl *client.Client, name string) (api.Member, error) {
+	members, err := listMembers(ctx, cl)
+	if err != nil {
+		return api.Member{}, err
+	}
+	names := memberNames(members)
+	if i := slices.Index(names, name); i >= 0 {
+		return members[i], nil
+	}
+	return api.Member{}, fmt.Errorf("no such member: %q%s ('gossip members' lists all)", name, flags.Suggest(name, names))
 }
 
 // warnOfLastCopy warns if the agent reaches no other member, but has lost some. These can lack its latest

@@ -230,11 +230,7 @@ func TestResolveOfADottedNode(t *testing.T) {
 // TestHelpOfEveryCommand checks the format of all help texts, such as the length of the lines.
 func TestHelpOfEveryCommand(t *testing.T) {
 	t.Parallel()
-	all := commands()
-	if !slices.IsSortedFunc(all, func(a, b *command) int { return strings.Compare(a.name, b.name) }) {
-		t.Error("the commands are not sorted by name")
-	}
-	for _, cmd := range all {
+	for _, cmd := range commands() {
 		var b strings.Builder
 		c := &cli{stdout: &b, stderr: io.Discard, getenv: func(string) string { return "" }}
 		if code := c.run(context.Background(), []string{"help", cmd.name}); code != 0 {

@@ -32,12 +32,12 @@ the results to all nodes. DNS, load balancers and Terraform use these results.
 Define services in configuration files, or register them with 'gossip service register'.`,
 		subs: []*command{
 			serviceCheckCommand(),
-			serviceDeregisterCommand(),
 			serviceDrainCommand(),
 			serviceForgetBalancerCommand(),
 			serviceListCommand(),
 			serviceMaintenanceCommand(),
 			serviceRegisterCommand(),
+			serviceRemoveCommand(),
 			serviceShowCommand(),
 			serviceUndampCommand(),
 			serviceUpdateCommand(),
@@ -56,7 +56,7 @@ files (HCL or JSON). The registration survives a restart of the agent.
 If a registered service has the same ID, it is replaced. To change a service of a configuration
 file, edit that file.
 
-With -external, the service belongs to no member and stays until it is deregistered, at any agent.
+With -external, the service belongs to no member and stays until 'gossip service rm', at any agent.
 Use it for a managed database, for example. It needs an address, and has no checks.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
@@ -169,9 +169,10 @@ func oneService(path string) error {
 	return fmt.Errorf("%s must have one service and nothing else; the agent reads larger files with -config-file", path)
 }
 
-func serviceDeregisterCommand() *command {
+func serviceRemoveCommand() *command {
 	return &command{
-		name:     "service deregister",
+		name:     "service rm",
+		was:      "deregister",
 		args:     "[options] id",
 		synopsis: "Delete a registered service",
 		help: `Delete a service that was registered at run time, and its checks. To delete a service of a

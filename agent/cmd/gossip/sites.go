@@ -16,7 +16,7 @@ import (
 )
 
 func sitesCommand() *command {
-	return &command{
+	cmd := &command{
 		name:     "sites",
 		args:     onlyOptions,
 		synopsis: "List the other sites and their gateways",
@@ -28,7 +28,6 @@ trip, and gateways. The gateway that writes the copy has a *. Problems follow wi
   down   there is no copy, or it is too old; questions about the site get an error
 
 If a failover rule has problems, print a warning. If a site is not up, the exit code is 1.`,
-		subs: []*command{sitesAcceptCommand(), sitesForgetCommand()},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -43,6 +42,8 @@ If a failover rule has problems, print a warning. If a site is not up, the exit 
 			}
 		},
 	}
+	cmd.subs = []*command{sitesAcceptCommand(), asList(cmd, "List the other sites; this is the default"), sitesRemoveCommand()}
+	return cmd
 }
 
 func (st style) sitesText(resp api.SitesResponse) string {
@@ -85,9 +86,10 @@ func (st style) sitesText(resp api.SitesResponse) string {
 	return text
 }
 
-func sitesForgetCommand() *command {
+func sitesRemoveCommand() *command {
 	return &command{
-		name:     "sites forget",
+		name:     "sites rm",
+		was:      "forget",
 		args:     "[options] site",
 		synopsis: "Delete the copy of a site whose gateways are gone",
 		help: `Delete a site on all members. This is needed only if a gateway was shut down for good. Otherwise
