@@ -339,7 +339,7 @@ func (m *Member) view(self Local) api.Finding {
 func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
 	if l.Unready != "" {
-		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Text: l.Unready, Remedy: `see "Not ready" in docs/failures.md`})
+		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Text: l.Unready, Remedy: `see "Not ready" in docs/troubleshooting.md`})
 	}
 	if l.Unfounded != "" {
 		cause, remedy, _ := strings.Cut(l.Unfounded, "; ")

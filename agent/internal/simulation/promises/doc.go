@@ -5,7 +5,32 @@
 // DNS, HTTP and RPC, and compares them and the runs of its handlers with a model. The model knows only
 // what clients did, what the agents confirmed, and which faults occurred. It shares no code with the
 // agent. The last digit of a seed selects a generator, and -generator NAME overrides that. Half of the
-// seeds use the default intervals.
+// seeds use the default intervals. These are the shares of the seeds:
+//
+//   - 30 %, procedures: hosts and seeds are added, removed, rebuilt, replaced and moved, and get new
+//     addresses, names and keys. Writes, new hosts and kills come at the worst moment, steps are
+//     forgotten, and keys are wrong. Operators adopt, merge and join.
+//   - 20 %, services with ttl and HTTP checks: hosts are switched off one by one or at once, the gossip
+//     port is closed, and primaries return as standbys.
+//   - 20 %, entries and events: addresses are reused, stores are full, and hosts are away for weeks.
+//   - 20 %, good and bad rollouts of one key: hosts have up to six checks, with standbys, warnings,
+//     long intervals, new IDs and missing handlers. Operators pause, approve, abort, repeat, undo,
+//     freeze, protect, overwrite, drain and scale in, and a shared database fails.
+//   - 10 %, two sites of three agents with failover rules: gateways, links, racks and sites fail.
+//
+// The test leaves some things out:
+//
+//   - It records scripts instead of running them, and simulates service ports and check results.
+//     While agents run, it simulates days by advancing only their wall clocks.
+//   - It kills an agent only while that waits, not in the middle of a save. It sends no events to
+//     Serf agents.
+//   - Rollouts have no load balancers. The gate and the order of waves are checked for members that no
+//     fault has concerned, and the reasons for a pause or rollback in seeds without faults.
+//   - Sites have no TLS.
+//   - Procedures have no new host names, cloned images or earlier releases. Their model does not read
+//     the IDs of stores: it follows each entry, also into the files that are set aside.
+//   - Only procedures have a cluster with several stores. The other seeds give their cluster a name
+//     if a new host could be written to before it has met the others.
 //
 // A waiver may use only the steps of clients and operators, the faults and the bounds. What an agent
 // reports can add to its duties, and "not ready" needs a cause among the faults. losses_test.go derives
