@@ -39,16 +39,16 @@ type webCluster struct {
 // testStorm returns a test of a bad deploy in a small or a large cluster.
 func testStorm(large bool) func(*bench) error {
 	return func(b *bench) error {
-		n, share := b.set.small, 0.4
+		n, cost, end := b.set.small, relative(0.3, consul), atMost(22)
 		if large {
-			n, share = b.set.large, 0.8
+			n, cost, end = b.set.large, relative(0.5, consul), relative(1, consul)
 		}
 		return inTurn(b.withConsul(agentKind{data: true, dns: true, http: true, failures: true}), func(kind agentKind) error {
 			c, err := b.startWeb(kind, n)
 			if err == nil {
 				defer c.stop()
 				defer c.client.CloseIdleConnections()
-				err = inTurn([]func() error{c.fill, c.oneChange, c.readCost, func() error { return c.storm(share) }},
+				err = inTurn([]func() error{c.fill, c.oneChange, c.readCost, func() error { return c.storm(cost, end) }},
 					func(step func() error) error { return step() })
 			}
 			if err != nil {
@@ -217,8 +217,8 @@ func (c *webCluster) readCost() error {
 	return err
 }
 
-// storm changes all checks again and again. share is the target for the processor time.
-func (c *webCluster) storm(share float64) error {
+// storm changes all checks again and again. The targets are for its processor time and its end.
+func (c *webCluster) storm(cost, end target) error {
 	const step = stormTurn / stormChecks
 	var wrong atomic.Int64
 	var began time.Time
@@ -246,14 +246,14 @@ func (c *webCluster) storm(share float64) error {
 	if err != nil {
 		return err
 	}
-	c.add(c.row("storm, processor time of all"), "s", relative(share, consul), used.Seconds())
+	c.add(c.row("storm, processor time of all"), "s", cost, used.Seconds())
 	c.add(c.row("wrong or failed answers about another service"), "", atMost(0), float64(wrong.Load()))
 	if c.kind.failures {
 		during := len(c.failuresSince(began))
 		c.add(c.row("members marked as failed"), "", atMost(0), float64(during))
 		c.add(c.row("the same before the storm, when all start at once"), "", target{}, float64(len(c.failuresSince(time.Time{}))-during))
 	}
-	c.add(c.row("all have the last change, from the start of the storm"), "s", atMost(22), took.Seconds())
+	c.add(c.row("all have the last change, from the start of the storm"), "s", end, took.Seconds())
 	return c.allPass()
 }
 
