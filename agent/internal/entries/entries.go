@@ -205,7 +205,7 @@ const tickInterval = 10 * time.Second
 
 func (s *Store) tick(time.Time) {
 	s.kv.Expire(s.cfg.Now())
-	if !s.followers.loading.Load() {
+	if !s.followers.loading.Load() && !s.replicator.collector.isBusy() { // else the file has its own pace
 		s.save()
 	}
 	stats := s.Stats()

@@ -215,7 +215,7 @@ const (
 // for unusedDelay, or until the next query, which waits for them.
 const (
 	unusedTime  = 10 * time.Second
-	unusedDelay = 5 * time.Second
+	unusedDelay = 30 * time.Second
 )
 
 // follow applies each new view.

@@ -30,6 +30,18 @@ func (u *Unsaved) OnlyReserved() bool {
 	return true
 }
 
+// OnlyInstancesUnsaved reports whether all changes that the file lacks are of the pace InRounds.
+func (s *Store) OnlyInstancesUnsaved() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for key := range s.unsaved.Keys {
+		if KindOf(key).Pace != InRounds {
+			return false
+		}
+	}
+	return !s.unsaved.Reset
+}
+
 // touch does nothing in a store without a file.
 func (u *Unsaved) touch(key string) {
 	if _, known := u.Keys[key]; !known && u.Keys != nil {

@@ -35,6 +35,9 @@ const (
 	// stormPause follows saves of at least stormKeys entries within that time, all of them of agents.
 	// These change often, and their writers have them, too.
 	stormPause, stormKeys = 3 * time.Second, 16
+	// The pause is repeated up to maxPauses times while it brings stormKeys changes, all of instances.
+	// Each save would be outdated at once, and saves took a tenth of the processor time of a storm.
+	maxPauses = 10
 	// Time between attempts to write after a failure. It doubles with each.
 	firstRetry = time.Second
 	lastRetry  = 10 * time.Second
@@ -267,7 +270,8 @@ func (f *File) collect(ctx context.Context) {
 	f.writing.Lock()
 	pauseEnd := f.pauseEnd
 	f.writing.Unlock()
-	for delays := 1; ; delays++ {
+	storm := time.Now().Before(pauseEnd)
+	for delays, pauses := 1, 1; ; {
 		before := f.cfg.Store.Changes()
 		select {
 		case <-time.After(max(batchDelay, time.Until(pauseEnd))):
@@ -276,8 +280,12 @@ func (f *File) collect(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		flood := f.cfg.Store.Changes()-before >= floodChanges && delays < maxDelays
-		if !flood && (f.cfg.Loading == nil || !f.cfg.Loading()) {
+		switch changes := f.cfg.Store.Changes() - before; {
+		case storm && changes >= stormKeys && pauses < maxPauses && f.cfg.Store.OnlyInstancesUnsaved():
+			pauseEnd, pauses = time.Now().Add(stormPause), pauses+1
+		case changes >= floodChanges && delays < maxDelays, f.cfg.Loading != nil && f.cfg.Loading():
+			delays++
+		default:
 			return
 		}
 	}
