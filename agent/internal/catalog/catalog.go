@@ -79,7 +79,9 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 		c.dropExpired(changed)
 		changed.flush()
 	} else {
-		slices.SortStableFunc(changes, func(a, b *kv.Entry) int { return strings.Compare(a.Key, b.Key) })
+		slices.SortFunc(changes, func(a, b *kv.Entry) int {
+			return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
+		})
 	}
 	for _, e := range changes {
 		node, id, ok := serviceOwner(e.Key)

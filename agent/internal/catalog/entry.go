@@ -73,12 +73,22 @@ const stateStart = `,"weight":`
 
 // put returns the write of an entry. If only its state changes, the definition is not sent again.
 func put(key string, value []byte) kv.Write {
-	return kv.Write{Key: key, Value: value, Stable: max(0, bytes.LastIndex(value, []byte(stateStart)))}
+	return kv.Write{Key: key, Value: value, Stable: max(0, stateIndex(value))}
+}
+
+// stateIndex returns the position of the last stateStart, or -1. bytes.LastIndex took a seventh of the
+// time for a change.
+func stateIndex(value []byte) int {
+	for end := len(value); ; {
+		if end = bytes.LastIndexByte(value[:end], ','); end < 0 || bytes.HasPrefix(value[end:], []byte(stateStart)) {
+			return end
+		}
+	}
 }
 
 // Parse reads and validates the entry of an instance.
 func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
-	at := bytes.LastIndex(value, []byte(stateStart))
+	at := stateIndex(value)
 	if at < 0 {
 		return parseInstance(id, value)
 	}

@@ -303,15 +303,17 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 	if m.Own != nil {
 		own = new(*m.Own) // m.Own would keep old versions of the member's instances
 	}
-	tagged := nodeAddresses(m)
-	if old != nil {
-		if old.external == nil && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta) && maps.Equal(tagged, old.shape.TaggedAddresses) {
-			sameChecks := own == old.own || own != nil && old.own != nil && own.Equal(*old.own)
-			if output == old.check.Output && member.Flapping == old.member.Flapping && slices.Equal(member.Down, old.member.Down) && sameChecks {
-				return old
-			}
-			modify = old.shape.ModifyIndex
+	sameNode := old != nil && old.external == nil && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta)
+	if sameNode && output == old.check.Output && member.Flapping == old.member.Flapping && slices.Equal(member.Down, old.member.Down) {
+		if own == old.own || own != nil && old.own != nil && own.Equal(*old.own) { // own has the tagged addresses
+			return old
 		}
+	}
+	tagged := nodeAddresses(m)
+	if sameNode && maps.Equal(tagged, old.shape.TaggedAddresses) {
+		modify = old.shape.ModifyIndex
+	}
+	if old != nil {
 		create = old.shape.CreateIndex
 	}
 	return &host{
