@@ -64,6 +64,7 @@ func (a *Agent) openKV() error {
 	}
 	replicator := a.kv.Replicator()
 	a.cluster.HandleEntries(replicator.Receive)
+	a.cluster.HandleDirectEntries(replicator.CollectDirect)
 	a.cluster.Handle(peer.KindCompare, replicator.AnswerUnnamed)
 	a.cluster.Handle(peer.KindCompareIn, replicator.AnswerIn)
 	a.cluster.Handle(peer.KindComparePublic, replicator.AnswerPublic)

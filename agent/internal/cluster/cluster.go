@@ -113,6 +113,7 @@ type Cluster struct {
 	eventRepair   *eventRepair
 	entryRepair   *antientropy.Repairer[string]
 	entryMessage  func(raw []byte)
+	directEntry   func(raw []byte) bool
 	metricNames   metricNames
 	replacing     atomic.Bool // this agent announces its new address
 	lostAddress   atomic.Pointer[netip.Addr]

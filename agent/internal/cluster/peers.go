@@ -53,6 +53,9 @@ func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 // HandleEntries registers the handler for messages of PushEntry, which must not block. Call it before Listen.
 func (c *Cluster) HandleEntries(h func(raw []byte)) { c.entryMessage = h }
 
+// HandleDirectEntries registers gossip.Config.DirectEntry. Call it before Listen.
+func (c *Cluster) HandleDirectEntries(h func(raw []byte) bool) { c.directEntry = h }
+
 // EntryRepairs returns the queue of members whose entries differ. It also wakes its reader when changes
 // may be missing: members have joined, or no packets arrive.
 func (c *Cluster) EntryRepairs() *antientropy.Repairer[string] { return c.entryRepair }

@@ -117,6 +117,7 @@ func (c *Cluster) newGossip() error {
 		Dialed:        dialed,
 		PeerMessage:   c.peers.Receive,
 		Entry:         func(raw []byte) { c.entryMessage(raw) },
+		DirectEntry:   func(raw []byte) bool { return c.directEntry != nil && c.directEntry(raw) },
 		Recognize:     recognize,
 		Tried:         c.joinTried,
 		Resolve:       c.seeds.resolveForJoin,

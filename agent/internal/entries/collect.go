@@ -46,6 +46,9 @@ type collector struct {
 	busy                  bool      // rounds are running
 	othersChange          time.Time // when an entry of another member last changed
 	received, unsent, own batch     // unsent has the entries of other members
+	// direct has received entries that need no forwarding. Each arrives once, and in their order of
+	// arrival, those of one writer are neighbours in the store.
+	direct []*kv.Entry
 }
 
 // batch has the newest version of entries, by key.
@@ -109,6 +112,32 @@ func (c *collector) receive(e *kv.Entry) (kept bool) {
 	return c.busy
 }
 
+// receiveDirect is receive for an entry that its writer has sent to all members.
+func (c *collector) receiveDirect(e *kv.Entry) (kept bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if kept = c.busy && len(c.direct) < maxCollected; kept {
+		c.direct = append(c.direct, e)
+	}
+	return kept
+}
+
+func (c *collector) takeDirect() (taken []*kv.Entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	taken, c.direct = c.direct, nil
+	return taken
+}
+
+// countDirect adds new entries of takeDirect to the load.
+func (c *collector) countDirect(changes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.count(changes); changes > 0 {
+		c.othersChange = c.measured
+	}
+}
+
 func (c *collector) take(from *batch, n int) []*kv.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +148,7 @@ func (c *collector) take(from *batch, n int) []*kv.Entry {
 func (c *collector) end() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.count(0) <= calmRate && len(c.received)+len(c.unsent)+len(c.own) == 0 {
+	if c.count(0) <= calmRate && len(c.received)+len(c.direct)+len(c.unsent)+len(c.own) == 0 {
 		c.busy, c.received, c.unsent, c.own, c.ended = false, nil, nil, nil, time.Now()
 	}
 	return !c.busy
@@ -232,7 +261,8 @@ func (rep *Replicator) rounds() {
 	defer pause.Stop()
 	var ownDue <-chan time.Time // nil: in each round
 	for due := time.Now(); ; {
-		rep.Spread(rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), c.take(&c.received, maxCollected)...))...)
+		c.countDirect(len(rep.merge(c.takeDirect()...)))
+		rep.Spread(rep.merge(c.take(&c.received, maxCollected)...)...)
 		rep.pushTogether(c.take(&c.unsent, roundSize), false)
 		if ownDue == nil {
 			own := c.take(&c.own, roundSize)

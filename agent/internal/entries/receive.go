@@ -58,6 +58,16 @@ func (rep *Replicator) Receive(raw []byte) {
 	}
 }
 
+// CollectDirect takes a message that its writer has sent to all members, if the entry can wait for a
+// round. Otherwise it reports false, and the message is for Receive.
+func (rep *Replicator) CollectDirect(raw []byte) bool {
+	if !rep.collector.isBusy() {
+		return false
+	}
+	r, err := rep.decode(raw)
+	return err == nil && r.from == "" && inRounds(r.Entry) && rep.collector.receiveDirect(r.Entry)
+}
+
 func (rep *Replicator) decode(raw []byte) (r received, err error) {
 	if r.Entry, r.from, err = kv.DecodeMessage(raw); err != nil {
 		return r, err
@@ -72,6 +82,11 @@ func (rep *Replicator) decode(raw []byte) (r received, err error) {
 		r.from = r.Writer // an earlier release names neither its store nor itself
 	}
 	return r, err
+}
+
+// merge merges pushed entries that are public, and returns the new ones.
+func (rep *Replicator) merge(entries ...*kv.Entry) []*kv.Entry {
+	return rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), entries...))
 }
 
 // mergeBound merges an entry of an operator if it is of this store.
@@ -108,7 +123,7 @@ func (rep *Replicator) mergeReceived() {
 				rep.cfg.Repairs.Wake()
 			case inRounds(e) && rep.collector.receive(e): // rounds have begun since
 			default:
-				rep.Spread(rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), e))...)
+				rep.Spread(rep.merge(e)...)
 			}
 		}
 	}

@@ -341,6 +341,34 @@ func TestStorm(t *testing.T) {
 	}
 }
 
+// TestDirectEntries: during rounds, an entry that its writer has sent to all members is merged, and
+// not forwarded. At other times it takes the usual way.
+func TestDirectEntries(t *testing.T) {
+	test(t, 3, 0, func(t *testing.T, c *fleet) {
+		time.Sleep(30 * time.Second)
+		const key = kv.ServicePrefix + "x/web"
+		writer := kv.New(kv.Config{Writer: "x"})
+		written, err := writer.WriteReserved(time.Now(), kv.Write{Key: key, Value: []byte("{}")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, msg := c.agents[0], written[0].AppendMessage(nil, "x", 1300)
+		if a.sync.replicator.CollectDirect(msg) {
+			t.Error("a single change waits for a round")
+		}
+		for i := range 100 {
+			a.report(t, i%10, i)
+		}
+		if a.sync.replicator.CollectDirect(msg[:len(msg)-1]) || !a.sync.replicator.CollectDirect(msg) {
+			t.Error("during rounds, want only the intact message collected")
+		}
+		time.Sleep(500 * time.Millisecond)
+		if here, next := a.store.Get(key), c.agents[1].store.Get(key); here == nil || next != nil {
+			t.Errorf("the receiver has %v, and the next member %v; want the entry, and nil", here, next)
+		}
+	})
+}
+
 // TestImportDuringStorm: entries of users that were not pushed do not wait for the slow comparisons.
 func TestImportDuringStorm(t *testing.T) {
 	const agents, keys = 12, 512 // twice as many as one request pushes

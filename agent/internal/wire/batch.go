@@ -42,7 +42,7 @@ func SplitBatch(raw []byte) ([][]byte, error) {
 	if len(raw) == 0 || Type(raw[0]) != TypeBatch && Type(raw[0]) != TypeDirect {
 		return nil, fmt.Errorf("%w: no batch", ErrBatch)
 	}
-	var msgs [][]byte
+	msgs := make([][]byte, 0, 8)
 	for rest := raw[1:]; len(rest) > 0; {
 		size, n := binary.Uvarint(rest)
 		switch {

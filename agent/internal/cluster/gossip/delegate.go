@@ -61,10 +61,12 @@ func (d *delegate) NotifyMsg(buf []byte) {
 	}
 	var inputs []state.Input
 	for _, raw := range msgs {
-		if !d.seen.receive(raw, by) {
+		entry := wire.Type(raw[0]) == wire.TypeEntry
+		taken := entry && by == routeDirect && d.cfg.DirectEntry != nil && d.cfg.DirectEntry(raw[1:])
+		if taken || !d.seen.receive(raw, by) {
 			continue
 		}
-		if wire.Type(raw[0]) == wire.TypeEntry {
+		if entry {
 			if d.cfg.Entry != nil {
 				d.cfg.Entry(raw[1:])
 			}

@@ -92,6 +92,9 @@ type Config struct {
 	// Entry receives changed entries (package entries). nil drops them. It must neither block nor
 	// keep msg.
 	Entry func(msg []byte)
+	// DirectEntry is called before Entry for a message that its writer sends to all members. If it
+	// reports true, it has taken the message and will not forward it. It may be nil.
+	DirectEntry func(msg []byte) bool
 	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
 	Recognize func(state.Contact) bool
 	// Tried receives the result of each address of a join, with the address as it was given. It may be nil.
