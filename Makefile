@@ -1,6 +1,6 @@
 # Build, test and measure gossip. `make help` lists the targets.
 
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# The number is in agent/buildinfo/VERSION. VERSION=v1.2.3 overrides it.
 COMMIT   ?= $(shell git describe --always --dirty --abbrev=40 --exclude='*' 2>/dev/null)
 FUZZTIME ?= 10s
 SOAKTIME ?= 10m
@@ -9,7 +9,7 @@ N        ?= 10,30,100,300,1000
 
 # Static binaries without local paths. All builds use these flags, so that they share the compiler
 # cache.
-GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)'
+GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(or $(VERSION),$(shell .ci/version)) -X main.commit=$(COMMIT)'
 
 .PHONY: build
 build: ## Build gossip, gossip-lbsync and terraform-provider-gossip into bin/ (the default)
@@ -21,9 +21,13 @@ demo: build ## Show agents, DNS, HAProxy, Terraform, a rollback and a failure, i
 	@go build -trimpath -o bin/.demo ./examples/demo && exec bin/.demo -bin bin $(if $(filter 1 y yes true,$(KEEP)),-keep)
 
 .PHONY: release
-release: ## Build archives and packages into bin/release/ (VERSION=0.1.0 PLATFORMS=linux/amd64)
+release: ## Build archives and packages into bin/release/ (PLATFORMS=linux/amd64 selects some)
 	rm -rf bin/release
-	GOWORK=off go -C .ci/release run -trimpath . -version '$(VERSION)' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+	GOWORK=off go -C .ci/release run -trimpath . -version '$(or $(VERSION),$(shell .ci/version -release))' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+
+.PHONY: tags
+tags: ## Create the git tags of the releases, for all modules
+	@.ci/tag
 
 .PHONY: test
 test: build ## Test all modules, with real agents, load balancers and DNS servers

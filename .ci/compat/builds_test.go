@@ -23,7 +23,7 @@ const (
 
 // build is a release or the working tree.
 type build struct {
-	name string // short commit, or "tree"
+	name string // number, or "tree"
 	src  string
 	bin  string
 }
@@ -65,8 +65,12 @@ func findBuilds() error {
 	if err != nil {
 		return err
 	}
-	for _, commit := range contentLines(string(list)) {
-		b, err := buildRelease(root, commit)
+	for _, line := range contentLines(string(list)) {
+		number, commit, ok := strings.Cut(line, " ")
+		if !ok {
+			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
+		}
+		b, err := buildRelease(root, number, commit)
 		if err != nil {
 			return err
 		}
@@ -80,11 +84,11 @@ func findBuilds() error {
 }
 
 // buildRelease builds a commit with its own Makefile, unless the cache has it.
-func buildRelease(repository, commit string) (*build, error) {
+func buildRelease(repository, number, commit string) (*build, error) {
 	out, err := exec.Command("git", "-C", repository, "rev-parse", "--verify", commit+"^{commit}").CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("release %s of .ci/releases is not in the history of %s; "+
-			"use a full clone, or run 'git fetch --unshallow' (%w: %s)", commit, repository, err, out)
+			"use a full clone, or run 'git fetch --unshallow' (%w: %s)", number, repository, err, out)
 	}
 	commit = strings.TrimSpace(string(out))
 	cache, err := os.UserCacheDir()
@@ -92,7 +96,7 @@ func buildRelease(repository, commit string) (*build, error) {
 		return nil, err
 	}
 	dir := filepath.Join(cache, "gossip", "release-"+commit)
-	b := &build{commit[:7], dir, filepath.Join(dir, "bin")}
+	b := &build{number, dir, filepath.Join(dir, "bin")}
 	if _, err := os.Stat(dir); err == nil {
 		return b, nil
 	}
@@ -102,12 +106,16 @@ func buildRelease(repository, commit string) (*build, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(partial)
+	version := "v" + number
+	if number == "0.3.0" {
+		version = commit[:7] // as in a clone without tags; its agents report this to other members
+	}
 	archive := filepath.Join(partial, "source.tar")
 	for _, args := range [][]string{
 		{"git", "-C", repository, "archive", "-o", archive, commit},
 		{"tar", "-xf", archive},
 		{"rm", archive},
-		{"make", "build", "VERSION=" + b.name, "COMMIT=" + commit},
+		{"make", "build", "VERSION=" + version, "COMMIT=" + commit},
 	} {
 		cmd := exec.Command(args[0], args[1:]...)
 		cmd.Dir, cmd.Env = partial, goEnv(partial)
@@ -136,7 +144,7 @@ func own(path ...string) string {
 func TestMissingHistory(t *testing.T) {
 	dir := t.TempDir()
 	must(t, exec.Command("git", "init", dir).Run())
-	if _, err := buildRelease(dir, releases[0].name); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+	if _, err := buildRelease(dir, releases[0].name, strings.Repeat("1", 40)); err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("got %v, want the advice to fetch the history", err)
 	}
 }

@@ -37,6 +37,20 @@ func TestMixedClients(t *testing.T) {
 	}
 }
 
+// TestMembersShowNumbers requires the number of each release that reports its version.
+func TestMembersShowNumbers(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases {
+		want := "v" + release.name
+		if release.name == "0.1.0" || release.name == "0.2.0" {
+			want = "earlier"
+		}
+		parallel(t, release.name, func(t *testing.T) {
+			newCluster(t, nil, tree, release)[0].await("members -detailed -name=n2", "Agent: "+want)
+		})
+	}
+}
+
 // deploy sends an event, and requires the true result of each host. The handler fails on the host
 // that the payload names.
 func deploy(t *testing.T, client *build, through *host, hosts []*host, payload string) {
@@ -164,7 +178,7 @@ func TestMixedCatalog(t *testing.T) {
 			old := first.add("old", release)
 			awaitInstances(t, []*host{old}, writers)
 			for _, status := range []string{"critical", "passing"} {
-				for _, w := range writers[1:] { // 384c772 lists all instances if all are critical
+				for _, w := range writers[1:] { // 0.2.0 lists all instances if all are critical
 					w.cli("service", "check", "service:api", status).ok(t)
 				}
 				awaitInstances(t, []*host{old, first}, map[string][]*host{"critical": writers[:1], "passing": writers}[status])

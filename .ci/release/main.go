@@ -25,7 +25,7 @@ const allPlatforms = "linux/amd64,linux/arm64,linux/armv7,darwin/amd64,darwin/ar
 
 // release is one release that is being built.
 type release struct {
-	version string    // such as 0.1.0
+	version string    // such as 1.2.3
 	commit  string    // ends in -dirty if files have changed since
 	time    time.Time // of the commit; every file in archives and packages has it
 	work    string    // temporary files: programs of each platform, and texts
@@ -33,7 +33,7 @@ type release struct {
 }
 
 func main() {
-	version := flag.String("version", "", "`VERSION`, such as 0.1.0")
+	version := flag.String("version", "", "`VERSION`, such as 1.2.3")
 	out := flag.String("out", "", "empty `DIRECTORY` for the files")
 	platforms := flag.String("platforms", allPlatforms, "comma-separated `LIST` of systems and architectures")
 	flag.Parse()
@@ -56,7 +56,7 @@ var semver = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 func newRelease(version, out string) (*release, error) {
 	r := &release{version: strings.TrimPrefix(version, "v"), out: out}
 	if !semver.MatchString(r.version) {
-		return nil, fmt.Errorf("the version is %q; want one such as 0.1.0: make release VERSION=0.1.0", version)
+		return nil, fmt.Errorf("the version is %q; want one such as 1.2.3 in agent/buildinfo/VERSION, or in VERSION=", version)
 	}
 	if files, err := os.ReadDir(out); err == nil && len(files) > 0 {
 		return nil, fmt.Errorf("%s is not empty", out)

@@ -54,8 +54,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
-	cache, _ := os.UserCacheDir() // without one, the drill of the upgrade is skipped
-	flag.StringVar(&o.earlier, "earlier", filepath.Join(cache, "gossip", "release-"+earlierRelease, "bin"), "directory with the programs to upgrade from")
+	flag.StringVar(&o.earlier, "earlier", builtRelease(earlierRelease), "directory with the programs to upgrade from")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
 	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", "))
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")

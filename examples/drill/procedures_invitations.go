@@ -1,7 +1,10 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -9,7 +12,21 @@ import (
 )
 
 // earlierRelease is the last one without invitations.
-const earlierRelease = "478d30e46f706796b3bb197b82e075a88c89528b"
+const earlierRelease = "0.3.0"
+
+// builtRelease returns the directory into which `.ci/test compat` builds the programs of a release.
+// After an error, that directory does not exist, and the drill of the upgrade is skipped.
+func builtRelease(number string) string {
+	cache, _ := os.UserCacheDir()
+	list, _ := os.ReadFile(".ci/releases")
+	commit := number
+	for line := range strings.Lines(string(list)) {
+		if rest, ok := strings.CutPrefix(line, number+" "); ok {
+			commit = strings.TrimSpace(rest)
+		}
+	}
+	return filepath.Join(cache, "gossip", "release-"+commit, "bin")
+}
 
 func forCuts(f *fleet) {
 	invited(f)

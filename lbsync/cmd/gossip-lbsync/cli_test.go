@@ -72,7 +72,7 @@ func TestUsage(t *testing.T) {
 		{"help", 0, "Usage: gossip-lbsync COMMAND"},
 		{"-h", 0, "Usage: gossip-lbsync COMMAND"},
 		{"run -h", 0, "-log-format"},
-		{"version", 0, "gossip-lbsync v0.0.0-dev"},
+		{"version", 0, "gossip-lbsync " + thisBuild().Version},
 		{"", 64, "no command given; see: gossip-lbsync help"},
 		{"sync", 64, `unknown command "sync"; see: gossip-lbsync help`},
 		{"run -config", 64, "flag needs an argument: -config; see: gossip-lbsync help"},
