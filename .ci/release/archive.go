@@ -26,19 +26,11 @@ func (r *release) archive(p platform) error {
 	entries := []entry{
 		{p.file("gossip"), r.program(p, "gossip"), 0o755},
 		{p.file("gossip-lbsync"), r.program(p, "gossip-lbsync"), 0o755},
-		{"CHANGELOG.md", filepath.Join(root, "CHANGELOG.md"), 0o644},
-		{"LICENSE", filepath.Join(root, "LICENSE"), 0o644},
 		{thirdParty, r.text(thirdParty), 0o644},
 		{"gossip.1", r.text("gossip.1"), 0o644},
 		{"gossip-lbsync.1", r.text("gossip-lbsync.1"), 0o644},
 	}
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil {
-		return err
-	}
-	for _, page := range pages { // messages name them
-		entries = append(entries, entry{"docs/" + filepath.Base(page), page, 0o644})
-	}
+	entries = append(entries, r.manual...)
 	if p.system == "darwin" {
 		entries = append(entries, entry{"gossip.plist", "packages/gossip.plist", 0o644})
 	}

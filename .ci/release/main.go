@@ -30,6 +30,7 @@ type release struct {
 	time    time.Time // of the commit; every file in archives and packages has it
 	work    string    // temporary files: programs of each platform, and texts
 	out     string
+	manual  []entry
 }
 
 func main() {
@@ -74,6 +75,9 @@ func newRelease(version, out string) (*release, error) {
 		return nil, fmt.Errorf("time of the commit: %w", err)
 	}
 	r.time = time.Unix(seconds, 0).UTC()
+	if r.manual, err = manual(root); err != nil {
+		return nil, err
+	}
 	r.work, err = os.MkdirTemp("", "gossip-release-")
 	return r, err
 }

@@ -40,6 +40,13 @@ func (r *release) pack(p platform, name, format string) error {
 	for _, c := range info.Contents {
 		r.fixAttributes(c)
 	}
+	if name == "gossip" {
+		for _, e := range r.manual {
+			info.Contents = append(info.Contents, &files.Content{
+				Source: e.source, Destination: manualDir + e.name, FileInfo: &files.ContentFileInfo{Mode: e.mode, MTime: r.time},
+			})
+		}
+	}
 	packager, err := nfpm.Get(format)
 	if err != nil {
 		return err

@@ -5,7 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +17,10 @@ import (
 func TestRelease(t *testing.T) {
 	p := platform{"linux", runtime.GOARCH}
 	dir := t.TempDir()
+	installed := packageVersions(t, "tutorial")[0]
 	var sums [2]string
 	for i, out := range []string{dir, t.TempDir()} {
-		if err := build("0.1.0", out, p.system+"/"+p.arch); err != nil {
+		if err := build(installed, out, p.system+"/"+p.arch); err != nil {
 			t.Fatal(err)
 		}
 		text, err := os.ReadFile(filepath.Join(out, "SHA256SUMS"))
@@ -29,16 +32,39 @@ func TestRelease(t *testing.T) {
 	if sums[0] != sums[1] {
 		t.Errorf("two builds differ:\n%s\n%s", sums[0], sums[1])
 	}
-	next, err := newRelease("0.2.0", t.TempDir())
-	check(t, err)
-	defer func() { _ = os.RemoveAll(next.work) }()
-	next.out = dir
-	check(t, next.compile(p))
-	check(t, next.writeTexts(p))
-	check(t, next.writeText(thirdParty, ""))
-	check(t, next.pack(p, "gossip", "deb"))
-	t.Run("image", func(t *testing.T) { testImage(t, next.dir(p)) })
+	// The same code stands for the other versions that the manual upgrades to or from.
+	for _, version := range packageVersions(t, "upgrade") {
+		if version == installed {
+			continue
+		}
+		other, err := newRelease(version, t.TempDir())
+		check(t, err)
+		t.Cleanup(func() { _ = os.RemoveAll(other.work) })
+		other.out = dir
+		check(t, other.compile(p))
+		check(t, other.writeTexts(p))
+		check(t, other.writeText(thirdParty, ""))
+		check(t, other.pack(p, "gossip", "deb"))
+	}
+	runIn(t, dir, "tar", "-xf", fmt.Sprintf("gossip_%s_%s.tar.gz", installed, p))
+	t.Run("image", func(t *testing.T) { testImage(t, filepath.Join(dir, fmt.Sprintf("gossip_%s_%s", installed, p))) })
 	t.Run("guide", func(t *testing.T) { testGuide(t, dir) })
+}
+
+// packageVersions returns the versions of the package gossip that a page installs.
+func packageVersions(t *testing.T, page string) (versions []string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, "docs", page+".md"))
+	check(t, err)
+	for _, m := range regexp.MustCompile(`gossip_([\d.]+)_\w+\.deb`).FindAllStringSubmatch(string(text), -1) {
+		if !slices.Contains(versions, m[1]) {
+			versions = append(versions, m[1])
+		}
+	}
+	if len(versions) == 0 {
+		t.Fatalf("docs/%s.md installs no package", page)
+	}
+	return versions
 }
 
 func check(t *testing.T, err error) {

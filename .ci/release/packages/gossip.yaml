@@ -26,9 +26,6 @@ contents:
   - {src: "${TEXTS}/gossip.1", dst: /usr/share/man/man1/gossip.1, expand: true}
   - {src: "${TEXTS}/gossip.bash", dst: /usr/share/bash-completion/completions/gossip, expand: true}
   - {src: "${TEXTS}/gossip.fish", dst: /usr/share/fish/vendor_completions.d/gossip.fish, expand: true}
-  - {src: ../../docs/*.md, dst: /usr/share/doc/gossip/docs/}
-  - {src: ../../docs/*.png, dst: /usr/share/doc/gossip/docs/}
-  - {src: ../../docs/internals/*.md, dst: /usr/share/doc/gossip/docs/internals/}
-  - {src: ../../CHANGELOG.md, dst: /usr/share/doc/gossip/CHANGELOG.md}
+  # manual.go adds the manual.
   - {src: ../../LICENSE, dst: /usr/share/doc/gossip/copyright}
   - {src: "${TEXTS}/THIRD-PARTY-LICENSES", dst: /usr/share/doc/gossip/THIRD-PARTY-LICENSES, expand: true}

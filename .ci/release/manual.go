@@ -1,0 +1,128 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// manualDir is the place of the manual in the package gossip.
+const manualDir = "/usr/share/doc/gossip/"
+
+var (
+	fencedBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	// fileLink matches inline links, link definitions and HTML attributes, unless they have a URL.
+	fileLink = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]^]+\]: +|\b(?:src|href)=")([^)"#:\s]+)(?:[)"#\s]|$)`)
+	// usedPath matches the paths that a page names in its text and its commands.
+	usedPath = regexp.MustCompile(manualDir + `(\w[\w./-]*)|\b((?:examples|modules)/\w[\w./-]*)`)
+)
+
+// source is the files of a repository with their permissions, by path. It has only those that git
+// knows: a folder of examples may also contain keys and Terraform's state.
+type source struct {
+	dir   string
+	modes map[string]fs.FileMode
+}
+
+func readSource(dir string) (source, error) {
+	list, err := output("git", "-C", dir, "ls-files", "-z", "--stage")
+	s := source{dir, map[string]fs.FileMode{}}
+	for line := range strings.SplitSeq(list, "\x00") {
+		if attributes, name, ok := strings.Cut(line, "\t"); ok {
+			s.modes[name] = 0o644
+			if strings.HasPrefix(attributes, "100755") {
+				s.modes[name] = 0o755
+			}
+		}
+	}
+	return s, err
+}
+
+// manual returns the pages of the manual, and all files that they link to or use. The files keep
+// their paths, so that the links work.
+func manual(repository string) ([]entry, error) {
+	dir, err := filepath.Abs(repository)
+	if err != nil {
+		return nil, err
+	}
+	s, err := readSource(dir)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]bool{}
+	for queue := append(s.contents("docs"), "README.md", "CHANGELOG.md", "LICENSE"); len(queue) > 0; queue = queue[1:] {
+		name := queue[0]
+		if !found[name] && path.Ext(name) == ".md" {
+			needed, err := s.neededBy(name)
+			if err != nil {
+				return nil, err
+			}
+			queue = append(queue, needed...)
+		}
+		found[name] = true
+	}
+	var entries []entry
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		entries = append(entries, entry{name, filepath.Join(dir, name), s.modes[name]})
+	}
+	return entries, nil
+}
+
+// neededBy returns the files that a page links to or uses.
+func (s source) neededBy(page string) ([]string, error) {
+	text, err := os.ReadFile(filepath.Join(s.dir, page))
+	if err != nil {
+		return nil, err
+	}
+	var needed []string
+	for _, m := range fileLink.FindAllStringSubmatch(fencedBlock.ReplaceAllString(string(text), ""), -1) {
+		target := path.Join(path.Dir(page), m[1])
+		files := s.goFiles(target)
+		if len(files) == 0 {
+			files = s.contents(target)
+		}
+		if len(files) == 0 {
+			return nil, fmt.Errorf("%s links to %s, which git does not know; correct the link, or run 'git add'", page, m[1])
+		}
+		needed = append(needed, files...)
+	}
+	var used []string
+	for _, m := range usedPath.FindAllStringSubmatch(string(text), -1) {
+		used = append(used, strings.TrimRight(m[1]+m[2], "./"))
+	}
+	if path.Base(page) == "README.md" && path.Dir(page) != "." { // it explains the files beside it
+		used = append(used, path.Dir(page))
+	}
+	for _, name := range used {
+		if len(s.goFiles(name)) == 0 {
+			needed = append(needed, s.contents(name)...)
+		}
+	}
+	return needed, nil
+}
+
+// contents returns a file, or the files in and below a folder except Go code.
+func (s source) contents(name string) (files []string) {
+	for file := range s.modes {
+		if file == name || strings.HasPrefix(file, name+"/") && path.Ext(file) != ".go" {
+			files = append(files, file)
+		}
+	}
+	return files
+}
+
+// goFiles returns the code of the Go package in a folder, without its tests and subfolders.
+func (s source) goFiles(dir string) (files []string) {
+	for file := range s.modes {
+		if path.Dir(file) == dir && path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") {
+			files = append(files, file)
+		}
+	}
+	return files
+}
