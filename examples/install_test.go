@@ -3,6 +3,7 @@
 package examples_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,26 +15,41 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-// TestInstall runs the "go install" commands of the manual for the last commit, outside the
-// checkout, and uses the programs.
+const (
+	module = "github.com/gossip/gossip"
+	tagged = "0.99.0" // the number of the last commit in the clone
+)
+
+// TestInstall tags the last commit in a clone. Then it runs the "go install" commands of the manual,
+// outside the checkout, and uses the programs.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	need(t, "haproxy")
 	need(t, "terraform", "tofu")
 	ctx, s := within(t), stage(t)
 	s.Bin = t.TempDir()
-	commit := lastCommit(t)
+	origin := taggedClone(t)
 	for _, command := range shellCommands(string(must(os.ReadFile("../docs/install.md"))(t))) {
 		if target, ok := strings.CutPrefix(command, "go install "); ok {
-			goOutside(t, s, "install", strings.Replace(target, "@main", "@"+commit, 1))
+			program, _, _ := strings.Cut(target, "@")
+			origin.goOutside(t, s, "install", program+"@latest")
 		}
 	}
 	for _, program := range []string{"gossip", "gossip-lbsync", "terraform-provider-gossip"} {
-		out := must(s.Run(ctx, nil, program, "version"))(t).Stdout
-		if !strings.Contains(out, "Commit: "+commit) && !strings.Contains(out, "(commit "+commit) {
-			t.Errorf("%s version does not name the commit %s:\n%s", program, commit, out)
+		if out := must(s.Run(ctx, nil, program, "version"))(t).Stdout; !strings.HasPrefix(out, program+" v"+tagged+"\n") {
+			t.Errorf("%s version does not print v%s:\n%s", program, tagged, out)
 		}
 	}
+	t.Run("client", func(t *testing.T) { useClient(t, origin) })
+	t.Run("untagged", func(t *testing.T) {
+		s := stage(t)
+		s.Bin = t.TempDir()
+		origin.goOutside(t, s, "install", module+"/agent/cmd/gossip@main")
+		out := must(s.Run(ctx, nil, "gossip", "version"))(t).Stdout
+		if !strings.HasPrefix(out, "gossip v0.100.0-dev\n") || !strings.Contains(out, "Commit: "+origin.run("git rev-parse HEAD")[:12]) {
+			t.Errorf("want v0.100.0-dev and the commit:\n%s", out)
+		}
+	})
 
 	page, _ := webServer(t, "127.0.0.1", "web-1")
 	agent := startAgent(ctx, t, s, harness.AgentConfig{Name: "web-1", Args: []string{
@@ -75,30 +91,50 @@ resource "gossip_event" "deploy" {
 	}
 }
 
-// TestInstallClient uses the Go client from a module outside the checkout.
-func TestInstallClient(t *testing.T) {
-	t.Parallel()
-	const module = "github.com/gossip/gossip"
+// useClient uses the Go client from a module outside the checkout.
+func useClient(t *testing.T, origin clone) {
 	s := stage(t)
 	must(s.Write("main.go", "package main\n\nimport _ \""+module+"/agent/client\"\n\nfunc main() {}\n"))(t)
-	goOutside(t, s, "mod", "init", "example.com/user")
-	goOutside(t, s, "get", module+"/agent/client@"+lastCommit(t))
-	goOutside(t, s, "build")
-	if list := goOutside(t, s, "list", "-m", "all"); !strings.Contains(list, module+"/dnsserver v") {
+	origin.goOutside(t, s, "mod", "init", "example.com/user")
+	origin.goOutside(t, s, "get", module+"/agent/client@v"+tagged)
+	origin.goOutside(t, s, "build")
+	if list := origin.goOutside(t, s, "list", "-m", "all"); !strings.Contains(list, module+"/dnsserver v") {
 		t.Errorf("go list -m all does not list dnsserver:\n%s", list)
 	}
 }
 
-func lastCommit(t *testing.T) string {
-	t.Helper()
-	return string(must(exec.CommandContext(t.Context(), "git", "rev-parse", "HEAD").Output())(t)[:12])
+// clone is a copy of this repository that go fetches.
+type clone struct {
+	repository
+	env []string
 }
 
-// goOutside runs go in the stage's directory. It fetches this repository from a local git URL.
-func goOutside(t *testing.T, s *harness.Stage, args ...string) string {
+// taggedClone returns a clone in which the last commit is a release, and main is one commit further.
+func taggedClone(t *testing.T) clone {
 	t.Helper()
-	alone := must(filepath.Abs("../.ci/alone"))(t)
-	r := must(s.Run(within(t), []string{"GOBIN=" + s.Bin}, alone, append([]string{"go"}, args...)...))(t)
+	r := repository{t, t.TempDir()}
+	r.run(`git clone --shared --no-tags "$SOURCE" .
+		echo "` + tagged + ` $(git rev-parse HEAD)" >>.ci/releases
+		echo 0.100.0-dev >agent/buildinfo/VERSION
+		git commit -am next
+		make tags`)
+	// Go remembers tags, so these must not reach the user's module cache. That cache serves as a proxy.
+	settings := strings.Fields(string(must(exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE", "GOPROXY").Output())(t)))
+	downloads, cache := filepath.Join(settings[0], "cache", "download"), t.TempDir()
+	err := os.CopyFS(filepath.Join(cache, "cache", "download", "sumdb"), os.DirFS(filepath.Join(downloads, "sumdb")))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return clone{r, []string{
+		"GOMODCACHE=" + cache, "GOFLAGS=-modcacherw " + os.Getenv("GOFLAGS"), "GOPROXY=file://" + downloads + "," + settings[1],
+	}}
+}
+
+// goOutside runs go in the stage's directory.
+func (c clone) goOutside(t *testing.T, s *harness.Stage, args ...string) string {
+	t.Helper()
+	alone := filepath.Join(c.dir, ".ci", "alone")
+	r := must(s.Run(within(t), append([]string{"GOBIN=" + s.Bin}, c.env...), alone, append([]string{"go"}, args...)...))(t)
 	if r.Code != 0 {
 		t.Fatalf("go %s: exit code %d\n%s", strings.Join(args, " "), r.Code, r.Stderr)
 	}
