@@ -7,7 +7,7 @@ const (
 	CommandRolloutStart   = "x-gossip-rollout-start"   // plan a rollout, and start it
 	CommandRolloutStatus  = "x-gossip-rollout-status"  // read a rollout, or wait for its next change
 	CommandRolloutList    = "x-gossip-rollout-list"    // list running and past rollouts
-	CommandRolloutControl = "x-gossip-rollout-control" // pause, resume or abort
+	CommandRolloutControl = "x-gossip-rollout-control" // pause, resume, approve or abort
 	CommandRolloutUndo    = "x-gossip-rollout-undo"    // roll the previous value out
 )
 
@@ -111,6 +111,11 @@ const (
 	RolloutPause  = "pause"  // admit no further member
 	RolloutResume = "resume" // continue, and try failed members again
 	RolloutAbort  = "abort"  // return all members to the stable value
+
+	// RolloutApprove is a resume that is refused unless Rollout.NeedsApproval is set.
+	RolloutApprove = "approve"
+	// RolloutSkipWatch ends the present watch now. The checks still run once more.
+	RolloutSkipWatch = "skip-watch"
 )
 
 // RolloutControlRequest changes the rollout of a key that has not ended. If its driver is lost, the
@@ -119,6 +124,9 @@ type RolloutControlRequest struct {
 	Key    string
 	ID     string // optional
 	Action string
+	// Revision, unless empty, is the Rollout.Revision that the rollout must still have on this agent.
+	// Agents before 0.4.0 ignore it.
+	Revision string `codec:",omitempty"`
 }
 
 // RolloutState is the state of a rollout.
@@ -173,6 +181,15 @@ type Rollout struct {
 
 	Started time.Time `json:"started,omitzero"`
 	Ended   time.Time `json:"ended,omitzero"`
+	// WatchEnds is set while a wave is watched. The time is that of the driver's clock.
+	WatchEnds time.Time `json:"watch_ends,omitzero"`
+
+	// StartedOn is the node name of the agent that got the request. StartedBy is the name of the token
+	// or certificate of that request, if it had one.
+	StartedOn string `json:"started_on,omitempty"`
+	StartedBy string `json:"started_by,omitempty"`
+	// Services has the names of the services that the selected members drain and check, sorted.
+	Services []string `json:"services,omitempty"`
 
 	// Warnings are about the plan as a whole, the drains of members, and waves whose errors could not
 	// be judged. New ones are added while the rollout runs.

@@ -42,7 +42,8 @@ func (c *Client) RolloutList(ctx context.Context, key string) ([]api.Rollout, er
 	return resp.Rollouts, err
 }
 
-// RolloutControl pauses, resumes or aborts a rollout. It does not wait for the result.
+// RolloutControl pauses, resumes, approves or aborts a rollout, or ends its watch. It does not wait
+// for the result.
 func (c *Client) RolloutControl(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
 	return call[api.Rollout](ctx, c, api.CommandRolloutControl, req)
 }

@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
@@ -15,19 +16,25 @@ import (
 // ErrUnknownRollout means that no rollout has a key or an ID.
 var ErrUnknownRollout = rollout.ErrUnknown
 
+// ErrRolloutChanged means that a rollout no longer has the revision of a request.
+var ErrRolloutChanged = rollout.ErrChanged
+
 // RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
 func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
-	return s.startRollout(ctx, req, "")
+	return s.startRollout(ctx, rollout.Request{RolloutStartRequest: req})
 }
 
-func (s Session) startRollout(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
+func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rollout, error) {
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
 	if err := s.allow(access.Change, access.Services, req.Options.Service); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Begin(ctx, req, undoes)
+	if s.caller.Name != access.Anonymous {
+		req.Caller = s.caller.Name
+	}
+	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
 	if req.DryRun || r.Existing {
 		return s.visibleRollout(r), err
 	}
@@ -43,7 +50,27 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	return s.startRollout(ctx, undo.RolloutStartRequest, undo.Of)
+	return s.startRollout(ctx, undo)
+}
+
+// RolloutRepeat rolls out the candidate of a past rollout again. version is api.RolloutStartRequest.If.
+func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error) {
+	if err := s.allow(access.Change, access.Entries, key); err != nil {
+		return api.Rollout{}, err
+	}
+	past, err := s.RolloutStatus(ctx, api.RolloutStatusRequest{Key: key, ID: id})
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	if !s.seesValues(past) {
+		return api.Rollout{}, fmt.Errorf("cannot repeat rollout %s: %w", past.ID, s.allow(access.See, access.Deleted, past.Key))
+	}
+	req, err := s.b.cfg.Rollouts.Repeating(past.Key, past.ID)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	req.If = version
+	return s.startRollout(ctx, req)
 }
 
 // RolloutStatus returns a rollout.
@@ -79,11 +106,18 @@ func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
 	return list, err
 }
 
-// visibleRollout removes the output of handlers and deleted values, unless the caller may read them.
+// seesValues reports whether the caller may read the values of a rollout, which may be deleted by now.
+func (s Session) seesValues(r api.Rollout) bool {
+	return !r.State.Ended() || s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version))
+}
+
+// visibleRollout removes the output of handlers, deleted values and the names of services, unless the
+// caller may read them.
 func (s Session) visibleRollout(r api.Rollout) api.Rollout {
-	if r.Values != nil && r.State.Ended() && !s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version)) {
+	if r.Values != nil && !s.seesValues(r) {
 		r.Values = nil
 	}
+	r.Services = slices.DeleteFunc(slices.Clone(r.Services), func(name string) bool { return !s.seesService(name) })
 	if other, waits := rollout.WaitsFor(r.Reason); waits && !s.sees(access.Entries, other) {
 		r.Reason = "waiting for the rollout of another key"
 	}
@@ -96,36 +130,17 @@ func (s Session) visibleRollout(r api.Rollout) api.Rollout {
 	return r
 }
 
-// FollowRollouts passes all rollouts to report, or why this agent cannot list them: at once, and
-// whenever they may have changed. It returns when ctx ends, or when report returns false.
-func (s Session) FollowRollouts(ctx context.Context, report func(api.RolloutListResponse, error) bool) error {
-	if err := s.allowRead("", true); err != nil {
-		return err
-	}
-	for {
-		records, members := s.b.cfg.Rollouts.Changes()
-		if !report(s.RolloutList(ctx, api.RolloutListRequest{})) {
-			return nil
-		}
-		select {
-		case <-records:
-		case <-members:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// RolloutControl pauses, resumes or aborts a rollout.
+// RolloutControl carries out an action of an operator.
 func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
 	r, err := s.b.cfg.Rollouts.Control(ctx, req)
 	operation := "rollout-control"
-	if slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutAbort}, req.Action) {
+	if rollout.IsAction(req.Action) {
 		operation = "rollout-" + req.Action
 	}
+	r.Services = s.visibleRollout(r).Services
 	return r, s.changed(operation, err, cmp.Or(r.Key, req.Key))
 }
 

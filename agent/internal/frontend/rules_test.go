@@ -119,6 +119,11 @@ var httpRules = map[string]rule{
 	"POST /v1/gossip/rollouts/pause":  {access: named, request: "?key=NAME/key", logs: "rollout-pause", fails: "no such rollout"},
 	"POST /v1/gossip/rollouts/resume": {access: named, request: "?key=NAME/key", logs: "rollout-resume", fails: "no such rollout"},
 	"POST /v1/gossip/rollouts/abort":  {access: named, request: "?key=NAME/key", logs: "rollout-abort", fails: "no such rollout"},
+
+	"POST /v1/gossip/rollouts/approve":    {access: named, request: "?key=NAME/key", logs: "rollout-approve", fails: "no such rollout"},
+	"POST /v1/gossip/rollouts/skip-watch": {access: named, request: "?key=NAME/key", logs: "rollout-skip-watch", fails: "no such rollout"},
+	"POST /v1/gossip/rollouts/repeat":     {access: named, request: "?key=NAME/key", fails: "no such rollout"},
+	"GET /v1/gossip/releases":             {access: named, request: "?key=NAME/key"},
 }
 
 func always(body any) func(string) any { return func(string) any { return body } }

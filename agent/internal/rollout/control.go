@@ -19,6 +19,14 @@ import (
 // ErrUnknown means that no rollout has a key or an ID.
 var ErrUnknown = errors.New("no such rollout")
 
+// ErrChanged means that a rollout no longer has the revision of a request.
+var ErrChanged = errors.New("has changed in the meantime, so nothing was done; look at it again")
+
+// IsAction reports whether Control knows an action.
+func IsAction(action string) bool {
+	return slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutApprove, api.RolloutSkipWatch, api.RolloutAbort}, action)
+}
+
 // find returns the rollout with an ID, or the newest of a key. One that has not ended goes first.
 func (m *Manager) find(records records, key, id string) (decide.Rollout, error) {
 	if key == "" && id == "" {
@@ -72,7 +80,7 @@ func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest) (api
 		}
 		if s := m.status(r, snap); s.Revision != req.After || ctx.Err() != nil {
 			if req.Values {
-				s.Values = m.values(s.ID)
+				s.Values = m.Values(s.ID)
 			}
 			if s.State == api.RolloutPromoted {
 				m.save(ctx)
@@ -87,7 +95,8 @@ func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest) (api
 	}
 }
 
-func (m *Manager) values(id string) *api.RolloutValues {
+// Values returns the values of a rollout, or nil if they are not kept. The caller must not modify them.
+func (m *Manager) Values(id string) *api.RolloutValues {
 	stable, candidate := m.store.Get(partKey(id, partStable)), m.store.Get(partKey(id, partCandidate))
 	if stable == nil || candidate == nil || stable.Deleted || candidate.Deleted {
 		return nil
@@ -119,10 +128,10 @@ func (m *Manager) Changes() (records, members <-chan struct{}) {
 	return records, members
 }
 
-// Control pauses, resumes or aborts a rollout. If the driver does not answer, this agent takes over.
+// Control carries out an action of an operator. If the driver does not answer, this agent takes over.
 func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
-	if !slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutAbort}, req.Action) {
-		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume or abort", req.Action)
+	if !IsAction(req.Action) {
+		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume, approve, skip-watch or abort", req.Action)
 	}
 	r, snap, err := m.controllable(req)
 	if err != nil {
@@ -145,6 +154,9 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (a
 	}
 	order := r.NextOrder(req.Action, m.cfg.Self, members(r, snap))
 	if r.Driver() == driver && !answers[driver].Supported {
+		if req.Action == api.RolloutSkipWatch { // the next driver begins a new watch
+			return api.Rollout{}, fmt.Errorf("the driver %s does not answer; resume the rollout, so that this agent takes over", driver)
+		}
 		order.Driver = m.cfg.Self
 	}
 	if err := m.write(partKey(req.ID, partOrder), order); err != nil {
@@ -163,5 +175,8 @@ func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout,
 	if r, err = m.find(records, req.Key, req.ID); err != nil {
 		return r, nil, err
 	}
-	return r, snap, r.Allows(req.Action)
+	if err = r.Allows(req.Action); err == nil && req.Revision != "" && req.Revision != m.status(r, snap).Revision {
+		err = fmt.Errorf("the rollout of %q %w", r.Plan.Key, ErrChanged)
+	}
+	return r, snap, err
 }

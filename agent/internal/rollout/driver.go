@@ -92,7 +92,7 @@ func (m *Manager) drive(id string) {
 				continue // the answers took time, so decide again
 			}
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
-			decision.Progress.Waits = err.Error()
+			decision.Progress.Waits, decision.Progress.WatchEnds = err.Error(), time.Time{}
 		}
 		if confirmed = nil; decision.Promote {
 			last := r.Current()

@@ -30,9 +30,16 @@ const (
 	maxClaimPause = time.Second
 )
 
+// Request starts a rollout.
+type Request struct {
+	api.RolloutStartRequest
+	Undoes string // the ID of the rollout whose earlier value it brings back
+	Caller string // see api.Rollout.StartedBy
+}
+
 // Begin plans a rollout, and starts it unless the request is a dry run. If a rollout with the same
-// value has not ended, Begin returns that one. undoes is Undo.Of, or "".
-func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
+// value has not ended, Begin returns that one.
+func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 	var err error
 	if req.Options, err = req.Options.Complete(); err != nil {
 		return api.Rollout{}, err
@@ -40,7 +47,7 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest, undoes
 	if existing, found := m.existing(req); found {
 		return existing, nil
 	}
-	status, err := m.begin(ctx, req, undoes)
+	status, err := m.begin(ctx, req)
 	// The plan of a concurrent start follows its claim.
 	for until := time.Now().Add(planWait); err != nil; {
 		if existing, found := m.existing(req); found {
@@ -54,7 +61,7 @@ func (m *Manager) Begin(ctx context.Context, req api.RolloutStartRequest, undoes
 }
 
 // existing returns the rollout that already does what a request asks for.
-func (m *Manager) existing(req api.RolloutStartRequest) (api.Rollout, bool) {
+func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	records, _ := m.load()
 	r, err := m.find(records, req.Key, "")
 	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
@@ -72,7 +79,7 @@ func (m *Manager) existing(req api.RolloutStartRequest) (api.Rollout, bool) {
 	return s, true
 }
 
-func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest, undoes string) (api.Rollout, error) {
+func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	options := req.Options
 	if err := m.cfg.Entries.Admits(req.Key, req.Value); err != nil {
 		return api.Rollout{}, err
@@ -106,7 +113,7 @@ func (m *Manager) begin(ctx context.Context, req api.RolloutStartRequest, undoes
 	}
 	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
 	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
-	plan.Undoes, plan.Servers = undoes, selectedServers(chosen, options, intended)
+	plan.Undoes, plan.Caller, plan.Servers = req.Undoes, req.Caller, selectedServers(chosen, options, intended)
 	away := m.awayWarnings(plan)
 	plan.Warnings, plan.Away = append(plan.Warnings, away...), len(away) > 0
 	var stable []byte

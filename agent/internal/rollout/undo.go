@@ -9,23 +9,17 @@ import (
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
-// Undo is a request that rolls out the value which a key had before a rollout.
-type Undo struct {
-	api.RolloutStartRequest
-	Of string // the ID of that rollout
-}
-
 const undoRemedy = "find the value with 'gossip kv history', and use 'gossip rollout start'"
 
 // Undoing returns the request that undoes the latest promotion of a key.
-func (m *Manager) Undoing(req api.RolloutUndoRequest) (Undo, error) {
+func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
-		return Undo{}, err
+		return Request{}, err
 	}
 	records, _ := m.load()
 	last, err := m.find(records, req.Key, "")
 	if err != nil {
-		return Undo{}, err
+		return Request{}, err
 	}
 	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
 	at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == last.Stable })
@@ -34,9 +28,9 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Undo, error) {
 		promoted = all[at].Plan
 	}
 	if err := undoable(last, promoted, req.ID); err != nil {
-		return Undo{}, err
+		return Request{}, err
 	}
-	u := Undo{api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable}, promoted.ID}
+	u := Request{RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable}, Undoes: promoted.ID}
 	u.Options = m.withoutLostMembers(promoted.Options)
 	u.Options.Force = req.Force
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
@@ -67,7 +61,7 @@ func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 
 // valueBefore returns the value that a promoted rollout has replaced. all are those of its key.
 func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []byte, flags uint64, err error) {
-	switch values := m.values(plan.ID); {
+	switch values := m.Values(plan.ID); {
 	case plan.Created == 0:
 		return nil, 0, fmt.Errorf("%q had no value before rollout %s", plan.Key, plan.ID)
 	case values == nil:
@@ -80,6 +74,29 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 		return m.valueBefore(all, all[at].Plan)
 	}
 	return nil, 0, fmt.Errorf("rollout %s has not changed the value of %q; %s", plan.ID, plan.Key, undoRemedy)
+}
+
+// Repeating returns the request that rolls out the candidate of a past rollout again, with its
+// options except force.
+func (m *Manager) Repeating(key, id string) (Request, error) {
+	if err := m.cfg.Entries.Ready(); err != nil {
+		return Request{}, err
+	}
+	records, _ := m.load()
+	r, err := m.find(records, key, id)
+	if err != nil {
+		return Request{}, err
+	}
+	e := candidate(r.Plan, m.store)
+	switch {
+	case active(r):
+		return Request{}, fmt.Errorf("rollout %s of %q has not ended", r.Plan.ID, r.Plan.Key)
+	case e == nil:
+		return Request{}, fmt.Errorf("the values of rollout %s are no longer kept; %s", r.Plan.ID, undoRemedy)
+	}
+	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, Options: m.withoutLostMembers(r.Plan.Options)}
+	req.Options.Force = false
+	return Request{RolloutStartRequest: req}, nil
 }
 
 // withoutLostMembers removes the names of members that no longer exist, unless none would remain.

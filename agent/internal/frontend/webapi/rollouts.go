@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
+	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	ops "github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/entries/diff"
 )
 
@@ -49,20 +50,22 @@ const rolloutInterval = 200 * time.Millisecond
 
 // rolloutList has all rollouts without their members, or why the agent cannot list them.
 type rolloutList struct {
-	Rollouts []api.Rollout `json:"rollouts"`
-	Error    string        `json:"error,omitempty"`
+	ops.Deploys
+	Error string `json:"error,omitempty"`
+}
+
+func newRolloutList(deploys ops.Deploys, err error) *rolloutList {
+	if err != nil {
+		return &rolloutList{ops.Deploys{Rollouts: []ops.Deploy{}, Deployed: []ops.Deployed{}}, err.Error()}
+	}
+	return &rolloutList{Deploys: deploys}
 }
 
 // rollouts sends "rollouts" at once, and after each change.
 func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 	var shown *rolloutList
-	same := func(a, b api.Rollout) bool { return a.Revision == b.Revision }
-	err := s.backend.FollowRollouts(ctx, func(resp api.RolloutListResponse, err error) bool {
-		next := &rolloutList{Rollouts: resp.Rollouts}
-		if err != nil {
-			next = &rolloutList{[]api.Rollout{}, err.Error()}
-		}
-		if shown == nil || shown.Error != next.Error || !slices.EqualFunc(shown.Rollouts, next.Rollouts, same) {
+	err := s.backend.FollowDeploys(ctx, func(deploys ops.Deploys, err error) bool {
+		if next := newRolloutList(deploys, err); !reflect.DeepEqual(next, shown) {
 			if shown = next; !send(message{kind: "rollouts", data: next}) {
 				return false
 			}
@@ -75,8 +78,12 @@ func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 		}
 	})
 	if err != nil {
-		send(message{kind: "rollouts", data: &rolloutList{[]api.Rollout{}, err.Error()}})
+		send(message{kind: "rollouts", data: newRolloutList(ops.Deploys{}, err)})
 	}
+}
+
+func (s *session) releases(r *http.Request) (any, error) {
+	return s.backend.Releases(r.Context(), r.FormValue("key"))
 }
 
 func (s *session) startRollout(r *http.Request) (any, error) {
@@ -96,8 +103,22 @@ func (s *session) undoRollout(r *http.Request) (any, error) {
 	})
 }
 
+func (s *session) repeatRollout(r *http.Request) (any, error) {
+	var version *uint64
+	if text := r.FormValue("if"); r.Form.Has("if") {
+		n, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("invalid if %q: use the version of the key, or 0 if it must not exist", text)
+		}
+		version = &n
+	}
+	return s.backend.RolloutRepeat(r.Context(), r.FormValue("key"), r.FormValue("id"), version)
+}
+
 func controlRollout(action string) func(*session, *http.Request) (any, error) {
 	return func(s *session, r *http.Request) (any, error) {
-		return s.backend.RolloutControl(r.Context(), api.RolloutControlRequest{Key: r.FormValue("key"), ID: r.FormValue("id"), Action: action})
+		return s.backend.RolloutControl(r.Context(), api.RolloutControlRequest{
+			Key: r.FormValue("key"), ID: r.FormValue("id"), Action: action, Revision: r.FormValue("revision"),
+		})
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/sites/failover"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -16,8 +18,28 @@ func (s *session) listSites(r *http.Request) (any, error) {
 	return s.backend.Sites(r.Context(), api.SitesRequest{})
 }
 
+// listFailover lists all rules, or with ?service=NAME only the one that applies to that service.
 func (s *session) listFailover(r *http.Request) (any, error) {
-	return s.backend.FailoverList(r.Context(), api.FailoverListRequest{})
+	resp, err := s.backend.FailoverList(r.Context(), api.FailoverListRequest{})
+	name := strings.ToLower(r.FormValue("service"))
+	if err != nil || name == "" {
+		return resp, err
+	}
+	rules := failover.Rules{}
+	for _, rule := range resp.Rules {
+		rules[rule.Service] = rule
+	}
+	own := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}
+	if rule, found := rules.For(name); found {
+		own.Rules = append(own.Rules, rule)
+		own.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool { return c.Rule != rule.Service })
+	}
+	other := func(f api.Failover) bool { return !strings.EqualFold(f.Service, name) }
+	for i, check := range own.Checks {
+		own.Checks[i].Services = slices.DeleteFunc(slices.Clone(check.Services), other)
+	}
+	own.Active = slices.DeleteFunc(append(own.Active, resp.Active...), other)
+	return own, nil
 }
 
 func (s *session) checkFailover(r *http.Request) (any, error) {

@@ -42,7 +42,9 @@ type Backend interface {
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
-	FollowRollouts(context.Context, func(api.RolloutListResponse, error) bool) error
+	RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error)
+	FollowDeploys(context.Context, func(ops.Deploys, error) bool) error
+	Releases(ctx context.Context, key string) (ops.Releases, error)
 	Sites(context.Context, api.SitesRequest) (api.SitesResponse, error)
 	FailoverList(context.Context, api.FailoverListRequest) (api.FailoverListResponse, error)
 	FailoverCheck(context.Context, api.FailoverCheckRequest) (api.FailoverCheckResponse, error)
@@ -133,6 +135,11 @@ var endpoints = map[string]endpoint{
 	"rollouts/resume": {http.MethodPost, controlRollout(api.RolloutResume)},
 	"rollouts/abort":  {http.MethodPost, controlRollout(api.RolloutAbort)},
 
+	"rollouts/approve":    {http.MethodPost, controlRollout(api.RolloutApprove)},
+	"rollouts/skip-watch": {http.MethodPost, controlRollout(api.RolloutSkipWatch)},
+	"rollouts/repeat":     {http.MethodPost, (*session).repeatRollout},
+	"releases":            {http.MethodGet, (*session).releases},
+
 	// These only tell a client with a token what it may do. They also accept POST, for which the
 	// listener has stricter rules.
 	"level/read":    {http.MethodGet, done},
@@ -196,7 +203,7 @@ func fail(w http.ResponseWriter, err error) {
 		code = http.StatusForbidden
 	} else if errors.Is(err, ops.ErrUnknownRollout) {
 		code = http.StatusNotFound
-	} else if errors.Is(err, api.ErrProtected) {
+	} else if errors.Is(err, api.ErrProtected) || errors.Is(err, ops.ErrRolloutChanged) {
 		code = http.StatusConflict
 	} else if errors.Is(err, errUnsaved) {
 		code = http.StatusInternalServerError

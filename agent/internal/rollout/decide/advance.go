@@ -96,14 +96,14 @@ func (s *step) advance() (watching bool) {
 	if d.watching.IsZero() || d.wave != p.Wave {
 		d.watching, d.wave = s.Now, p.Wave
 	}
-	switch {
+	switch ends := d.watching.Add(s.Plan.Watch()).UTC(); {
 	case len(c.updated) == 0 && len(c.remaining) == 0:
 		p.Wave = waves
 	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
 		c.due = c.remaining[:1]
 		s.admit(c)
-	case !s.passed(d.watching, s.Plan.Watch()):
-		p.Waits = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch())
+	case !s.Order.Skips.Equal(ends) && !s.passed(d.watching, s.Plan.Watch()):
+		p.Waits, p.WatchEnds = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()), ends
 	case s.failErrors(0):
 	default:
 		s.endWatch(c)

@@ -99,7 +99,7 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		}
 		p.Seq, p.Halt, p.Holds, p.Attempt = r.Order.Seq, "", nil, r.Order.Attempt
 	}
-	p.Waits, s.starved, d.starved = "", d.starved, time.Time{}
+	p.Waits, p.WatchEnds, s.starved, d.starved = "", time.Time{}, d.starved, time.Time{}
 	s.track()
 	if p.State == api.RolloutRunning {
 		s.judge()
@@ -299,4 +299,5 @@ func (s *step) end(state api.RolloutState) {
 		}
 	}
 	p.State, p.Admit, p.Return, p.Holds, p.Halt, p.Waits, s.Wake = state, nil, nil, nil, "", "", time.Time{}
+	p.WatchEnds = time.Time{}
 }

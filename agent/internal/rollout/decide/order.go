@@ -7,13 +7,17 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// Allows returns why an operator cannot pause, resume or abort the rollout, or nil.
+// Allows returns why an action of an operator is not possible now, or nil.
 func (r Rollout) Allows(action string) error {
 	switch state := r.Current().State; {
 	case state.Ended():
 		return fmt.Errorf("the rollout of %q has ended: it is %s", r.Plan.Key, state)
 	case action == api.RolloutPause && (state == api.RolloutRollingBack || r.Order.Action == api.RolloutAbort):
 		return fmt.Errorf("the rollout of %q is rolling back, which cannot be paused", r.Plan.Key)
+	case action == api.RolloutApprove && !r.needsApproval():
+		return fmt.Errorf("the rollout of %q does not wait for approval; nothing was changed", r.Plan.Key)
+	case action == api.RolloutSkipWatch && r.watchEnds().IsZero():
+		return fmt.Errorf("the rollout of %q has no watch that can be skipped now; nothing was changed", r.Plan.Key)
 	}
 	return nil
 }
@@ -22,7 +26,15 @@ func (r Rollout) Allows(action string) error {
 // continues the rollback.
 func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	o := r.Order
-	if o.Driver = r.Driver(); o.Action != api.RolloutAbort {
+	o.Driver = r.Driver()
+	switch action { // agents of earlier releases know only the other actions
+	case api.RolloutSkipWatch:
+		o.Skips = r.watchEnds()
+		return o
+	case api.RolloutApprove:
+		action = api.RolloutResume
+	}
+	if o.Action != api.RolloutAbort {
 		o.Action, o.By = action, by
 	}
 	if action == api.RolloutPause {

@@ -48,6 +48,7 @@ type Plan struct {
 	Handled     bool   `json:"handled,omitempty"`
 	Undoes      string `json:"undoes,omitempty"` // the ID of a rollout
 	StableFlags uint64 `json:"stable_flags,omitempty"`
+	Caller      string `json:"caller,omitempty"` // see api.Rollout.StartedBy
 }
 
 // Planned is a selected member.
@@ -112,6 +113,8 @@ type Order struct {
 	Excused []string `json:"excused,omitempty"`
 	// Overrides has the Holds of all pauses that an operator has resumed.
 	Overrides []string `json:"overrides,omitempty"`
+	// Skips is the Progress.WatchEnds of the watch that an operator has ended early.
+	Skips time.Time `json:"skips,omitzero"`
 }
 
 // Progress is what a driver has decided.
@@ -130,6 +133,8 @@ type Progress struct {
 	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
 	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order
 	Waits string `json:"waits,omitempty"`
+	// WatchEnds is set while Waits is a watch.
+	WatchEnds time.Time `json:"watch_ends,omitzero"`
 	// Holds name the causes of Halt that a resume overrides.
 	Holds []string `json:"holds,omitempty"`
 

@@ -2,7 +2,9 @@ package decide
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -60,6 +62,20 @@ func (r Rollout) Paused(lost string) string {
 
 func (p Progress) halted(o Order) bool { return p.Halt != "" && p.Seq == o.Seq }
 
+func (r Rollout) needsApproval() bool {
+	p := r.Current()
+	return p.halted(r.Order) && slices.Contains(p.Holds, holdApproval)
+}
+
+// watchEnds returns the end of the present watch, or zero without one.
+func (r Rollout) watchEnds() time.Time {
+	p := r.Current()
+	if p.State != api.RolloutRunning || p.Seq != r.Order.Seq { // an order that the driver has not seen may end it
+		return time.Time{}
+	}
+	return p.WatchEnds
+}
+
 // notices returns the warnings of the drains of members.
 func (r Rollout) notices(members []Member) (list []string) {
 	more := 0
@@ -87,18 +103,21 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		Undoes: plan.Undoes, Wave: p.Wave, Waves: max(plan.lastWave(members), p.Wave), Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
+	s.StartedOn, s.StartedBy, s.Services = plan.Starter, plan.Caller, slices.Sorted(maps.Keys(plan.Servers))
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base
 	}
 	switch paused := r.Paused(lost); {
 	case paused != "":
 		s.State, s.Reason = api.RolloutPaused, paused
-		s.NeedsApproval = p.halted(r.Order) && slices.Contains(p.Holds, holdApproval)
+		s.NeedsApproval = r.needsApproval()
 		s.NoDriver = r.Paused("") == ""
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:
 		s.State, s.Reason = api.RolloutRollingBack, "aborted on "+r.Order.By
+	default:
+		s.WatchEnds = r.watchEnds()
 	}
 	notes, listed := map[string]string{}, map[string]bool{}
 	for _, m := range plan.Members {

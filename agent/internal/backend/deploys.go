@@ -1,0 +1,211 @@
+package backend
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/rollout"
+)
+
+// Release describes a value.
+type Release struct {
+	Name string `json:"name,omitempty"` // see rollout.ReleaseName
+	Size int    `json:"size"`
+}
+
+func release(value []byte) *Release { return &Release{rollout.ReleaseName(value), len(value)} }
+
+// Deploys are the rollouts, and what their keys have now.
+type Deploys struct {
+	Rollouts []Deploy   `json:"rollouts"` // newest first
+	Deployed []Deployed `json:"deployed"` // sorted by key
+}
+
+// Deploy is a rollout without its members.
+type Deploy struct {
+	api.Rollout
+	// From and To are nil if the values are not kept, or hidden. From is also nil for a new key.
+	From *Release `json:"from,omitempty"`
+	To   *Release `json:"to,omitempty"`
+	// CanUndo and CanRepeat mean that the state of the key allows this, and that it would change the value.
+	CanUndo   bool `json:"can_undo,omitempty"`
+	CanRepeat bool `json:"can_repeat,omitempty"`
+}
+
+// Deployed is the stable value of a key that has rollouts.
+type Deployed struct {
+	Key     string    `json:"key"`
+	Release *Release  `json:"release,omitempty"` // nil without a value
+	Version uint64    `json:"version"`           // 0 without a value
+	Time    time.Time `json:"time,omitzero"`
+	// Promoted and Later are the IDs of the results of rollout.Origin.
+	Promoted string `json:"rollout,omitempty"`
+	Later    string `json:"later_rollout,omitempty"`
+}
+
+// FollowDeploys passes all deploys to report, or why this agent cannot list them: at once, and
+// whenever they may have changed. It returns when ctx ends, or when report returns false.
+func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) bool) error {
+	if err := s.allowRead("", true); err != nil {
+		return err
+	}
+	for {
+		records, members := s.b.cfg.Rollouts.Changes()
+		if !report(s.deploys()) {
+			return nil
+		}
+		select {
+		case <-records:
+		case <-members:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (s Session) deploys() (Deploys, error) {
+	list, err := s.visibleRollouts("")
+	if err != nil {
+		return Deploys{}, err
+	}
+	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
+	for i, r := range list {
+		d := Deployed{Key: r.Key}
+		var stable []byte
+		if e := s.b.cfg.Entries.Stable().Get(r.Key); e != nil && !e.Deleted {
+			stable, d.Release, d.Version, d.Time = e.Value, release(e.Value), uint64(e.Version), e.Version.Time()
+		}
+		promoted, later := rollout.Origin(list, r.Key, d.Version)
+		if promoted != nil {
+			d.Promoted = promoted.ID
+		}
+		if later != nil {
+			d.Later = later.ID
+		}
+		first := slices.IndexFunc(list, func(other api.Rollout) bool { return other.Key == r.Key }) == i
+		if first && (d.Release != nil || later != nil) {
+			all.Deployed = append(all.Deployed, d)
+		}
+		deploy := Deploy{Rollout: r}
+		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil && s.seesValues(r) {
+			if deploy.To = release(values.Candidate); r.StableVersion != 0 {
+				deploy.From = release(values.Stable)
+			}
+			idle := !slices.ContainsFunc(list, func(other api.Rollout) bool { return other.Key == r.Key && !other.State.Ended() })
+			deploy.CanRepeat = idle && (d.Release == nil || !bytes.Equal(values.Candidate, stable))
+			if idle && d.Promoted == r.ID {
+				_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
+				deploy.CanUndo = err == nil
+			}
+		}
+		all.Rollouts = append(all.Rollouts, deploy)
+	}
+	slices.SortFunc(all.Deployed, func(a, b Deployed) int { return strings.Compare(a.Key, b.Key) })
+	return all, nil
+}
+
+// Releases has the value of a key on each live member.
+type Releases struct {
+	Members []MemberRelease `json:"members"` // sorted by name
+}
+
+// The values of MemberRelease.Role.
+const (
+	roleStable    = "stable"
+	roleCandidate = "candidate"
+	roleOther     = "other"   // not the version of this agent
+	roleNone      = "none"    // the member has no value
+	roleUnknown   = "unknown" // the member does not answer, or has no entries
+)
+
+// MemberRelease is the value that the readers and handlers of a member see.
+type MemberRelease struct {
+	Name    string   `json:"name"`
+	Role    string   `json:"role"`
+	Release *Release `json:"release,omitempty"` // nil if this agent does not know the value
+	// Handlers is "running" or "failed" if the member may not run the release yet.
+	Handlers kvhandler.State `json:"handlers,omitempty"`
+	// Instances are the IDs of those that the rollouts of the key select.
+	Instances []string `json:"instances,omitempty"`
+}
+
+// Releases asks all live members which value of a key they have.
+func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
+	if err := s.allowRead(key, false); err != nil {
+		return Releases{}, err
+	}
+	if key == "" {
+		return Releases{}, errors.New("name a key: ?key=KEY")
+	}
+	status, err := s.KVStatus(ctx, api.KVStatusRequest{Key: key, Once: true})
+	if err != nil {
+		return Releases{}, err
+	}
+	history, err := s.KVHistory(ctx, api.KVHistoryRequest{Key: key})
+	if err != nil {
+		return Releases{}, err
+	}
+	list, err := s.visibleRollouts(key)
+	if err != nil {
+		return Releases{}, err
+	}
+	known := map[uint64]*Release{}
+	for _, e := range history.Entries {
+		if !e.Deleted {
+			known[e.Version] = release(e.Value)
+		}
+	}
+	var candidate *Release
+	phases := map[string]api.RolloutPhase{}
+	if r := status.Rollout; r != nil {
+		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil {
+			candidate = release(values.Candidate)
+		}
+		for _, m := range r.Members {
+			phases[m.Name] = m.Phase
+		}
+	}
+	resp, snap := Releases{Members: []MemberRelease{}}, s.view().Load()
+	for _, m := range status.Members {
+		has := MemberRelease{Name: m.Name, Role: roleOther, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
+		switch {
+		case m.Status == api.KVSilent || m.Status == api.KVUnknown:
+			has = MemberRelease{Name: m.Name, Role: roleUnknown}
+		case m.Candidate:
+			has = MemberRelease{Name: m.Name, Role: roleCandidate, Release: candidate, Handlers: candidateHandlers[phases[m.Name]]}
+		case m.Status == api.KVMissing, m.Status == api.KVSame && (status.Entry == nil || status.Entry.Deleted):
+			has.Role = roleNone
+		case m.Status == api.KVSame:
+			has.Role = roleStable
+		}
+		if member, found := snap.Member(m.Name); found {
+			has.Instances = rollout.Instances(list, member)
+		}
+		resp.Members = append(resp.Members, has)
+	}
+	return resp, nil
+}
+
+// candidateHandlers replaces the results of handlers, which members report only for the stable value.
+var candidateHandlers = map[api.RolloutPhase]kvhandler.State{
+	api.PhaseApplying: kvhandler.Running, api.PhaseVerifying: kvhandler.Running, api.PhaseFailed: kvhandler.Failed,
+}
+
+// unfinished returns the worst state of handlers that have not succeeded, or "".
+func unfinished(handlers []api.KVHandler) (state kvhandler.State) {
+	for _, h := range handlers {
+		switch kvhandler.State(h.State) {
+		case kvhandler.Failed:
+			return kvhandler.Failed
+		case kvhandler.Waiting, kvhandler.Running:
+			state = kvhandler.Running
+		}
+	}
+	return state
+}

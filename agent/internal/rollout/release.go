@@ -1,0 +1,56 @@
+package rollout
+
+import (
+	"bytes"
+	"slices"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// maxReleaseName is enough for a commit ID or the tag of an image.
+const maxReleaseName = 64
+
+// ReleaseName returns a value that is one short line of text, and otherwise "".
+func ReleaseName(value []byte) string {
+	text := bytes.TrimSpace(value)
+	if len(text) > maxReleaseName || !utf8.Valid(text) || bytes.ContainsFunc(text, unicode.IsControl) {
+		return ""
+	}
+	return string(text)
+}
+
+// Instances returns the IDs of the instances of a member that one of some rollouts would select now.
+// A promotion reaches all instances of a service, also if the rollout names only some members.
+func Instances(list []api.Rollout, m *view.Member) (ids []string) {
+	for _, r := range list {
+		if r.Options.Service != "" {
+			r.Options.Members = nil
+		}
+		if own, selected := instances(m, r.Options); selected {
+			for _, c := range own {
+				ids = append(ids, c.Instance.ID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Origin returns the rollout that has brought a version of a key, and the latest one that began with
+// that version. Each may be nil, and has no members or values. The list has the newest first, and the
+// version of a key without a value is 0.
+func Origin(list []api.Rollout, key string, version uint64) (promoted, later *api.Rollout) {
+	for _, r := range slices.Backward(list) {
+		switch r.Members, r.Values = nil, nil; {
+		case r.Key != key:
+		case r.State == api.RolloutPromoted && r.Version == version:
+			promoted, later = &r, nil
+		case r.StableVersion == version:
+			later = &r
+		}
+	}
+	return promoted, later
+}
