@@ -36,6 +36,7 @@ type cluster struct {
 	changes []object
 	pause   time.Duration // between two changes
 	doubt   string        // why the list may be wrong
+	deploys object        // the message "rollouts"
 }
 
 func newCluster(n int, pause time.Duration) *cluster {
@@ -50,7 +51,7 @@ func newCluster(n int, pause time.Duration) *cluster {
 		count[role.name]++
 		m := object{
 			"name": fmt.Sprintf("%s-%d", role.name, count[role.name]), "addr": fmt.Sprintf("10.%d.%d.%d:7946", i%4, i/250, i%250+1), "status": "alive",
-			"version": "v0.1.0",
+			"version": "v0.4.0",
 			"tags":    object{"zone": zone.name, "release": fmt.Sprintf("2.%d", i%3)},
 			"services": []object{{"id": role.name, "name": role.name, "port": role.port, "weight": 100, "status": "passing",
 				"state": "serving", "traffic": "active", "share": 100,
@@ -112,6 +113,9 @@ func (c *cluster) serve(t testing.TB, real agent) string {
 			}
 			_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", kind, data)
 			return err == nil && http.NewResponseController(w).Flush() == nil
+		}
+		if data, err := json.Marshal(c.deploys); err == nil && c.deploys != nil {
+			fmt.Fprintf(w, "event: rollouts\ndata: %s\n\n", data)
 		}
 		if !send("view", c.members) || c.pause == 0 {
 			<-r.Context().Done()
@@ -250,9 +254,23 @@ func TestScreenshots(t *testing.T) {
 	c.set(8, "failed", "suspicion timeout reached", 6*time.Minute)
 	c.set(21, "warning", "disk 91% full", 14*time.Minute)
 	c.set(43, "critical", "HTTP GET http://localhost:8080/health: 503 Service Unavailable", 4*time.Minute)
+	c.deploys = object{
+		"deployed": []object{
+			{"key": "release/api", "release": object{"name": "2.0"}, "later_rollout": "1"},
+			{"key": "release/worker", "release": object{"name": "1.8"}, "rollout": "2"},
+		},
+		"rollouts": []object{{
+			"id": "1", "key": "release/api", "state": "running", "from": object{"name": "2.0"}, "to": object{"name": "2.1"},
+			"wave": 2, "waves": 3, "updated": 5, "total": 20, "reason": "watching", "watch_ends": time.Now().Add(7 * time.Minute),
+			"started": time.Now().Add(-15 * time.Minute), "started_by": "ci", "started_on": "web-1",
+		}, {
+			"id": "2", "key": "release/worker", "state": "promoted", "updated": 20, "total": 20,
+			"started": time.Now().Add(-5 * time.Hour), "started_by": "ci", "started_on": "web-1",
+		}},
+	}
 	home := c.serve(t, start(t, []string{"real"})[0])
 	p := open(t, home, chromedp.EmulateViewport(1180, 800))
-	p.sees("1 member has failed")
+	p.sees("1 member has failed", "2.0 → 2.1")
 	p.shot("web-overview")
 	p.visit("#/members")
 	p.sees("120 members", "ms")
@@ -262,7 +280,7 @@ func TestScreenshots(t *testing.T) {
 	p.shot("web-service")
 	p.visit("#/map?tag=zone")
 	p.sees("Farthest members", "us-east")
-	p.until(`document.querySelectorAll('.map circle').length === 120`)
+	p.until(`document.querySelectorAll('.map circle').length === 120 && document.querySelectorAll('.map .label.group').length === 4`)
 	p.shot("web-map")
 	dark := open(t, home, chromedp.EmulateViewport(1180, 800), colours("dark"))
 	dark.sees("1 member has failed")

@@ -124,9 +124,10 @@ func TestViews(t *testing.T) {
 	p.fill("input[type=search]", "script")
 	p.sees("1 of 3 members")
 	p.click(malicious)
-	p.sees("As observed by web-1", "join", "zone=<b>eu</b>", "the name is too long", "Since ", "gossip "+version(t)+", protocol 5")
+	p.sees("As observed by web-1", "joined", "zone=<b>eu</b>", "the name is too long", "Since ", "gossip "+version(t)+", protocol 5")
 	p.click("Ask all agents")
 	p.sees("As observed by 3 agents", "seen by web-2")
+	p.until(`!document.body.innerText.includes('join-intent')`)
 	p.click("Test the connection")
 	p.sees("The test took")
 	p.shot("member")
@@ -143,6 +144,8 @@ func TestViews(t *testing.T) {
 
 	p.visit("#/map")
 	p.until(`document.querySelectorAll('.map circle').length === 3`)
+	p.until(`[...document.querySelectorAll('.map .label text')].map(n => n.textContent).sort().join() === '<script>alert(1)</scrip…,web-1 (this agent),web-2'`)
+	p.shot("map")
 
 	p.visit("#/events")
 	p.sees("No event has arrived")
@@ -171,6 +174,7 @@ func TestViews(t *testing.T) {
 	p.sees("This entry has changed since you began to edit")
 	p.click("Discard changes")
 	p.until(`document.querySelector('#value').value === '40 s'`)
+	p.sees("(present value) 40 s", "Edit this version 20 s")
 	p.shot("entry")
 	p.click("Entries")
 	p.sees("app/timeout", "1 entry")
@@ -214,9 +218,9 @@ func version(t *testing.T) string {
 func TestMemberThatLeft(t *testing.T) {
 	agents := start(t, []string{"a", "b", "c"})
 	p := open(t, agents[0].url())
-	p.sees("All 3 members are alive", "Members 3 with "+version(t))
+	p.sees("All 3 members are alive", "Members 3 with gossip "+version(t))
 	run(t, "leave", "-rpc-addr="+agents[2].host+":7373")
-	p.sees("All 2 members are alive", "Members 2 with "+version(t), "2 alive 1 left")
+	p.sees("All 2 members are alive", "Members 2 with gossip "+version(t), "2 alive 1 left")
 }
 
 func TestSingleChecks(t *testing.T) {

@@ -44,7 +44,7 @@ func TestRollouts(t *testing.T) {
 	p.sees("No rollouts")
 
 	agents[0].rollOut(t, key, strings.Replace(stable, "4", "<i>broken</i>", 1), "0s")
-	p.sees(key + " rolled-back ended in wave 1 of 2")
+	p.sees(key + " rolled-back (27 bytes) → (39 bytes) ended in wave 1 of 2")
 	p.click(key)
 	p.sees("Wave 1", "returned "+malicious, "Wave 2", "skipped web-1", "-workers 4 +workers <i>broken</i>", malicious+" failed: handler")
 	p.lacksButtons("Pause", "Resume", "Abort")
@@ -52,10 +52,10 @@ func TestRollouts(t *testing.T) {
 
 	p.click("Rollouts")
 	agents[0].rollOut(t, key, strings.Replace(stable, "4", "8", 1), "1h")
-	p.sees(key+" running wave 1 of 2, 1 of 3 updated", "watching wave 1") // the last revision
+	p.sees(key+" running (27 bytes) → (27 bytes) wave 1 of 2, 1 of 3 updated", "Watching wave 1") // the last revision
 	p.shot("rollouts")
 	p.click(key)
-	p.sees("updated "+malicious, "waiting web-1", "+workers 8", "watching wave 1")
+	p.sees("updated "+malicious, "waiting web-1", "+workers 8", "Watching wave 1")
 	p.until(`!document.querySelector('main :is(b, i, img, script)')`)
 	p.shot("rollout-running")
 
@@ -99,8 +99,8 @@ func TestRolloutNeedsTheLevelWrite(t *testing.T) {
 	agents[0].rollOut(t, "release", "v1", "1h", "-rpc-auth="+token)
 	p := open(t, agents[0].url()+"ui/#/rollouts")
 	p.click("release")
-	p.sees("The key did not exist before", "+v1", "This session may not pause, resume or abort rollouts")
-	p.lacksButtons("Pause", "Resume", "Abort")
+	p.sees("The key did not exist before", "(no value) → v1", "by deploy on a", "Watching wave 1", "This session may not change rollouts")
+	p.lacksButtons("Pause", "Resume", "Abort", "Promote now")
 	p.click("Sign in")
 	p.sees("Use a token that allows more")
 	p.fill("#token", token+kb.Enter)
@@ -128,7 +128,7 @@ func TestPlanBeforeTheStart(t *testing.T) {
 	p.lacksButtons("Start the rollout") // the plan was for another value
 	p.click("Show the plan")
 	p.click("Start the rollout")
-	p.sees("Driver", warning, "+newer é")
+	p.sees("Coordinated by web-1", warning, "old → newer é")
 }
 
 func TestEntryShowsItsRollout(t *testing.T) {
@@ -188,10 +188,10 @@ func TestApproveAndUndo(t *testing.T) {
 	p.lacksButtons("Resume", "Undo")
 	p.shot("rollout-approval")
 	p.click("Approve")
-	p.sees("app/conf promoted")
+	p.sees("app/conf v1 → v2 promoted")
 	p.do(`window.confirm = () => true`)
 	p.click("Undo")
-	p.sees("-v2", "+v1", "continues when you approve it")
+	p.sees("v2 → v1", "It undoes rollout", "continues when you approve it")
 
 	agents[0].rollOut(t, "app/new", "v1", "1h")
 	p.click("Rollouts")
@@ -200,5 +200,5 @@ func TestApproveAndUndo(t *testing.T) {
 	p.do(`window.confirm = text => { window.asked = text; return true; }`)
 	p.click("Abort")
 	p.until(`window.asked?.includes('no stable value')`)
-	p.sees("app/new rolled-back", "members may still run the candidate")
+	p.sees("app/new (no value) → v1 rolled-back", "members may still run the candidate")
 }

@@ -1,6 +1,6 @@
 // The frame of the page: navigation, session, and the view that the address selects.
 
-import {clockTime, el, fill, link, refreshTimes} from './dom.js';
+import {clockTime, el, fill, link, refreshCountdowns, refreshTimes} from './dom.js';
 import {countBy, plural, services, statusOf} from './model.js';
 import {follow, signedIn, signIn, state, subscribe} from './state.js';
 import {overview} from './overview.js';
@@ -10,6 +10,7 @@ import {sitesView} from './sites.js';
 import {map} from './map.js';
 import {events} from './events.js';
 import {entries, entry} from './entries.js';
+import {allRollouts, troubledRollouts} from './deploys.js';
 import {rollout, rollouts} from './rollouts.js';
 
 // Each view returns its title, its node, and a function that updates the node. A view with
@@ -47,7 +48,7 @@ function navigate() {
   update();
 }
 
-const badges = {members: 'failed', services: 'without a healthy instance', sites: 'not up'};
+const badges = {members: 'failed', services: 'without a healthy instance', sites: 'not up', rollouts: 'running, paused or failed'};
 
 function update() {
   const members = [...state.members.values()];
@@ -55,10 +56,12 @@ function update() {
   const down = [...services(members).values()].filter(s => s.available === 0).length;
   const lost = state.links.sites.filter(s => s.state !== 'up').length;
   const tabs = views.filter(v => v === current.tab || (v.listed?.() ?? true));
-  fill(part('nav'), {tab: current.tab.path, tabs: tabs.length, failed, down, lost}, () => tabs.map(v => {
-    const faults = {members: failed, services: down, sites: lost}[v.path];
+  const troubled = troubledRollouts(), rolling = allRollouts().filter(r => r.state === 'running').length + troubled.length;
+  const rolloutTone = troubled.some(r => r.state !== 'paused') ? 'bad' : troubled.length ? 'warn' : 'busy';
+  fill(part('nav'), {tab: current.tab.path, tabs: tabs.length, failed, down, lost, rolling, rolloutTone}, () => tabs.map(v => {
+    const faults = {members: failed, services: down, sites: lost, rollouts: rolling}[v.path];
     return el('a', {href: link(v.path), 'aria-current': v === current.tab && 'page'}, v.title,
-      faults > 0 && el('span.badge', {title: badges[v.path]}, faults));
+      faults > 0 && el('span.badge.' + (v.path === 'rollouts' ? rolloutTone : 'bad'), {title: badges[v.path]}, faults));
   }));
   const faults = [failed && `${failed} failed`, down && `${plural(down, 'service')} down`,
     lost && `${plural(lost, 'site')} not up`].filter(Boolean).join(', ');
@@ -139,5 +142,6 @@ document.addEventListener('keydown', event => {
 window.addEventListener('hashchange', navigate);
 subscribe(update);
 setInterval(() => { refreshTimes(); update(); }, 5000);
+setInterval(refreshCountdowns, 1000);
 follow();
 navigate();

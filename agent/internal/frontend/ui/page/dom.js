@@ -143,6 +143,27 @@ export function refreshTimes() {
   }
 }
 
+/** @type {(end: number) => string} */
+function timeLeft(end) {
+  const s = Math.max(0, Math.ceil((end - Date.now() - clock.skew) / 1000));
+  /** @type {(n: number) => string} */
+  const pad = n => String(n).padStart(2, '0');
+  const minutes = Math.floor(s / 60);
+  return `${minutes < 60 ? minutes : `${Math.floor(minutes / 60)}:${pad(minutes % 60)}`}:${pad(s % 60)}`;
+}
+
+/**
+ * Shows the time until a moment. refreshCountdowns keeps it current.
+ * @param {string} end
+ * @returns {HTMLElement}
+ */
+export const countdown = end =>
+  el('span.countdown', {role: 'timer', 'data-end': Date.parse(end), title: `Until ${new Date(end)}`}, timeLeft(Date.parse(end)));
+
+export function refreshCountdowns() {
+  for (const node of document.querySelectorAll('.countdown')) node.textContent = timeLeft(Number(node.getAttribute('data-end')));
+}
+
 /** Shows a time of the day. */
 export const clockTime = time =>
   el('span.clock', {title: String(new Date(time))}, new Date(time).toTimeString().slice(0, 8));

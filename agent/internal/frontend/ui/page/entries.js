@@ -1,13 +1,11 @@
 // The entries of the key-value store, and the page of an entry with its history and replication.
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
-import {compare, countBy, plural, words} from './model.js';
+import {bytes, compare, countBy, plural, words} from './model.js';
 import {get, loadEntries, may, send, state} from './state.js';
 import {filterField, tableHead} from './members.js';
 import {rolloutForm, warnings} from './plan.js';
-import {progress, running} from './rollouts.js';
-
-const bytes = n => n < 1024 ? plural(n, 'byte') : `${(n / 1024).toFixed(1)} KiB`;
+import {progress, running} from './deploys.js';
 
 export function entries(params) {
   const input = filterField('entries', params.get('q') ?? '', 'Part of a key', () => update(true));
@@ -149,8 +147,8 @@ export function entry(key) {
     return el('li.event.' + (e.deleted ? 'off' : 'ok'), null, ago(e.time), el('div', null,
       `${e.deleted ? 'deleted' : bytes(e.size)} by ${e.written_by}`, e.present && ' (present value)',
       use && [' ', el('button.plain', {type: 'button', onclick: edit}, 'Edit this version')],
-      !e.deleted && e.text && !e.present &&
-        el('pre', null, e.text.length > 300 ? e.text.slice(0, 300) + ' …' : e.text)));
+      !e.deleted && e.text &&
+        el('pre.value', null, e.text.length > 300 ? e.text.slice(0, 300) + ' …' : e.text)));
   }
 
   const update = () => {

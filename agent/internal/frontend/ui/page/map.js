@@ -2,12 +2,15 @@
 
 import {el, fill, link, List, svg} from './dom.js';
 import {compare, countBy, distance, milliseconds, plural, statusOf, tone} from './model.js';
+import {drawLabels} from './labels.js';
 import {refreshCoordinates, state} from './state.js';
 
 const width = 1000, height = 680, margin = 30;
 const smallest = 2; // milliseconds across the map at least, so that noise in a fast network stays small
 const colours = 8;  // further values of a tag are grey
 const batch = 200;  // dots in a frame: 1,000 take up to 50 ms
+const named = 24;   // members; in a larger cluster, only this agent, failed members and groups have labels
+const narrow = matchMedia('(max-width: 900px)'); // the picture is then smaller, so its letters are larger
 
 export function map(params) {
   const nameOf = event => event.target.dataset.name;
@@ -24,7 +27,8 @@ export function map(params) {
   const hint = el('p.hint', {role: 'status'}), legend = new List({key: g => g.value, row: legendRow, size: 20});
   const far = new List({key: m => m.name, row: farRow, size: 10});
   let tag = params.get('tag') ?? '', placed;
-  const paint = painter(picture);
+  const paint = painter(picture), names = svg('g');
+  picture.append(names);
 
   const update = () => {
     refreshCoordinates();
@@ -47,6 +51,9 @@ export function map(params) {
       return [m.name, {circle: placed.circles[i], look}];
     })));
     const times = Map.groupBy(members, value);
+    const dots = members.map((m, i) => ({member: m, group: value(m), at: placed.circles[i]}));
+    fill(names, [labels(dots, tag ? colour : new Map()), narrow.matches], ([list, small]) =>
+      drawLabels(list, placed.circles, picture.viewBox.baseVal, small ? 28 : 17));
     const query = name => !tag ? name : name === '(none)' ? '' : `${tag}=${name}`;
     legend.update(groups.map(([name, n]) => ({
       value: name, n, colour: colour.get(name), query: query(name), rtt: milliseconds(median(times.get(name).map(rtt))),
@@ -65,6 +72,28 @@ export function map(params) {
     el('div.columns', null, el('div.map.card', null, picture), el('div', null,
       el('section.card', null, el('h2', null, 'Median round trip'), legend.node),
       el('section.card', null, el('h2', null, 'Farthest members'), far.node))))};
+}
+
+/**
+ * Returns the labels of the map, the most important first.
+ * @param {{member: {name: string, status: string}, group: string, at: import('./labels.js').Circle}[]} dots
+ * @param {Map<string, string>} groups the colours of the values of a tag
+ * @returns {import('./labels.js').Label[]}
+ */
+function labels(dots, groups) {
+  /** @type {(dot: typeof dots[number]) => import('./labels.js').Label} */
+  const name = ({member: m, at}) =>
+    ({text: m.name === state.node ? `${m.name} (this agent)` : m.name, at, look: m.status === 'failed' ? 'bad' : 'plain'});
+  const first = dots.filter(d => d.member.name === state.node).concat(dots.filter(d => d.member.status === 'failed'));
+  if (dots.length <= named) return [...new Set([...first, ...dots])].map(name);
+  const centres = [...groups].slice(0, colours).flatMap(([text, look]) => {
+    const own = dots.filter(d => d.group === text).map(d => d.at);
+    const x = median(own.map(at => at.cx)), y = median(own.map(at => at.cy));
+    /** @type {(at: import('./labels.js').Circle) => number} */
+    const away = at => Math.hypot(at.cx - x, at.cy - y);
+    return [{text, look: look + '.group', at: own.reduce((a, b) => away(b) < away(a) ? b : a)}];
+  });
+  return centres.concat(first.slice(0, named / 2).map(name));
 }
 
 const legendRow = g => el('li', null, el('a.row.legend', {href: link('members') + '?' + new URLSearchParams({q: g.query})},

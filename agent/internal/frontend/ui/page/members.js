@@ -5,7 +5,7 @@ import {
   byImportance, compare, countBy, distance, dnsLabel, matches, milliseconds, plural, statusOf, tone,
   versionOf, words,
 } from './model.js';
-import {get, notify, refreshCoordinates, state} from './state.js';
+import {get, notify, poller, refreshCoordinates, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const roundTrip = name => name === state.node ? undefined
@@ -93,7 +93,7 @@ export function member(name) {
     source.textContent = `As observed by ${all ? plural(story.observers.length - silent, 'agent') : state.node}` +
       (all && silent ? `; ${silent} did not answer.` : '.');
   };
-  const readChecks = checksOf(name);
+  const readChecks = poller('gossip/checks?' + new URLSearchParams({node: name}));
   const askAll = action('Ask all agents', async () => { all = true; await load(); });
   const node = el('section', null, head, facts, offers, el('section.card', null,
     el('h2', null, 'History'), el('div.toolbar', null, source, askAll), log.node),
@@ -105,8 +105,10 @@ export function member(name) {
     facts.hidden = offers.hidden = !m;
     if (m) {
       fill(facts, [m.addr, m.tags, m.serf, versionOf(m), m.protocol, milliseconds(roundTrip(name)), state.info.dns?.zone], details);
-      const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m) : noChecks;
-      fill(offers, [m.services.map(s => ({...s, status: s.state})), checks], ([services, {byService, error}]) => [
+      // A check can change without changing its instance, so the page also asks every few seconds.
+      /** @type {Checks} */
+      const checks = m.status === 'alive' && !m.serf && m.services.length > 0 ? readChecks(m.services, 3000) : {};
+      fill(offers, [m.services.map(s => ({...s, status: s.state})), checks], ([services, {value: byService = {}, error}]) => [
         el('h2', null, 'Services and checks'),
         services.length ? el('ul.list', null, services.map(s =>
           instance(s, [...Object.hasOwn(byService, s.id) ? byService[s.id] : [], ...byService[''] ?? []])))
@@ -141,34 +143,8 @@ export function member(name) {
 
 /**
  * @typedef {{id: string, name: string, type: string, target: string, node: boolean, status: string, since?: string, output: string}} Check
- * @typedef {{byService: Object<string, Check[]>, error?: string}} Checks the ID '' has those of the node
+ * @typedef {{value?: Object<string, Check[]>, error?: string}} Checks by the ID of the service; '' has those of the node
  */
-
-/** @type {Checks} */
-const noChecks = {byService: {}};
-
-/**
- * Returns a function that returns the last known checks of a member. It asks the member again when
- * its services change, and every few seconds: a check can change without changing its instance.
- * @param {string} name
- * @returns {(m: {services: object[]}) => Checks}
- */
-function checksOf(name) {
-  let checks = noChecks, loading = false, read = 0, seen;
-  return m => {
-    const stamp = JSON.stringify(m.services);
-    if (!loading && state.link === 'live' && (stamp !== seen || Date.now() - read > 3000)) {
-      loading = true;
-      get('gossip/checks?' + new URLSearchParams({node: name}))
-        .then(byService => ({byService}), error => ({...noChecks, error: error.message}))
-        .then(result => {
-          [checks, loading, read, seen] = [result, false, Date.now(), stamp];
-          notify();
-        });
-    }
-    return checks;
-  };
-}
 
 /** @type {(c: Check) => HTMLElement} */
 const check = c => el('li.check', null, statusLabel(c.status), ' ', c.name || c.id, ' ',
@@ -182,6 +158,14 @@ const instance = (s, checks) => el('li.instance', null, statusLabel(s.status), e
   s.output && (checks.length === 0 || s.status === 'maintenance') && el('pre', null, s.output),
   checks.length > 0 && el('ul', null, checks.map(check))));
 
+/** The kinds of observations whose names are terms of the protocol. */
+const observations = {
+  join: 'joined', leave: 'left', update: 'changed', reap: 'removed from the list', 'join-intent': 'announced its join',
+  'leave-intent': 'announced its leave', 'probe-failed': 'did not answer a probe', 'tcp-only': 'answered by TCP, but not by UDP',
+  suspect: 'suspected of having failed', 'declared-failed': 'marked as failed', refuted: 'refuted a suspicion',
+  conflict: 'another agent has this name', 'exchange-failed': 'an exchange of state failed', address: 'got a new address',
+};
+
 const entry = e => el('li.event.' + tone(e.kind), null, clockTime(e.time), el('div', null,
-  el('strong', null, e.kind), e.count > 1 && [` ${e.count} times, last `, clockTime(e.last)],
+  el('strong', {title: e.kind}, observations[e.kind] ?? e.kind), e.count > 1 && [` ${e.count} times, last `, clockTime(e.last)],
   e.by && el('span.hint', null, ` seen by ${e.by}`), e.text && el('span.detail', null, e.text)));

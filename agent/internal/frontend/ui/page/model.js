@@ -47,6 +47,9 @@ export const versionOf = m => m.serf ? 'Serf' : m.version === 'earlier' ? 'earli
 
 export const plural = (n, one, many = one + 's') => `${number(n)} ${n === 1 ? one : many}`;
 
+/** @type {(n: number) => string} */
+export const bytes = n => n < 1024 ? plural(n, 'byte') : `${(n / 1024).toFixed(1)} KiB`;
+
 export function countBy(items, key) {
   const counts = Object.create(null); // keys come from members
   for (const item of items) counts[key(item)] = (counts[key(item)] ?? 0) + 1;

@@ -5,17 +5,20 @@ import {
   commonTag, compare, countBy, group, number, plural, services, siteVerdict, states, statusOf, storeConflict, storeProblems, tone,
   troubledGateways, unhealthyStates, versionOf,
 } from './model.js';
+import {deployCard, rolloutChanges, rolloutVerdict, transition, troubledRollouts} from './deploys.js';
 import {nodes, recentChanges, refreshStores, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 const minutes = 60;
 const mostOfStatus = 4; // rows, so that a failed zone does not hide other problems
+const mostDeploys = 4;
 
 export function overview() {
   const head = el('section.hero'), tiles = el('div.tiles'), chart = el('div.chart');
   const problems = new List({key: p => p.key, row: problem, empty: 'All members and services are healthy.'});
-  const latest = new List({key: g => g.key, row: change, empty: 'Nothing has changed in the last hour.', size: 15});
-  const node = el('div', null, head, tiles, el('div.columns', null,
+  const latest = new List({key: g => g.key, row: g => g.rollout ? rolloutChange(g) : change(g), empty: 'Nothing has changed in the last hour.', size: 15});
+  const deploys = deployCard(mostDeploys);
+  const node = el('div', null, head, tiles, deploys.node, el('div.columns', null,
     el('section.card', null, el('h2', null, 'Needs attention'), problems.node, networkTest('')),
     el('section.card', null, el('h2', null, 'Last hour'), chart, latest.node)));
   return {title: 'Overview', node, update() {
@@ -26,23 +29,23 @@ export function overview() {
     const stores = state.stores.filter(s => state.members.get(s.name)?.status === 'alive');
     const failing = stores.filter(s => s.failing).length, troubled = stores.filter(s => storeProblems(s).length).length;
     const apart = stores.some(storeConflict);
-    const paused = (state.rollouts?.rollouts ?? []).filter(r => r.state === 'paused' || r.state === 'rolling-back');
-    const list = attention(members, found, stores, paused, state.links);
+    const list = attention(members, found, stores, troubledRollouts(), state.links);
     const down = found.filter(s => s.available === 0).map(s => s.name);
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
-    const sites = siteVerdict(state.links);
-    fill(head, {status, down, instances, common, failing, troubled, apart, sites, doubt: state.doubt, services: found.length}, headline);
+    const sites = siteVerdict(state.links), rollouts = rolloutVerdict();
+    fill(head, {status, down, instances, common, failing, troubled, apart, sites, rollouts, doubt: state.doubt, services: found.length}, headline);
     const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
       .sort(([a], [b]) => compare(b, a));
     fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt, waits: state.waits}, summary);
     problems.update(list);
-    const changes = recentChanges();
-    fill(chart, buckets(changes), histogram);
-    latest.update(group(changes));
+    deploys.update(state.rollouts?.deployed ?? []);
+    const changes = recentChanges(), steps = rolloutChanges();
+    fill(chart, buckets(changes.concat(steps)), histogram);
+    latest.update(group(changes).concat(steps).sort((a, b) => b.time - a.time));
   }};
 }
 
-function headline({status, down, instances, common, failing, troubled, apart, sites, doubt, services}) {
+function headline({status, down, instances, common, failing, troubled, apart, sites, rollouts, doubt, services}) {
   const {failed = 0, flapping = 0, alive = 0} = status;
   const parts = [];
   if (down.length) parts.push(down.length === 1 ? `service ${down[0]} is down` : `${down.length} services are down`);
@@ -51,8 +54,8 @@ function headline({status, down, instances, common, failing, troubled, apart, si
   if (apart) parts.push('the cluster has two stores of entries');
   parts.push(...sites.faults);
   const unhealthy = unhealthyStates.reduce((sum, name) => sum + (instances[name] ?? 0), 0);
-  const tone = parts.length ? 'bad' : unhealthy + flapping + troubled + sites.warnings.length ? 'warn' : 'ok';
-  parts.push(...sites.warnings);
+  const tone = parts.length ? 'bad' : unhealthy + flapping + troubled + sites.warnings.length + rollouts.length ? 'warn' : 'ok';
+  parts.push(...sites.warnings, ...rollouts);
   if (unhealthy) parts.push(plural(unhealthy, 'service instance is', 'service instances are') + ' unhealthy');
   if (flapping) parts.push(plural(flapping, 'member is', 'members are') + ' flapping');
   if (troubled) parts.push(plural(troubled, 'member has', 'members have') + ' problems with entries');
@@ -77,13 +80,16 @@ function meter(counts, order) {
   return [bar, countList(counts, order)];
 }
 
+/** @type {(version: string) => string} */
+const agentVersion = version => ({Serf: 'with Serf', 'earlier release': 'with an earlier release of gossip'})[version] ?? `with gossip ${version}`;
+
 function summary({status, instances, versions, services, node, doubt, waits}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);
   return [
     el('a.tile.card', {href: link('members'), title: versions.map(([name, n]) => `${name}: ${n}`).join(', ')},
       el('h2', null, 'Members'),
       el('strong', null, number(total(status) - (status.left ?? 0) - (status.leaving ?? 0)), // as in the headline
-        el('small', null, versions.length === 1 ? ` with ${versions[0][0]}` : versions.length > 1 && ` with ${versions.length} versions`)),
+        el('small', null, versions.length === 1 ? ` ${agentVersion(versions[0][0])}` : versions.length > 1 && ` with ${versions.length} agent versions`)),
       meter(status, ['failed', 'flapping', 'leaving', 'alive', 'left'])),
     el('a.tile.card', {href: link('services')}, el('h2', null, 'Services'),
       el('strong', null, number(services),
@@ -130,7 +136,8 @@ function attention(members, found, stores, rollouts, links) {
   }
   for (const r of rollouts) {
     const href = link('rollouts', r.id), all = link('rollouts');
-    add(r.state, {rank: 2.7, key: 'r/' + r.id, name: `Rollout of ${r.key}`, href, all, text: r.reason});
+    add(r.state, {rank: 2.7, key: 'r/' + r.id, name: `Rollout of ${r.key}`, href, all, since: r.ended,
+      text: [transition(r), r.reason].filter(Boolean).join(': ')});
   }
   const addLink = (status, problem) => add(status, {href: link('sites'), all: link('sites'), ...problem});
   for (const s of links.sites.filter(s => s.state !== 'up')) {
@@ -162,7 +169,7 @@ function shorten(problems) {
 }
 
 const problem = p => el('li', null, el('a.row.problem', {href: p.href},
-  statusLabel(p.status), el('span.name', null, p.name), ago(p.since), el(p.whole ? 'span.detail.whole' : 'span.detail', null, p.text)));
+  statusLabel(p.status), el('span.name', null, p.name), ago(p.since), el(p.whole ? 'span.detail.whole' : 'span.detail.clamp', null, p.text)));
 
 const verbs = { // of one member, and of several
   join: ['joined'], leave: ['left'], failed: ['failed'], update: ['changed'], reap: ['was removed', 'were removed'],
@@ -180,6 +187,10 @@ function change(g) {
     who, others > 0 && ` and ${others} more`, !g.service && ` ${g.names.length > 1 ? several : one}`,
     g.count === 1 && g.text && el('span.detail', null, g.text)));
 }
+
+/** @type {(c: ReturnType<typeof rolloutChanges>[number]) => HTMLElement} */
+const rolloutChange = c => el('li.change', null, clockTime(c.time), el('div', null, el('span.mark.' + tone(c.kind)),
+  el('a', {href: link('rollouts', c.rollout)}, c.subject), ` ${c.verb}`, c.text && el('span.detail', null, c.text)));
 
 /** Counts the changes of each minute by tone. */
 function buckets(changes) {

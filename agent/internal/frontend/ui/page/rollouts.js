@@ -1,8 +1,10 @@
 // Running and past rollouts, and the page of a rollout with its members, its diff and its controls.
 
-import {action, ago, el, fill, link, List, statusLabel} from './dom.js';
-import {number, plural, tone, words} from './model.js';
-import {get, may, notify, send, state} from './state.js';
+import {ago, el, fill, link, List} from './dom.js';
+import {plural, seconds, tone, words} from './model.js';
+import {get, notify, state} from './state.js';
+import {noStableValue, rolloutControls} from './controls.js';
+import {ended, progress, reason, rolloutById, rolloutRow, starter, transition} from './deploys.js';
 import {filterField, tableHead} from './members.js';
 import {warnings} from './plan.js';
 
@@ -17,21 +19,12 @@ import {warnings} from './plan.js';
  *   id: string, key: string, state: string, reason?: string, revision: string, driver: string,
  *   stable_version?: number, options: Options, max_unavailable: number, wave: number, waves: number,
  *   updated: number, total: number, started: string, ended?: string, members?: Member[], warnings?: string[],
- *   unchanged?: number, needs_approval?: boolean,
+ *   unchanged?: number, needs_approval?: boolean, watch_ends?: string, started_by?: string, started_on?: string,
+ *   services?: string[], undoes?: string,
  * }} Rollout
+ * @typedef {import('./deploys.js').Deploy} Deploy
  * @typedef {{title: string, node: HTMLElement, update: (restart?: boolean) => void}} View
  */
-
-/** @type {(r: Rollout) => boolean} */
-const ended = r => ['promoted', 'rolled-back', 'superseded'].includes(r.state);
-
-/** @type {(key: string) => Rollout | undefined} */
-export const running = key => state.rollouts?.rollouts.find(r => r.key === key && !ended(r));
-
-/** @type {(r: Rollout) => string} */
-export const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave ${r.wave} of ${r.waves}`
-  : `wave ${r.wave} of ${r.waves}, ${number(r.updated)} of ${number(r.total)} updated` +
-    (r.unchanged ? `, ${number(r.unchanged)} unchanged` : '');
 
 /**
  * Returns the list of rollouts. Those that have not ended come first.
@@ -39,10 +32,10 @@ export const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave
  * @returns {View}
  */
 export function rollouts(params) {
-  const input = filterField('rollouts', params.get('q') ?? '', 'Part of a key, or a state', () => update(true));
+  const input = filterField('rollouts', params.get('q') ?? '', 'Key, state or release', () => update(true));
   const notice = el('p.error', {role: 'alert'});
   const list = new List({
-    key: r => r.id, row,
+    key: r => r.id, row: rolloutRow,
     empty: 'No rollouts. To change an entry in waves, edit it under Entries, or run: gossip rollout start KEY VALUE -service NAME',
   });
   const update = restart => {
@@ -50,18 +43,13 @@ export function rollouts(params) {
     const filter = words(input.value), {rollouts: all, error} = state.rollouts;
     fill(notice, error ?? '', text => text);
     list.node.hidden = Boolean(error);
-    list.update(all.filter(r => filter.every(w => `${r.key} ${r.state}`.toLowerCase().includes(w)))
+    list.update(all.filter(r => filter.every(w => `${r.key} ${r.state} ${transition(r)}`.toLowerCase().includes(w)))
       .sort((a, b) => ended(a) - ended(b)), restart);
   };
   return {title: 'Rollouts', update, node: el('section', null,
     el('h1', null, 'Rollouts'), el('div.toolbar', null, input), notice,
-    el('div.card.table', null, tableHead('rollout', ['Key', 'State', 'Progress', 'Started']), list.node))};
+    el('div.card.table', null, tableHead('rollout', ['Key', 'State', 'Change', 'Progress', 'Started']), list.node))};
 }
-
-/** @type {(r: Rollout) => HTMLElement} */
-const row = r => el('li', null, el('a.row.rollout', {href: link('rollouts', r.id)},
-  el('span.name.mono', null, r.key), el('span', null, statusLabel(r.state)), el('span', null, progress(r)),
-  el('span', null, ago(r.started)), r.reason && el('span.detail', null, r.reason)));
 
 /**
  * Returns the page of a rollout. The stream announces each revision, and the page then reads the members.
@@ -74,27 +62,13 @@ export function rollout(id) {
   const members = new List({key: item => item.key, row: item => item.member ? step(item.member) : wave(item)});
   /** @type {Rollout | undefined} */
   let shown;
-  let requested = '', loading = false, compared = false, problem = '';
+  /** @type {string | null | undefined} */
+  let diff;
+  let requested = '', loading = false, problem = '';
 
-  /** @type {(verb: string) => Promise<Response>} */
-  const control = verb => send(`gossip/rollouts/${verb}${query}`, {method: 'POST'});
-  const pause = action('Pause', () => control('pause'));
-  const resume = action('Resume', () => control('resume'), {class: 'primary'});
-  const approve = action('Approve', () => control('resume'), {class: 'primary'});
-  const undo = action('Undo', async () => {
-    if (!confirm(`Roll out the value that ${shown.key} had before this rollout, with the same options?`)) return;
-    const response = await send('gossip/rollouts/undo?' + new URLSearchParams({key: shown.key, id}), {method: 'POST'});
-    location.hash = link('rollouts', (await response.json()).id);
-  });
-  const abort = action('Abort', async () => {
-    const question = `Abort the rollout of ${shown.key}? ` +
-      (shown.stable_version ? 'All members return to the stable value.' : noStableValue);
-    if (confirm(question)) await control('abort');
-  }, {class: 'danger'});
-  const denied = el('p.hint', null,
-    'This session may not pause, resume or abort rollouts. Sign in with a token of the level write.');
+  const controls = rolloutControls();
   const body = el('div', {hidden: true},
-    el('section.card', null, summary, el('div.buttons', null, pause, resume, approve, abort, undo, denied)),
+    el('section.card', null, summary, controls.node),
     el('div.columns', null,
       el('section.card', null, el('h2', null, 'Members'), members.node),
       el('section.card', null, el('h2', null, 'Change'), change)));
@@ -104,11 +78,7 @@ export function rollout(id) {
     loading = true;
     try {
       shown = await get('gossip/rollouts/status' + query);
-      if (!compared) { // the values never change, but a large one can arrive late
-        const {diff} = await get('gossip/rollouts/diff' + query);
-        compared = diff !== null;
-        fill(change, diff, text => difference(text, shown));
-      }
+      diff ??= (await get('gossip/rollouts/diff' + query)).diff; // the values never change, but a large one can arrive late
       requested = revision;
       problem = '';
       notify();
@@ -122,35 +92,29 @@ export function rollout(id) {
   const view = {title: 'Rollout', node: el('section', null,
     el('p.crumbs', null, el('a', {href: link('rollouts')}, 'Rollouts')), head, notice, body), update() {
     if (!state.rollouts) return;
-    const listed = state.rollouts.rollouts.find(r => r.id === id);
+    const listed = rolloutById(id);
     if (listed && listed.revision !== requested && !loading && state.link === 'live') load(listed.revision);
     const missing = 'This agent has no rollout with this ID. Agents keep only the latest rollouts.';
     fill(notice, state.rollouts.error ?? (listed ? problem : missing), text => text);
     body.hidden = !listed || !shown;
-    fill(head, body.hidden ? null : {...shown, members: null}, r => r ? heading(r) : el('h1', null, 'Rollout'));
-    if (body.hidden) return;
+    const {from, to, can_undo, can_repeat} = listed ?? {};
+    const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat} : null;
+    fill(head, r, () => r ? heading(r) : el('h1', null, 'Rollout'));
+    if (!r) return;
     view.title = `Rollout of ${shown.key}`;
-    fill(summary, {...shown, members: null}, facts);
+    fill(summary, r, facts);
+    fill(change, [diff === undefined, diff === null, from, to], () => diff !== undefined && difference(diff, r));
     members.update(byWave(shown));
-    const allowed = may('write') && !ended(shown);
-    pause.hidden = !allowed || shown.state !== 'running';
-    resume.hidden = !allowed || shown.state !== 'paused' || Boolean(shown.needs_approval);
-    approve.hidden = !allowed || !shown.needs_approval;
-    const latest = state.rollouts.rollouts.find(r => r.key === shown.key && r.state === 'promoted');
-    undo.hidden = !may('write') || latest?.id !== id || !shown.stable_version || Boolean(running(shown.key));
-    abort.hidden = !allowed || shown.state === 'rolling-back';
-    denied.hidden = may('write');
-    denied.parentNode.hidden = ended(shown) && undo.hidden;
+    controls.update(r);
   }};
   return view;
 }
 
-const noStableValue = 'The key has no stable value: handlers run as for a deletion, so members may still run the candidate.';
-
-/** @type {(r: Rollout) => HTMLElement[]} */
+/** @type {(r: Deploy) => HTMLElement[]} */
 const heading = r => [
-  el('h1', null, r.key, ' ', el('span.pill.' + tone(r.state), null, r.state)),
-  el('p.lead', null, `Rollout ${r.id}, started `, ago(r.started), r.ended && [', ended ', ago(r.ended)], '. ',
+  el('h1', null, r.key, ' ', r.to?.name && [el('span.release', null, transition(r)), ' '], el('span.pill.' + tone(r.state), null, r.state)),
+  el('p.lead', null, `Rollout ${r.id}, started `, ago(r.started), ' ', starter(r), r.ended && [', ended ', ago(r.ended)], '. ',
+    r.undoes && ['It undoes ', el('a', {href: link('rollouts', r.undoes)}, `rollout ${r.undoes}`), '. '],
     el('a', {href: link('entries', r.key)}, 'Show the entry')),
 ];
 
@@ -163,17 +127,18 @@ function facts(r) {
   const list = {
     Progress: progress(r),
     'At once': plural(r.max_unavailable, 'member') + (o.no_drain ? ', without a drain' : ''),
-    'Watch after each wave': `${o.watch_seconds ?? 0} s`,
+    'Watch after each wave': o.watch_seconds ? seconds(o.watch_seconds) : 'none',
     'On failure': o.on_failure,
     'Ignored checks': o.ignore_checks?.join(', '),
     Approval: o.pause_after && `after wave ${o.pause_after}`,
     'Maximum errors': o.max_errors,
     Force: o.force && 'does not pause to protect traffic',
-    Driver: el('a', {href: link('members', r.driver)}, r.driver),
+    'Coordinated by': el('a', {href: link('members', r.driver)}, r.driver),
     Selection: selection.filter(Boolean).join(', '),
+    Services: r.services?.length && r.services.flatMap((name, i) => [i > 0 && ', ', el('a', {href: link('services', name)}, name)]),
   };
   return [
-    r.reason && el('p.reason.' + tone(r.state), {role: 'status'}, r.reason),
+    r.reason && el('p.reason.' + tone(r.state), {role: !r.watch_ends && 'status'}, reason(r)),
     r.needs_approval && el('p.hint', null, 'The rollout continues when you approve it.'),
     !r.stable_version && ['rolling-back', 'rolled-back'].includes(r.state) && el('p.reason.warn', null, noStableValue),
     ...warnings(r),
@@ -214,16 +179,19 @@ const step = m => el('li.instance.step', null,
 const maxLines = 2000;
 
 /**
- * Shows a unified diff.
+ * Shows two releases, or the unified diff of values that have no names.
  * @param {string | null} text null if the agent does not have the values
- * @param {Rollout} r
+ * @param {Deploy} r
  * @returns {HTMLElement | (HTMLElement | false)[]}
  */
 function difference(text, r) {
   if (text === null) return el('p.empty', null, 'This agent does not have the values. Agents keep only the latest ones.');
   const created = !r.stable_version && el('p.hint', null, 'The key did not exist before.');
   if (text === '') return created || el('p.empty', null, 'The candidate equals the stable value.');
-  const lines = text.replace(/\n$/, '').split('\n');
+  if (r.to?.name && (!r.from || r.from.name && r.from.name !== r.to.name)) return [created, el('p.release', null, transition(r))];
+  const all = text.replace(/\n$/, '').split('\n'), notes = all.filter(line => line[0] === '\\').length;
+  // The note about a missing final newline matters only if the two values differ in that.
+  const lines = all.filter((line, i) => line[0] !== '\\' || r.from && notes === 1 && all[i - 1][0] !== ' ');
   return [created,
     el('pre.diff', {tabindex: 0}, lines.slice(0, maxLines).map(line =>
       el('span' + ({'+': '.ok', '-': '.bad'}[line[0]] ?? ''), null, line))),

@@ -2,8 +2,11 @@
 
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
 import {compare, countBy, dnsLabel, plural, services, states, words} from './model.js';
-import {nodes, state} from './state.js';
+import {nodes, poller, state} from './state.js';
+import {deployCard, deployedFor} from './deploys.js';
 import {filterField, tableHead} from './members.js';
+import {releaseLabel, releaseReader} from './releases.js';
+import {serviceFailover} from './sites.js';
 
 const summary = ({name, available, instances}) =>
   ({name, available, counts: countBy(instances, i => i.status), total: instances.length});
@@ -37,7 +40,10 @@ const row = s => el('li', null, el('a.row.service', {href: link('services', s.na
 export function service(name) {
   const head = el('div'), dns = el('section.card');
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
-  const node = el('section', null, head, dns, el('section.card', null, el('h2', null, 'Instances'), list.node));
+  const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('p.hint');
+  const failover = el('section.card'), readFailover = poller('gossip/failover?' + new URLSearchParams({service: name}));
+  const node = el('section', null, head, deploys.node, el('div.pair', null, dns, failover),
+    el('section.card', null, el('h2', null, 'Instances'), unread, list.node));
   return {title: name, node, update() {
     const found = services(nodes()).get(name) ?? {name, instances: [], available: 0};
     fill(head, summary(found), s => [el('p.crumbs', null, el('a', {href: link('services')}, 'Services')),
@@ -45,8 +51,18 @@ export function service(name) {
         el('span.pill.' + health(s), null, {ok: 'available', warn: 'degraded', bad: 'down'}[health(s)])),
       el('p.lead', null, `${s.available} of ${plural(s.total, 'instance')} can get requests.`)]);
     fill(dns, [state.info.dns?.addr, state.info.dns?.zone, found.instances.some(i => i.instance.port)], address);
+    const {sites, rules, active, checks} = state.links;
+    failover.hidden = sites.length + rules.length === 0;
+    if (!failover.hidden) {
+      fill(failover, readFailover([rules, active, checks], 5000), ({value, error}) =>
+        [el('h2', null, 'Failover'), value && serviceFailover(value), error && el('p.hint', null, error)]);
+    }
+    const deployed = deployedFor(name), releases = readReleases(deployed);
+    deploys.update(deployed);
+    fill(unread, releases.error ?? '', error => error && `The releases are not shown: ${error}`);
     list.update(found.instances.map(({member, instance, status}) => ({
       ...instance, member: member.name, external: member.external,
+      releases: member.status === 'alive' ? releases.of(member.name, instance.id) : [],
       host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
       status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
     })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || compare(a.member, b.member)));
@@ -80,9 +96,9 @@ function copyable(label, text) {
   return el('div.copyable', null, el('span.hint', null, label), code, copy);
 }
 
-const instance = i => el('li.instance', null, statusLabel(i.status), el('div', null,
+const instance = i => el('li.instance.deployed', null, statusLabel(i.status), el('div', null,
   i.external ? `${i.member} (external)` : el('a', {href: link('members', i.member)}, i.member),
   el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
-  i.reason && el('pre', null, i.reason)));
+  i.reason && el('pre', null, i.reason)), el('div', null, i.releases.map(releaseLabel)));

@@ -53,6 +53,16 @@ const serviceLink = name => el('a', {href: link('services', name)}, name);
 const failover = f => el('li.rule', null, el('span.mark.warn'), serviceLink(f.service), ` is in ${f.site}`,
   el('span.detail', null, `${number(f.healthy)} healthy there, ${number(f.local_healthy)} here`));
 
+/**
+ * Describes the failover of one service.
+ * @param {Pick<import('./model.js').Links, 'rules' | 'active' | 'checks'>} own the agent's answer for that service
+ * @returns {HTMLElement}
+ */
+export const serviceFailover = ({rules, active, checks}) => el('ul', null, active.map(failover),
+  rules.map(r => rule({...r, check: checks?.[0]})),
+  rules.length === 0 && el('li.hint', null, 'No rule: if all instances here fail, clients get none of another site. Add one with ',
+    el('code', null, 'gossip failover set'), '.'));
+
 /** @param {import('./model.js').FailoverRule & {check?: import('./model.js').FailoverCheck}} r */
 const rule = r => el('li.rule', null, r.check && el('span.mark.' + tone(r.check.level)),
   r.service === '*' ? 'All other services' : serviceLink(r.service),

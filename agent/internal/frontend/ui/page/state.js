@@ -25,7 +25,7 @@ export const state = {
   coordinates: new Map(),
   /** @type {import('./model.js').Store[]} */
   stores: [],         // of the live members, once refreshStores was called
-  /** @type {{rollouts: import('./rollouts.js').Rollout[], error?: string} | null} */
+  /** @type {import('./deploys.js').Deploys | null} */
   rollouts: null,     // newest first, without their members
   /** @type {import('./model.js').Links} */
   links: {datacenter: '', sites: [], rules: [], active: [], checks: []}, // to other sites
@@ -65,6 +65,31 @@ export async function send(path, options = {}) {
 }
 
 export const get = async path => (await send(path)).json();
+
+/**
+ * Returns a function that returns the last answer for a path. It asks again when its stamp changes,
+ * or when the answer is older than maxAge milliseconds. After an answer, it pauses for a tenth of that.
+ * @param {string} path
+ * @returns {(stamp: unknown, maxAge: number) => {value?: any, error?: string}}
+ */
+export function poller(path) {
+  let answer = {}, busy = false, read = 0, seen = '';
+  return (data, maxAge) => {
+    const stamp = JSON.stringify(data);
+    if (!busy && state.link === 'live' && (stamp !== seen || Date.now() - read > maxAge)) {
+      busy = true;
+      get(path).then(value => ({value}), error => ({error: error.message})).then(result => {
+        [answer, read, seen] = [result, Date.now(), stamp];
+        notify();
+        setTimeout(() => {
+          busy = false;
+          notify();
+        }, maxAge / 10);
+      });
+    }
+    return answer;
+  };
+}
 
 export const signedIn = () => sessionStorage.getItem(storage) !== null;
 
