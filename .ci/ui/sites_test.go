@@ -69,7 +69,7 @@ func TestSites(t *testing.T) {
 		t.Errorf("the view is %d pixels wide, want 360 at most", width)
 	}
 	p.shot("phone-sites")
-	if n := eval[int](p, `performance.getEntriesByType('resource').filter(r => /gossip\/(sites|failover)/.test(r.name)).length`); n != 0 {
+	if n := eval[int](p, `performance.getEntriesByType('resource').filter(r => /gossip\/(sites|failover)$/.test(r.name)).length`); n != 0 {
 		t.Errorf("the page sent %d requests about sites, want only its stream", n)
 	}
 }
