@@ -51,7 +51,7 @@ func TestHTTP(t *testing.T) {
 		}
 	}
 
-	docs, err := os.ReadFile(filepath.Join("..", "docs", "monitoring.md"))
+	docs, err := os.ReadFile(filepath.Join("..", "docs", "operations.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func TestHTTP(t *testing.T) {
 	}
 	for _, name := range names {
 		if !strings.HasPrefix(name[1], "gossip_dns_") && !strings.HasPrefix(name[1], "go_") && !strings.Contains(string(docs), "`"+name[1]) {
-			t.Errorf("docs/monitoring.md does not explain %s", name[1])
+			t.Errorf("docs/operations.md does not explain %s", name[1])
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-const compatibility = "../docs/upgrade.md"
+const compatibility = "../docs/from-serf.md"
 
 // host is a machine with one agent, gossip or Serf, that always starts with the same files.
 type host struct {
@@ -88,13 +88,13 @@ func (h *host) sh(line string) string {
 }
 
 // TestTakeover replaces Serf by gossip and back, one host at a time, with the commands of
-// docs/upgrade.md. The names, addresses, tags that were set at run time, and keys stay the same,
+// docs/from-serf.md. The names, addresses, tags that were set at run time, and keys stay the same,
 // and no event is handled twice.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
 	m := newMix(t)
 	document := string(must(os.ReadFile(compatibility))(t))
-	over, back := procedure(t, document, "### Switch to gossip"), procedure(t, document, "### Go back to Serf")
+	over, back := procedure(t, document, "## Switch to gossip"), procedure(t, document, "## Go back to Serf")
 
 	var hosts []*host
 	var join []string

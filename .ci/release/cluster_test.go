@@ -80,15 +80,23 @@ func (c *cluster) upgrade() {
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
 	before := c.run(web2, files)
+	const upgrade, rollback = "install ./gossip_", "--allow-downgrades"
+	runs := func(block string) {
+		c.Helper()
+		_, file, _ := strings.Cut(c.script("upgrade", block), "./gossip_")
+		version, _, _ := strings.Cut(file, "_")
+		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v`+version+`"`)
+	}
 	c.underLoad(func() {
+		c.follow("upgrade", rollback, web2)
+		runs(rollback)
 		c.run(web2, "sudo install -m 600 /dev/null /etc/gossip/agent.d/unreadable.hcl")
-		c.await(web2, "! sudo apt install ./gossip_0.2.0_amd64.deb", "the old one keeps running")
-		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.1.0"`)
+		install, _, _ := strings.Cut(c.script("upgrade", upgrade), "\n")
+		c.await(web2, "! "+install, "the old one keeps running")
+		runs(rollback)
 		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
-		c.follow("upgrade", "gossip_0.2.0", web2)
-		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.2.0"`)
-		c.follow("upgrade", "--allow-downgrades", web2)
-		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v0.1.0"`)
+		c.follow("upgrade", upgrade, web2)
+		runs(upgrade)
 	})
 	c.await(web2, files, before)
 	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")
@@ -107,23 +115,23 @@ func (c *cluster) encryption() {
 	}
 	c.healthy()
 	c.await(edge, "gossip info", "encrypted = false")
-	c.follow("encryption", "gossip.keyring", web1)
+	c.follow("SECURITY", "gossip.keyring", web1)
 	key := c.run(web1, "gossip keygen")
 	for _, host := range allHosts {
-		c.run(host, "KEY="+key+"\n"+c.script("encryption", "init -key"))
+		c.run(host, "KEY="+key+"\n"+c.script("SECURITY", "init -key"))
 		c.run(host, "sudo sed -i 's/^#keyring_file/keyring_file/' /etc/gossip/agent.d/agent.hcl")
 	}
 	for _, mode := range []string{"accept", "send", "require"} {
 		for _, host := range allHosts {
-			c.run(host, "MODE="+mode+"\n"+c.script("encryption", "encrypt_mode"))
+			c.run(host, "MODE="+mode+"\n"+c.script("SECURITY", "encrypt_mode"))
 			c.await(host, "gossip reachability", "live members: 3")
 		}
 		if mode != "require" {
-			c.await(edge, "! gossip keys -list", `encrypt_mode is "`+mode)
+			c.await(edge, "! gossip keys ls", `encrypt_mode is "`+mode)
 		}
 	}
 	c.await(edge, "gossip info", "encrypted = true")
-	c.follow("encryption", "OLD=", web1)
+	c.follow("SECURITY", "OLD=", web1)
 	if strings.Contains(c.run(edge, "sudo cat /var/lib/gossip/keyring"), key) {
 		c.Error("edge still has the old key after the rotation")
 	}
@@ -143,10 +151,10 @@ func (c *cluster) permissions() {
 			sudo tee /etc/gossip/agent.d/handlers.hcl
 		sudo systemctl reload gossip`)
 	c.await(web1, "gossip query -node web-1 write", "Read-only file system")
-	c.follow("systemd", "ReadWritePaths", web1)
+	c.follow("hosts", "ReadWritePaths", web1)
 	c.await(web1, "gossip query -node web-1 write", "written")
 	c.await(web1, "gossip query -node web-1 id", "no new privileges")
-	c.follow("systemd", "handlers.conf", web1)
+	c.follow("hosts", "handlers.conf", web1)
 	c.await(web1, "gossip query -node web-1 id", "uid=0")
 	c.run(edge, "systemd-analyze verify gossip.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
 	c.run(edge, "sudo gossip-lbsync check -config /etc/gossip/lbsync.hcl")
@@ -156,7 +164,7 @@ func (c *cluster) monitoring() {
 	c.run(web1, c.script("SECURITY", "token new prometheus")+"\necho $TOKEN >token")
 	c.follow("SECURITY", "-key release/web", web1)
 	c.follow("SECURITY", "http.hcl", web2)
-	c.follow("monitoring", "metrics.hcl", web2)
+	c.follow("operations", "metrics.hcl", web2)
 	c.await(web1, "TOKEN=$(cat token)\n"+c.script("SECURITY", "Bearer"), `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
 	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
@@ -203,7 +211,7 @@ func (c *cluster) troubleshooting() {
 	c.run(edge, "sudo systemctl stop gossip")
 	c.await(edge, "! gossip members", "connection refused")
 	c.await(web1, "gossip members -status failed", edge)
-	refusal := c.guide.find(c.T, "encryption", "has failed")
+	refusal := c.guide.find(c.T, "SECURITY", "has failed")
 	c.await(web1, "NEW="+key+"; ! "+refusal.script, refusal.output)
 	c.run(edge, "sudo systemctl start gossip; gossip join web-1")
 	c.healthy()
@@ -214,13 +222,13 @@ func (c *cluster) replace() {
 	c.run(web1, "sudo systemctl stop gossip")
 	c.await(edge, "gossip members -status failed", web1)
 	c.follow("install", "purge", web1)
-	c.follow("operations", "force-leave", edge)
+	c.follow("hosts", "force-leave", edge)
 	c.follow("install", "apt install", web1)
 	c.rebuild()
 	c.follow("tutorial", "usermod", web1)
 	c.follow("tutorial", "service register", web1)
 	c.healthy()
-	c.follow("operations", "reachability", web1)
+	c.follow("hosts", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")
 }
 
@@ -239,6 +247,8 @@ func (c *cluster) stores() {
 		c.await(web1, "gossip kv get color", "blue")
 	}
 	c.await(web2, "gossip kv get foreign", "1")
+	c.run(web2, "gossip cluster found") // changes nothing in a cluster that exists
+	c.await(web2, "gossip kv get color", "blue")
 	c.healthy()
 }
 

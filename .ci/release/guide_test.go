@@ -12,8 +12,7 @@ import (
 
 // guidePages are the pages of the operations guide.
 var guidePages = []string{
-	"install", "tutorial", "joining", "systemd", "macos-windows", "containers", "operations", "encryption", "upgrade", "monitoring",
-	"troubleshooting", "SECURITY", "deploy",
+	"install", "tutorial", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
 }
 
 // example is a code block with commands, one command behind a prompt, or a command in a sentence.

@@ -73,7 +73,7 @@ func TestWindowsService(t *testing.T) {
 	}
 	follow := func(text string) {
 		t.Helper()
-		script := readGuide(t).find(t, "macos-windows", text).script
+		script := readGuide(t).find(t, "hosts", text).script
 		check(t, os.WriteFile(filepath.Join(dir, "guide.bat"), []byte(strings.ReplaceAll(script+"\n", "\n", "\r\n")), 0o644))
 		_, err := expect(sh("wine cmd /c guide.bat"), "successfully")
 		check(t, err)

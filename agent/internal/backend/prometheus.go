@@ -26,7 +26,7 @@ func (b *Backend) Ready() error {
 	return errors.New(why + "\n" + c.Unready())
 }
 
-// collect adds the metrics that docs/monitoring.md lists.
+// collect adds the metrics that docs/operations.md lists.
 func (s Session) collect(p *monitoring.Page) {
 	b := s.b
 	one := func(value float64, labels ...string) monitoring.Sample {

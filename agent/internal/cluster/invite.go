@@ -18,7 +18,7 @@ const invitedSeeds = 3
 // Invite returns an invitation to a store with the present key. Without seeds, it chooses them.
 func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, error) {
 	if c.keyring == nil {
-		return invitation.Invitation{}, errors.New("the cluster is not encrypted, and an invitation needs a key; see docs/encryption.md")
+		return invitation.Invitation{}, errors.New("the cluster is not encrypted, and an invitation needs a key; see docs/SECURITY.md")
 	}
 	if c.cfg.AcceptsPlaintext() {
 		return invitation.Invitation{}, fmt.Errorf(`encrypt_mode is %q; invitations need "require"`, c.cfg.EncryptMode)

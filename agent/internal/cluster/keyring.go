@@ -22,7 +22,7 @@ type invitedKey struct {
 func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 	path := c.cfg.KeyringFile
 	if c.cfg.AcceptsPlaintext() {
-		c.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/encryption.md)",
+		c.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/SECURITY.md)",
 			"encrypt_mode", c.cfg.EncryptMode)
 	}
 	if path == "" {

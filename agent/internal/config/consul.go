@@ -290,7 +290,7 @@ func (l *loader) checkConsulSeeds() {
 			seed, err := ParseSeed(text, own)
 			switch {
 			case !IsSeedList(text) && strings.Contains(text, "provider="):
-				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/joining.md)"
+				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/hosts.md)"
 			case consuls && seed.Port != 0 && seed.Port != own && slices.Contains(ports, float64(seed.Port)):
 				problem = fmt.Sprintf("has the port %d of Consul's agents, which gossip agents must not join: remove the port", seed.Port)
 			case err != nil && !IsSeedList(text):
