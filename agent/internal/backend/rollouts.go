@@ -16,7 +16,7 @@ import (
 // ErrUnknownRollout means that no rollout has a key or an ID.
 var ErrUnknownRollout = rollout.ErrUnknown
 
-// ErrRolloutChanged means that a rollout no longer has the revision of a request.
+// ErrRolloutChanged means that a rollout or its key is no longer as a request expects.
 var ErrRolloutChanged = rollout.ErrChanged
 
 // RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
@@ -65,11 +65,10 @@ func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uin
 	if !s.seesValues(past) {
 		return api.Rollout{}, fmt.Errorf("cannot repeat rollout %s: %w", past.ID, s.allow(access.See, access.Deleted, past.Key))
 	}
-	req, err := s.b.cfg.Rollouts.Repeating(past.Key, past.ID)
+	req, err := s.b.cfg.Rollouts.Repeating(past.Key, past.ID, version)
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	req.If = version
 	return s.startRollout(ctx, req)
 }
 

@@ -19,7 +19,7 @@ import (
 // ErrUnknown means that no rollout has a key or an ID.
 var ErrUnknown = errors.New("no such rollout")
 
-// ErrChanged means that a rollout no longer has the revision of a request.
+// ErrChanged means that a rollout or its key is no longer as a request expects.
 var ErrChanged = errors.New("has changed in the meantime, so nothing was done; look at it again")
 
 // IsAction reports whether Control knows an action.

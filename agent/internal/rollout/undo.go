@@ -77,8 +77,8 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 }
 
 // Repeating returns the request that rolls out the candidate of a past rollout again, with its
-// options except force.
-func (m *Manager) Repeating(key, id string) (Request, error) {
+// options except force. version is api.RolloutStartRequest.If.
+func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return Request{}, err
 	}
@@ -91,10 +91,12 @@ func (m *Manager) Repeating(key, id string) (Request, error) {
 	switch {
 	case active(r):
 		return Request{}, fmt.Errorf("rollout %s of %q has not ended", r.Plan.ID, r.Plan.Key)
+	case version != nil && *version != 0 && *version != r.Stable: // Begin checks it too, but names only the versions
+		return Request{}, fmt.Errorf("the value of %q %w", r.Plan.Key, ErrChanged)
 	case e == nil:
 		return Request{}, fmt.Errorf("the values of rollout %s are no longer kept; %s", r.Plan.ID, undoRemedy)
 	}
-	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, Options: m.withoutLostMembers(r.Plan.Options)}
+	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, If: version, Options: m.withoutLostMembers(r.Plan.Options)}
 	req.Options.Force = false
 	return Request{RolloutStartRequest: req}, nil
 }

@@ -128,7 +128,7 @@ export function deployCard(most) {
       : promoted ? rolloutRow(promoted, releaseName(deployed.release)) : writtenRow(deployed),
   });
   const more = el('span.hint');
-  const node = el('section.card.table.deploys', {hidden: true}, el('h2', null, 'Deploys', more), list.node);
+  const node = el('section.card.table.deploys', {hidden: true}, el('h2.split', null, 'Deploys', more), list.node);
   return {node, update(deployed) {
     const items = deployed.map(d => ({deployed: d, later: rolloutById(d.later_rollout), promoted: rolloutById(d.rollout)}));
     /** @type {(i: Item) => number} */

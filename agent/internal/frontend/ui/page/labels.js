@@ -1,4 +1,4 @@
-// The labels of the map. Each goes to the nearest free place, with a line to its dot if that is far.
+// The labels of the map. Each goes to the nearest free place, with a line unless that is beside its dot.
 
 import {svg} from './dom.js';
 
@@ -9,7 +9,8 @@ import {svg} from './dom.js';
 
 const cell = 6;      // of the grid that records which places are taken
 const longest = 24;  // characters
-const rings = 14, directions = 16;
+const rings = 14;
+const directions = [0, 8, 4, 12, 2, 6, 10, 14, 1, 3, 5, 7, 9, 11, 13, 15].map(n => n * Math.PI / 8); // beside the dot first
 
 /**
  * Draws labels, the first ones in the best places. A label without a free place is left out.
@@ -36,8 +37,8 @@ export function drawLabels(labels, circles, box, size) {
   return labels.flatMap(({text: whole, at, look}) => {
     const letters = [...whole], text = letters.length > longest ? letters.slice(0, longest - 1).join('') + '…' : whole;
     const width = 0.62 * size * Math.min(letters.length, longest), height = 1.1 * size;
-    for (let i = 0; i < rings * directions; i++) {
-      const ring = Math.floor(i / directions), angle = 2 * Math.PI * (i % directions) / directions;
+    for (let i = 0; i < rings * directions.length; i++) {
+      const ring = Math.floor(i / directions.length), angle = directions[i % directions.length];
       const reach = at.r + cell + ring * size, cos = Math.cos(angle), sin = Math.sin(angle);
       const end = {x: at.cx + reach * cos, y: at.cy + reach * sin};
       const side = Math.abs(cos) < 0.1 ? 0 : Math.sign(cos); // of the dot
@@ -46,7 +47,7 @@ export function drawLabels(labels, circles, box, size) {
       if (!inside || someCell(x, y, width, height, id => taken.has(id))) continue;
       someCell(x, y, width, height, take);
       return [svg('g.label.' + look, null,
-        ring > 0 && svg('line', {x1: at.cx, y1: at.cy, x2: end.x, y2: end.y}),
+        i > 1 && svg('line', {x1: at.cx, y1: at.cy, x2: end.x, y2: end.y}),
         svg('text', {x: end.x + 2 * side, y: y + 0.85 * size, 'font-size': size, 'text-anchor': ['end', 'middle', 'start'][side + 1]}, text))];
     }
     return [];

@@ -53,7 +53,7 @@ export function map(params) {
     const times = Map.groupBy(members, value);
     const dots = members.map((m, i) => ({member: m, group: value(m), at: placed.circles[i]}));
     fill(names, [labels(dots, tag ? colour : new Map()), narrow.matches], ([list, small]) =>
-      drawLabels(list, placed.circles, picture.viewBox.baseVal, small ? 28 : 17));
+      drawLabels(list, placed.circles, picture.viewBox.baseVal, small ? 30 : 19));
     const query = name => !tag ? name : name === '(none)' ? '' : `${tag}=${name}`;
     legend.update(groups.map(([name, n]) => ({
       value: name, n, colour: colour.get(name), query: query(name), rtt: milliseconds(median(times.get(name).map(rtt))),

@@ -121,7 +121,7 @@ const heading = r => [
 /** @type {(r: Rollout) => (HTMLElement | false | undefined)[]} */
 function facts(r) {
   const o = r.options;
-  const selection = [o.service && `service ${o.service}`, ...(o.service_tags ?? []).map(tag => `service tag ${tag}`),
+  const selection = [o.service && !r.services && `service ${o.service}`, ...(o.service_tags ?? []).map(tag => `service tag ${tag}`),
     ...Object.entries(o.tags ?? {}).map(([name, value]) => `${name}=${value}`),
     o.members && plural(o.members.length, 'named member'), o.by && `one ${o.by} at a time`];
   const list = {
@@ -143,7 +143,7 @@ function facts(r) {
     !r.stable_version && ['rolling-back', 'rolled-back'].includes(r.state) && el('p.reason.warn', null, noStableValue),
     ...warnings(r),
     !ended(r) && el('progress', {max: r.total, value: r.updated, 'aria-label': 'Updated members'}),
-    el('dl.facts', null, Object.entries(list).filter(([, value]) => value).map(([name, value]) =>
+    el('dl.facts.even', null, Object.entries(list).filter(([, value]) => value).map(([name, value]) =>
       el('div', null, el('dt', null, name), el('dd', null, value)))),
   ];
 }

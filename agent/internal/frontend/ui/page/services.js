@@ -41,9 +41,10 @@ export function service(name) {
   const head = el('div'), dns = el('section.card');
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
   const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('p.hint');
+  const column = el('span.hint.column', null, 'Release');
   const failover = el('section.card'), readFailover = poller('gossip/failover?' + new URLSearchParams({service: name}));
   const node = el('section', null, head, deploys.node, el('div.pair', null, dns, failover),
-    el('section.card', null, el('h2', null, 'Instances'), unread, list.node));
+    el('section.card', null, el('h2.split', null, 'Instances', column), unread, list.node));
   return {title: name, node, update() {
     const found = services(nodes()).get(name) ?? {name, instances: [], available: 0};
     fill(head, summary(found), s => [el('p.crumbs', null, el('a', {href: link('services')}, 'Services')),
@@ -59,6 +60,7 @@ export function service(name) {
     }
     const deployed = deployedFor(name), releases = readReleases(deployed);
     deploys.update(deployed);
+    column.hidden = deployed.length === 0;
     fill(unread, releases.error ?? '', error => error && `The releases are not shown: ${error}`);
     list.update(found.instances.map(({member, instance, status}) => ({
       ...instance, member: member.name, external: member.external,

@@ -66,7 +66,7 @@ export const serviceFailover = ({rules, active, checks}) => el('ul', null, activ
 /** @param {import('./model.js').FailoverRule & {check?: import('./model.js').FailoverCheck}} r */
 const rule = r => el('li.rule', null, r.check && el('span.mark.' + tone(r.check.level)),
   r.service === '*' ? 'All other services' : serviceLink(r.service),
-  ` to ${r.sites?.join(', ') || 'the nearest site'}`,
+  ` ${r.service === '*' ? 'fail' : 'fails'} over to ${r.sites?.join(', ') || 'the nearest site'}`,
   el('span.detail', null, `A site needs at least ${plural(r.min_healthy || 1, 'healthy instance')}. `,
     `Traffic returns ${r.return_after_seconds ? 'after ' + seconds(r.return_after_seconds) : 'at once'}.`),
   r.check && outcome(r.check));
