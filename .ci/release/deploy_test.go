@@ -1,6 +1,6 @@
 package main
 
-// deploy follows "How do I deploy?". No request through HAProxy may fail.
+// deploy follows the rollouts of deploy.md. No request through HAProxy may fail.
 func (c *cluster) deploy() {
 	const page = "deploy"
 	c.follow(page, "kv put", edge)

@@ -86,27 +86,27 @@ service {
 }
 
 func (c *cluster) handlers() {
-	const page = "docs/handlers.md"
+	const page = "docs/deploy.md"
 	c.restrict(web1)
-	c.install(web1, "/usr/local/bin/deploy.sh", c.block(page, "installs $release"))
+	c.install(web1, "/usr/local/bin/purge-cache", "#!/bin/sh\ngrep -qx all")
 	c.install(web1, "/etc/gossip/agent.d/handlers.hcl", c.block(page, "query:release"))
 	c.run(web1, "echo v42 | sudo tee /etc/release-id; sudo systemctl reload gossip")
 	c.await(edge, "gossip query -node web-1 -timeout 1s release", "Response from 'web-1': v42")
-	c.await(edge, "gossip event -wait deploy v42", "1 handler succeeded")
+	c.await(edge, "gossip event -wait purge all", "1 handler succeeded")
 
 	c.restrict(web1)
 	c.install(web1, "/usr/local/bin/backup", "#!/bin/sh\nexec sleep 600")
-	c.run(web1, c.block(page, "systemd-run"))
+	c.run(web1, c.block("docs/settings.md", "systemd-run"))
 	c.await(web1, "gossip event -wait backup", "1 handler succeeded")
 	c.run(web1, "sudo systemctl restart gossip; systemctl is-active backup; sudo systemctl stop backup")
 }
 
 func (c *cluster) entries() {
-	const page = "docs/kv.md"
+	const page = "docs/deploy.md"
 	c.restrict(web1)
 	c.run(web1, "sudo systemctl start nginx")
 	c.run(web1, c.block(page, "sudo tee /usr/local/bin/apply"))
-	c.run(web1, c.block(page, "sudoers"))
+	c.run(web1, c.block(page, "sudoers.d/gossip-apply"))
 	c.run(edge, `echo 'pid /run/nginx.pid; events {} http { server { listen 81; return 200 applied; } }' >nginx.conf`)
 	c.await(edge, c.block(page, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
 	c.await(edge, "curl -fsS http://web-1:81/", "applied")

@@ -101,7 +101,7 @@ func TestDocumentedFiles(t *testing.T) {
 		}
 		configs = append(configs, c)
 	}
-	if !reflect.DeepEqual(configs[0], configs[1]) || configs[0].RPCAuth == "" {
+	if !reflect.DeepEqual(configs[0], configs[1]) || len(configs[0].EventHandlers) == 0 {
 		t.Errorf("the files differ:\n%+v\n%+v", configs[0], configs[1])
 	}
 }

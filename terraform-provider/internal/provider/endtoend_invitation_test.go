@@ -58,7 +58,7 @@ func TestInvitationFollowsRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "### Rotate the key")
+	_, section, _ := strings.Cut(string(page), "\n## Rotate the key")
 	seed, rpc := loopback.Addr(t), loopback.Addr(t)
 	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+rpc)
 	w.UseDevOverrides(t)

@@ -28,7 +28,8 @@ const (
 )
 
 const descCoalesce = "Whether a newer event of this name replaces this one. If true, a member never handles it after " +
-	"a newer one, and may handle only the last of several. Use it for deployments. Defaults to `false`."
+	"a newer one, and may handle only the last of several. Use it if only the last one " +
+	"matters. Defaults to `false`."
 
 // eventAttributes returns the attributes that the resource and the action define in the same way.
 func eventAttributes() map[string]schema.Attribute {

@@ -122,8 +122,8 @@ func (p *gossipProvider) Metadata(_ context.Context, _ provider.MetadataRequest,
 
 func (p *gossipProvider) Schema(_ context.Context, _ provider.SchemaRequest, resp *provider.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "Reads the members of a gossip or Serf cluster, fires user events, " +
-			"and joins agents to a cluster. The provider connects to the RPC port of one agent, " +
+		MarkdownDescription: "Creates a gossip cluster, rolls out releases, writes entries, " +
+			"and reads services and members. The provider connects to the RPC port of one agent, " +
 			"gossip or Serf. It connects only when a data source, resource or action needs the " +
 			"agent.",
 		Attributes: converted[schema.Attribute](providerAttributes()),
@@ -131,7 +131,8 @@ func (p *gossipProvider) Schema(_ context.Context, _ provider.SchemaRequest, res
 }
 
 func providerAttributes() map[string]rsschema.Attribute {
-	token := optionalString("RPC token of the agent (`rpc_auth`). Can be an ephemeral value. Defaults to the " +
+	token := optionalString("Token from `gossip token new`, or the `rpc_auth` of the agent. " +
+		"Its level and scope apply. Can be an ephemeral value. Defaults to the " +
 		"environment variable `" + envToken + "`, then to no token.")
 	token.Sensitive = true
 	attributes := map[string]rsschema.Attribute{

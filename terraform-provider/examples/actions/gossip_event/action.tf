@@ -1,21 +1,20 @@
-action "gossip_event" "deploy" {
+action "gossip_event" "purge" {
   config {
-    name         = "deploy"
-    payload      = "v42"
-    coalesce     = true # never run an older release after a newer one
+    name         = "purge"
+    payload      = "all"
     wait_timeout = "1m"
   }
 }
 
-resource "terraform_data" "release" {
+resource "terraform_data" "content" {
   input = "v42"
 
   lifecycle {
     action_trigger {
-      # If the deploy fails, Terraform does not save the release, and the next apply deploys again.
-      # With after_create and after_update, a failed deploy would not be repeated.
+      # If a handler fails, Terraform does not save the change, and the next apply fires again.
+      # With after_create and after_update, a failed event would not be repeated.
       events  = [before_create, before_update]
-      actions = [action.gossip_event.deploy]
+      actions = [action.gossip_event.purge]
     }
   }
 }

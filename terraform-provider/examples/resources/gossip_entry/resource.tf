@@ -1,5 +1,5 @@
 # A release that reaches one web server first. If a handler or a check fails, all return to the
-# earlier release and the apply fails.
+# stable value and the apply fails.
 resource "gossip_entry" "release" {
   key     = "release/web"
   value   = "v42"

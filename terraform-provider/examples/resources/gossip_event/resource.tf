@@ -1,5 +1,15 @@
-# To deploy with gossip agents, prefer gossip_entry with the block rollout.
+# Fires an event when the web servers change, and waits until all handlers have finished.
+data "gossip_members" "web" {
+  tags = { role = "web" }
+}
 
+resource "gossip_event" "reload" {
+  name     = "reload"
+  triggers = { web = data.gossip_members.web.digest }
+  wait     = { timeout = "1m" }
+}
+
+# For Serf agents: deploy by an event. With gossip agents, use gossip_entry with the block rollout.
 variable "release" {
   type = string
 }
@@ -18,15 +28,4 @@ resource "gossip_event" "deploy" {
     min_percent = 90
     timeout     = "5m"
   }
-}
-
-# Fires an event when the web servers change, and waits until all handlers have finished.
-data "gossip_members" "web" {
-  tags = { role = "web" }
-}
-
-resource "gossip_event" "reload" {
-  name     = "reload"
-  triggers = { web = data.gossip_members.web.digest }
-  wait     = { timeout = "1m" }
 }
