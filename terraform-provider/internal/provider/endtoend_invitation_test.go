@@ -31,8 +31,16 @@ resource "gossip_invitation" "old" {
 resource "gossip_cluster" "old" {
   invitation = gossip_invitation.old
 }
+output "store" {
+  value = gossip_invitation.old.store_id
+}
 `
 	w.Write(t, "main.tf", config)
+	w.Run(t, "apply", "-auto-approve", "-target=gossip_invitation.old")
+	store := w.Run(t, "output", "-raw", "store")
+	a.mu.Lock()
+	a.store = store // as if it was started with the invitation
+	a.mu.Unlock()
 	w.Run(t, "apply", "-auto-approve")
 
 	w.Write(t, "main.tf", strings.ReplaceAll(config, "old", "new"))

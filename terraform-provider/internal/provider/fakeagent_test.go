@@ -2,6 +2,7 @@ package provider
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"maps"
 	"math/rand/v2"
@@ -41,6 +42,7 @@ type fakeAgent struct {
 	afterN   map[string]int    // the number of that call
 
 	ours      bool              // behave like a gossip agent, not like Serf
+	store     string            // the ID of the store, if it is not fakeStore
 	keys      map[string]int    // base64 key to the number of nodes that have it; nil if encryption is off
 	primary   string            // base64
 	nodes     int               // number of nodes
@@ -415,7 +417,7 @@ func (a *fakeAgent) stats() api.Stats {
 	}
 	if a.ours {
 		stats["gossip"] = map[string]string{"version": "1.2.3", "cluster": "prod"}
-		stats["kv"] = map[string]string{"store_id": fakeStore}
+		stats["kv"] = map[string]string{"store_id": cmp.Or(a.store, fakeStore)}
 		stats["view"] = map[string]string{"last_contact": "1m30s ago"}
 	}
 	return stats
