@@ -158,6 +158,22 @@ func TestFounderThatIsRebuiltLateIsFoundSoon(t *testing.T) {
 	})
 }
 
+// The members still list the founder as alive, so they do not look for it.
+func TestFounderThatIsRebuiltAtOnceMeetsANewHostFirst(t *testing.T) {
+	for range 5 {
+		withFleet(t, func(_ *testing.T, f fleet) {
+			inv := f.invitation("prod", 0)
+			f.markFounder(inv, 0)
+			f.invite(inv, 0, 2, 3, 4)
+			f.put(2, "a=1")
+			time.Sleep(time.Minute)
+			f.rebuild(0)
+			f.invite(inv, 0, 1)
+			f.want("a=1", 0, 1)
+		})
+	}
+}
+
 // Hosts are rebuilt, restarted and cut off at random, all but one that keeps the data.
 func TestInvitedHostsNeverDenyAKey(t *testing.T) {
 	const hosts, keeper = 5, 4

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -111,14 +113,24 @@ func (c *Cluster) exchanged() {
 // probed contacts agents that probe this one before it has exchanged state with a member. It was
 // restarted and has no memory of them, such as a container without a volume. Otherwise members would
 // be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
+// An agent that waits for its founding may have met only new hosts, so it still contacts non-members.
 func (c *Cluster) probed() {
-	if p := c.progress(); p.met() || !p.synced || p.joins > 0 {
+	p, snap := c.progress(), c.view.Roster()
+	if p.met() && snap.Confidence.Reason(view.WaitFounding) == "" || !p.synced || p.joins > 0 {
+		return
+	}
+	sources := c.gossip.PacketSources(time.Now().Add(-time.Second))
+	if p.met() {
+		live := liveAddrs(snap)
+		maps.DeleteFunc(sources, func(addr netip.AddrPort, _ time.Time) bool { return live[addr] })
+	}
+	if len(sources) == 0 {
 		return
 	}
 	c.advance(joinBegan)
 	c.life.Go(func() {
 		defer c.advance(joinEnded)
-		for addr := range c.gossip.PacketSources(time.Now().Add(-time.Second)) {
+		for addr := range sources {
 			if c.gossip.Verify("", addr) != nil {
 				continue
 			}

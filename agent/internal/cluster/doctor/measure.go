@@ -23,7 +23,7 @@ type Network interface {
 	// PacketOverhead returns how many bytes a UDP packet has besides the message of package peer.
 	PacketOverhead() int
 	// PacketSources returns the addresses from which UDP packets arrived since then, with the time of
-	// the last one; nil if that is not known.
+	// the last one.
 	PacketSources(then time.Time) map[netip.AddrPort]time.Time
 }
 
@@ -85,28 +85,20 @@ func (t *Tester) Describe(h *Health, name string) {
 		return
 	}
 	h.Addr = m.AddrPort().String()
-	if age, known := t.heard(now, m.AddrPort()); known {
-		ms := age.Milliseconds()
-		if age < 0 {
-			ms = -1
-		}
-		h.Heard = &ms
+	h.Heard = new(int64(-1))
+	if age := t.heard(now, m.AddrPort()); age >= 0 {
+		h.Heard = new(age.Milliseconds())
 	}
 	h.Strangers = t.strangers(now, snap)
 }
 
-// heard returns how long ago a packet came from an address, or a negative time if none did. known is
-// false if the transport does not report it.
-func (t *Tester) heard(now time.Time, addr netip.AddrPort) (age time.Duration, known bool) {
-	seen := t.Network.PacketSources(time.Time{})
-	if seen == nil {
-		return 0, false
-	}
-	at, ok := seen[addr]
+// heard returns how long ago a packet came from an address, or a negative time if none did.
+func (t *Tester) heard(now time.Time, addr netip.AddrPort) time.Duration {
+	at, ok := t.Network.PacketSources(time.Time{})[addr]
 	if !ok {
-		return -1, true
+		return -1
 	}
-	return max(0, now.Sub(at)), true
+	return max(0, now.Sub(at))
 }
 
 // strangers returns addresses that sent packets recently and belong to no member.
@@ -231,9 +223,7 @@ func (e *memberTest) testGossip(ctx context.Context) {
 		e.many(ctx)
 	}
 	e.sizes(ctx)
-	if age, known := e.t.heard(time.Now(), e.Addr); known {
-		e.Heard = &age
-	}
+	e.Heard = new(e.t.heard(time.Now(), e.Addr))
 }
 
 const (
@@ -282,8 +272,8 @@ func (e *memberTest) oneWay(ctx context.Context) {
 
 // heardSince reports whether a UDP packet has come from the member's address since then.
 func (e *memberTest) heardSince(then time.Time) bool {
-	age, known := e.t.heard(time.Now(), e.Addr)
-	return known && age >= 0 && age <= time.Since(then)
+	age := e.t.heard(time.Now(), e.Addr)
+	return age >= 0 && age <= time.Since(then)
 }
 
 // connectError returns why a message could not be sent by TCP, or "" if it was sent.

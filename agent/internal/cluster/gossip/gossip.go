@@ -141,7 +141,7 @@ type Gossip struct {
 	// is the minimum time between two.
 	payload      atomic.Int64
 	payloadPause time.Duration
-	// sources are the addresses of received packets; nil if the transport does not report them.
+	// sources are the addresses of received packets.
 	sources *sources
 	// lastPacket is LastPacket; nil if the transport does not report it.
 	lastPacket func() time.Time
@@ -262,6 +262,10 @@ func (g *Gossip) Listen() (err error) {
 		g.lastPacket = t.LastPacket
 	}
 	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter)
+	if cfg.Transport != nil {
+		g.sources = &sources{}
+		g.filter.sources = g.sources
+	}
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more

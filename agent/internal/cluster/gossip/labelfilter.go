@@ -31,6 +31,7 @@ type labelFilter struct {
 	refusals        refusals
 	watchers        watchers
 	packetFilter    *packetFilter
+	sources         *sources // nil if the transport notes them
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -100,6 +101,9 @@ func (b *labelFilter) checkPackets() {
 	for {
 		select {
 		case p := <-b.Transport.PacketCh():
+			if from, ok := p.From.(*net.UDPAddr); ok && b.sources != nil {
+				b.sources.saw(from.AddrPort(), time.Now())
+			}
 			buf, cluster, err := memberlist.RemoveLabelHeaderFromPacket(p.Buf)
 			if err != nil || cluster != b.cluster {
 				b.reject(p.From, cluster)

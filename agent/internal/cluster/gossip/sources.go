@@ -59,10 +59,7 @@ func (s *sources) since(then time.Time) map[netip.AddrPort]time.Time {
 }
 
 // PacketSources returns the addresses from which UDP packets arrived since then, with the time of
-// the last one. It returns nil if the transport does not report them.
+// the last one.
 func (g *Gossip) PacketSources(then time.Time) map[netip.AddrPort]time.Time {
-	if g.sources == nil {
-		return nil
-	}
 	return g.sources.since(then)
 }
