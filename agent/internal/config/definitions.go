@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/jsontext"
 )
 
 // isDefinition reports whether a key contains definitions of services or checks. Such keys can be
@@ -61,6 +62,36 @@ func (c *Config) addService(object map[string]any) error {
 	}
 	c.Services = append(c.Services, s)
 	return nil
+}
+
+// ErrNotOneService means that a text has several services, or settings beside its service.
+var ErrNotOneService = errors.New("expected one service and nothing else")
+
+// ServiceObject returns the fields of the service in a JSON text, with or without the outer "service".
+// As in a configuration file, a repeated key is an error.
+func ServiceObject(src []byte) (object map[string]any, err error) {
+	if err := jsontext.Unmarshal(src, &object); err != nil {
+		return nil, err
+	}
+	entries, err := parseJSON(src)
+	isService := func(e entry) bool { return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services") }
+	if err == nil && slices.ContainsFunc(entries, isService) {
+		value := entries[0].value
+		if list, ok := value.([]any); ok && len(list) == 1 {
+			value = list[0]
+		}
+		if inner, ok := value.(map[string]any); ok && len(entries) == 1 {
+			return inner, nil
+		}
+		return nil, ErrNotOneService
+	}
+	if err == nil {
+		_, err = jsonLines(src, 1)
+	}
+	if at, ok := errors.AsType[*entryError](err); ok {
+		return nil, fmt.Errorf("line %d: %w", at.line, err)
+	}
+	return object, err
 }
 
 // checkID returns an error if there is a check with the ID, in any service.

@@ -110,7 +110,7 @@ func (c Check) Validate() error {
 	if c.ID == "" {
 		return fault("name", "a check outside a service needs a name")
 	}
-	for _, f := range []struct{ name, text string }{{"id", c.ID}, {"name", c.Name}, {"tls_server_name", c.TLSServerName}} {
+	for _, f := range []struct{ name, text string }{{"id", plainSpaces(c.ID)}, {"name", plainSpaces(c.Name)}, {"tls_server_name", c.TLSServerName}} {
 		if err := validateText(f.text); err != nil {
 			return &FieldError{f.name, err}
 		}
@@ -312,6 +312,16 @@ func Printable(text string) string {
 			return r
 		}
 		return '?'
+	}, plainSpaces(text))
+}
+
+// plainSpaces replaces each kind of space by the usual one. Pasted names often have a no-break space.
+func plainSpaces(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Zs, r) {
+			return ' '
+		}
+		return r
 	}, text)
 }
 
