@@ -123,7 +123,7 @@ func TestServiceUpdateWithFaults(t *testing.T) {
 
 	lb.Sync.Kill()
 	run(1, "has not been connected to its agent", "update web -drain 0s -balancer-timeout 6s -- "+h.Install+" v2")
-	run(0, "warning: load balancer on lb", "update web -drain 0s -force -- true")
+	run(0, "Warning: load balancer on lb", "update web -drain 0s -force -- true")
 	if err := lb.StartSync(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -38,19 +38,20 @@ func (r *release) writeTexts(host platform) error {
 	if err != nil {
 		return err
 	}
-	bash, err := gossip("completion", "bash")
-	if err != nil {
-		return err
-	}
-	fish, err := gossip("completion", "fish")
-	if err != nil {
-		return err
+	for _, program := range []string{"gossip", "gossip-lbsync"} {
+		for _, shell := range []string{"bash", "fish"} {
+			script, err := output(r.program(host, program), "completion", shell)
+			if err == nil {
+				err = r.writeText(program+"."+shell, script+"\n")
+			}
+			if err != nil {
+				return err
+			}
+		}
 	}
 	return errors.Join(
 		r.writeText("gossip.1", manual.String()),
 		r.writeText("gossip-lbsync.1", r.manualHead("gossip-lbsync", "updates load balancers when members change")+roff(lbsync)),
-		r.writeText("gossip.bash", bash+"\n"),
-		r.writeText("gossip.fish", fish+"\n"),
 	)
 }
 

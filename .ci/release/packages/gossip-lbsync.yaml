@@ -16,6 +16,8 @@ contents:
   - {src: "${PROGRAMS}/gossip-lbsync", dst: /usr/bin/gossip-lbsync, expand: true}
   - {src: packages/gossip-lbsync.service, dst: /usr/lib/systemd/system/gossip-lbsync.service}
   - {src: "${TEXTS}/gossip-lbsync.1", dst: /usr/share/man/man1/gossip-lbsync.1, expand: true}
+  - {src: "${TEXTS}/gossip-lbsync.bash", dst: /usr/share/bash-completion/completions/gossip-lbsync, expand: true}
+  - {src: "${TEXTS}/gossip-lbsync.fish", dst: /usr/share/fish/vendor_completions.d/gossip-lbsync.fish, expand: true}
   - {src: ../../lbsync/samples/*, dst: /usr/share/doc/gossip-lbsync/examples/}
   - {src: ../../examples/configuration/lbsync.hcl, dst: /usr/share/doc/gossip-lbsync/examples/configuration/}
   - {src: ../../examples/configuration/haproxy.cfg.tmpl, dst: /usr/share/doc/gossip-lbsync/examples/configuration/}

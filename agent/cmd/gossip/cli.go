@@ -49,7 +49,7 @@ type command struct {
 	advice  string     // what to use instead of a rejected argument
 	lenient bool       // arguments are accepted although args is onlyOptions
 	subs    []*command // subcommands, sorted by name
-	words   []string   // possible first arguments, for completion
+	words   []string   // possible arguments, for completion
 }
 
 // onlyOptions is the value of args for commands without arguments.
@@ -208,7 +208,7 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	}
 	if cmd.args != onlyOptions {
 		for _, text := range detachedValues(fs, args) {
-			fmt.Fprintf(c.stderr, "Warning: %s\n", text)
+			c.warnf("%s", text)
 		}
 	}
 	if !cmd.signals {
@@ -287,6 +287,8 @@ func (c *cli) exit(cmd *command, err error) int {
 		return int(code)
 	case errors.As(err, &usage):
 		fmt.Fprintf(c.stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.name, oneLine(err), cmd.name)
+	case c.terminal:
+		fmt.Fprintln(c.stderr, strings.Replace(oneLine(err), serfDialFault, dialFault, 1))
 	default:
 		fmt.Fprintln(c.stderr, oneLine(err))
 	}

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/agenttest"
 )
 
 // Commands have flags with the same name, of which some take a value and others do not.
@@ -55,6 +58,41 @@ func TestTyposGetSuggestions(t *testing.T) {
 	} {
 		if code, out := runInProcess(t, nil, strings.Fields(tt.line)...); code != tt.code || !strings.Contains(out, tt.want) || strings.Count(out, "\n") != 1 {
 			t.Errorf("%s: got %d, %s", tt.line, code, out)
+		}
+	}
+}
+
+func TestCompletionNamesExistingCommands(t *testing.T) {
+	t.Parallel()
+	names := map[string]bool{}
+	for _, cmd := range commands() {
+		names[cmd.name] = true
+		for _, sub := range cmd.subs {
+			names[sub.name] = true
+		}
+	}
+	for name := range argumentSources {
+		if !names[name] {
+			t.Errorf("there is no command %q", name)
+		}
+	}
+}
+
+func TestHintsOnATerminal(t *testing.T) {
+	t.Parallel()
+	rpc := " -rpc-addr " + agenttest.Start(t, "a", nil).RPCAddr()
+	for _, tt := range []struct{ line, want string }{
+		{"kv put app/a v\x1b1" + rpc, "^Wrote"},
+		{"kv get ap/a" + rpc, `there is no key "ap/a"; did you mean "app/a"\?`},
+		{"kv history app/a" + rpc, `VALUE\n.*  "v\\x1b1"\n`},
+		{"kv history app/a -values=false" + rpc, `WRITER\n`},
+		{"kv verify" + rpc, `\na +same +\d+ entries`},
+		{"members -rpc-addr 127.0.0.1:1", "^Error connecting to the agent: "},
+	} {
+		var out strings.Builder
+		c := &cli{style: style{terminal: true}, stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
+		if c.run(t.Context(), strings.Fields(tt.line)); !regexp.MustCompile(tt.want).MatchString(out.String()) {
+			t.Errorf("%s: got %q", tt.line, out.String())
 		}
 	}
 }

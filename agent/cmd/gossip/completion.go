@@ -3,23 +3,12 @@ package main
 import (
 	"context"
 	"flag"
+	"slices"
 	"strings"
 
+	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/flags"
 )
-
-// completionScripts make shells call 'gossip completion words', which prints what the last word can be.
-var completionScripts = map[string]string{
-	"bash": `_gossip() { COMPREPLY=($(gossip completion words -- "${COMP_WORDS[@]:1:COMP_CWORD}")); }
-complete -o default -F _gossip gossip
-`,
-	"fish": `function _gossip
-    set -l last (commandline -ct)
-    gossip completion words -- (commandline -opc)[2..] "$last"
-end
-complete -c gossip -f -n 'string length -q -- (_gossip)' -a '(_gossip)'
-`,
-}
 
 func completionCommand() *command {
 	return &command{
@@ -27,67 +16,110 @@ func completionCommand() *command {
 		args:     "bash|zsh|fish",
 		words:    []string{"bash", "zsh", "fish"},
 		synopsis: "Print a script for shell completion",
-		help: `Print a script for shell completion of commands and flags. To enable it:
+		help: `Print a script for shell completion of commands, flags, members, services and keys. The names come
+from the agent. To enable it:
 
     bash    source <(gossip completion bash)
     zsh     source <(gossip completion zsh)
     fish    gossip completion fish | source`,
 		setup: func(c *cli, _ *flag.FlagSet) action {
-			return func(_ context.Context, args []string) error {
-				switch {
-				case len(args) > 1 && args[0] == "words":
-					return c.printf("%s", strings.Join(c.complete(args[1:]), "\n"))
-				case len(args) != 1:
-					return usagef("name one shell: bash, zsh or fish")
-				case args[0] == "zsh":
-					return c.printf("autoload -U +X bashcompinit && bashcompinit\n%s", completionScripts["bash"])
-				case completionScripts[args[0]] == "":
-					return usagef("there is no completion for %q, only for bash, zsh and fish", args[0])
+			return func(ctx context.Context, args []string) error {
+				text, err := flags.Completion("gossip", args, func(words []string) []string { return c.complete(ctx, words) })
+				if err != nil {
+					return usagef("%v", err)
 				}
-				return c.printf("%s", completionScripts[args[0]])
+				return c.printf("%s", text)
 			}
 		},
 	}
 }
 
-// complete returns what the last word of a command line can be, as far as it is known: a command, its first argument, a flag, or the
-// value of a flag. Without a result, shells complete the names of files.
-func (c *cli) complete(words []string) []string {
-	last := len(words) - 1
-	list := commands()
-	var cmd *command
-	for _, word := range words[:last] {
-		next := find(list, word)
+// A source lists names of the cluster for completion. It may omit those without the prefix.
+type source func(ctx context.Context, cl *client.Client, prefix string) []string
+
+// argumentSources has the names that the first argument of a command can be. If its usage ends with
+// "...", they apply to all arguments.
+var argumentSources = map[string][]source{
+	"members": {nodeNames}, "members ls": {nodeNames}, "members rm": {nodeNames}, "force-leave": {nodeNames},
+	"doctor": {nodeNames}, "rtt": {nodeNames}, "why": {nodeNames, anyServiceNames},
+
+	"service ls": {anyServiceNames}, "failover set": {anyServiceNames}, "failover rm": {anyServiceNames},
+	"service show": {ownInstanceIDs}, "service rm": {ownInstanceIDs}, "service update": {ownInstanceIDs},
+	"service drain": {ownInstanceIDs}, "service maintenance": {ownInstanceIDs},
+
+	"kv get": {keyNames}, "kv put": {keyNames}, "kv rm": {keyNames}, "kv ls": {keyNames}, "kv watch": {keyNames},
+	"kv history": {keyNames}, "kv diff": {keyNames}, "kv rollback": {keyNames}, "kv status": {keyNames},
+	"kv protect": {keyNames}, "kv unprotect": {keyNames}, "kv export": {keyNames}, "rollout start": {keyNames},
+
+	"rollout ls": {rolloutKeys}, "rollout status": {rolloutKeys}, "rollout undo": {rolloutKeys}, "rollout abort": {rolloutKeys},
+	"rollout pause": {rolloutKeys}, "rollout resume": {rolloutKeys}, "rollout promote": {rolloutKeys},
+
+	"tags rm": {tagNames},
+}
+
+// flagSources has the names that the value of a flag can be, by the flag and its placeholder.
+var flagSources = map[string][]source{
+	"node NAME": {nodeNames}, "node NAME,...": {nodeNames}, "service NAME": {anyServiceNames},
+	"key KEY": {keyNames}, "key-prefix PREFIX": {keyNames},
+}
+
+// complete returns what the last word of a command line can be, as far as it is known. Without a
+// result, shells complete the names of files.
+func (c *cli) complete(ctx context.Context, words []string) []string {
+	cmd := &command{subs: commands()}
+	last, name := words[len(words)-1], ""
+	for len(words) > 1 {
+		next := find(cmd.subs, words[0])
 		if next == nil {
 			break
 		}
-		if cmd, list = next, next.subs; cmd.name == "help" {
-			list = commands()
+		if cmd, name, words = next, listedName(cmd.subs, words[0]), words[1:]; name == "help" {
+			cmd.subs = commands()
 		}
-	}
-	var found []string
-	add := func(candidates ...string) {
-		for _, word := range candidates {
-			if strings.HasPrefix(word, words[last]) {
-				found = append(found, word)
-			}
-		}
-	}
-	for _, sub := range list {
-		add(sub.lastName())
-	}
-	if cmd == nil {
-		return found
 	}
 	fs, _ := cmd.prepare(c)
-	if f := fs.Lookup(strings.TrimLeft(words[last-1], "-")); f != nil && strings.HasPrefix(words[last-1], "-") && flags.TakesValue(f) {
-		found = nil
-		if arg, _ := placeholder(f); strings.Contains(arg, "|") && arg == strings.ToLower(arg) { // capitals stand for something else
-			add(strings.Split(arg, "|")...)
+	return flags.Complete(fs, words, func(before []string) []string {
+		found := slices.Clone(cmd.words)
+		if len(before) == 0 {
+			for _, sub := range cmd.subs {
+				found = append(found, sub.lastName())
+			}
+		}
+		if len(before) == 0 || strings.Contains(cmd.args, "...") || name == "rtt" {
+			found = append(found, c.askNames(ctx, fs, argumentSources[name], last)...)
 		}
 		return found
+	}, func(f *flag.Flag) []string {
+		arg, _ := placeholder(f)
+		if strings.Contains(arg, "|") && arg == strings.ToLower(arg) { // capitals stand for something else
+			return strings.Split(arg, "|")
+		}
+		if name == "agent" { // its flags name what does not exist yet
+			return nil
+		}
+		return c.askNames(ctx, fs, flagSources[f.Name+" "+arg], "")
+	})
+}
+
+// listedName returns the name in the help of the command that a word selects.
+func listedName(list []*command, word string) string {
+	return list[slices.IndexFunc(list, func(cmd *command) bool { return slices.Contains(cmd.spellings(), word) })].name
+}
+
+// askNames asks the agent that the parsed flags and the environment name. Errors are not shown,
+// because they would disturb the line that the user is typing.
+func (c *cli) askNames(ctx context.Context, fs *flag.FlagSet, sources []source, prefix string) (names []string) {
+	if len(sources) == 0 || fs.Lookup("rpc-addr") == nil {
+		return nil
 	}
-	add(cmd.words...)
-	fs.VisitAll(func(f *flag.Flag) { add("-" + f.Name) })
-	return found
+	own := flag.NewFlagSet("", flag.ContinueOnError)
+	rpc := c.rpcFlags(own)
+	fs.Visit(func(f *flag.Flag) { _ = own.Set(f.Name, f.Value.String()) })
+	_ = rpc.with(ctx, func(cl *client.Client) error {
+		for _, list := range sources {
+			names = append(names, list(ctx, cl, prefix)...)
+		}
+		return nil
+	})
+	return names
 }

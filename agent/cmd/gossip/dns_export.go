@@ -87,7 +87,7 @@ func (s *zoneSource) ask(ctx context.Context, c *cli, agent client.Config) (list
 			return errors.New("the agent has not joined its cluster yet, so it does not know the members")
 		}
 		if stats["view"]["isolated"] == "true" {
-			fmt.Fprintf(c.stderr, "Note: the agent appears isolated from its cluster (%s), so members may be missing\n", stats["view"]["evidence"])
+			c.notef("the agent appears isolated from its cluster (%s), so members may be missing", stats["view"]["evidence"])
 		}
 		s.node = cmp.Or(s.node, stats["agent"]["name"])
 		if err = cl.CheckServices(ctx, access.All); err == nil {

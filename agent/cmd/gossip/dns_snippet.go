@@ -98,7 +98,7 @@ func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
 	if addr == "" || zone == "" {
 		askedAddr, askedZone, err := w.ask(ctx)
 		if err != nil {
-			fmt.Fprintf(w.cli.stderr, "Note: taking %s and %s, since the agent does not say: %s\n",
+			w.cli.notef("taking %s and %s, since the agent does not say: %s",
 				cmp.Or(addr, config.DefaultDNSAddr), cmp.Or(zone, config.DefaultDNSZone), oneLine(err))
 		}
 		addr, zone = cmp.Or(addr, askedAddr, config.DefaultDNSAddr), cmp.Or(zone, askedZone, config.DefaultDNSZone)

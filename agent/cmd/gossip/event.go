@@ -45,7 +45,7 @@ results. They are listed as unknown.`,
 					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{Name: name, Payload: payload, Coalesce: *coalesce, Wait: *wait})
 					resp.OK = handled(resp)
 					if resp.NoHandler() {
-						fmt.Fprintf(c.stderr, "Warning: no live member has a handler for the event %q\n", name)
+						c.warnf("no live member has a handler for the event %q", name)
 					}
 					if err == nil && !resp.OK {
 						err = errSilent

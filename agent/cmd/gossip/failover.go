@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/sites/failover"
 )
 
@@ -68,10 +69,23 @@ the one with the most. Sites that are not up are skipped.
 					} else if err == nil && len(resp.Unknown) > 0 { // from an earlier release
 						c.warnAbout([]string{failover.MissingProblem(resp.Unknown)})
 					}
+					if err == nil {
+						c.warnOfUnknownService(ctx, cl, args[0])
+					}
 					return resp, fmt.Sprintf("%s fails over to %s\n", clean(resp.Rule.Service), ruleSites(resp.Rule)), err
 				})
 			}
 		},
+	}
+}
+
+// warnOfUnknownService warns if a rule names no service of this site. That is no error, because the
+// rule may be set before the first instance starts.
+func (c *cli) warnOfUnknownService(ctx context.Context, cl *client.Client, name string) {
+	nodes, _, err := cl.Nodes(ctx)
+	names := serviceNames(decideServices(nodes, ""))
+	if err == nil && name != api.AnyService && !slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {
+		c.warnf("the rule is set, but this site has no service %q%s", name, flags.Suggest(name, names))
 	}
 }
 

@@ -82,7 +82,7 @@ func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 }
 
 func (k *keyChange) warnf(format string, args ...any) {
-	fmt.Fprintf(k.cli.stderr, "warning: "+format+"\n", args...)
+	k.cli.warnf(format, args...)
 }
 
 // refusal returns an error text with the members and the next steps.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 func kvCommand() *command {
@@ -64,19 +67,32 @@ A running rollout of the key is named on standard error.`,
 				return r.run(ctx, "Error reading entry", func(cl *client.Client) (any, string, error) {
 					e, ok, err := cl.KVGet(ctx, args[0])
 					if e.Protected && c.terminal {
-						fmt.Fprint(c.stderr, "note: "+protectedText(e.Key))
+						c.notef("%s", strings.TrimSpace(protectedText(e.Key)))
 					}
-					if err == nil && (e.Rollout != "" || !ok) {
+					if err != nil {
+						return nil, "", err
+					}
+					if !ok {
+						err = c.noKey(ctx, cl, args[0])
+					}
+					if e.Rollout != "" || !ok {
 						c.noteRollouts(ctx, cl, args[0], false, e.Version)
-					}
-					if err == nil && !ok {
-						err = fmt.Errorf("there is no key %q ('gossip kv ls' lists all)", args[0])
 					}
 					return e, string(e.Value), err
 				})
 			}
 		},
 	}
+}
+
+// noKey describes a key that does not exist. Only a terminal gets a suggestion, because a script that
+// polls must not list the store each time.
+func (c *cli) noKey(ctx context.Context, cl *client.Client, key string) error {
+	similar := ""
+	if c.terminal {
+		similar = flags.Suggest(key, keyNames(ctx, cl, ""))
+	}
+	return fmt.Errorf("there is no key %q%s ('gossip kv ls' lists all)", key, similar)
 }
 
 func kvPutCommand() *command {
@@ -106,6 +122,9 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 				if err != nil {
 					return err
 				}
+				if len(args) == 1 && redirected(c.stdin) { // reading it would take the input of a loop
+					c.warnf("the value is empty, because standard input is read only with -, as in 'gossip kv put %s -'", phrase.Argument(args[0], "KEY"))
+				}
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
 				return r.run(ctx, "Error writing entry", func(cl *client.Client) (any, string, error) {
 					return c.kvPut(ctx, cl, write, o)
@@ -130,9 +149,19 @@ func (c *cli) kvPut(ctx context.Context, cl *client.Client, write api.KVWrite, o
 		if write.Protect || len(resp.Warnings)+len(resp.Superseded) > 0 { // a key of rollouts
 			undo = "gossip rollout start"
 		}
-		fmt.Fprintf(c.stderr, "warning: an empty value has replaced %d bytes; to undo that, run '%s' for %q\n", old.Size, undo, write.Key)
+		c.warnf("an empty value has replaced %d bytes; to undo that, run '%s' for %q", old.Size, undo, write.Key)
 	}
 	return c.kvResult(ctx, cl, write, resp, *o.wait)
+}
+
+// redirected reports whether an input is a pipe or a file.
+func redirected(in io.Reader) bool {
+	f, ok := in.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && (info.Mode().IsRegular() || info.Mode()&os.ModeNamedPipe != 0)
 }
 
 func isInput(arg string) bool { return arg == "-" || strings.HasPrefix(arg, "@") }
@@ -187,7 +216,7 @@ func forceFlag(fs *flag.FlagSet) *bool {
 
 func (c *cli) warnUnsaved(reason string) {
 	if reason != "" {
-		fmt.Fprintf(c.stderr, "warning: the change was sent to the other members, but this agent cannot save it on its disk: %s\n", clean(reason))
+		c.warnf("the change was sent to the other members, but this agent cannot save it on its disk: %s", clean(reason))
 	}
 }
 
@@ -224,7 +253,7 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 			wait = 0 // members with the candidate would never confirm this value
 		}
 	case len(resp.Entries) == 0 && !write.Prefix:
-		return resp, "", fmt.Errorf("there is no key %q", write.Key)
+		return resp, "", c.noKey(ctx, cl, write.Key)
 	case write.Prefix:
 		text = fmt.Sprintf("Deleted %d entries\n", len(resp.Entries))
 	case write.Delete:
@@ -253,6 +282,8 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 	}
 	if !status.OK {
 		err = errSilent
+	} else if !write.Prefix && !slices.ContainsFunc(status.Members, func(m api.KVMember) bool { return len(m.Handlers) > 0 }) {
+		c.notef("no member has run a handler or a template for %q", write.Key)
 	}
 	return status, text + c.kvStatusText(req.Key, status), err
 }
@@ -323,6 +354,9 @@ standard error.`,
 					if entries == nil {
 						entries = []api.Entry{}
 					}
+					if err == nil && len(entries) == 0 && len(args) > 0 {
+						c.notef("no key begins with %q", args[0])
+					}
 					if err == nil { // the list lacks a key that a rollout creates
 						c.noteRollouts(ctx, cl, strings.Join(args, ""), true, 0)
 						c.noteScope(ctx, cl, "keys")
@@ -338,6 +372,10 @@ func (st style) entriesText(entries []api.Entry) string {
 	if len(entries) == 0 {
 		return ""
 	}
+	return st.table(st.entryRows(entries), "KEY", "SIZE", "VERSION", "CHANGED", "WRITER", "STATE") + "\n"
+}
+
+func (st style) entryRows(entries []api.Entry) [][]string {
 	rows := make([][]string, len(entries))
 	for i, e := range entries {
 		size := fmt.Sprintf("%d bytes", e.Size)
@@ -352,7 +390,7 @@ func (st style) entriesText(entries []api.Entry) string {
 			rows[i] = append(rows[i], state)
 		}
 	}
-	return st.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER", "STATE") + "\n"
+	return rows
 }
 
 func kvWatchCommand() *command {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -114,6 +115,9 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 			if h.Output != "" {
 				detail += fmt.Sprintf(" (%s)", clean(h.Output))
 			}
+		}
+		if rest, ok := strings.CutPrefix(detail, kvStatusWords[api.KVSame]); ok && st.terminal { // it repeats the status
+			detail = cmp.Or(strings.TrimLeft(rest, ":; "), "-")
 		}
 		rows = append(rows, []string{clean(m.Name), m.Status, detail})
 	}

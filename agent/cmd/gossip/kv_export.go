@@ -104,7 +104,7 @@ func (c *cli) protectOutput() {
 		return
 	}
 	if err := f.Chmod(info.Mode() &^ 0o077); err != nil {
-		fmt.Fprintf(c.stderr, "warning: other users may be able to read the output: %v\n", err)
+		c.warnf("other users may be able to read the output: %v", err)
 	}
 }
 

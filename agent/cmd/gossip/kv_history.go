@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -23,21 +24,29 @@ func kvHistoryCommand() *command {
 		args:     "[options] key",
 		synopsis: "Show the latest versions of a key",
 		help: `Show the latest versions of a key that this agent has seen, newest first. 'gossip kv diff' compares
-them, and 'gossip kv rollback' restores one.`,
+them, and 'gossip kv rollback' restores one. On a terminal, each line has the start of the value.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			version := fs.Uint64("version", 0, "`VERSION`: print the value of this version")
+			values := fs.Bool("values", false, "show the start of each value; on a terminal, -values=false hides it")
+			*values = c.terminal
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 {
 					return usagef("name one key")
 				}
 				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
 					entries, err := cl.KVHistory(ctx, args[0])
-					if err == nil && (len(entries) == 0 || entries[0].Rollout != "") {
+					if err != nil {
+						return nil, "", err
+					}
+					if len(entries) == 0 && *version == 0 {
+						c.notef("%v", c.noKey(ctx, cl, args[0]))
+					}
+					if len(entries) == 0 || entries[0].Rollout != "" {
 						c.noteRollouts(ctx, cl, args[0], false, 0)
 					}
-					if err != nil || *version == 0 {
-						return entries, c.entriesText(entries), err
+					if *version == 0 {
+						return entries, c.versionsText(entries, *values), nil
 					}
 					e, err := findVersion(entries, args[0], *version)
 					return e, string(e.Value), err
@@ -45,6 +54,29 @@ them, and 'gossip kv rollback' restores one.`,
 			}
 		},
 	}
+}
+
+func (st style) versionsText(entries []api.Entry, values bool) string {
+	if !values || len(entries) == 0 {
+		return st.entriesText(entries)
+	}
+	rows := st.entryRows(entries)
+	for i, e := range entries {
+		rows[i] = slices.Insert(rows[i], 5, valueStart(e))
+	}
+	return st.table(rows, "KEY", "SIZE", "VERSION", "CHANGED", "WRITER", "VALUE", "STATE") + "\n"
+}
+
+// valueStart returns the first characters of a value in quotes.
+func valueStart(e api.Entry) string {
+	const most = 40
+	switch {
+	case e.Deleted:
+		return "-"
+	case utf8.RuneCount(e.Value) > most:
+		return fmt.Sprintf("%.*q...", most, e.Value)
+	}
+	return fmt.Sprintf("%q", e.Value)
 }
 
 // findVersion returns a version that has a value.
@@ -131,7 +163,7 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out", err, phrase.Argument(e.Key, "KEY"))
 					}
 					if text != "" && strings.HasPrefix(e.Key, external.Prefix) {
-						fmt.Fprintf(c.stderr, "warning: only this entry was restored; the node, services and checks below %s%s/ are separate entries\n",
+						c.warnf("only this entry was restored; the node, services and checks below %s%s/ are separate entries",
 							external.Prefix, clean(external.NodeOf(e.Key)))
 					}
 					return value, fmt.Sprintf("Restored the value of %s\n%s", versionText(e), text), err

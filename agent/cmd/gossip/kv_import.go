@@ -56,7 +56,7 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 				case errors.Is(err, client.ErrUnsupported) && *o.check:
 					return errors.New("the input is valid, but the agent is too old to check the room in its store")
 				case errors.Is(err, client.ErrUnsupported):
-					fmt.Fprintln(c.stderr, "warning: the agent is too old to check the room in its store before the import")
+					c.warnf("the agent is too old to check the room in its store before the import")
 					plan = importPlan{writes: entries, blind: true}
 				case err != nil:
 					return err
@@ -240,9 +240,9 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 		return plan, err
 	}
 	if room.Incomplete != "" && !o.founding {
-		fmt.Fprintf(c.stderr, "warning: the room was checked only against the entries of this agent: %s\n", clean(room.Incomplete))
+		c.warnf("the room was checked only against the entries of this agent: %s", clean(room.Incomplete))
 		if plan.equal > 0 {
-			fmt.Fprintln(c.stderr, "warning: skipped entries may have newer values on other members; import again when this agent has all entries")
+			c.warnf("skipped entries may have newer values on other members; import again when this agent has all entries")
 		}
 	}
 	plan.writes = append(plan.writes, growing...)
@@ -257,7 +257,7 @@ func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error
 		if *o.skipProtected || slices.ContainsFunc(plan.writes, isProtected) {
 			return failed(nothingImported, errors.New("the agent is too old for protected keys; upgrade it, or use another agent"))
 		}
-		fmt.Fprintln(c.stderr, "warning: the agent is too old to compare entries; an import also writes equal ones, and their handlers run")
+		c.warnf("the agent is too old to compare entries; an import also writes equal ones, and their handlers run")
 	}
 	if *o.check && len(plan.rows) > 0 {
 		if err := c.printf("%s\n", c.table(plan.rows, "CHANGE", "KEY", "STATE")); err != nil {
@@ -284,7 +284,7 @@ func (c *cli) reviewProtected(plan importPlan, o importOptions, words planWords,
 	switch keys := phrase.Quoted(plan.protected); {
 	case len(plan.protected) == 0:
 	case *o.skipProtected:
-		fmt.Fprintf(c.stderr, "warning: skipping protected keys that differ: %s\n%s\n", keys, rolloutAdvice(plan.protected[0], words.list, input))
+		c.warnf("skipping protected keys that differ: %s\n%s", keys, rolloutAdvice(plan.protected[0], words.list, input))
 	case !*o.force:
 		fmt.Fprintf(c.stderr, "%s: %s: %s\n", words.nothing, words.held, keys)
 		if names := slices.Compact(slices.Sorted(slices.Values(plan.readers))); len(names) > 0 {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"flag"
-	"fmt"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -77,7 +76,7 @@ func protectedText(key string) string {
 
 func (c *cli) warnAbout(warnings []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(c.stderr, "Warning: %s\n", clean(text))
+		c.warnf("%s", clean(text))
 	}
 }
 
@@ -107,11 +106,11 @@ func (c *cli) noteRollouts(ctx context.Context, cl *client.Client, key string, p
 			continue
 		}
 		found = true
-		fmt.Fprintf(c.stderr, "note: %s has the rollout %s (%s)\n", clean(r.Key), clean(r.ID), rolloutHeadline(r))
+		c.notef("%s has the rollout %s (%s)", clean(r.Key), clean(r.ID), rolloutHeadline(r))
 		if shown == r.Version {
-			fmt.Fprintln(c.stderr, "note: this is the candidate; other members may have the stable value")
+			c.notef("this is the candidate; other members may have the stable value")
 		} else if shown != 0 {
-			fmt.Fprintln(c.stderr, "note: this is the stable value; other members may have the candidate")
+			c.notef("this is the stable value; other members may have the candidate")
 		}
 	}
 	return found

@@ -157,7 +157,7 @@ func (c *cli) askVersions(ctx context.Context, cl *client.Client, members []api.
 	}
 	resp, err := cl.Versions(ctx, req)
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
-		fmt.Fprintf(c.stderr, "Warning: cannot read the versions: %s\n", oneLine(err))
+		c.warnf("cannot read the versions: %s", oneLine(err))
 	}
 	return resp.Versions
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 )
 
 // errInterrupted ends a command that was waiting when it was interrupted.
@@ -34,7 +35,7 @@ For the whole value, write 'role=^web$'.`,
 			var nodes stringList
 			tags := tagMap{}
 			var relay uint8
-			fs.Var(&nodes, "node", "`NAME`: query only this member; may be repeated")
+			fs.Var(&nodes, "node", "`NAME,...`: query only these members; may be repeated")
 			fs.Var(tags, "tag", "`KEY=REGEXP`: query only members with this tag; if repeated, all must match")
 			timeout := fs.Duration("timeout", 0, "`TIME`: maximum time to wait for answers (default: depends on the size of the cluster)")
 			noAck := fs.Bool("no-ack", false, "do not ask for acknowledgements")
@@ -81,14 +82,11 @@ func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest
 	if err != nil {
 		return failed("Error sending query", err)
 	}
+	req.FilterNodes = splitNodes(req.FilterNodes, memberNames(members))
 	waiting := newWaiting(members, req, api.QueryRecordAck, api.QueryRecordResponse)
-	for _, name := range req.FilterNodes {
-		if !slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == name }) {
-			fmt.Fprintf(c.stderr, "Note: there is no member %q, so it cannot answer\n", name)
-		}
-	}
+	c.noteUnasked(members, req)
 	for _, text := range partialMatches(members, req) {
-		fmt.Fprintf(c.stderr, "Warning: %s\n", text)
+		c.warnf("%s", text)
 	}
 	stream, err := cl.Query(ctx, req)
 	if err != nil {
@@ -129,6 +127,33 @@ func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest
 		text = fmt.Sprintf("Total Acks: %d\n", len(result.Acks)) + text
 	}
 	return c.printf("%s", text)
+}
+
+// splitNodes splits lists such as a,b. The name of a member stays whole, even if it has a comma.
+func splitNodes(given, known []string) (names []string) {
+	for _, text := range given {
+		if slices.Contains(known, text) {
+			names = append(names, text)
+			continue
+		}
+		for name := range strings.SplitSeq(text, ",") { // an empty name stays, because no name would select all members
+			names = append(names, strings.TrimSpace(name))
+		}
+	}
+	return names
+}
+
+// noteUnasked explains names and filters that select no member.
+func (c *cli) noteUnasked(members []api.Member, req api.QueryRequest) {
+	known := memberNames(members)
+	for _, name := range req.FilterNodes {
+		if !slices.Contains(known, name) {
+			c.notef("there is no member %q, so it cannot answer%s", name, flags.Suggest(name, known))
+		}
+	}
+	if len(req.FilterTags) > 0 && !slices.ContainsFunc(members, func(m api.Member) bool { return req.Selects(m.Name, m.Tags) }) {
+		c.notef("no member matches -tag %s", pairs(req.FilterTags))
+	}
 }
 
 // reasonsText has a line for each reason, with its members.

@@ -27,7 +27,7 @@ settings that require a restart are named in a warning. A token needs the level 
 						fmt.Fprintln(c.stderr, clean(w))
 					}
 					if len(resp.Restart) > 0 {
-						fmt.Fprintf(c.stderr, "Warning: these settings take effect only after a restart: %s\n", clean(strings.Join(resp.Restart, ", ")))
+						c.warnf("these settings take effect only after a restart: %s", clean(strings.Join(resp.Restart, ", ")))
 					}
 					return resp, "Configuration reloaded\n", err
 				})

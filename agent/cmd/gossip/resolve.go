@@ -54,7 +54,7 @@ For names that begin with an underscore, the default type is SRV. For others, it
 					return err
 				}
 				if len(answer.Records) > 0 && answer.Reason != "" {
-					fmt.Fprintln(c.stderr, "Note: "+answer.Reason)
+					c.notef("%s", answer.Reason)
 				}
 				return negative(name, qtype, server, *zone, answer)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,7 @@ lost, this agent takes over.`),
 			rolloutControlCommand(api.RolloutPause, "Admit no further member",
 				`Admit no further member until 'gossip rollout resume'. Members that have begun finish their update,
 and a failure still ends the rollout.`),
+			rolloutPromoteCommand(),
 			rolloutControlCommand(api.RolloutResume, "Continue a paused rollout",
 				`Continue a paused rollout, and show its progress. This approves a wave, or accepts the cause of the
 pause for the rest of the rollout. Failed members are tried again, and members that are down are left
@@ -131,7 +133,7 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 func rolloutUndoCommand() *command {
 	return &command{
 		name:     "rollout undo",
-		args:     "[options] key",
+		args:     "[options] key|id",
 		synopsis: "Roll the previous value out",
 		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout.
 To end a rollout that still runs, use 'gossip rollout abort'.`,
@@ -143,12 +145,17 @@ To end a rollout that still runs, use 'gossip rollout abort'.`,
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
-					return usagef("name one key")
+					return usagef("name one key, or the ID of a rollout")
 				}
-				req.Key = args[0]
 				return r.rollout(ctx, rolloutCall{
 					fault: "Error starting the rollout", follow: !*detach && !req.DryRun, goal: api.RolloutPromoted, intro: planText,
-					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutUndo(ctx, req) },
+					send: func(cl *client.Client) (api.Rollout, error) {
+						var err error
+						if req.Key, req.ID, err = nameRollout(ctx, cl, args[0], req.ID); err != nil {
+							return api.Rollout{}, err
+						}
+						return cl.RolloutUndo(ctx, req)
+					},
 				})
 			}
 		},
@@ -157,7 +164,7 @@ To end a rollout that still runs, use 'gossip rollout abort'.`,
 
 func rolloutControlCommand(name, synopsis, help string) *command {
 	return &command{
-		name: "rollout " + name, args: "[options] key", synopsis: synopsis, help: help,
+		name: "rollout " + name, args: "[options] key|id", synopsis: synopsis, help: help,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, detach, goal := c.requestFlags(fs), new(true), api.RolloutPromoted
 			if name != api.RolloutPause {
@@ -168,12 +175,16 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 			}
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
-					return usagef("name the key of the rollout")
+					return usagef("name the key or the ID of the rollout")
 				}
 				return r.rollout(ctx, rolloutCall{
 					fault: "Error changing the rollout", follow: !*detach, goal: goal,
 					send: func(cl *client.Client) (api.Rollout, error) {
-						return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: args[0], Action: name})
+						key, id, err := nameRollout(ctx, cl, args[0], "")
+						if err != nil {
+							return api.Rollout{}, err
+						}
+						return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: key, ID: id, Action: name})
 					},
 				})
 			}
@@ -181,25 +192,88 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 	}
 }
 
+func rolloutPromoteCommand() *command {
+	return &command{
+		name:     "rollout promote",
+		args:     "[options] key|id",
+		synopsis: "Approve a rollout that waits after -pause-after",
+		help: `Approve a rollout that waits after the wave of -pause-after, and show its progress. The other waves
+follow with all their checks. Unlike 'gossip rollout resume', this refuses a rollout that is paused
+for another cause, such as a failure.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, detach := c.requestFlags(fs), detachFlag(fs)
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || args[0] == "" {
+					return usagef("name the key or the ID of the rollout")
+				}
+				return r.rollout(ctx, rolloutCall{
+					fault: "Error promoting the rollout", follow: !*detach, goal: api.RolloutPromoted,
+					send: func(cl *client.Client) (api.Rollout, error) { return approveRollout(ctx, cl, args[0]) },
+				})
+			}
+		},
+	}
+}
+
+func approveRollout(ctx context.Context, cl *client.Client, name string) (api.Rollout, error) {
+	found, err := findRollout(ctx, cl, name, "")
+	if err != nil {
+		return found, err
+	}
+	if !found.NeedsApproval {
+		advice := ""
+		if found.State == api.RolloutPaused {
+			advice = fmt.Sprintf("; to continue anyway, run 'gossip rollout resume %s'", phrase.Argument(found.Key, "KEY"))
+		}
+		return found, fmt.Errorf("%s does not wait for approval (%s)%s", found.ID, rolloutHeadline(found), advice)
+	}
+	return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: found.Key, ID: found.ID, Action: api.RolloutResume})
+}
+
+func findRollout(ctx context.Context, cl *client.Client, name, flagID string) (api.Rollout, error) {
+	key, id, err := nameRollout(ctx, cl, name, flagID)
+	if err != nil {
+		return api.Rollout{}, err
+	}
+	return cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: key, ID: id})
+}
+
+// nameRollout returns the key and the ID that an argument and -id select. The argument is a key,
+// unless it is the ID of a rollout, and no rollout has it as its key.
+func nameRollout(ctx context.Context, cl *client.Client, name, flagID string) (key, id string, err error) {
+	if flagID != "" || strings.Trim(name, "0123456789abcdef") != "" {
+		return name, flagID, nil
+	}
+	list, err := cl.RolloutList(ctx, "")
+	if _, refused := errors.AsType[*client.RemoteError](err); refused && !errors.Is(err, client.ErrUnsupported) {
+		return name, "", nil // the request for the key reports its own result
+	}
+	i := slices.IndexFunc(list, func(r api.Rollout) bool { return r.ID == name })
+	if i < 0 || slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Key == name }) {
+		return name, "", err
+	}
+	return list[i].Key, name, nil
+}
+
 func rolloutStatusCommand() *command {
 	return &command{
 		name:     "rollout status",
-		args:     "[options] key",
+		args:     "[options] key|id",
 		synopsis: "Show the present or latest rollout of a key",
-		help: `Show the present or latest rollout of a key, and the state of each member. With -follow, the exit code
-is 0 only after the promotion.`,
+		help: `Show the present or latest rollout of a key, or the one with an ID, and the state of each member.
+With -follow, the exit code is 0 only after the promotion.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			follow := fs.Bool("follow", false, "show the progress until the rollout ends or is paused")
 			id := fs.String("id", "", "`ID`: show this rollout of 'gossip rollout ls'")
 			return func(ctx context.Context, args []string) error {
-				req := api.RolloutStatusRequest{Key: strings.Join(args, ""), ID: *id}
-				if len(args) > 1 || req.Key == "" && req.ID == "" {
-					return usagef("name one key; 'gossip rollout ls' lists all rollouts")
+				name := strings.Join(args, "")
+				if len(args) > 1 || name+*id == "" {
+					return usagef("name one key or ID; 'gossip rollout ls' lists all rollouts")
 				}
 				return r.rollout(ctx, rolloutCall{
 					fault: "Error reading the rollout", follow: *follow, goal: api.RolloutPromoted,
-					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStatus(ctx, req) },
+					send: func(cl *client.Client) (api.Rollout, error) { return findRollout(ctx, cl, name, *id) },
 				})
 			}
 		},
@@ -300,6 +374,6 @@ func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.
 
 func (c *cli) warnSuperseded(keys []string) {
 	for _, key := range keys {
-		fmt.Fprintf(c.stderr, "warning: this write has ended the rollout of %q; all members get the change at once\n", key)
+		c.warnf("this write has ended the rollout of %q; all members get the change at once", key)
 	}
 }

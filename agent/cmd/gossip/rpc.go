@@ -85,7 +85,10 @@ func (o *rpcOptions) config() (client.Config, error) {
 	return cfg, err
 }
 
-// dialAgent connects to the agent. Its errors begin with Serf's text, which client libraries match.
+// serfDialFault is Serf's text, which client libraries match. A terminal shows dialFault instead.
+const serfDialFault, dialFault = "Error connecting to Serf agent", "Error connecting to the agent"
+
+// dialAgent connects to the agent.
 func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	cl, err := client.Dial(ctx, cfg)
 	switch {
@@ -101,7 +104,7 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	default:
 		err = fmt.Errorf("%w (is a gossip or Serf agent running there? Set another address with -rpc-addr or GOSSIP_RPC_ADDR)", err)
 	}
-	return nil, failed("Error connecting to Serf agent", err)
+	return nil, failed(serfDialFault, err)
 }
 
 // with is withAgent for the agent that the flags and the environment name.
@@ -137,6 +140,6 @@ func withAuthHint(err error) error {
 func (c *cli) noteScope(ctx context.Context, cl *client.Client, kind string) {
 	stats, _ := cl.Stats(ctx) // the request of the command reports a failure
 	if names := stats[api.StatsScope][kind]; names != "" {
-		fmt.Fprintf(c.stderr, "note: the token may read only these %s: %s\n", kind, clean(names))
+		c.notef("the token may read only these %s: %s", kind, clean(names))
 	}
 }

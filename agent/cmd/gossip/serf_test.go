@@ -160,7 +160,7 @@ func stable(text string) []string {
 var intended = strings.NewReplacer(`: null`, `: []`, `"`, ``, `  primary`, ``)
 
 // keyringWarning is printed before the keys of Serf members are changed.
-var keyringWarning = regexp.MustCompile(`^warning: Serf members do not report whether they have a keyring file\..*\n`)
+var keyringWarning = regexp.MustCompile(`^Warning: Serf members do not report whether they have a keyring file\..*\n`)
 
 // additions are the version in 'members -detailed', and the reasons of 'query'.
 var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^No response from .*\n`)

@@ -14,9 +14,10 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/filter"
-	"github.com/gossip/gossip/agent/internal/system/jsontext"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/agent/textfile"
 )
@@ -151,16 +152,13 @@ func (c *cli) readDefinition(path string) (any, error) {
 	var object map[string]any
 	text, err := textfile.Read(in, textfile.MaxSize)
 	if err == nil {
-		err = jsontext.Unmarshal(text, &object)
+		object, err = config.ServiceObject(text)
 	}
-	if err != nil {
+	switch {
+	case errors.Is(err, config.ErrNotOneService):
+		return nil, oneService(inputName(path))
+	case err != nil:
 		return nil, fmt.Errorf("cannot read the definition in %s: %w", inputName(path), err)
-	}
-	if inner, ok := object["service"].(map[string]any); ok && len(object) == 1 {
-		return inner, nil
-	}
-	if object["service"] != nil || object["services"] != nil {
-		return nil, oneService(path)
 	}
 	return object, nil
 }
@@ -223,7 +221,7 @@ it again (off). If 'on -wait' fails, the service is not drained.`, "draining", "
 // serviceSwitch returns the command maintenance or drain.
 func serviceSwitch(name, synopsis, help, on, off string) *command {
 	return &command{
-		name: "service " + name, args: "[options] [id] on|off", synopsis: synopsis, help: help,
+		name: "service " + name, args: "[options] [id] on|off", synopsis: synopsis, help: help, words: []string{"on", "off"},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			reason, wait := "", false
@@ -360,11 +358,30 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 							shown = append(shown, s)
 						}
 					}
+					if err == nil && len(shown) == 0 && name+*expression != "" {
+						c.notef("%s", noInstanceText(ctx, cl, name, list, *all || datacenter != ""))
+					}
 					return shown, c.servicesText(shown), err
 				})
 			}
 		},
 	}
+}
+
+// noInstanceText explains why 'service ls' shows none of the instances in a list. Unless it has all
+// instances, it has those of the agent.
+func noInstanceText(ctx context.Context, cl *client.Client, name string, list []memberService, all bool) string {
+	names := serviceNames(list)
+	if name == "" || slices.Contains(names, name) {
+		return "no instance matches the filter"
+	}
+	if all {
+		return fmt.Sprintf("there is no service %q%s", name, flags.Suggest(name, names))
+	}
+	if names = append(names, anyServiceNames(ctx, cl, "")...); slices.Contains(names, name) {
+		return fmt.Sprintf("%q runs only on other hosts; see 'gossip service ls -all %s'", name, phrase.Argument(name, "NAME"))
+	}
+	return fmt.Sprintf("there is no service %q on this agent%s", name, flags.Suggest(name, names))
 }
 
 func (st style) servicesText(list []memberService) string {
@@ -440,7 +457,7 @@ no traffic, the exit code is 1.`,
 						return services[i], c.serviceText(decided[i], services[i]), err
 					}
 					c.noteScope(ctx, cl, "services")
-					return nil, "", fmt.Errorf("there is no service %q on this agent ('gossip service ls' lists all)", args[0])
+					return nil, "", fmt.Errorf("there is no service %q on this agent%s ('gossip service ls' lists all)", args[0], flags.Suggest(args[0], instanceIDs(services)))
 				})
 			}
 		},

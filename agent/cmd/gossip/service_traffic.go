@@ -54,7 +54,7 @@ func decideServices(members []api.Member, name string) []memberService {
 func (c *cli) allServices(ctx context.Context, cl *client.Client, datacenter string) ([]memberService, error) {
 	members, confidence, err := siteNodes(ctx, cl, datacenter)
 	if reason := confidence.Distrust(); reason != "" {
-		fmt.Fprintf(c.stderr, "warning: this list may be wrong: %s\n", clean(reason))
+		c.warnf("this list may be wrong: %s", clean(reason))
 	}
 	return decideServices(members, ""), err
 }

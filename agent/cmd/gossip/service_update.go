@@ -74,7 +74,7 @@ func (c *cli) updateService(ctx context.Context, cl *client.Client, req api.Serv
 	err := cl.ServiceUpdate(ctx, req, change, func(r api.ServiceUpdateRecord) {
 		if r.Step == api.UpdateWarning {
 			result.Warnings = append(result.Warnings, r.Text)
-			fmt.Fprintf(c.stderr, "warning: %s\n", clean(r.Text))
+			c.warnf("%s", clean(r.Text))
 		} else if r.Text != "" {
 			fmt.Fprintf(c.stderr, "%s\n", clean(r.Text))
 		}

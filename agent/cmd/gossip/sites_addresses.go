@@ -101,6 +101,6 @@ func addressWarnings(ctx context.Context, cl *client.Client, members []api.Membe
 // warnRegistered prints the warning of a registration that has succeeded.
 func (c *cli) warnRegistered(resp api.ServiceRegisterResponse, err error) {
 	if err == nil && resp.Warning != "" {
-		fmt.Fprintf(c.stderr, "warning: %s\n", clean(resp.Warning))
+		c.warnf("%s", clean(resp.Warning))
 	}
 }

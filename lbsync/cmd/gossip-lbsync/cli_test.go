@@ -32,7 +32,7 @@ func command(ctx context.Context, args ...string) result {
 func TestDefaultConfiguration(t *testing.T) {
 	t.Parallel()
 	unit, err := os.ReadFile("../../../.ci/release/packages/gossip-lbsync.service")
-	if err != nil || !strings.Contains(string(unit), " run -config "+packageConfig+"\n") || !strings.Contains(usage, packageConfig) {
+	if err != nil || !strings.Contains(string(unit), " run -config "+packageConfig+"\n") || !strings.Contains(overview(), packageConfig) {
 		t.Errorf("the unit or the help does not use %s: %v", packageConfig, err)
 	}
 	exists := t.TempDir()
@@ -71,19 +71,24 @@ func TestUsage(t *testing.T) {
 	}{
 		{"help", 0, "Usage: gossip-lbsync COMMAND"},
 		{"-h", 0, "Usage: gossip-lbsync COMMAND"},
+		{"help drain", 0, "Usage: gossip-lbsync drain [flags] SERVICE MEMBER\n"},
+		{"-h -config x drain", 0, "Usage: gossip-lbsync drain "},
+		{"stauts", 64, `unknown command "stauts"; did you mean "status"? (see 'gossip-lbsync help')`},
+		{"completion bash", 0, "complete -o default -F _gossip_lbsync gossip-lbsync\n"},
+		{"completion tcsh", 64, `there is no completion for "tcsh", only for bash, zsh and fish`},
 		{"run -h", 0, "-log-format"},
 		{"version", 0, "gossip-lbsync " + thisBuild().Version},
-		{"", 64, "no command given; see: gossip-lbsync help"},
-		{"sync", 64, `unknown command "sync"; see: gossip-lbsync help`},
-		{"run -config", 64, "flag needs an argument: -config; see: gossip-lbsync help"},
-		{"run -konfig x", 64, "flag provided but not defined: -konfig; see: gossip-lbsync help"},
-		{"run -config x y", 64, `unexpected argument "y"; see: gossip-lbsync help`},
-		{"run -config x -format json", 64, "-format has no effect on run; see: gossip-lbsync help"},
-		{"-config x -no-reload check", 64, "-no-reload has no effect on check; see: gossip-lbsync help"},
+		{"", 64, "no command given (see 'gossip-lbsync help')"},
+		{"sync", 64, `unknown command "sync" (see 'gossip-lbsync help')`},
+		{"run -config", 64, "flag needs an argument: -config (see 'gossip-lbsync help run')"},
+		{"run -konfig x", 64, `flag provided but not defined: -konfig; did you mean "-config"? (see 'gossip-lbsync help run')`},
+		{"run -config x y", 64, `unexpected argument "y" (see 'gossip-lbsync help run')`},
+		{"run -config x -format json", 64, "-format has no effect on run (see 'gossip-lbsync help run')"},
+		{"-config x -no-reload check", 64, "-no-reload has no effect on check (see 'gossip-lbsync help check')"},
 		{"diff -config x -format yaml", 64, `-format is "yaml"; want text or json`},
 		{"once -config x -timeout 0s", 64, "-timeout is 0s; want a time above 0"},
-		{"why web -config x -- -format -config y", 64, `unexpected argument "-config"; see: gossip-lbsync help`},
-		{"why -config x web", 64, "why requires 2 arguments; see: gossip-lbsync help"},
+		{"why web -config x -- -format -config y", 64, `unexpected argument "-config" (see 'gossip-lbsync help why')`},
+		{"why -config x web", 64, "why requires SERVICE MEMBER (see 'gossip-lbsync help why')"},
 		{"hold -config x web -for 9000h", 64, "-for is 9000h0m0s; want 1s to 720h0m0s"},
 		{"run -config x -log-format xml", 64, `-log-format is "xml"; want text or json`},
 		{"init caddy", 64, `init cannot set up "caddy"; want haproxy or nginx`},

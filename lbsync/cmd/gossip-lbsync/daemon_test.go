@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -164,6 +165,7 @@ target "template" "list" {
 		code      int
 	}{
 		{"why nope a", `unknown service "nope"`, 1},
+		{"hold wbe", `unknown service "wbe"; did you mean "web"?`, 1},
 		{"hold nope", `unknown service "nope"`, 1},
 		{"hold nginx/nope", `unknown target "nginx/nope"`, 1},
 		{"drain nope a", `unknown service "nope"`, 1},
@@ -178,6 +180,12 @@ target "template" "list" {
 	} {
 		if r := ask(strings.Fields(tt.args)...); r.code != tt.code || !strings.Contains(r.stderr, tt.err) {
 			t.Errorf("%s: got %+v", tt.args, r)
+		}
+	}
+	for line, want := range map[string]string{"drain ": "web\n", "drain web ": "a\nb\n", "drain web a -a": "-ahead\n", "drain db ": "", "diff -format j": "json\n"} {
+		words := slices.Insert(strings.Split(line, " "), 1, "-config", path)
+		if r := command(t.Context(), append([]string{"completion", "words", "--"}, words...)...); r.code != 0 || r.stdout != want || r.stderr != "" {
+			t.Errorf("completion of %q: got %+v", line, r)
 		}
 	}
 	if r := ask("why", "web", "lb"); r.code != 0 || !strings.Contains(r.stdout, "it has no service web: define it on its agent") {

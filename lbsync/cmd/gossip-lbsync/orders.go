@@ -39,7 +39,7 @@ func reloadDaemon(ctx context.Context, in invocation) (int, error) {
 		return exitError, err
 	}
 	for _, text := range untried {
-		progress(in.stderr)("warning: " + text)
+		progress(in.stderr)("Warning: " + text)
 	}
 	return write(in.stdout, "configuration reloaded\n")
 }

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	targetHelp  = "TARGET is KIND/NAME, for example haproxy/edge."
+	orderHelp   = "The order ends after -for, or with resume."
+	signalsHelp = `Signals:
+  HUP   reload the configuration and templates
+  USR1  compare all load balancers with the members now`
+	exitHelp = `Exit codes:
+  0   success; diff: no changes
+  1   error; once: also if no server of a service can take requests
+  2   diff: there are changes
+  3   once: some changes are held for safety
+  4   another gossip-lbsync uses the state directory or a file
+  64  invalid command line`
+)
+
+// flagHelp describes the flags of allFlags. A value in lower case lists all that are possible.
+var flagHelp = []struct{ name, value, text string }{
+	{"config", "PATH", "configuration file (.json: JSON, others: HCL) or directory; may be repeated;\ndefault " + packageConfig},
+	{"format", "text|json", "output format; default text"},
+	{"timeout", "DURATION", "maximum time to wait for the agent; default 1m"},
+	{"service", "NAME", "service that gets the HTTP requests"},
+	{"listen", "ADDRESS", "where the load balancer accepts them, as :PORT or IP:PORT"},
+	{"name", "NAME", "name of the backend or upstream; default: that of the service"},
+	{"restart", "", "allow a restart of HAProxy, which closes the connections of other frontends"},
+	{"take-over", "", "share the port with other sites of nginx, and take all requests for other\nnames than theirs"},
+	{"unit", "NAME", "systemd service of the load balancer; default haproxy or nginx"},
+	{"pid-file", "FILE", "set up the load balancer that runs with this file, and do not use systemd"},
+	{"dir", "DIR", "directory for new files of the load balancer"},
+	{"target", "TARGET", "use only this target"},
+	{"from", "FILE", "read the members from a file with the output of\n\"gossip members -format=json\""},
+	{"no-reload", "", "write the files, but do not change or reload the load balancers"},
+	{"live", "", "also connect to the agent and the load balancers"},
+	{"set", "HASH", "hash of the removals to allow, from the output of status"},
+	{"ahead", "", "accept a member that is not in the service yet"},
+	{"for", "DURATION", "end the order after this time; default 1h"},
+	{"log-level", "LEVEL", "debug, info, warn or error; default info"},
+	{"log-format", "text|json", "format of the log; default text"},
+	{"dry-run", "", "show the changes, and make none"},
+}
+
+// help implements "gossip-lbsync help".
+func help(_ context.Context, in invocation) (int, error) {
+	if len(in.opt.args) == 0 {
+		return write(in.stdout, overview())
+	}
+	cmd, err := find(in.opt.args[0])
+	if err != nil {
+		defer progress(in.stderr)("gossip-lbsync: " + err.Error()) // last, so that it stays on the screen
+		return write(in.stdout, overview())
+	}
+	return write(in.stdout, cmd.helpText())
+}
+
+func overview() string {
+	var b strings.Builder
+	b.WriteString("gossip-lbsync keeps load balancers in sync with the members of a gossip or Serf cluster.\n\n" +
+		"Usage: gossip-lbsync COMMAND [flags] [arguments]\n\nCommands:\n")
+	for _, cmd := range verbs() {
+		b.WriteString(helpItem(cmd.name+" "+cmd.args, cmd.synopsis))
+	}
+	b.WriteString("\n" + targetHelp + "\n'gossip-lbsync help COMMAND' describes a command and its flags.\n\nFlags:\n")
+	for _, f := range flagHelp {
+		var users []string
+		for _, cmd := range verbs() {
+			if slices.Contains(cmd.flags, f.name) {
+				users = append(users, cmd.name)
+			}
+		}
+		if f.name != "config" {
+			f.text = strings.Join(users, ", ") + ":\n" + f.text
+		}
+		b.WriteString(helpItem("-"+f.name+" "+f.value, f.text))
+	}
+	return b.String() + "\n" + signalsHelp + "\n\n" + exitHelp + "\n"
+}
+
+func (cmd verb) helpText() string {
+	usage, options := []string{"Usage: gossip-lbsync", cmd.name}, ""
+	for _, f := range flagHelp {
+		if slices.Contains(cmd.flags, f.name) {
+			options += helpItem("-"+f.name+" "+f.value, f.text)
+		}
+	}
+	if options != "" {
+		usage, options = append(usage, "[flags]"), "\nFlags:\n"+options
+	}
+	text := strings.ToUpper(cmd.synopsis[:1]) + cmd.synopsis[1:] + ".\n" + cmd.help
+	if strings.Contains(cmd.args+options, "TARGET") {
+		text += "\n" + targetHelp
+	}
+	return strings.TrimSpace(strings.Join(append(usage, cmd.args), " ")) + "\n\n" + strings.TrimSpace(text) + "\n" + options
+}
+
+// helpItem returns the lines of a command or a flag in a list.
+func helpItem(name, text string) string {
+	const width = 21
+	if name = strings.TrimSpace(name); len(name) > width {
+		return "  " + name + "\n" + helpItem("", text)
+	}
+	return fmt.Sprintf("  %-*s  %s\n", width, name, strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", width+4)))
+}
