@@ -283,7 +283,7 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 	if !status.OK {
 		err = errSilent
 	} else if !write.Prefix && !slices.ContainsFunc(status.Members, func(m api.KVMember) bool { return len(m.Handlers) > 0 }) {
-		c.notef("no member has run a handler or a template for %q", write.Key)
+		c.notef("no member has run a handler for %q", write.Key)
 	}
 	return status, text + c.kvStatusText(req.Key, status), err
 }

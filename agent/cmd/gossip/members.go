@@ -77,8 +77,8 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 	default:
 		err = c.printf("%s\n", c.membersText(members))
 	}
-	if len(known) == 0 {
-		c.notef("%s", noMatchText(req))
+	if text := noMatchText(req); len(known) == 0 && text != "" {
+		c.notef("%s", text)
 	}
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("no such member: %s%s ('gossip members' without options and names lists all)",
@@ -87,13 +87,13 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 	return err
 }
 
-// noMatchText explains why no member matches a request.
+// noMatchText explains why no member matches a request. An unused status needs no explanation.
 func noMatchText(req api.MembersFilteredRequest) string {
 	if status, err := regexp.Compile("^(?:" + req.Status + ")$"); err == nil && req.Status != "" && !slices.ContainsFunc(memberStatuses, status.MatchString) {
 		return fmt.Sprintf("there is no status %q; the statuses are %s", req.Status, strings.Join(memberStatuses, ", "))
 	}
 	if req.Name == "" && len(req.Tags) == 0 {
-		return fmt.Sprintf("no member has the status %q", req.Status)
+		return ""
 	}
 	return "no member matches; each expression must match a whole value"
 }

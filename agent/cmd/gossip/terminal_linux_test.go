@@ -60,7 +60,7 @@ func TestTerminalAndPipe(t *testing.T) {
 		"members":                               "NAME ADDRESS STATUS TAGS\nalpha",
 		"members -detailed":                     `NAME ADDRESS STATUS TAGS VERSION PROTOCOL\nalpha \S+ alive svc:web=80 v\S+ 5 \(2 to 6\)\n`,
 		"kv ls":                                 "KEY SIZE VERSION CHANGED WRITER\nk",
-		"kv history k":                          "KEY SIZE VERSION CHANGED WRITER\nk",
+		"kv history k":                          "KEY SIZE VERSION CHANGED WRITER VALUE\nk",
 		"kv status k":                           "MEMBER STATUS DETAILS\nalpha",
 		"service ls -all":                       "MEMBER SERVICE ID ADDRESS TAGS STATUS\nalpha",
 		"why web":                               "MEMBER ID ADDRESS TRAFFIC REASON\nalpha",
