@@ -52,7 +52,7 @@ var argumentSources = map[string][]source{
 	"kv protect": {keyNames}, "kv unprotect": {keyNames}, "kv export": {keyNames}, "rollout start": {keyNames},
 
 	"rollout ls": {rolloutKeys}, "rollout status": {rolloutKeys}, "rollout undo": {rolloutKeys}, "rollout abort": {rolloutKeys},
-	"rollout pause": {rolloutKeys}, "rollout resume": {rolloutKeys}, "rollout promote": {rolloutKeys},
+	"rollout pause": {rolloutKeys}, "rollout resume": {rolloutKeys}, "rollout promote": {rolloutKeys}, "rollout skip-watch": {rolloutKeys},
 
 	"tags rm": {tagNames},
 }

@@ -31,11 +31,17 @@ lost, this agent takes over.`),
 			rolloutControlCommand(api.RolloutPause, "Admit no further member",
 				`Admit no further member until 'gossip rollout resume'. Members that have begun finish their update,
 and a failure still ends the rollout.`),
-			rolloutPromoteCommand(),
+			rolloutControlCommand(rolloutPromote, "Approve a rollout that waits after -pause-after",
+				`Approve a rollout that waits after the wave of -pause-after, and show its progress. The other waves
+follow with all their checks. Unlike 'gossip rollout resume', this refuses a rollout that is paused
+for another cause, such as a failure.`),
 			rolloutControlCommand(api.RolloutResume, "Continue a paused rollout",
 				`Continue a paused rollout, and show its progress. This approves a wave, or accepts the cause of the
 pause for the rest of the rollout. Failed members are tried again, and members that are down are left
 out. If the driver of the rollout is lost, this agent takes over.`),
+			rolloutControlCommand(api.RolloutSkipWatch, "End the present watch now",
+				`End the present watch now, and show the progress. The checks still run once more. After the last
+wave, the value is then promoted. If no watch runs, nothing changes, and the exit code is 1.`),
 			rolloutStartCommand(),
 			rolloutStatusCommand(),
 			rolloutUndoCommand(),
@@ -47,6 +53,9 @@ const (
 	ignoreCheckUsage  = "`CHECK`: ID or name of a check that may become worse; may be repeated"
 	forceRolloutUsage = "continue where the rollout would pause to protect traffic"
 )
+
+// rolloutPromote is the command for api.RolloutApprove.
+const rolloutPromote = "promote"
 
 // errNeedsApproval ends a command whose rollout has passed so far, and waits for a resume.
 const errNeedsApproval = codeError(2)
@@ -170,8 +179,12 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 			if name != api.RolloutPause {
 				detach = detachFlag(fs)
 			}
-			if name == api.RolloutAbort {
+			order := name
+			switch name {
+			case api.RolloutAbort:
 				goal = api.RolloutRolledBack
+			case rolloutPromote:
+				order = api.RolloutApprove
 			}
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
@@ -184,50 +197,12 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 						if err != nil {
 							return api.Rollout{}, err
 						}
-						return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: key, ID: id, Action: name})
+						return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: key, ID: id, Action: order})
 					},
 				})
 			}
 		},
 	}
-}
-
-func rolloutPromoteCommand() *command {
-	return &command{
-		name:     "rollout promote",
-		args:     "[options] key|id",
-		synopsis: "Approve a rollout that waits after -pause-after",
-		help: `Approve a rollout that waits after the wave of -pause-after, and show its progress. The other waves
-follow with all their checks. Unlike 'gossip rollout resume', this refuses a rollout that is paused
-for another cause, such as a failure.`,
-		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, detach := c.requestFlags(fs), detachFlag(fs)
-			return func(ctx context.Context, args []string) error {
-				if len(args) != 1 || args[0] == "" {
-					return usagef("name the key or the ID of the rollout")
-				}
-				return r.rollout(ctx, rolloutCall{
-					fault: "Error promoting the rollout", follow: !*detach, goal: api.RolloutPromoted,
-					send: func(cl *client.Client) (api.Rollout, error) { return approveRollout(ctx, cl, args[0]) },
-				})
-			}
-		},
-	}
-}
-
-func approveRollout(ctx context.Context, cl *client.Client, name string) (api.Rollout, error) {
-	found, err := findRollout(ctx, cl, name, "")
-	if err != nil {
-		return found, err
-	}
-	if !found.NeedsApproval {
-		advice := ""
-		if found.State == api.RolloutPaused {
-			advice = fmt.Sprintf("; to continue anyway, run 'gossip rollout resume %s'", phrase.Argument(found.Key, "KEY"))
-		}
-		return found, fmt.Errorf("%s does not wait for approval (%s)%s", found.ID, rolloutHeadline(found), advice)
-	}
-	return cl.RolloutControl(ctx, api.RolloutControlRequest{Key: found.Key, ID: found.ID, Action: api.RolloutResume})
 }
 
 func findRollout(ctx context.Context, cl *client.Client, name, flagID string) (api.Rollout, error) {

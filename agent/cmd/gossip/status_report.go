@@ -9,12 +9,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/rollout"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -61,7 +60,7 @@ type serviceStatus struct {
 
 type deployedValue struct {
 	Key       string    `json:"key"`
-	Value     string    `json:"value"` // see shortValue
+	Value     string    `json:"value"` // see rollout.ReleaseName
 	Size      *int      `json:"size"`  // nil if the key has no value
 	Version   uint64    `json:"version,omitempty"`
 	Time      time.Time `json:"time,omitzero"`
@@ -74,19 +73,7 @@ type deployedValue struct {
 
 type runningRollout struct {
 	api.Rollout
-	Candidate string `json:"candidate"` // see shortValue
-}
-
-// maxShownValue is enough for a commit ID or the tag of an image.
-const maxShownValue = 64
-
-// shortValue returns a value that is one short line of text, and otherwise "".
-func shortValue(value []byte) string {
-	text := strings.TrimSpace(string(value))
-	if len(text) > maxShownValue || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
-		return ""
-	}
-	return text
+	Candidate string `json:"candidate"` // see rollout.ReleaseName
 }
 
 func (f statusFacts) report() statusReport {
@@ -275,21 +262,21 @@ func (r *statusReport) addRollouts(f statusFacts) {
 	}
 	r.noteScope(partRollouts, f, "keys")
 	r.Rollouts = []runningRollout{}
-	for _, rollout := range f.rollouts.value {
-		if rollout.State.Ended() {
+	for _, listed := range f.rollouts.value {
+		if listed.State.Ended() {
 			continue
 		}
-		running := runningRollout{Rollout: rollout}
-		if rollout.Values != nil {
-			running.Candidate, running.Values = shortValue(rollout.Values.Candidate), nil
+		running := runningRollout{Rollout: listed}
+		if listed.Values != nil {
+			running.Candidate, running.Values = rollout.ReleaseName(listed.Values.Candidate), nil
 		}
 		r.Rollouts = append(r.Rollouts, running)
-		remedy := runAdvice("rollout status", rollout.Key, "KEY")
-		if rollout.State == api.RolloutPaused {
+		remedy := runAdvice("rollout status", listed.Key, "KEY")
+		if listed.State == api.RolloutPaused {
 			remedy += ", then `gossip rollout resume` or `abort` with that key"
 		}
-		if rollout.State != api.RolloutRunning {
-			r.addf(api.LevelWarn, "rollouts", remedy, "the rollout of %s is %s: %s", rollout.Key, rollout.State, rollout.Reason)
+		if listed.State != api.RolloutRunning {
+			r.addf(api.LevelWarn, "rollouts", remedy, "the rollout of %s is %s: %s", listed.Key, listed.State, listed.Reason)
 		}
 	}
 }
@@ -301,19 +288,11 @@ func (r *statusReport) addDeployed(f statusFacts) {
 	r.noteScope(partDeployed, f, "keys")
 	r.Deployed = []deployedValue{}
 	for _, e := range f.deployed.value {
-		d := deployedValue{Key: e.Key, Value: shortValue(e.Value), Version: e.Version, Time: e.Time, Protected: e.Protected}
+		d := deployedValue{Key: e.Key, Value: rollout.ReleaseName(e.Value), Version: e.Version, Time: e.Time, Protected: e.Protected}
 		if !e.Deleted {
 			d.Size = new(len(e.Value))
 		}
-		for _, rollout := range slices.Backward(f.rollouts.value) {
-			switch rollout.Members, rollout.Values = nil, nil; {
-			case rollout.Key != e.Key:
-			case rollout.State == api.RolloutPromoted && rollout.Version == e.Version:
-				d.Promoted, d.Later = &rollout, nil
-			case rollout.StableVersion == e.Version:
-				d.Later = &rollout
-			}
-		}
+		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
 		if d.Size != nil || d.Later != nil {
 			r.Deployed = append(r.Deployed, d)
 		}
