@@ -24,6 +24,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/internal/wire"
+	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
 	"github.com/gossip/gossip/agent/systemd"
 )
@@ -134,10 +135,8 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		p.say("Warning: this agent will not remember its cluster after a restart, because this user has no home directory (set -data-dir)")
 	}
 	p.cfg = accepted(cfg)
-	// The agent continues if its log is not read any more: without this, SIGPIPE would end it.
-	// Handlers get the signal as usual.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	out := logs.NewOutput(c.stdout, warningLine(cfg.LogFormat))
+	logqueue.SurviveBrokenPipe()
+	out := logqueue.NewOutput(c.stdout, warningLine(cfg.LogFormat))
 	defer out.Close(logWait)
 	p.cli = &cli{stdin: c.stdin, stdout: out, stderr: c.stderr, getenv: c.getenv}
 	if !check {

@@ -21,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/dns/mirror"
 	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/logqueue"
 )
 
 func dnsCommand() *command {
@@ -128,9 +129,9 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 		return err
 	}
 	format := logs.Format(cfg.LogFormat)
-	out := logs.NewOutput(c.stderr, func(text string) []byte { return logs.Line(format, hclog.Warn, "dns", text) })
+	out := logqueue.NewOutput(c.stderr, func(text string) []byte { return logs.Line(format, hclog.Warn, "dns", text) })
 	defer out.Close(logWait)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // see runAgent
+	logqueue.SurviveBrokenPipe()
 	lines := logs.New(logs.Options{Level: level, Format: format, Output: out})
 	log := lines.Logger("dns")
 

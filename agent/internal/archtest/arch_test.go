@@ -119,6 +119,7 @@ func TestForbidden(t *testing.T) {
 		{"guard", []string{"net", "os"}, []string{"github.com/"}, "the rule is pure, and everyone may afford it"},
 		{"gate", []string{"net", "os", "sync", "time"}, []string{"github.com/"}, "the rule is pure, and Terraform uses it too"},
 		{"service", []string{"net", "os"}, []string{"github.com/"}, "reading tags is pure, and everyone may afford it"},
+		{"logqueue", []string{"net"}, []string{"github.com/"}, "lbsync writes its log with it, too"},
 		{"safefile", []string{"net"}, []string{"github.com/"}, "lbsync replaces its files with it, too"},
 		{"client", nil, []string{"github.com/hashicorp/memberlist", "github.com/miekg/dns", "github.com/hashicorp/hcl", "github.com/hashicorp/go-sockaddr"},
 			"lbsync and the Terraform provider must not carry an agent"},

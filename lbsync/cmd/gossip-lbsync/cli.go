@@ -64,7 +64,16 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 
 // execute runs the command line and returns the exit code.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	code, err := dispatch(ctx, args, stdout, stderr)
+	code := exitError
+	cmd, opt, err := parse(args)
+	if err == nil {
+		if cmd.name == "run" { // also for its last error, which must not keep it from exiting
+			log := queueLog(stderr, opt.logFormat)
+			defer log.Close(logWait)
+			stderr = log
+		}
+		code, err = dispatch(ctx, cmd, opt, stdout, stderr)
+	}
 	if err != nil {
 		for line := range strings.Lines(explain(err, os.Geteuid())) {
 			_, _ = fmt.Fprintf(stderr, "gossip-lbsync: %s\n", strings.TrimSuffix(line, "\n"))
@@ -87,14 +96,11 @@ func explain(err error, uid int) string {
 	return err.Error()
 }
 
-func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) (int, error) {
-	cmd, opt, err := parse(args)
-	if err != nil {
-		return exitError, err
-	}
+func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writer) (int, error) {
 	if cmd.standalone {
 		return cmd.run(ctx, invocation{nil, opt, stdout, stderr})
 	}
+	var err error
 	if opt.config, err = configPaths(cmd.name, opt.config, packageConfig); err != nil {
 		return exitError, err
 	}

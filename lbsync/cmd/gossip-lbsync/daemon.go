@@ -43,11 +43,7 @@ func run(ctx context.Context, in invocation) (int, error) {
 	if err := level.UnmarshalText([]byte(in.opt.logLevel)); err != nil {
 		return exitError, usagef("-log-level is %q; want debug, info, warn or error", in.opt.logLevel)
 	}
-	how := &slog.HandlerOptions{Level: level}
-	d := &daemon{opt: in.opt, cfg: in.cfg, log: slog.New(slog.NewTextHandler(in.stderr, how))}
-	if in.opt.logFormat == "json" {
-		d.log = slog.New(slog.NewJSONHandler(in.stderr, how))
-	}
+	d := &daemon{opt: in.opt, cfg: in.cfg, log: newLogger(in.stderr, in.opt.logFormat, level)}
 	var err error
 	if in.opt.dryRun {
 		d.store = record.DryRun(in.cfg.StateDir)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/gossip/gossip/agent/internal/logs"
+	"github.com/gossip/gossip/agent/logqueue"
 )
 
 // Tag is the program name in syslog. It is Serf's, so that existing filters continue to work.
@@ -31,7 +31,7 @@ type daemon interface {
 // reconnects to a restarted daemon. Lines lost in between are still in the agent's output.
 type Feed struct {
 	daemon daemon
-	queue  *logs.Queue[line]
+	queue  *logqueue.Queue[line]
 }
 
 type line struct {
@@ -42,7 +42,7 @@ type line struct {
 // start returns a Feed for d. Close closes d.
 func start(d daemon) *Feed {
 	note := func(text string) line { return line{hclog.Warn, "agent: " + text} }
-	return &Feed{d, logs.NewQueue(func(l line) error { return write(d, l) }, note)}
+	return &Feed{d, logqueue.New(func(l line) error { return write(d, l) }, note)}
 }
 
 // Line queues a line without time and level.

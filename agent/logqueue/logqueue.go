@@ -1,9 +1,13 @@
-package logs
+// Package logqueue keeps a daemon running if its log blocks or cannot be written.
+package logqueue
 
 import (
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -11,7 +15,7 @@ import (
 const maxQueued = 4096
 
 // Queue passes lines on in a goroutine of its own. So a full disk, a pipe without a reader or a slow
-// syslog daemon never blocks the agent. Lines that do not fit the queue are dropped. A later line
+// syslog daemon never blocks the daemon. Lines that do not fit the queue are dropped. A later line
 // reports how many were lost.
 type Queue[T any] struct {
 	write func(T) error
@@ -24,9 +28,9 @@ type Queue[T any] struct {
 	dropped int
 }
 
-// NewQueue returns a queue for write, which may block. note returns the line for a text about lost
+// New returns a queue for write, which may block. note returns the line for a text about lost
 // lines. Call Close to end the queue.
-func NewQueue[T any](write func(T) error, note func(text string) T) *Queue[T] {
+func New[T any](write func(T) error, note func(text string) T) *Queue[T] {
 	q := &Queue[T]{write: write, note: note, lines: make(chan T, maxQueued), done: make(chan struct{})}
 	go q.run()
 	return q
@@ -89,12 +93,16 @@ func (q *Queue[T]) run() {
 	}
 }
 
+// SurviveBrokenPipe keeps SIGPIPE from ending the process when the reader of its standard output or
+// standard error has gone. Programs that it starts get the signal as usual.
+func SurviveBrokenPipe() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+
 // Output is a Queue as a writer.
 type Output struct{ *Queue[[]byte] }
 
 // NewOutput returns an Output for w. line formats the message about lost lines.
 func NewOutput(w io.Writer, line func(text string) []byte) Output {
-	return Output{NewQueue(func(p []byte) error {
+	return Output{New(func(p []byte) error {
 		_, err := w.Write(p)
 		return err
 	}, line)}
