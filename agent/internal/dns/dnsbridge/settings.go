@@ -2,6 +2,7 @@ package dnsbridge
 
 import (
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/descriptors"
 	"github.com/gossip/gossip/agent/textfile"
 	"github.com/gossip/gossip/dnsserver"
 	"github.com/gossip/gossip/dnsserver/zone"
@@ -52,7 +53,7 @@ func Settings(c config.Config, version string) (Config, error) {
 			TLSCert:         c.DNS.TLSCert,
 			TLSKey:          c.DNS.TLSKey,
 			UDPSize:         c.DNS.UDPSize,
-			MaxTCP:          c.DNS.MaxConnections,
+			MaxTCP:          descriptors.DNS.Cap(c.DNS.MaxConnections),
 			MaxTCPPerClient: c.DNS.MaxConnectionsPerClient,
 			IdleTimeout:     c.DNS.IdleTimeout,
 			Cookies:         dnsserver.CookiePolicy(c.DNS.Cookies),

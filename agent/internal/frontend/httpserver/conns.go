@@ -30,6 +30,8 @@ const (
 type conns struct {
 	// Programs on this host share an address, so clientLimit does not apply to them.
 	limit, clientLimit int
+	configured         int // limit, if the process may open enough files
+	refusedLimit       int
 	log                *log.Logger
 
 	mu       sync.Mutex
@@ -89,6 +91,8 @@ func (s *conns) add(c *conn) (evicted *conn) {
 			oldest = oldest.Next()
 		}
 		reason = fmt.Sprintf("too many connections from %s: http_max_connections_per_client is %d", c.addr, s.clientLimit)
+	case len(s.open) > s.limit && s.limit < s.configured:
+		reason = fmt.Sprintf("too many connections: the agent's limit of open files allows %d; raise it (LimitNOFILE, ulimit -n)", s.limit)
 	case len(s.open) > s.limit:
 		reason = fmt.Sprintf("too many connections: http_max_connections is %d", s.limit)
 	default:
@@ -116,7 +120,7 @@ func (s *conns) refuse(c *conn, reason string) (evicted *conn) {
 		defer s.mu.Unlock()
 		s.refused.Remove(place)
 	})
-	if s.refused.Len() <= maxRefused {
+	if s.refused.Len() <= s.refusedLimit {
 		return nil
 	}
 	return s.refused.Remove(s.refused.Front()).(*conn)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/system/descriptors"
 )
 
 // Limits of the listener.
@@ -69,7 +70,8 @@ func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, hosts: map[string]bool{"localhost": true}, cross: http.NewCrossOriginProtection(),
 		conns: conns{
-			limit: cfg.MaxConns, clientLimit: cfg.MaxClientConns, log: cfg.Log,
+			limit: descriptors.HTTP.Cap(cfg.MaxConns), configured: cfg.MaxConns, clientLimit: cfg.MaxClientConns,
+			refusedLimit: descriptors.HTTPRefused.Cap(maxRefused), log: cfg.Log,
 			open: map[net.Conn]*conn{}, count: map[netip.Addr]int{},
 		},
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/certificate"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/internal/system/descriptors"
 )
 
 // echo answers with the body. PUT needs the level Write, and /v1/public none.
@@ -312,7 +313,7 @@ func TestLimitOfOneClient(t *testing.T) {
 		if !other.open() || oldest.open() || !next.open() {
 			t.Errorf("open: %v, %v, %v; want only the client's oldest connection closed", other.open(), oldest.open(), next.open())
 		}
-		for range maxRefused + 1 {
+		for range descriptors.HTTPRefused.Cap(maxRefused) + 1 {
 			send(2, "G")
 		}
 		if next.open() {

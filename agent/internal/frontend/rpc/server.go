@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/access"
+	"github.com/gossip/gossip/agent/internal/system/descriptors"
 )
 
 // Config sets up a Server. Zero values mean the defaults.
@@ -31,7 +32,8 @@ type Config struct {
 	// Watch is that of access.Guard. A connection is closed when its rights change. Optional.
 	Watch func(access.Client, access.Caller, func()) (stop func())
 	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a limit, the longest idle connection is
-	// closed to make room. If none is idle, the new connection is refused. Defaults 1024, and half of MaxConns.
+	// closed to make room. If none is idle, the new connection is refused. Defaults: 1024 or what the limit of open
+	// files allows, and half of MaxConns.
 	MaxConns, MaxPerClient int
 	// RequestTimeout is the time limit for the handshake and authentication, and then for each
 	// request from its first byte to its last. Default 10 s.
@@ -72,7 +74,7 @@ type Server struct {
 // New returns a server. open returns the operations for a client.
 func New(cfg Config, open func(access.Caller) Backend) *Server {
 	if cfg.MaxConns <= 0 {
-		cfg.MaxConns = 1024
+		cfg.MaxConns = descriptors.RPC.Cap(1024)
 	}
 	if cfg.MaxPerClient <= 0 {
 		cfg.MaxPerClient = (cfg.MaxConns + 1) / 2
@@ -170,7 +172,7 @@ func (s *Server) accept(nc net.Conn) {
 	s.mu.Lock()
 	closed := s.ctx.Err() != nil
 	admitted := !closed && s.admit(c)
-	told := !closed && !admitted && s.refusing < maxRefusing
+	told := !closed && !admitted && s.refusing < descriptors.RPCRefused.Cap(maxRefusing)
 	if told {
 		s.refusing++
 	}
