@@ -119,6 +119,12 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 	}
 	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
 	l.Host.LostAddress = b.cfg.Cluster.LostAddress()
+	l.Host.SlowSave = b.cfg.Registry.SlowSave()
+	for _, c := range b.cfg.Registry.Checks() {
+		if c.Obstacle != "" {
+			l.Host.SkippedChecks++
+		}
+	}
 	if b.cfg.Folders != nil {
 		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()
 	}

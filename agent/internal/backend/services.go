@@ -27,18 +27,18 @@ func parseService(text []byte) (definition.Service, error) {
 	return definition.ServiceFromObject(object, true)
 }
 
-func (b *Backend) register(d definition.Service, replaceChecks bool) error {
+func (b *Backend) register(d definition.Service, replaceChecks bool, applied func()) error {
 	if d.HasScript() && !b.cfg.EnableScripts {
 		return definition.ErrScripts
 	}
-	return b.cfg.Registry.Register(d, replaceChecks)
+	return b.cfg.Registry.Register(d, replaceChecks, applied)
 }
 
-func (b *Backend) registerCheck(c definition.Check) error {
+func (b *Backend) registerCheck(c definition.Check, applied func()) error {
 	if c.HasScript() && !b.cfg.EnableScripts {
 		return definition.ErrScripts
 	}
-	return b.cfg.Registry.RegisterCheck(c)
+	return b.cfg.Registry.RegisterCheck(c, applied)
 }
 
 func describeServices(local []LocalService) api.ServicesResponse {
@@ -58,11 +58,11 @@ func describeServices(local []LocalService) api.ServicesResponse {
 }
 
 // serviceMaintenance takes a service out of traffic, or back.
-func (b *Backend) serviceMaintenance(req api.ServiceMaintenanceRequest) (api.Done, error) {
+func (b *Backend) serviceMaintenance(req api.ServiceMaintenanceRequest, applied func()) (api.Done, error) {
 	if req.Drain {
-		return api.Done{}, b.cfg.Registry.Drain(req.ID, req.On)
+		return api.Done{}, b.cfg.Registry.Drain(req.ID, req.On, applied)
 	}
-	return api.Done{}, b.cfg.Registry.Maintenance(req.ID, req.On, req.Reason)
+	return api.Done{}, b.cfg.Registry.Maintenance(req.ID, req.On, req.Reason, applied)
 }
 
 // target returns what a check contacts or runs, or how long it waits for a report.

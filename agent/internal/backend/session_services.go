@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -13,6 +14,13 @@ import (
 
 // Scopes have the names of services, and requests have IDs. Operations hold Backend.registering from
 // the lookup of an ID until their change, so that the ID still belongs to the same service.
+
+// lockIDs takes that lock. The registry releases it before it waits for the disk; a second call of
+// unlock does nothing.
+func (b *Backend) lockIDs() (unlock func()) {
+	b.registering.Lock()
+	return sync.OnceFunc(b.registering.Unlock)
+}
 
 // allowID checks the service with an ID, or with "" all services. An unknown ID passes: clients
 // register again when they get the error for it.
@@ -81,8 +89,8 @@ func (s Session) visibleChecks() []LocalCheck {
 	if s.caller.Scope == nil { // so that metrics do not wait for a slow disk
 		return s.b.cfg.Registry.Checks()
 	}
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	return slices.DeleteFunc(s.b.cfg.Registry.Checks(), func(c LocalCheck) bool {
 		if c.ServiceID == "" {
 			return false
@@ -106,8 +114,8 @@ func (s Session) Services(context.Context, api.ServicesRequest) (api.ServicesRes
 
 // Register adds a service, or replaces one with the same ID.
 func (s Session) Register(d definition.Service, replaceChecks bool) error {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allow(access.Change, access.Services, d.Name); err != nil {
 		return err
 	}
@@ -120,7 +128,7 @@ func (s Session) Register(d definition.Service, replaceChecks bool) error {
 			return err
 		}
 	}
-	return s.changed("service-register", s.b.register(d, replaceChecks), d.ID)
+	return s.changed("service-register", s.b.register(d, replaceChecks, unlock), d.ID)
 }
 
 // ServiceRegister is Register for a definition in JSON.
@@ -134,18 +142,18 @@ func (s Session) ServiceRegister(_ context.Context, req api.ServiceRegisterReque
 
 // ServiceDeregister deletes a service that was registered at run time.
 func (s Session) ServiceDeregister(_ context.Context, req api.ServiceDeregisterRequest) (api.Done, error) {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allowID(access.Change, req.ID); err != nil {
 		return api.Done{}, err
 	}
-	return api.Done{}, s.changed("service-deregister", s.b.cfg.Registry.Deregister(req.ID), req.ID)
+	return api.Done{}, s.changed("service-deregister", s.b.cfg.Registry.Deregister(req.ID, unlock), req.ID)
 }
 
 // ServiceMaintenance takes a service out of traffic, or back.
 func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanceRequest) (api.Done, error) {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allowID(access.Change, req.ID); err != nil {
 		return api.Done{}, err
 	}
@@ -156,7 +164,7 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 	if !req.On {
 		operation += "-end"
 	}
-	resp, err := s.b.serviceMaintenance(req)
+	resp, err := s.b.serviceMaintenance(req, unlock)
 	return resp, s.changed(operation, err, req.ID)
 }
 
@@ -171,36 +179,36 @@ func (s Session) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampR
 
 // RegisterCheck adds a check, or replaces one of the same service with the same ID.
 func (s Session) RegisterCheck(c definition.Check) error {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allowID(access.Change, c.ServiceID); err != nil {
 		return err
 	}
 	if err := s.confine(&c); err != nil {
 		return err
 	}
-	return s.changed("check-register", s.b.registerCheck(c), c.ID)
+	return s.changed("check-register", s.b.registerCheck(c, unlock), c.ID)
 }
 
 // DeregisterCheck deletes a check that was registered at run time.
 func (s Session) DeregisterCheck(id string) error {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allowCheck(id); err != nil {
 		return err
 	}
-	return s.changed("check-deregister", s.b.cfg.Registry.DeregisterCheck(id), id)
+	return s.changed("check-deregister", s.b.cfg.Registry.DeregisterCheck(id, unlock), id)
 }
 
 // CheckUpdate sets the status of a check with a TTL. Only a report with a new status is logged.
 func (s Session) CheckUpdate(_ context.Context, req api.CheckUpdateRequest) (api.Done, error) {
-	s.b.registering.Lock()
-	defer s.b.registering.Unlock()
+	unlock := s.b.lockIDs()
+	defer unlock()
 	if err := s.allowCheck(req.ID); err != nil {
 		return api.Done{}, err
 	}
 	_, before, _ := s.b.cfg.Registry.OwnerOf(req.ID)
-	err := s.b.cfg.Registry.UpdateCheck(req.ID, req.Status, req.Output)
+	err := s.b.cfg.Registry.UpdateCheck(req.ID, req.Status, req.Output, unlock)
 	if _, now, _ := s.b.cfg.Registry.OwnerOf(req.ID); now != before {
 		err = s.changed("check-"+string(now), err, req.ID)
 	}

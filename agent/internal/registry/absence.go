@@ -7,15 +7,21 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/service"
 )
 
 // Results do not survive an absence: a reboot, or a time without a running agent in which the other
 // members mark it as failed. Another host may have become the primary meanwhile. The reports to ttl
 // checks stay until their deadlines, because the agent cannot ask for new ones.
+//
+// A short pause is no absence. It often hits all hosts at once, as a snapshot of their machines does,
+// and no instance would be left.
 const (
 	// maxAbsence is the usual time until a member is marked as failed.
 	maxAbsence = 3 * time.Second
+	// shortPause is the longest pause of the process after which results and thresholds still count.
+	shortPause = 10 * time.Second
 	// heartbeat is how often the agent sets the time of the file of results, to date a crash.
 	heartbeat = time.Second
 	// resultWait is how long new results are awaited before their lack is published. Load balancers
@@ -41,31 +47,57 @@ func (r *Registry) Outdated() bool {
 	return r.absent && slices.ContainsFunc(r.Checks(), func(c Check) bool { return c.Result.Status == service.Critical })
 }
 
-// watchAbsence records that the agent runs, and renews the results after a pause, until ctx ends.
+// watchAbsence records that the agent runs, and renews the results after a pause, until ctx ends. It
+// also calls Expire, which must not be the first to run after a pause.
 func (r *Registry) watchAbsence(ctx context.Context) {
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
+	expired := time.Now()
 	for last, retry := time.Now(), r.absent; ; retry = false {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		switch now := time.Now(); {
-		case paused(last, now):
-			r.remeasure(ctx, func(Check) bool { return true })
-		case retry: // in Start, a check could not use the agent's DNS or API yet
+		r.resume(ctx, elapsed(last, time.Now()))
+		if retry { // in Start, a check could not use the agent's DNS or API yet
 			r.remeasure(ctx, func(c Check) bool { return c.Raw == service.Critical })
 		}
-		if last = time.Now(); r.cfg.Path != "" && r.hasChecks() {
-			_ = os.Chtimes(resultsPath(r.cfg.Path), last, last) // after an error, the next start measures again
+		now := time.Now()
+		if now.Sub(expired) >= expireInterval {
+			expired = now
+			r.Expire(now)
 		}
+		if r.cfg.Path != "" && r.hasChecks() {
+			_ = os.Chtimes(resultsPath(r.cfg.Path), now, now) // after an error, the next start measures again
+		}
+		last = time.Now() // a slow disk is no pause
 	}
 }
 
-// paused also reads the wall clock, because the monotonic one stops while a host is suspended.
-func paused(last, now time.Time) bool {
-	return max(now.Sub(last), now.Round(0).Sub(last.Round(0))) > maxAbsence
+// resume handles the time between two heartbeats.
+func (r *Registry) resume(ctx context.Context, gap time.Duration) {
+	if lost := gap - heartbeat; lost >= strain.Step {
+		r.checks.Paused(lost)
+	}
+	if gap <= maxAbsence {
+		return
+	}
+	r.mu.Lock()
+	r.lastPause = time.Now()
+	r.mu.Unlock()
+	if gap > shortPause {
+		r.remeasure(ctx, func(Check) bool { return true })
+		return
+	}
+	for _, c := range r.Checks() {
+		r.checks.RunNow(c.ID)
+	}
+}
+
+// elapsed also reads the wall clock, because the monotonic one stops while a host is suspended.
+func elapsed(last, now time.Time) time.Duration {
+	return max(now.Sub(last), now.Round(0).Sub(last.Round(0)))
 }
 
 func (r *Registry) hasChecks() bool {
@@ -75,23 +107,26 @@ func (r *Registry) hasChecks() bool {
 }
 
 // remeasure runs the selected checks at once, and publishes their results without thresholds. Checks
-// that take longer than resultWait are critical until they end.
+// that take resultWait longer than the slowest healthy one is expected to are critical until they end.
 func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 	var direct, aliases []string
+	var expected time.Duration
 	for _, c := range r.Checks() {
 		switch {
 		case c.IsTTL() || !selected(c):
 		case c.Type == definition.TypeAlias:
 			aliases = append(aliases, c.ID)
 		default:
-			direct = append(direct, c.ID)
+			if direct = append(direct, c.ID); healthy(c.Result.Status) {
+				expected = max(expected, min(2*c.Took, c.Timeout))
+			}
 		}
 	}
 	for _, ids := range [][]string{direct, aliases} { // an alias needs the results of the others
 		for _, id := range ids {
 			r.checks.Remeasure(id)
 		}
-		if r.awaitResults(ctx, ids); ctx.Err() != nil {
+		if r.awaitResults(ctx, ids, expected+resultWait); ctx.Err() != nil {
 			return
 		}
 		for _, id := range ids {
@@ -101,9 +136,9 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 	r.Refresh()
 }
 
-// awaitResults returns when the checks have raw results, after resultWait, or when ctx ends.
-func (r *Registry) awaitResults(ctx context.Context, ids []string) {
-	ctx, cancel := context.WithTimeout(ctx, resultWait)
+// awaitResults returns when the checks have raw results, after the limit, or when ctx ends.
+func (r *Registry) awaitResults(ctx context.Context, ids []string, limit time.Duration) {
+	ctx, cancel := strain.WithTimeout(ctx, limit, context.DeadlineExceeded)
 	defer cancel()
 	for len(ids) > 0 {
 		next := r.checks.Next()

@@ -86,18 +86,23 @@ func TestResultsAfterAbsence(t *testing.T) {
 // Virtual time has no pauses, so this test begins where the agent has noticed one.
 func TestResultsAfterPause(t *testing.T) {
 	for name, tt := range map[string]struct {
-		result service.Status
-		took   time.Duration
-		want   service.Status
+		pause, before time.Duration // before is how long a run took
+		result        service.Status
+		took          time.Duration
+		want          service.Status
 	}{
-		"healthy": {service.Passing, time.Second / 2, service.Passing},
-		"demoted": {service.Critical, 0, service.Critical},
-		"hangs":   {service.Passing, 5 * time.Second, service.Critical},
+		"healthy":            {time.Minute, 0, service.Passing, time.Second / 2, service.Passing},
+		"demoted":            {time.Minute, 0, service.Critical, 0, service.Critical},
+		"hangs":              {time.Minute, 0, service.Passing, 5 * time.Second, service.Critical},
+		"always slow":        {time.Minute, 3 * time.Second, service.Passing, 3 * time.Second, service.Passing},
+		"short, slow":        {5 * time.Second, 0, service.Passing, 5 * time.Second, service.Passing},
+		"short, one failure": {5 * time.Second, 0, service.Critical, 0, service.Passing},
 	} {
 		onNode(t, name, func(n *node) {
 			resumed := time.Now().Add(time.Minute)
 			n.probe = func(string) service.Status {
 				if time.Now().Before(resumed) {
+					time.Sleep(tt.before)
 					return service.Passing
 				}
 				time.Sleep(tt.took)
@@ -106,7 +111,7 @@ func TestResultsAfterPause(t *testing.T) {
 			n.restartAfter(0)
 			n.must(n.register(fmt.Sprintf(primary, "0s")))
 			time.Sleep(time.Minute)
-			n.remeasure(n.t.Context(), func(Check) bool { return true })
+			n.resume(n.t.Context(), tt.pause)
 			if n.is(tt.want); tt.want == service.Passing {
 				n.always(tt.want)
 			}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
+	"strings"
 
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -28,6 +30,16 @@ func (r *Registry) results() []Check {
 	return list
 }
 
+// check finds one of Checks. The caller holds mu.
+func (r *Registry) check(id string) (c Check, found bool) {
+	checks := r.allChecks()
+	at, found := sort.Find(len(checks), func(i int) int { return strings.Compare(id, checks[i].ID) })
+	if !found {
+		return Check{}, false
+	}
+	return withResult(checks[at], r.checks.Result(id)), true
+}
+
 // withResult returns a check with its result. An unknown status is critical.
 func withResult(c definition.Check, result check.Result) Check {
 	if !healthy(result.Status) {
@@ -49,8 +61,8 @@ func (r *Registry) allNodeChecks() []definition.Check {
 
 // RegisterCheck adds a check, or replaces one with the same ID: of a service that was registered at run time, or without a
 // ServiceID of the node. The error wraps ErrUnknown if there is no such service.
-func (r *Registry) RegisterCheck(c definition.Check) error {
-	return r.apply(func() error {
+func (r *Registry) RegisterCheck(c definition.Check, applied ...Applied) error {
+	return r.apply(applied, func() error {
 		if err := r.available(c); err != nil {
 			return err
 		}
@@ -94,8 +106,8 @@ func (r *Registry) available(c definition.Check) error {
 }
 
 // DeregisterCheck deletes a check that was registered at run time. The error wraps ErrUnknown if there is none.
-func (r *Registry) DeregisterCheck(id string) error {
-	return r.apply(func() error {
+func (r *Registry) DeregisterCheck(id string, applied ...Applied) error {
+	return r.apply(applied, func() error {
 		if _, ok := r.runtimeChecks[id]; ok {
 			delete(r.runtimeChecks, id)
 			return nil

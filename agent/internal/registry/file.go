@@ -21,8 +21,7 @@ const formatVersion = 1 // of both files
 // files is the saved state. What clients have set must survive a power failure. The results of
 // checks change often and can be measured again, so they have a cheaper file.
 type files struct {
-	// mu is held from a change until it is saved, before Registry.publishing. So a slow disk delays
-	// clients, but not the results of checks.
+	// mu is held while the files are written. Only Stop and the goroutine of the queue wait for it.
 	mu                sync.Mutex
 	services, results atomicfile.Keeper
 	reports           map[string]report // as in the file of services and the journal
@@ -131,20 +130,17 @@ func (f *files) note(id string, status service.Status, output string) {
 	}
 }
 
-// saveReport saves the result of a ttl check. The caller holds files.mu.
-func (r *Registry) saveReport(c Check) error {
-	if r.cfg.Path == "" {
-		return nil
-	}
-	changed := r.files.reports[c.ID].Status != c.Result.Status
-	if !r.drainedByLease(c.ServiceID) && r.files.journal.add(c, changed) {
+// journalReports reports whether the results of ttl checks are saved in the journal. The caller holds
+// files.mu.
+func (r *Registry) journalReports(checks []Check) bool {
+	for _, c := range checks {
+		changed := r.files.reports[c.ID].Status != c.Result.Status
+		if r.drainedByLease(c.ServiceID) || !r.files.journal.add(c, changed) {
+			return false
+		}
 		r.files.note(c.ID, c.Result.Status, c.Output)
-		return nil
 	}
-	if err := r.save(); changed {
-		return err
-	}
-	return nil // a deadline that is not saved only ends earlier
+	return true
 }
 
 // save writes both files, and empties the journal. The caller holds files.mu.

@@ -11,7 +11,6 @@ import (
 	"reflect"
 	"slices"
 	"sort"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,6 +30,7 @@ type Checks interface {
 	Update(id string, status service.Status, output string) error
 	Renew(id string)
 	Restore(id string, last check.Result)
+	Paused(lost time.Duration)
 	RunNow(id string)
 	Recheck(id string)
 	Remeasure(id string)
@@ -87,6 +87,8 @@ type Registry struct {
 	hold    state                       // see Hold
 	absent  bool                        // this run began after an absence; see absence.go
 
+	lastPause time.Time // when the agent last continued after more than maxAbsence
+
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below
 	published       []service.Instance
 	started, closed bool
@@ -94,6 +96,7 @@ type Registry struct {
 	pauseEnd        time.Time           // see pausePerService
 
 	files files
+	queue queue
 }
 
 // settings is what configuration files and clients have set. Slices in it are never modified.
@@ -156,7 +159,7 @@ func (r *Registry) Start(checks Checks) {
 // Configure replaces the services and node checks of the configuration files. They win over registered ones with the same ID,
 // which are deleted. After Start, Config.Admit can refuse the change.
 func (r *Registry) Configure(services []definition.Service, checks []definition.Check) error {
-	err := r.apply(func() error {
+	err := r.apply(nil, func() error {
 		before := r.all()
 		r.configured = make(map[string]definition.Service, len(services))
 		r.nodeChecks, checks = checks, slices.Clone(checks)
@@ -182,15 +185,21 @@ func (r *Registry) Configure(services []definition.Service, checks []definition.
 	return err
 }
 
+// Applied is called when a change is in effect, before the wait for the disk. Callers release their
+// locks in it.
+type Applied func()
+
 // apply makes a change and saves it. If only the save fails, the change stays in effect, so that a
 // host with a full disk can be taken out of traffic. The error then wraps atomicfile.ErrNotSaved.
-func (r *Registry) apply(change func() error) error {
-	r.files.mu.Lock()
-	defer r.files.mu.Unlock()
+func (r *Registry) apply(applied []Applied, change func() error) error {
 	if err := r.commit(change); err != nil || r.checks == nil {
 		return err
 	}
-	return r.save()
+	b := r.enqueue("")
+	if !b.await(applied, saveWait) {
+		return errSlowDisk
+	}
+	return b.err
 }
 
 // commit changes the settings and the running checks together, and publishes the result. No reader
@@ -251,8 +260,8 @@ func (r *Registry) renew(checks ...definition.Check) {
 }
 
 // Register adds a service, or replaces one with the same ID. Without replaceChecks, checks that are not in the new definition stay.
-func (r *Registry) Register(s definition.Service, replaceChecks bool) error {
-	return r.apply(func() error {
+func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ...Applied) error {
+	return r.apply(applied, func() error {
 		if _, ok := r.configured[s.ID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; change it there", s.ID)
 		}
@@ -279,8 +288,8 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool) error {
 }
 
 // Deregister deletes a service and its checks. The error wraps ErrUnknown if there is none.
-func (r *Registry) Deregister(id string) error {
-	return r.apply(func() error {
+func (r *Registry) Deregister(id string, applied ...Applied) error {
+	return r.apply(applied, func() error {
 		if _, ok := r.configured[id]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; delete it there and reload the agent", id)
 		}
@@ -294,17 +303,17 @@ func (r *Registry) Deregister(id string) error {
 }
 
 // Maintenance takes a service out of traffic, or back. An empty ID stands for all services of the node.
-func (r *Registry) Maintenance(id string, on bool, reason string) error {
-	return r.order(id, func(s *state) { s.Maintenance, s.Reason = on, reason })
+func (r *Registry) Maintenance(id string, on bool, reason string, applied ...Applied) error {
+	return r.order(id, applied, func(s *state) { s.Maintenance, s.Reason = on, reason })
 }
 
 // Drain lets a service finish present requests without new ones, or ends that.
-func (r *Registry) Drain(id string, on bool) error {
-	return r.order(id, func(s *state) { s.Drain = on })
+func (r *Registry) Drain(id string, on bool, applied ...Applied) error {
+	return r.order(id, applied, func(s *state) { s.Drain = on })
 }
 
-func (r *Registry) order(id string, change func(*state)) error {
-	return r.apply(func() error {
+func (r *Registry) order(id string, applied []Applied, change func(*state)) error {
+	return r.apply(applied, func() error {
 		if _, ok := r.service(id); !ok && id != "" {
 			return fmt.Errorf("%w: there is no service %q on this agent", ErrUnknown, id)
 		}
@@ -317,15 +326,23 @@ func (r *Registry) order(id string, change func(*state)) error {
 	})
 }
 
-// UpdateCheck sets the status of a check with a TTL, and saves it.
-func (r *Registry) UpdateCheck(id string, status service.Status, output string) error {
-	r.files.mu.Lock()
-	defer r.files.mu.Unlock()
+// UpdateCheck sets the status of a check with a TTL, and saves it. The wait for the disk is short,
+// because the client must send its next report in time.
+func (r *Registry) UpdateCheck(id string, status service.Status, output string, applied ...Applied) error {
+	before := r.checks.Result(id).Status
 	c, err := r.update(id, status, output)
-	if err != nil {
+	if err != nil || r.cfg.Path == "" {
 		return err
 	}
-	return r.saveReport(c)
+	wait, late := min(saveWait, c.TTL/4), errSlowDisk
+	if status == before { // a deadline that is not saved only ends earlier
+		wait, late = min(wait, deadlineWait), nil
+	}
+	b := r.enqueue(id)
+	if !b.await(applied, wait) {
+		return late
+	}
+	return b.reports[id]
 }
 
 // update sets the status of a ttl check, and publishes it if it is new.
@@ -336,9 +353,7 @@ func (r *Registry) update(id string, status service.Status, output string) (Chec
 		return Check{}, err
 	}
 	r.mu.Lock()
-	checks := r.allChecks()
-	at, _ := sort.Find(len(checks), func(i int) int { return strings.Compare(id, checks[i].ID) })
-	c := withResult(checks[at], r.checks.Result(id))
+	c, _ := r.check(id)
 	r.mu.Unlock()
 	if last := r.reported[id]; (last.status != c.Result.Status || last.since.IsZero()) && !r.restate(c) {
 		r.refresh()
@@ -375,15 +390,16 @@ func (r *Registry) allChecks() []definition.Check {
 	return checks
 }
 
-// Expire deletes services whose check has been critical for longer than their definition allows.
+// Expire deletes services whose check has been critical for longer than their definition allows. That
+// time starts again after a pause of the agent, and after a run that the agent could not start.
 func (r *Registry) Expire(now time.Time) {
-	// A failed save is logged and repeated.
-	_ = r.apply(func() error {
+	err := r.commit(func() error {
 		before := len(r.registered)
 		for _, c := range r.results() {
 			_, registered := r.registered[c.ServiceID]
 			if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 && r.leases[c.ServiceID] == nil &&
-				c.Result.Status == service.Critical && !c.Since.IsZero() && now.Sub(c.Since) > limit {
+				c.Result.Status == service.Critical && !c.Since.IsZero() &&
+				min(now.Sub(c.Since), now.Sub(c.Skipped), now.Sub(r.lastPause)) > limit {
 				delete(r.registered, c.ServiceID)
 				delete(r.states, c.ServiceID)
 				r.cfg.Log.Warn("deregistered a service whose check stayed critical", "service", c.ServiceID)
@@ -394,6 +410,9 @@ func (r *Registry) Expire(now time.Time) {
 		}
 		return nil
 	})
+	if err == nil {
+		r.enqueue("") // a failed save is logged and repeated
+	}
 }
 
 var errUnchanged = errors.New("nothing to change")

@@ -40,6 +40,7 @@ func (f *fakeChecks) Update(id string, status service.Status, output string) err
 }
 
 func (f *fakeChecks) Renew(string)              {}
+func (f *fakeChecks) Paused(time.Duration)      {}
 func (f *fakeChecks) RunNow(string)             {}
 func (f *fakeChecks) Recheck(string)            {}
 func (f *fakeChecks) Remeasure(string)          {}

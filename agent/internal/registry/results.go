@@ -87,9 +87,7 @@ func (r *Registry) keepResults(ctx context.Context) {
 			due, paused = nil, time.After(savePause)
 		case <-tick.C:
 		}
-		r.files.mu.Lock()
-		_ = r.save() // logged and repeated
-		r.files.mu.Unlock()
+		r.enqueue("") // a failure is logged and repeated
 	}
 }
 

@@ -19,12 +19,8 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 	running.Go(func() { r.keepResults(ctx) })
 	running.Go(func() { r.watchAbsence(ctx) })
-	expire := time.NewTicker(expireInterval)
-	defer expire.Stop()
 	for {
 		select {
-		case now := <-expire.C:
-			r.Expire(now)
 		case <-r.due.C:
 			r.Refresh()
 		case <-ctx.Done():

@@ -394,6 +394,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "give boot scripts a new invitation from `gossip invite`, and this host live members in retry_join",
 		})
 	}
+	found = append(found, l.Host.shortages()...)
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
@@ -15,6 +16,28 @@ type Host struct {
 	LostAddress   netip.Addr // bound or announced, and no longer on an interface
 	Folder        string     // of this agent in data_dir
 	UnusedFolders []string   // of other node names
+
+	SlowSave      time.Duration // of the services, recently; 0 if the disk is fast
+	SkippedChecks int           // health checks that the agent cannot start
+}
+
+// shortages returns the findings about what the host cannot give this agent.
+func (h Host) shortages() (found []api.Finding) {
+	if h.SkippedChecks > 0 {
+		found = append(found, api.Finding{
+			Check: "checks", Level: api.LevelFault,
+			Text:   fmt.Sprintf("the agent lacks descriptors, processes or memory for %d of its health checks, which keep their last status", h.SkippedChecks),
+			Remedy: "look into the log for the reason; raise the agent's limit (LimitNOFILE, TasksMax, MemoryMax), or end what uses it up",
+		})
+	}
+	if h.SlowSave > 0 {
+		found = append(found, api.Finding{
+			Check: "disk", Level: api.LevelWarn,
+			Text:   fmt.Sprintf("the disk is slow: saving the services has taken %v", h.SlowSave.Round(time.Second)),
+			Remedy: "reduce the load on the disk of data_dir, or move data_dir to a faster one",
+		})
+	}
+	return found
 }
 
 func (h Host) lostAddress() api.Finding {

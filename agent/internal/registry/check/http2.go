@@ -29,7 +29,7 @@ func probeH2(ctx context.Context, c definition.Check) outcome {
 	if cfg != nil {
 		cfg.NextProtos = []string{"h2"}
 	}
-	conn, err := dial(ctx, "tcp", c.H2Ping, cfg)
+	conn, err := dial(ctx, "tcp", c.H2Ping, c.Timeout, cfg)
 	if err != nil {
 		return failed(ctx, what, err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -24,9 +25,12 @@ func passing(format string, args ...any) outcome {
 	return outcome{service.Passing, fmt.Sprintf(format, args...)}
 }
 
-// failed returns a critical outcome. If the time is up, that is the reason, whatever error followed
-// from it.
+// failed returns a critical outcome, unless the agent lacks resources. If the time is up, that is
+// the reason, whatever error followed from it.
 func failed(ctx context.Context, what string, err error) outcome {
+	if shortage(err) {
+		return outcome{notStarted, what + ": " + err.Error()}
+	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
@@ -35,7 +39,7 @@ func failed(ctx context.Context, what string, err error) outcome {
 
 // run runs a check once, and returns at its timeout at the latest.
 func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no complete answer within %v", c.Timeout))
+	ctx, cancel := strain.WithTimeout(ctx, c.Timeout, fmt.Errorf("no complete answer within %v", c.Timeout))
 	defer cancel()
 	switch c.Type {
 	case definition.TypeHTTP:
@@ -72,7 +76,7 @@ func (r *Runner) alias(id string) outcome {
 
 func probeTCP(ctx context.Context, c definition.Check) outcome {
 	what := "TCP connect " + c.TCP
-	conn, err := dial(ctx, "tcp", c.TCP, tlsFor(c, c.TCPUseTLS))
+	conn, err := dial(ctx, "tcp", c.TCP, c.Timeout, tlsFor(c, c.TCPUseTLS))
 	if err != nil {
 		return failed(ctx, what, err)
 	}
@@ -90,7 +94,7 @@ func probeUDP(ctx context.Context, target string) outcome {
 		if err == nil {
 			return passing("%s: Success", what)
 		}
-		if missing := (*net.AddrError)(nil); first == nil || errors.As(first, &missing) {
+		if missing := (*net.AddrError)(nil); first == nil || errors.As(first, &missing) || shortage(err) {
 			first = err
 		}
 	}
@@ -98,7 +102,7 @@ func probeUDP(ctx context.Context, target string) outcome {
 }
 
 func exchange(ctx context.Context, network, target string) error {
-	conn, err := dial(ctx, network, target, nil)
+	conn, err := dial(ctx, network, target, 0, nil)
 	if err != nil {
 		return err
 	}
@@ -129,14 +133,19 @@ func tlsFor(c definition.Check, use bool) *tls.Config {
 	}
 }
 
-// dial returns a connection that can be used until ctx ends.
-func dial(ctx context.Context, network, target string, cfg *tls.Config) (net.Conn, error) {
-	var conn net.Conn
-	var err error
+// dial returns a connection that can be used until ctx ends. The addresses of a name share the
+// timeout, unless it is 0. Only ctx ends the attempts, because the timeout also counts pauses.
+func dial(ctx context.Context, network, target string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: timeout}
+	connect := dialer.DialContext
 	if cfg != nil {
-		conn, err = (&tls.Dialer{Config: cfg}).DialContext(ctx, network, target)
-	} else {
-		conn, err = (&net.Dialer{}).DialContext(ctx, network, target)
+		connect = (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext
+	}
+	began := time.Now()
+	conn, err := connect(ctx, network, target)
+	for err != nil && ctx.Err() == nil && timeout > 0 && time.Since(began) >= timeout {
+		began = time.Now()
+		conn, err = connect(ctx, network, target)
 	}
 	if err != nil {
 		return nil, err

@@ -324,7 +324,7 @@ func TestServerName(t *testing.T) {
 	c := definition.Check{TCP: s.Listener.Addr().String(), TLSServerName: "example.com"}
 	cfg := tlsFor(c, true)
 	cfg.RootCAs = s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
-	conn, err := dial(t.Context(), "tcp", c.TCP, cfg)
+	conn, err := dial(t.Context(), "tcp", c.TCP, 0, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

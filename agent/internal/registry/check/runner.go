@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -44,6 +45,9 @@ type Result struct {
 	// Raw is the status of the last run or report, without thresholds. It is "" before the first
 	// one, and after Recheck.
 	Raw service.Status
+	// Obstacle is why the agent could not start the last run, or "". Skipped is when that last happened.
+	Obstacle string
+	Skipped  time.Time
 
 	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -93,12 +97,16 @@ type check struct {
 	timer   *time.Timer
 	cancel  context.CancelFunc // ends the present run; nil if there is none
 	removed bool
-	stale   bool      // the present run started before Recheck
-	expires time.Time // of a ttl check
+	stale   bool // the present run started before Recheck
 	runs    int
 	pace    pace
 	tracker tracker
 	result  Result
+
+	// Of a ttl check.
+	counting, expires time.Time     // when the timer was set, and when it is due
+	lost              time.Duration // since counting; see Paused
+	extensions        strain.Extensions
 
 	queued   bool   // in Runner.changed
 	reported Result // the last one
@@ -142,7 +150,7 @@ func (r *Runner) Set(checks []definition.Check) {
 		r.checks[def.ID] = c
 		wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
 		if def.Type == definition.TypeTTL {
-			wait, c.expires = def.TTL, time.Now().Add(def.TTL)
+			wait, c.counting, c.expires = def.TTL, time.Now(), time.Now().Add(def.TTL)
 		}
 		c.timer = time.AfterFunc(wait, func() { r.start(c) })
 	}
@@ -245,7 +253,13 @@ func (r *Runner) Restore(id string, last Result) {
 }
 
 func (c *check) expireIn(d time.Duration) {
-	c.expires = time.Now().Add(d)
+	c.extensions = 0
+	c.countDown(d)
+}
+
+func (c *check) countDown(d time.Duration) {
+	c.counting, c.lost = time.Now(), 0
+	c.expires = c.counting.Add(d)
 	c.timer.Reset(d)
 }
 
@@ -287,9 +301,7 @@ func (r *Runner) start(c *check) {
 		return
 	}
 	if c.def.Type == definition.TypeTTL {
-		if !time.Now().Before(c.expires) { // no update came at the last moment
-			r.expire(c)
-		}
+		r.deadline(c)
 		r.mu.Unlock()
 		return
 	}
@@ -319,6 +331,11 @@ func (r *Runner) start(c *check) {
 		c.timer.Reset(0)
 		return
 	}
+	if out.status == notStarted {
+		c.cancel = nil
+		r.skip(c, out.output)
+		return
+	}
 	c.runs++
 	r.runs.Add(1)
 	c.cancel, c.pace, c.result.Took = nil, paceOf(c.def, took), took
@@ -345,21 +362,26 @@ func (c *check) next(took time.Duration) time.Duration {
 // set applies a result. The caller holds mu.
 func (r *Runner) set(c *check, status service.Status, output string) {
 	now := time.Now()
-	c.result.Raw = status
+	resumed := c.result.Obstacle != ""
+	c.result.Raw, c.result.Obstacle = status, ""
 	r.wake()
 	c.tracker.threshold(c.def, status)
 	status = c.tracker.status
 	changed := status != c.result.Status
-	c.result.Output = cut(clean(output), min(c.def.OutputMaxSize, definition.MaxOutput))
+	c.result.Output = c.limited(output)
 	if changed {
 		r.log(c, status)
 	}
 	if status != c.result.Status || c.result.Since.IsZero() {
 		c.result.Status, c.result.Since = status, now
 	}
-	if changed || status != c.reported.Status || c.reported.Since.IsZero() || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
+	if changed || resumed || status != c.reported.Status || c.reported.Since.IsZero() || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
 		r.report(c)
 	}
+}
+
+func (c *check) limited(output string) string {
+	return cut(clean(output), min(c.def.OutputMaxSize, definition.MaxOutput))
 }
 
 func (r *Runner) log(c *check, status service.Status) {

@@ -16,3 +16,6 @@ const (
 	ConnReset        = syscall.ECONNRESET
 	MsgSize          = syscall.EMSGSIZE
 )
+
+// Shortages are the errors of a process that lacks descriptors, processes or memory.
+var Shortages = []error{syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN, syscall.ENOMEM, syscall.ENOBUFS}

@@ -12,3 +12,9 @@ const (
 	ConnReset        = windows.WSAECONNRESET
 	MsgSize          = windows.WSAEMSGSIZE
 )
+
+// Shortages are the errors of a process that lacks descriptors, processes or memory.
+var Shortages = []error{
+	windows.WSAEMFILE, windows.WSAENOBUFS, windows.ERROR_TOO_MANY_OPEN_FILES, windows.ERROR_NOT_ENOUGH_MEMORY,
+	windows.ERROR_OUTOFMEMORY, windows.ERROR_NO_SYSTEM_RESOURCES, windows.ERROR_COMMITMENT_LIMIT,
+}

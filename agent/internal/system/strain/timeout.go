@@ -1,0 +1,56 @@
+package strain
+
+import (
+	"context"
+	"time"
+)
+
+// parts is the number of timers that measure a time limit. A pause costs at most one of them.
+const parts = 8
+
+// Extensions gives back the time in which the process did not run. It does so at most MaxSlowdown
+// times, so that a time limit also ends on a host that is always late.
+type Extensions int
+
+// Grant returns by how much a time limit is extended for lost time: at most by limit.
+func (e *Extensions) Grant(lost, limit time.Duration) time.Duration {
+	if lost < Step || *e >= MaxSlowdown {
+		return 0
+	}
+	*e++
+	return min(lost, limit)
+}
+
+// WithTimeout is context.WithTimeoutCause, but counts only the time in which the process runs. The
+// context has no deadline of its own.
+func WithTimeout(ctx context.Context, limit time.Duration, cause error) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		if countDown(limit, func(d time.Duration) bool { return sleep(ctx, d) }) {
+			cancel(cause)
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// countDown reports whether the time is up. It returns false as soon as wait does.
+func countDown(limit time.Duration, wait func(time.Duration) bool) bool {
+	var extensions Extensions
+	for left := limit; left > 0; {
+		part, began := min(left, limit/parts+1), time.Now()
+		if !wait(part) {
+			return false
+		}
+		left += extensions.Grant(time.Since(began)-part, part) - part
+	}
+	return true
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
