@@ -115,3 +115,26 @@ func TestMarksOutsideOfBlocks(t *testing.T) {
 		}
 	}
 }
+
+// TestPagesNameThisVersion checks that users can install the files that "make release" builds. Only
+// the command for a rollback names another version.
+func TestPagesNameThisVersion(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "agent/buildinfo/VERSION"))
+	check(t, err)
+	want := strings.TrimSuffix(strings.TrimSpace(string(text)), "-dev")
+	const file = `(?:gossip(?:-lbsync)?[_-]|VERSION=)v?(\d+\.\d+\.\d+)`
+	lines, err := output("git", "grep", "-nE", "gossip|VERSION=", "--", "*.md")
+	check(t, err)
+	pattern, found := regexp.MustCompile(file), 0
+	for line := range strings.Lines(lines) {
+		for _, m := range pattern.FindAllStringSubmatch(line, -1) {
+			found++
+			if m[1] != want && !strings.Contains(line, "--allow-downgrades") {
+				t.Errorf("want version %s in %s", want, strings.TrimSpace(line))
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no page names a file of the release")
+	}
+}
