@@ -86,7 +86,10 @@ func (e *Endpoint) LastPacket() time.Time {
 // StreamCh implements memberlist.Transport.
 func (e *Endpoint) StreamCh() <-chan net.Conn { return e.streams }
 
-// DialTimeout connects to a peer. It takes a round trip.
+// synRetry is the time after which TCP repeats the first packet of a connection. It doubles each time.
+const synRetry = time.Second
+
+// DialTimeout connects to a peer. It takes a round trip after the first attempt that arrives.
 func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	fail := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
@@ -97,19 +100,20 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 	}
 	limit := time.NewTimer(timeout)
 	defer limit.Stop()
-	there, ok := e.net.segment(e.addr, to)
-	back, ok2 := e.net.segment(to, e.addr)
-	arrived := time.NewTimer(there + back)
-	defer arrived.Stop()
-	if !ok || !ok2 {
-		arrived.Stop()
-	}
-	select {
-	case <-arrived.C:
-	case <-limit.C:
-		return fail(os.ErrDeadlineExceeded)
-	case <-e.done:
-		return fail(net.ErrClosed)
+	for again, connected := synRetry, false; !connected; again *= 2 {
+		there, sent := e.net.segment(e.addr, to)
+		back, answered := e.net.segment(to, e.addr)
+		wait := again
+		if connected = sent && answered; connected {
+			wait = there + back
+		}
+		select {
+		case <-time.After(wait):
+		case <-limit.C:
+			return fail(os.ErrDeadlineExceeded)
+		case <-e.done:
+			return fail(net.ErrClosed)
+		}
 	}
 	local, err := e.net.connect(e, to)
 	if err != nil {

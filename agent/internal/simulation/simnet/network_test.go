@@ -90,6 +90,20 @@ func TestPackets(t *testing.T) {
 	})
 }
 
+func TestDialOutlastsPartition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := New(Options{Seed: 1, Delay: 10 * time.Millisecond})
+		a, _ := listen(t, n, 1), listen(t, n, 2)
+		n.Partition(func(x netip.AddrPort) int { return int(x.Addr().As4()[3]) })
+		time.AfterFunc(2*time.Second, func() { n.Partition(func(netip.AddrPort) int { return 0 }) })
+		start := time.Now()
+		if _, err := a.DialTimeout(addr(2).String(), 10*time.Second); err != nil || time.Since(start) != 3020*time.Millisecond {
+			t.Errorf("got %v after %v, want a connection at the third attempt", err, time.Since(start))
+		}
+	})
+}
+
 func TestDial(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
