@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261227141848-4b1ab3afdaad
+	github.com/gossip/gossip/agent v0.0.0-20261228035414-809bde78eebe
 	golang.org/x/sys v0.49.0
 )
 
