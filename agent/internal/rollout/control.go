@@ -54,8 +54,11 @@ func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
 
 func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	s := r.Status(members(r, snap), m.lost(r, snap))
+	// These fields never change, and 0.3.0 lacks them. So an upgrade alone changes no revision.
+	hashed := s
+	hashed.StartedOn, hashed.StartedBy, hashed.Services = "", "", nil
 	sum := fnv.New64a()
-	_ = json.NewEncoder(sum).Encode(s) // a hash accepts all writes
+	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
 	s.Revision = strconv.FormatUint(sum.Sum64(), 36)
 	return s
 }
