@@ -28,6 +28,7 @@ func ring(statuses map[string]string) (members []api.Member) {
 			status = "alive"
 		}
 		m := api.Member{Name: name, Addr: []byte{127, 0, 0, 1}, Status: status, Tags: map[string]string{"svc:mc": fmt.Sprint(11210 + i), "svc:red": fmt.Sprint(6380 + i)}}
+		m.Port = uint16(7946 + i) // otherwise an absent member has taken the address of a failed one
 		if status == "absent" {
 			m.Status, m.Tags = "alive", nil
 		}
