@@ -43,18 +43,33 @@ func (w *worker) scriptPath() string {
 func (w *worker) watch(ctx context.Context, key string, stamp kv.Stamp) context.Context {
 	return proctree.WithWatcher(ctx, func(tree *proctree.Tree) {
 		w.tree.Store(tree)
-		path := w.scriptPath()
-		if path == "" {
-			return
-		}
-		data, err := json.Marshal(scriptFile{key, stamp, tree.Record()})
-		if err == nil {
-			err = os.WriteFile(path, data, 0o600)
-		}
-		if err != nil {
+		if err := w.saveScript(key, stamp, tree); err != nil {
 			w.cfg.Log.Warn("after a restart, the agent would not wait for this script", "script", w.spec.Command, "err", err)
 		}
 	})
+}
+
+// saveScript replaces the scriptFile in one step, because the agent can be killed at any moment. It
+// does not sync: a slow disk would delay the signals that stop the script.
+func (w *worker) saveScript(key string, stamp kv.Stamp, tree *proctree.Tree) error {
+	path := w.scriptPath()
+	if path == "" {
+		return nil
+	}
+	w.fileMu.Lock()
+	defer w.fileMu.Unlock()
+	data, err := json.Marshal(scriptFile{key, stamp, tree.Record()})
+	if err != nil {
+		return err
+	}
+	next := path + ".new"
+	if err = os.WriteFile(next, data, 0o600); err == nil {
+		err = os.Rename(next, path)
+	}
+	if err != nil {
+		_ = os.Remove(next)
+	}
+	return err
 }
 
 // outlast returns when no process of a stopped script runs, or the worker is stopped. They could undo

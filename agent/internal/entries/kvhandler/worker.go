@@ -75,6 +75,8 @@ type worker struct {
 	end  context.CancelFunc
 	tree atomic.Pointer[proctree.Tree] // of the script that runs
 
+	fileMu sync.Mutex // orders the writes of the scriptFile
+
 	mu       sync.Mutex
 	restored bool
 	polled   bool // add has had the entries from before the start
