@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/system/proctree"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 const (
@@ -62,14 +63,7 @@ func (w *worker) saveScript(key string, stamp kv.Stamp, tree *proctree.Tree) err
 	if err != nil {
 		return err
 	}
-	next := path + ".new"
-	if err = os.WriteFile(next, data, 0o600); err == nil {
-		err = os.Rename(next, path)
-	}
-	if err != nil {
-		_ = os.Remove(next)
-	}
-	return err
+	return safefile.Write(path, data, safefile.Options{Mode: 0o600, NoSync: true})
 }
 
 // outlast returns when no process of a stopped script runs, or the worker is stopped. They could undo
