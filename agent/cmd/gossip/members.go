@@ -77,8 +77,8 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 	default:
 		err = c.printf("%s\n", c.membersText(members))
 	}
-	if text := noMatchText(req); len(known) == 0 && text != "" {
-		c.notef("%s", text)
+	if len(known) == 0 {
+		c.noteNoMatch(ctx, cl, req)
 	}
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("no such member: %s%s ('gossip members' without options and names lists all)",
@@ -87,15 +87,25 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 	return err
 }
 
-// noMatchText explains why no member matches a request. An unused status needs no explanation.
-func noMatchText(req api.MembersFilteredRequest) string {
+// noteNoMatch explains why no member matches a request. Scripts get a note only for a probable mistake:
+// an empty list is an ordinary result for them, and Serf adds nothing to it.
+func (c *cli) noteNoMatch(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest) {
 	if status, err := regexp.Compile("^(?:" + req.Status + ")$"); err == nil && req.Status != "" && !slices.ContainsFunc(memberStatuses, status.MatchString) {
-		return fmt.Sprintf("there is no status %q; the statuses are %s", req.Status, strings.Join(memberStatuses, ", "))
+		c.notef("there is no status %q; the statuses are %s", req.Status, strings.Join(memberStatuses, ", "))
+	} else if (req.Name != "" || len(req.Tags) > 0) && (c.terminal || matchesInPart(ctx, cl, req)) {
+		c.notef("no member matches; each expression must match a whole value")
 	}
-	if req.Name == "" && len(req.Tags) == 0 {
-		return ""
+}
+
+// matchesInPart reports whether a member would match if parts of its name and tags were enough.
+func matchesInPart(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest) bool {
+	anywhere := func(expr string) string { return ".*(?:" + expr + ").*" }
+	wide := api.MembersFilteredRequest{Name: anywhere(req.Name), Status: req.Status, Tags: map[string]string{}, NoServices: true}
+	for key, expr := range req.Tags {
+		wide.Tags[key] = anywhere(expr)
 	}
-	return "no member matches; each expression must match a whole value"
+	members, err := cl.MembersFiltered(ctx, wide)
+	return err == nil && len(members) > 0
 }
 
 func memberNames(members []api.Member) []string {
