@@ -75,3 +75,25 @@ func TestSeedsFromDNS(t *testing.T) {
 		awaitIn(t, two, "members", name)
 	}
 }
+
+// TestStartBeforeDHCP: the agent does not keep the address of the only interface that had one.
+func TestStartBeforeDHCP(t *testing.T) {
+	t.Parallel()
+	for _, link := range []string{"docker0", "wg0"} {
+		t.Run(link, func(t *testing.T) {
+			t.Parallel()
+			one, _ := lan(t, "ip -n ONE addr del 10.77.0.1/24 dev lan0",
+				"ip -n ONE link add "+link+" up type bridge", "ip -n ONE addr add 172.17.0.1/16 dev "+link)
+			early := agentIn(t, one, "-node=one", "-retry-join=10.77.0.2")
+			awaitIn(t, one, "members", "172.17.0.1:7946")
+			runProgram(t, "ip", "-n", one, "addr", "add", "10.77.0.1/24", "dev", "lan0")
+			runProgram(t, "ip", "-n", one, "route", "add", "default", "via", "10.77.0.2")
+			if err := harness.Until("the exit", func() bool { _, ended := early.Ended(); return ended }); err != nil ||
+				!strings.Contains(early.Output(), "did not have 10.77.0.1 yet") {
+				t.Fatalf("want an exit that names the new address: %v", err)
+			}
+			agentIn(t, one, "-node=one", "-retry-join=10.77.0.2")
+			awaitIn(t, one, "members", "10.77.0.1:7946")
+		})
+	}
+}

@@ -3,10 +3,12 @@ package cluster
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // addressPoll is the time between two looks at the addresses of the host.
@@ -15,11 +17,13 @@ const addressPoll = 2 * time.Second
 // addressWatch is an address in use, and the function that returns the one that a restart would use.
 type addressWatch struct {
 	*advertise.Watch
+	late   *advertise.Late
 	choose func() netip.Addr
 }
 
-// watchAddresses stops the agent if the host has replaced the bound or the announced address.
-// memberlist can change neither, and other listeners may have the old address, too.
+// watchAddresses stops the agent if the host has replaced the bound or the announced address, or has
+// got the right one only after the start. memberlist can change neither, and
+// other listeners may have the old address, too.
 func (c *Cluster) watchAddresses() {
 	if c.place.Transport != nil {
 		return
@@ -27,7 +31,8 @@ func (c *Cluster) watchAddresses() {
 	var watches []addressWatch
 	add := func(addr netip.Addr, choose func() netip.Addr) {
 		if addr.IsGlobalUnicast() {
-			watches = append(watches, addressWatch{advertise.NewWatch(addr), choose})
+			late := advertise.NewLate(addr, c.place.Addrs.Host, c.seeds.each)
+			watches = append(watches, addressWatch{advertise.NewWatch(addr), late, choose})
 		}
 	}
 	add(c.place.Addrs.Bind.Addr(), c.nextBind)
@@ -37,23 +42,37 @@ func (c *Cluster) watchAddresses() {
 	}
 	var host advertise.Addresses
 	look := func(time.Time) {
+		joined := c.hasRemotePeer()
 		now, err := advertise.HostAddresses(host)
 		if err != nil {
 			c.log.Debug("cannot read the addresses of this host", "err", err)
 			return
 		}
 		host = now
-		c.checkAddresses(watches, now)
+		c.checkAddresses(watches, now, joined)
 	}
 	look(time.Now())
 	c.life.Every(addressPoll, look)
 }
 
-func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses) {
+// hasRemotePeer reports whether a member with another IP address is alive.
+func (c *Cluster) hasRemotePeer() bool {
+	snap := c.view.Roster()
+	self, ok := snap.Member(snap.Local)
+	return ok && slices.ContainsFunc(snap.Members, func(m *view.Member) bool {
+		return m.Status == view.StatusAlive && m.Addr.Unmap() != self.Addr.Unmap()
+	})
+}
+
+func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses, joined bool) {
 	var lost netip.Addr
 	for _, w := range watches {
 		if next, replaced := w.Observe(now, w.choose); replaced {
 			c.hooks.Quit(fmt.Errorf("the address of this host has changed from %s to %s; start the agent again to use it",
+				w.Addr(), next))
+		}
+		if next, found := w.late.Observe(now, joined, w.choose); found {
+			c.hooks.Quit(fmt.Errorf("this agent took the address %s because the host did not have %s yet; start the agent again to use it",
 				w.Addr(), next))
 		}
 		if w.Gone() {

@@ -32,6 +32,8 @@ type Addresses struct {
 	Interface *net.Interface
 	// Notice is a message for the user if the address was chosen by -iface; otherwise "".
 	Notice string
+	// Host are the addresses that the host had before any was chosen; nil if they are unknown.
+	Host []net.Addr
 }
 
 // Addresses evaluates templates, adds default ports, looks up host names and reads the network
@@ -39,6 +41,7 @@ type Addresses struct {
 func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 	var a Addresses
 	var err error
+	a.Host, _ = net.InterfaceAddrs()
 	if a.Bind, err = resolve(ctx, "bind", c.Bind); err != nil {
 		return Addresses{}, err
 	}
