@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -127,6 +128,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 	}
 	if b.cfg.Folders != nil {
 		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()
+		l.Host.Damaged = atomicfile.Damaged(l.Host.Folder)
 	}
 	if dns == nil {
 		return l

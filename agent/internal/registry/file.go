@@ -67,18 +67,18 @@ func CheckFile(path string) error {
 }
 
 // read returns the content of a file, or the zero value if it is missing or had to be set aside.
-func read[T any](file *atomicfile.Keeper, remedy string) T {
-	var content, none T
+func read[T any](file *atomicfile.Keeper, remedy string) (content T, damaged bool) {
+	var none T
 	data, err := os.ReadFile(file.Path)
 	if err == nil {
 		err = json.Unmarshal(data, &content)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		file.SetAside(err, remedy)
-		return none
+		return none, true
 	}
 	file.Assume(data)
-	return content
+	return content, false
 }
 
 // write saves content, or deletes the file if that is empty.
@@ -106,13 +106,17 @@ func (r *Registry) load() {
 		reports:  map[string]report{},
 		due:      make(chan struct{}, 1),
 	}
-	s := read[saved](&r.files.services, "register its services again")
+	s, damaged := read[saved](&r.files.services, "register its services again")
+	if damaged {
+		s.States = r.publishedStates()
+	}
 	maps.Copy(r.registered, s.Services)
 	maps.Copy(r.runtimeChecks, s.Checks)
 	maps.Copy(r.states, s.States)
 	maps.Copy(r.files.reports, s.Reports)
 	if s.Results {
-		r.files.previous = new(read[savedResults](&r.files.results, "checks start without results"))
+		previous, _ := read[savedResults](&r.files.results, "checks start without results")
+		r.files.previous = &previous
 	}
 	r.files.journal.id = s.Journal
 	for _, line := range r.files.journal.read() {
@@ -121,6 +125,22 @@ func (r *Registry) load() {
 			p.Checks[line.Check] = line.savedResult
 		}
 	}
+}
+
+// publishedStates returns the maintenance and the drains that the instances of the last run show.
+func (r *Registry) publishedStates() map[string]state {
+	states := map[string]state{}
+	for id, i := range r.last {
+		s := state{Drain: i.Drain && !i.Updating && (id == "" || !r.last[""].Drain)}
+		// NodeMaintenance marks one that is inherited: from the node, or on the node from a Hold.
+		if i.Status == service.Maintenance && (i.Results == nil || !i.Results.NodeMaintenance) {
+			s.Maintenance, s.Reason = true, i.Output
+		}
+		if s.withholds() {
+			states[id] = s
+		}
+	}
+	return states
 }
 
 // note records a saved report of a ttl check.

@@ -347,3 +347,27 @@ func TestManyResults(t *testing.T) {
 		must(runner.Stop(t.Context()))
 	})
 }
+
+// A damaged file neither ends an order of an operator, nor makes one of a Hold.
+func TestOrdersSurviveDamage(t *testing.T) {
+	t.Parallel()
+	for name, order := range map[string]func(*node){
+		"maintenance":         func(n *node) { n.must(n.Maintenance("web", true, "disk")) },
+		"maintenance of node": func(n *node) { n.must(n.Maintenance("", true, "disk")) },
+		"drain":               func(n *node) { n.must(n.Drain("web", true)) },
+		"drain of node":       func(n *node) { n.must(n.Drain("", true)) },
+		"hold":                func(n *node) { n.Hold("handlers") },
+	} {
+		onNode(t, name, func(n *node) {
+			n.must(n.register(unchecked))
+			order(n)
+			want := fmt.Sprint(n.states)
+			n.crash()
+			n.must(os.Truncate(filepath.Join(n.dir, "services.json"), 9))
+			n.start()
+			if got := fmt.Sprint(n.states); got != want {
+				n.t.Errorf("got %s, want %s", got, want)
+			}
+		})
+	}
+}

@@ -3,9 +3,11 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
+	"path/filepath"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -16,6 +18,7 @@ type Host struct {
 	LostAddress   netip.Addr // bound or announced, and no longer on an interface
 	Folder        string     // of this agent in data_dir
 	UnusedFolders []string   // of other node names
+	Damaged       []string   // names of files in Folder that were set aside
 
 	SlowSave      time.Duration // of the services, recently; 0 if the disk is fast
 	SkippedChecks int           // health checks that the agent cannot start
@@ -37,7 +40,24 @@ func (h Host) shortages() (found []api.Finding) {
 			Remedy: "reduce the load on the disk of data_dir, or move data_dir to a faster one",
 		})
 	}
+	for _, name := range h.Damaged {
+		if lost, ok := irreplaceable[name]; ok {
+			found = append(found, api.Finding{
+				Check: checkData, Level: api.LevelFault, Text: name + " was damaged, so " + lost.text,
+				Remedy: lost.remedy + "; then delete " + filepath.Join(h.Folder, name+atomicfile.DamagedSuffix),
+			})
+		}
+	}
 	return found
+}
+
+// irreplaceable has the files whose content the agent can neither measure nor fetch again.
+var irreplaceable = map[string]struct{ text, remedy string }{
+	"services.json": {
+		"the services and checks that were registered at run time are lost",
+		"register them again, and check maintenance and drains with `gossip service ls`",
+	},
+	"tag-changes.json": {"the tags that were changed at run time are lost", "set them again with `gossip tags`"},
 }
 
 func (h Host) lostAddress() api.Finding {

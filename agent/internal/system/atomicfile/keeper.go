@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -121,9 +122,23 @@ func (k *Keeper) Close() {
 	}
 }
 
+// DamagedSuffix ends the name of a file after SetAside.
+const DamagedSuffix = ".damaged"
+
 // SetAside renames a file that cannot be read, so that the next Save does not destroy it.
 func (k *Keeper) SetAside(damage error, remedy string) {
-	aside := k.Path + ".damaged"
+	aside := k.Path + DamagedSuffix
 	k.Log.Error("cannot read a file; "+remedy, "file", k.Path, "renamed to", aside,
 		"err", errors.Join(damage, safefile.Rename(k.Path, aside)))
+}
+
+// Damaged returns the former names of the files in a folder that were set aside.
+func Damaged(dir string) (names []string) {
+	files, _ := os.ReadDir(dir) // Save reports a folder that cannot be used
+	for _, file := range files {
+		if name, ok := strings.CutSuffix(file.Name(), DamagedSuffix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
 }
