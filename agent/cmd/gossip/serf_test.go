@@ -162,9 +162,8 @@ var intended = strings.NewReplacer(`: null`, `: []`, `"`, ``, `  primary`, ``)
 // keyringWarning is printed before the keys of Serf members are changed.
 var keyringWarning = regexp.MustCompile(`^Warning: Serf members do not report whether they have a keyring file\..*\n`)
 
-// additions are the version in 'members -detailed', the note about a filter that matches no member,
-// and the reasons of 'query'.
-var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^Note: no member matches; .*\n|^No response from .*\n`)
+// additions are the version in 'members -detailed', and the reasons of 'query'.
+var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^No response from .*\n`)
 
 // compare returns how the output of gossip differs from that of Serf; "" if it does not.
 func compare(theirs, ours ran) string {
