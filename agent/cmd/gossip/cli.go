@@ -206,6 +206,9 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 	if cmd.args == onlyOptions && !cmd.lenient && len(words) > 0 {
 		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmp.Or(suggestCommand(cmd.subs, words[0]), cmd.advice)))
 	}
+	if err := c.checkEmpty(emptyRules[cmd.name], fs, words); err != nil {
+		return c.exit(cmd, err)
+	}
 	if cmd.args != onlyOptions {
 		for _, text := range detachedValues(fs, args) {
 			c.warnf("%s", text)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,6 +78,9 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	fs.Var((*stringList)(&o.ServiceTags), "service-tag", "`TAG`: select instances with this tag; may be repeated")
 	fs.Var(tagMap(o.Tags), "tag", "`KEY=VALUE`: select members with this tag; may be repeated")
 	fs.Func("node", "`NAME,...`: select members by name; may be repeated", func(text string) error {
+		if text == "" {
+			return errors.New("name a member")
+		}
 		o.Members = append(o.Members, strings.Split(text, ",")...)
 		return nil
 	})
@@ -126,8 +130,14 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 					return usagef("no member is selected: use -service, -tag or -node")
 				}
 				value, err := c.readValue(args[1])
-				if err != nil {
+				switch {
+				case err != nil:
 					return err
+				case len(value) > 0:
+				case strings.HasPrefix(args[1], "@"):
+					c.warnf("the file %s is empty", inputName(args[1]))
+				default: // an unset variable, or a failed command in a pipe
+					return usagef("the value is empty; if that is intended, give @%s", os.DevNull)
 				}
 				req := api.RolloutStartRequest{Key: args[0], Value: value, Options: *options, DryRun: *dryRun}
 				return r.rollout(ctx, rolloutCall{

@@ -65,15 +65,9 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			common := map[string]bool{}
 			fs.VisitAll(func(f *flag.Flag) { common[f.Name] = true })
 			fields := map[string]any{}
-			text := func(flag, field, help string) {
-				fs.Func(flag, help, func(v string) error {
-					fields[field] = v
-					return nil
-				})
-			}
-			text("name", "name", "`NAME`: name of the service")
-			text("id", "id", "`ID`: ID of the instance, if the host has several instances of the service (default: the name)")
-			text("address", "address", "`ADDRESS`: address of the service (default: the address of the member)")
+			fs.String("name", "", "`NAME`: name of the service")
+			fs.String("id", "", "`ID`: ID of the instance, if the host has several instances of the service (default: the name)")
+			fs.String("address", "", "`ADDRESS`: address of the service (default: the address of the member)")
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			var tags stringList
 			fs.Var(&tags, "tag", "`TAG`: tag of the instance; may be repeated")
@@ -82,7 +76,12 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			interval := fs.Duration("interval", 10*time.Second, "`TIME`: time between two checks (default 10s)")
 			return func(ctx context.Context, args []string) error {
 				described := false
-				fs.Visit(func(f *flag.Flag) { described = described || !common[f.Name] })
+				fs.Visit(func(f *flag.Flag) {
+					described = described || !common[f.Name]
+					if f.Name == "name" || f.Name == "id" || f.Name == "address" {
+						fields[f.Name] = f.Value.String()
+					}
+				})
 				if len(args) > 1 || len(args) == 1 && described {
 					return usagef("describe the service either in one file or with options")
 				}
@@ -181,7 +180,7 @@ With -external, delete an external service, or without an ID the node with all i
 			r := c.requestFlags(fs)
 			external := externalFlag(fs)
 			return func(ctx context.Context, args []string) error {
-				if *external != "" && (len(args) == 0 || len(args) == 1 && args[0] != "") {
+				if *external != "" && len(args) <= 1 {
 					return r.run(ctx, "Error deregistering service", func(cl *client.Client) (any, string, error) {
 						return deregisterExternal(ctx, cl, api.ExternalDeregisterRequest{Node: *external, ID: strings.Join(args, "")})
 					})

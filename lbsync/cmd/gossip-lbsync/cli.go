@@ -200,6 +200,8 @@ func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 		return cmd.usagef("unexpected argument %q", opt.args[cmd.max])
 	case len(opt.args) < cmd.min:
 		return cmd.usagef("%s requires %s", cmd.name, cmd.args)
+	case !cmd.standalone && slices.Contains(opt.args, ""): // "resume web $UNSET" would end all drains
+		return cmd.usagef("an argument is empty")
 	case opt.format != "text" && opt.format != "json":
 		return usagef("-format is %q; want text or json", opt.format)
 	case opt.logFormat != "text" && opt.logFormat != "json":
@@ -213,6 +215,8 @@ func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 	fs.Visit(func(f *flag.Flag) {
 		if !slices.Contains(cmd.flags, f.Name) {
 			misplaced = cmd.usagef("-%s has no effect on %s", f.Name, cmd.name)
+		} else if f.Name == "target" && opt.target == "" && cmd.name == "once" {
+			misplaced = cmd.usagef("-target is empty; to update all targets, omit it")
 		}
 	})
 	return misplaced

@@ -86,6 +86,7 @@ func TestUsage(t *testing.T) {
 		{"run -config x -format json", 64, "-format has no effect on run (see 'gossip-lbsync help run')"},
 		{"-config x -no-reload check", 64, "-no-reload has no effect on check (see 'gossip-lbsync help check')"},
 		{"diff -config x -format yaml", 64, `-format is "yaml"; want text or json`},
+		{"once -config x -target=", 64, "-target is empty; to update all targets, omit it (see 'gossip-lbsync help once')"},
 		{"once -config x -timeout 0s", 64, "-timeout is 0s; want a time above 0"},
 		{"why web -config x -- -format -config y", 64, `unexpected argument "-config" (see 'gossip-lbsync help why')`},
 		{"why -config x web", 64, "why requires SERVICE MEMBER (see 'gossip-lbsync help why')"},

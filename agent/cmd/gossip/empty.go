@@ -1,0 +1,47 @@
+package main
+
+import (
+	"flag"
+	"slices"
+)
+
+// emptyRule is what a command does with empty texts, which unset variables of a script leave. Where
+// it has no rule, an empty text is invalid anyway, or harmless.
+type emptyRule struct {
+	argument bool     // an empty argument would select other things, or all
+	selects  []string // so would these flags
+	optional []string // scripts may leave these flags empty on purpose, so they only get a warning
+}
+
+var emptyRules = map[string]emptyRule{
+	"cluster adopt":       {selects: []string{"node", "rpc-addr"}},
+	"cluster merge":       {selects: []string{"node", "rpc-addr"}},
+	"keys init":           {optional: []string{"key"}},
+	"leave":               {selects: []string{"rpc-addr"}},
+	"restore":             {selects: []string{"rpc-addr"}},
+	"rollout start":       {selects: []string{"service", "service-tag"}, optional: []string{"by", "waves", "max-unavailable", "max-errors", "on-failure"}},
+	"rollout undo":        {selects: []string{"id"}},
+	"service drain":       {argument: true, optional: []string{"rpc-addr"}},
+	"service maintenance": {argument: true, optional: []string{"rpc-addr"}},
+	"service register":    {optional: []string{"id", "address", "check-http", "check-tcp", "rpc-addr"}},
+	"service rm":          {argument: true, optional: []string{"rpc-addr"}},
+	"service undamp":      {argument: true},
+}
+
+// checkEmpty applies a rule to a parsed command line. The flags of a rule must print their value, which
+// those of flag.Func do not.
+func (c *cli) checkEmpty(rule emptyRule, fs *flag.FlagSet, args []string) (err error) {
+	if rule.argument && slices.Contains(args, "") {
+		return usagef("an argument is empty; nothing was changed")
+	}
+	fs.Visit(func(f *flag.Flag) {
+		list, repeated := f.Value.(*stringList)
+		switch empty := f.Value.String() == "" || repeated && slices.Contains(*list, ""); {
+		case empty && slices.Contains(rule.selects, f.Name):
+			err = usagef("-%s is empty; give it a value, or omit it", f.Name)
+		case empty && slices.Contains(rule.optional, f.Name):
+			c.warnf("-%s is empty, and is ignored", f.Name)
+		}
+	})
+	return err
+}
