@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/record"
+	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
 // ask sends a request to the gossip-lbsync that uses the state directory. offline means that none runs.
@@ -52,6 +53,9 @@ func status(ctx context.Context, in invocation) (int, error) {
 	}
 	if err != nil {
 		return exitError, err
+	}
+	for _, o := range setup.Omissions(ctx, in.cfg.Targets) {
+		progress(in.stderr)("warning: " + o.Text)
 	}
 	if in.opt.format == "json" {
 		return exitOK, writeJSON(in.stdout, struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/reconcile"
 	"github.com/gossip/gossip/lbsync/internal/record"
 	"github.com/gossip/gossip/lbsync/internal/reload"
+	"github.com/gossip/gossip/lbsync/internal/setup"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
@@ -228,6 +229,13 @@ func check(ctx context.Context, in invocation) (int, error) {
 			} else if err != nil {
 				advice = append(advice, fmt.Sprintf("target %s: %v", t.ID(), err))
 			}
+		}
+	}
+	for _, o := range setup.Omissions(ctx, in.cfg.Targets) {
+		if o.InUse {
+			errs = append(errs, errors.New(o.Text))
+		} else {
+			advice = append(advice, o.Text)
 		}
 	}
 	failed := errors.Join(errs...)

@@ -163,12 +163,17 @@ func (r *run) inspect(ctx context.Context) (err error) {
 		}
 		pid = r.unit.pid
 	}
+	r.running, err = commandLine(pid)
+	return err
+}
+
+// commandLine returns nil for the PID 0.
+func commandLine(pid int) ([]string, error) {
 	if pid == 0 {
-		return nil
+		return nil, nil
 	}
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	r.running = strings.Split(strings.TrimRight(string(line), "\x00"), "\x00")
-	return err
+	return strings.Split(strings.TrimRight(string(line), "\x00"), "\x00"), err
 }
 
 func (r *run) lookUp(ctx context.Context, name string) (unit, error) {

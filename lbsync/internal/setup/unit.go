@@ -140,18 +140,29 @@ func (e environment) argv() []string {
 	return all
 }
 
-// addOptions appends to the command line, with the variable that Debian or RHEL has for that.
-func (e *environment) addOptions(options string) error {
+// optionsVariable returns the variable that Debian or RHEL has for further options, and its file.
+// The name is "" if there is none.
+func (e *environment) optionsVariable() (name string, file *change) {
 	for _, name := range []string{"EXTRAOPTS", "OPTIONS"} {
 		if !slices.Contains(e.unit.start, "$"+name) || len(e.files) == 0 {
 			continue
 		}
-		value, i := e.lookup(name)
+		_, i := e.lookup(name)
 		if i < 0 {
 			i = max(0, slices.IndexFunc(e.files, func(c change) bool { return c.old != nil }))
 		}
-		e.files[i].add(fmt.Sprintf("%s\n%s=\"%s\"\n", mark, name, escape.Replace(strings.TrimSpace(value+" "+options))))
-		return nil
+		return name, &e.files[i]
 	}
-	return fmt.Errorf("the unit %s has no file for EXTRAOPTS or OPTIONS; add `%s` to its command line, and run the command again", e.unit.name, options)
+	return "", nil
+}
+
+// addOptions appends to the command line.
+func (e *environment) addOptions(options string) error {
+	name, file := e.optionsVariable()
+	if name == "" {
+		return fmt.Errorf("the unit %s has no file for EXTRAOPTS or OPTIONS; add `%s` to its command line, and run the command again", e.unit.name, options)
+	}
+	value, _ := e.lookup(name)
+	file.add(fmt.Sprintf("%s\n%s=\"%s\"\n", mark, name, escape.Replace(strings.TrimSpace(value+" "+options))))
+	return nil
 }

@@ -1,0 +1,56 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+)
+
+// Omission is a generated file that the next start of HAProxy would not read. That happens if an
+// upgrade or a configuration tool resets /etc/default/haproxy. A reload does not reveal it.
+type Omission struct {
+	Text string
+	// InUse means that the running HAProxy reads the file. Otherwise the service may be unused.
+	InUse bool
+}
+
+// Omissions compares targets with the service haproxy. It finds none without systemd.
+func Omissions(ctx context.Context, targets []config.Target) []Omission {
+	if !slices.ContainsFunc(targets, func(t config.Target) bool { return t.HAProxy != nil }) {
+		return nil
+	}
+	r := run{Host: Host{Systemctl: Systemctl}}
+	r.files, r.Timeout = os.DirFS("/"), 5*time.Second
+	r.unit, _ = r.lookUp(ctx, config.KindHAProxy)
+	r.running, _ = commandLine(r.unit.pid)
+	return r.omissions(targets)
+}
+
+func (f facts) omissions(targets []config.Target) (found []Omission) {
+	env, err := readEnvironment(f.files, f.unit)
+	next := env.argv()
+	if err != nil || len(sources(next)) == 0 { // a script may add the files
+		return nil
+	}
+	where := "its command line"
+	if name, file := env.optionsVariable(); name != "" {
+		where = name + " in " + file.path
+	}
+	for _, t := range targets {
+		if t.HAProxy == nil {
+			continue
+		}
+		dest := filepath.Clean(t.Files[0].Dest)
+		if inUse := reads(f.running, dest); !reads(next, dest) && (inUse || reads(next, t.HAProxy.Main)) {
+			found = append(found, Omission{InUse: inUse, Text: fmt.Sprintf(
+				"target %s: the next start of the service %s would not read %s; repeat your `gossip-lbsync init` command, or add `-f %[3]s` to %s",
+				t.ID(), f.unit.name, dest, where)})
+		}
+	}
+	return found
+}
