@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// A queue is a heap of tasks: the earliest first, and among equals the oldest version.
+// A queue is a heap of tasks: the earliest first, and among equals the lowest place.
 type queue []*task
 
 func (q *queue) Len() int { return len(*q) }
 
 func (q *queue) Less(i, j int) bool {
 	a, b := (*q)[i], (*q)[j]
-	return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.Stamp.Version, b.Stamp.Version), cmp.Compare(a.key, b.key)) < 0
+	return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.place, b.place), cmp.Compare(a.key, b.key)) < 0
 }
 
 func (q *queue) Swap(i, j int) {

@@ -186,13 +186,16 @@ func (r *Runner) Status(key string) []Result {
 	return out
 }
 
-// Stuck describes the handlers that hang, or wait for processes which have survived a stop.
+// Stuck describes the handlers that hang, cannot start, or wait for processes which have survived a stop.
 func (r *Runner) Stuck() (list []string) {
 	for _, w := range r.all() {
 		w.mu.Lock()
-		if w.stuck {
+		switch {
+		case w.starved:
+			list = append(list, "an entry handler waits: "+w.blocked+"; raise TasksMax, LimitNOFILE or MemoryMax")
+		case w.stuck:
 			list = append(list, "an entry handler runs nothing: "+w.blocked+"; end them as root")
-		} else if w.running != nil && time.Since(w.since) > longRun {
+		case w.running != nil && time.Since(w.since) > longRun:
 			list = append(list, fmt.Sprintf("the entry handler for %.64q has run for over %v, and its other entries wait; end it, or set handler_timeout", w.running.key, longRun))
 		}
 		w.mu.Unlock()

@@ -48,7 +48,7 @@ func (w *worker) newTurn(key string, changed bool) *turn {
 
 // come reports whether the wait is over. A handler that cannot work at all is not waited for.
 func (u *turn) come() bool {
-	if u.life.Err() != nil || u.cfg.Paused != nil && u.cfg.Paused() {
+	if u.life.Err() != nil || u.paused() {
 		return true
 	}
 	u.mu.Lock()

@@ -3,6 +3,8 @@ package kvhandler
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -10,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/proctree"
 )
 
@@ -17,6 +21,9 @@ const (
 	// Time between two attempts to handle an entry. It doubles with each failure.
 	firstRetry = time.Second
 	lastRetry  = 5 * time.Minute
+	// Keys are handled in the order of their last changes. After keepPlace in the queue, a change no
+	// longer moves a key back, or the busiest key would never get its turn.
+	keepPlace = 10 * time.Second
 	// flushWait is how long a script waits for the disk.
 	flushWait = 10 * time.Second
 	// readyPoll is the time between two looks at a store that is not ready.
@@ -44,9 +51,10 @@ type Result struct {
 	Again   bool          // it is Running, after a failure with this version
 	Took    time.Duration // of the last run since the start of the agent
 	Output  string        // the last line of that run, if it failed
-	// Blocked says which processes of an earlier script the handler waits for. It then counts as Running.
+	// Blocked says what the handler waits for: processes of an earlier script, or the resources to start
+	// one. It then counts as Running.
 	Blocked string
-	Stuck   bool // they have survived a stop
+	Stuck   bool // the processes have survived a stop
 }
 
 // A task is a key that a handler has seen or will see. It ends when its deletion is handled.
@@ -63,6 +71,9 @@ type task struct {
 	queue *queue // nil unless Waiting or Failed
 	index int
 	due   time.Time // zero means at once
+
+	queued time.Time  // when it became Waiting
+	place  kv.Version // orders tasks with equal due
 }
 
 // worker runs the scripts of one handler.
@@ -89,6 +100,7 @@ type worker struct {
 	kill     context.CancelCauseFunc // of the running task
 	blocked  string                  // see Result
 	stuck    bool
+	starved  bool            // blocked is a lack of resources
 	idle     context.Context // ends when Retry has queued a task
 	wake     context.CancelFunc
 	retried  bool // the last run was a retry
@@ -176,19 +188,23 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	due := t.due
 	if t.State != Waiting {
-		due = time.Time{}
+		due, t.queued = time.Time{}, time.Now()
 		if w.spec.Splay > 0 {
 			due = time.Now().Add(rand.N(w.spec.Splay)) //nolint:gosec // spreads load
 		}
+	}
+	if time.Since(t.queued) < keepPlace {
+		t.place = stamp.Version
 	}
 	t.Stamp, t.deleted, t.State, t.Output, t.failures = stamp, deleted, Waiting, "", 0
 	w.fresh.put(t, due)
 }
 
-// next returns the task whose turn it is, or how long to wait. New work goes before retries. A retry
-// that is long overdue gets every other turn, so that a key that changes all the time cannot block it.
+// next returns the task whose turn it is, or how long to wait. A retry waits for the work that was
+// queued before it was due, at most for lastRetry. Then retries get every other turn, so that neither
+// failing keys nor busy ones block the others.
 func (w *worker) next(now time.Time) (*task, time.Duration) {
-	if w.cfg.Paused != nil && w.cfg.Paused() {
+	if w.paused() {
 		return nil, pausePoll
 	}
 	ready := w.cfg.Ready() == nil
@@ -198,7 +214,7 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 		w.fresh.put(w.absent[0], w.absent[0].due)
 	}
 	fresh, retry := w.fresh.wait(now), w.retries.wait(now)
-	w.retried = retry <= 0 && fresh > 0 || retry < -lastRetry && !w.retried
+	w.retried = retry <= 0 && (fresh > 0 || !w.retried && (retry < -lastRetry || w.retries[0].due.Before(w.fresh[0].queued)))
 	switch {
 	case w.retried && w.cfg.OnTrial != nil && w.cfg.OnTrial(w.retries[0].key):
 		w.retries.put(w.retries[0], now.Add(firstRetry))
@@ -234,7 +250,7 @@ func (w *worker) handle(t *task) {
 		return
 	}
 	start := time.Now()
-	output, err := w.cfg.Run(w.watch(ctx, t.key, mark), w.spec.Command, env, e.Value)
+	output, err := w.run(ctx, e, mark, env)
 	w.outlast(t.key)
 	took := time.Since(start)
 	switch {
@@ -248,6 +264,41 @@ func (w *worker) handle(t *task) {
 	}
 	w.finish(t, took, output, err)
 }
+
+// errPostponed means that no script has run, and that the task is new work again.
+var errPostponed = errors.New("postponed")
+
+// run runs the script. While that cannot start, it tries again until the entry changes.
+func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []string) (output string, err error) {
+	for first := true; ; first = false {
+		output, err = w.cfg.Run(w.watch(ctx, e.Key, mark), w.spec.Command, env, e.Value)
+		if !errors.Is(err, handler.ErrNotStarted) {
+			return output, err
+		}
+		if first {
+			w.cfg.Log.Warn("entries wait until their handler can start", "key", e.Key, "script", w.spec.Command, "err", err)
+		}
+		w.starve(err.Error())
+		stopped := life.Sleep(w.life, handler.StartRetry) != nil
+		w.starve("")
+		switch {
+		case ctx.Err() != nil:
+			return "", fmt.Errorf("%w: %w", err, context.Cause(ctx))
+		case stopped, w.paused(), !mark.Matches(w.cfg.Store.Get(e.Key).Stamp()):
+			return "", errPostponed
+		}
+	}
+}
+
+// starve sets why the script of the running task cannot start.
+func (w *worker) starve(why string) {
+	w.mu.Lock()
+	w.blocked, w.starved, w.since = why, why != "", time.Now()
+	w.mu.Unlock()
+	w.cfg.changes.notify()
+}
+
+func (w *worker) paused() bool { return w.cfg.Paused != nil && w.cfg.Paused() }
 
 // begin reports whether a script must run for an entry, which may be nil.
 func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCauseFunc) bool {
@@ -303,6 +354,10 @@ func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 		if t.State, t.Output = Done, ""; t.deleted {
 			delete(w.tasks, t.key)
 		}
+		return
+	}
+	if errors.Is(err, errPostponed) {
+		w.enqueue(t, t.Stamp, t.deleted)
 		return
 	}
 	pause := min(firstRetry<<min(t.failures, 16), lastRetry)

@@ -2,12 +2,32 @@ package handler
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"syscall"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/subprocess"
 )
+
+// ErrNotStarted is trouble of the agent, and no result of a script. No part of the script has run, so
+// callers try again after StartRetry.
+var ErrNotStarted = errors.New("the agent lacks the resources to start the script")
+
+// StartRetry is the pause after ErrNotStarted.
+const StartRetry = 500 * time.Millisecond
+
+// startError adds ErrNotStarted to the error of a start that can succeed later.
+func startError(err error) error {
+	is := func(lack error) bool { return errors.Is(err, lack) }
+	if is(syscall.ETXTBSY) || slices.ContainsFunc(errno.Shortages, is) {
+		return fmt.Errorf("%w: %w", ErrNotStarted, err)
+	}
+	return err
+}
 
 // Shell replaces the shell in simulations. nil is the real one.
 type Shell func(command string, env []string, input []byte) error
@@ -44,7 +64,7 @@ func (s Script) Run(ctx, life context.Context) (said string, err error) {
 // could not be started, or the shell is simulated.
 func (sh Shell) run(ctx context.Context, command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
 	if sh != nil {
-		return nil, sh(command, env, input)
+		return nil, startError(sh(command, env, input))
 	}
 	cancel := context.CancelFunc(func() {})
 	if timeout > 0 {
@@ -54,6 +74,8 @@ func (sh Shell) run(ctx context.Context, command string, env []string, input []b
 	p, err := subprocess.Start(ctx, subprocess.Shell(command), append(os.Environ(), env...), input, maxOutput)
 	if err == nil {
 		err = p.Wait()
+	} else {
+		err = startError(err)
 	}
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/subprocess"
 )
 
@@ -371,7 +372,7 @@ var errUnsent = errors.New("its output was not sent")
 // are those of Watch.Ended.
 func (r *Runner) invoke(command string, e event.Event) (said string, err error) {
 	start := time.Now()
-	p, err := r.cfg.Shell.run(context.Background(), command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
+	p, err := r.run(command, e)
 	if r.cfg.Ran != nil {
 		r.cfg.Ran(command, time.Since(start), err)
 	}
@@ -404,6 +405,22 @@ func (r *Runner) invoke(command string, e event.Event) (said string, err error) 
 		return lastLine(output), nil
 	}
 	return "", nil
+}
+
+// run runs command for e. While the script cannot start, the event waits, and so does its queue.
+func (r *Runner) run(command string, e event.Event) (*subprocess.Process, error) {
+	for first := true; ; first = false {
+		p, err := r.cfg.Shell.run(context.Background(), command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
+		if !errors.Is(err, ErrNotStarted) {
+			return p, err
+		}
+		if first {
+			r.cfg.Logger.Warn("Events wait until their handler can start", "script", command, "err", err)
+		}
+		if life.Sleep(r.ended, StartRetry) != nil {
+			return nil, err
+		}
+	}
 }
 
 // output returns the end of what a script has printed, and logs it.
