@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"strings"
 
 	"github.com/gossip/gossip/agent/internal/access"
@@ -28,6 +29,7 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 	server := httpserver.New(httpserver.Config{
 		Guard: f.access, Audit: access.Audit{Log: f.cfg.Logs.Logger("access")}, TLS: f.tls,
 		MaxConns: f.cfg.Settings.HTTPMaxConnections, MaxClientConns: f.cfg.Settings.HTTPMaxConnectionsPerClient,
+		Vital: func(r *http.Request) bool { return r.URL.Path == "/metrics" || consulapi.Vital(r) },
 		Handlers: map[string]httpserver.Handler{
 			consulapi.Prefix: consulapi.New(consulapi.Config{
 				Open:    func(c access.Caller) consulapi.Backend { return f.cfg.Backend.As(c) },

@@ -155,6 +155,12 @@ func (s *Server) Level(r *http.Request) access.Level {
 	return access.Write
 }
 
+// Vital reports whether a request concerns this agent and waits for no change. If such requests were
+// refused, a client that leaks connections would let the TTL checks of all other programs expire.
+func Vital(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, Prefix+"status/") || strings.HasPrefix(r.URL.Path, Prefix+"agent/") && r.URL.Query().Get("hash") == ""
+}
+
 // method returns the method that answers a request.
 func method(r *http.Request) string {
 	if r.Method == http.MethodHead {

@@ -20,6 +20,8 @@ const (
 	// Above maxRefused of them, the oldest is closed at once.
 	refusalTime = 2 * time.Second
 	maxRefused  = 512
+	// reserveTime replaces refusalTime for a request that is answered above the limits.
+	reserveTime = 30 * time.Second
 	// refusalLogPause is the minimum time between two log lines about refused connections.
 	refusalLogPause = time.Minute
 )
@@ -37,8 +39,9 @@ type conns struct {
 	mu       sync.Mutex
 	open     map[net.Conn]*conn // without refused ones
 	count    map[netip.Addr]int
-	unused   list.List // of *conn, oldest first
-	refused  list.List // likewise
+	unused   list.List                  // of *conn, oldest first
+	refused  list.List                  // likewise
+	places   map[net.Conn]*list.Element // in refused
 	logged   time.Time
 	unlogged int // connections refused since logged
 }
@@ -51,6 +54,7 @@ type conn struct {
 	unused  *list.Element // nil while it is in use
 	idle    bool          // it has had an answer, so its client expects that it may be closed
 	refusal string        // the limit that it exceeds, or ""
+	expiry  *time.Timer   // closes it after a refusal
 }
 
 // connKey is the key of the *conn in the context of a request.
@@ -113,13 +117,7 @@ func (s *conns) refuse(c *conn, reason string) (evicted *conn) {
 		s.log.Printf("[WARN] http: %s; refused %d since the last such message", reason, s.unlogged)
 		s.logged, s.unlogged = time.Now(), 0
 	}
-	place := s.refused.PushBack(c)
-	time.AfterFunc(refusalTime, func() {
-		c.close()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.refused.Remove(place)
-	})
+	s.places[c.nc], c.expiry = s.refused.PushBack(c), time.AfterFunc(refusalTime, c.close)
 	if s.refused.Len() <= s.refusedLimit {
 		return nil
 	}
@@ -134,12 +132,31 @@ func (s *conns) use(c *conn) (refusal string) {
 	return c.refusal
 }
 
+// extend gives a refused connection the time for a real answer.
+func (s *conns) extend(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refused.MoveToBack(s.places[c.nc])
+	c.expiry.Reset(reserveTime)
+}
+
+// isRefused reports whether a connection is closed soon.
+func (s *conns) isRefused(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return c.refusal != ""
+}
+
 // changed follows the state of a connection.
 func (s *conns) changed(nc net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.open[nc]
 	if c == nil { // evicted
+		if place := s.places[nc]; place != nil && state == http.StateClosed {
+			s.refused.Remove(place).(*conn).expiry.Stop()
+			delete(s.places, nc)
+		}
 		return
 	}
 	c.idle = state == http.StateIdle

@@ -5,6 +5,7 @@ package httpserver
 import (
 	"bytes"
 	"cmp"
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -53,6 +54,9 @@ type Config struct {
 	Log      *log.Logger
 	// MaxConns and MaxClientConns limit the connections of all clients and of one other host.
 	MaxConns, MaxClientConns int
+	// Vital selects requests that are also answered above these limits, like those that need no level.
+	// They must not wait for a change. Optional.
+	Vital func(*http.Request) bool
 }
 
 // Server answers HTTP requests. Safe for concurrent use.
@@ -72,7 +76,7 @@ func New(cfg Config) *Server {
 		conns: conns{
 			limit: descriptors.HTTP.Cap(cfg.MaxConns), configured: cfg.MaxConns, clientLimit: cfg.MaxClientConns,
 			refusedLimit: descriptors.HTTPRefused.Cap(maxRefused), log: cfg.Log,
-			open: map[net.Conn]*conn{}, count: map[netip.Addr]int{},
+			open: map[net.Conn]*conn{}, count: map[netip.Addr]int{}, places: map[net.Conn]*list.Element{},
 		},
 	}
 	if name, err := os.Hostname(); err == nil {
@@ -144,11 +148,14 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
+	c := r.Context().Value(connKey{}).(*conn)
 	if needs == access.None {
+		if s.conns.isRefused(c) {
+			w.Header().Set("Connection", "close")
+		}
 		h.ServeHTTP(w, r)
 		return
 	}
-	c := r.Context().Value(connKey{}).(*conn)
 	client, reason := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}, ""
 	check := r.Header[access.CheckHeader] != nil
 	switch {
@@ -186,9 +193,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	if refusal := s.conns.use(c); refusal != "" {
 		w.Header().Set("Connection", "close")
-		w.Header().Set("Retry-After", "1")
-		http.Error(w, refusal, http.StatusTooManyRequests)
-		return
+		if s.cfg.Vital == nil || !s.cfg.Vital(r) {
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, refusal, http.StatusTooManyRequests)
+			return
+		}
+		s.conns.extend(c)
 	}
 	if client.Token != "" || needs == access.Read { // a reload must get its answer, and only reads last
 		defer s.cfg.Guard.Watch(client, identified, c.close)()

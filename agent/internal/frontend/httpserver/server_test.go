@@ -257,7 +257,8 @@ func virtual(t *testing.T, limit int, logs io.Writer) (send func(host byte, text
 		t.Fatal(err)
 	}
 	l := make(pipes)
-	s := New(Config{Guard: g, MaxConns: limit, MaxClientConns: maxClientConns, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.New(logs, "", 0)})
+	vital := func(r *http.Request) bool { return r.Method == http.MethodPut }
+	s := New(Config{Guard: g, Vital: vital, MaxConns: limit, MaxClientConns: maxClientConns, Handlers: map[string]Handler{"/v1/": echo{}}, Log: log.New(logs, "", 0)})
 	go func() { _ = s.Serve(l, false) }()
 	t.Cleanup(func() {
 		_ = s.Close()
@@ -348,6 +349,34 @@ func TestRefusalsNameTheSetting(t *testing.T) {
 			}
 			if strings.Count(logs.String(), reason) != 1 {
 				t.Errorf("got the log %q, want one line with %q", &logs, reason)
+			}
+		})
+	}
+}
+
+func TestVitalRequestsAboveTheLimits(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []int{100, maxClientConns - 1} {
+		synctest.Test(t, func(t *testing.T) {
+			send := virtual(t, limit, io.Discard)
+			for range maxClientConns {
+				send(1, blocking)
+			}
+			const rest = " HTTP/1.1\r\nHost: a\r\n\r\n"
+			for _, request := range []string{"PUT /v1/x?token=s", "GET /v1/public"} {
+				if c := send(1, request+rest); c.open() || !strings.HasPrefix(*c.answer.Load(), "HTTP/1.1 200 ") {
+					t.Errorf("%s: want the status 200 and a closed connection", request)
+				}
+			}
+			slow := send(1, "PUT /v1/x?wait&token=s"+rest)
+			for range maxRefused + 1 {
+				send(1, blocking)
+			}
+			if time.Sleep(2 * refusalTime); !slow.open() {
+				t.Error("a slow answer was cut off")
+			}
+			if time.Sleep(reserveTime); slow.open() {
+				t.Error("a request keeps its place in the reserve")
 			}
 		})
 	}

@@ -111,8 +111,8 @@ var commands = map[string]command{
 	api.CommandMembers:         plain((*conn).listMembers),
 	api.CommandMembersFiltered: with((*conn).filterMembers),
 	api.CommandTags:            with((*conn).updateTags),
-	api.CommandStream:          with((*conn).startStream),
-	api.CommandMonitor:         with((*conn).startMonitor),
+	api.CommandStream:          waits(with((*conn).startStream), nil),
+	api.CommandMonitor:         waits(with((*conn).startMonitor), nil),
 	api.CommandStop:            with((*conn).stopStream),
 	api.CommandLeave:           plain((*conn).leave),
 	api.CommandQuery:           with((*conn).startQuery),
@@ -124,7 +124,7 @@ var commands = map[string]command{
 	api.CommandStats:           plain(func(c *conn) answer { return result(c.backend.Stats()) }),
 	api.CommandGetCoordinate:   with((*conn).coordinate),
 
-	api.CommandWatch:         with((*conn).startWatch),
+	api.CommandWatch:         waits(with((*conn).startWatch), nil),
 	api.CommandEventReceipts: call(Backend.EventReceipts),
 	api.CommandCheckKey:      call(Backend.CheckKey),
 	api.CommandWhy:           call(Backend.Why),
@@ -137,7 +137,7 @@ var commands = map[string]command{
 	api.CommandKVProtected:   call(Backend.KVProtected),
 	api.CommandKVRoom:        call(Backend.KVRoom),
 	api.CommandKVList:        call(Backend.KVList),
-	api.CommandKVWatch:       call(Backend.KVWatch),
+	api.CommandKVWatch:       waits(call(Backend.KVWatch), api.KVWatchResponse{}),
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
 	api.CommandKVReaders:     call(Backend.KVReaders),
@@ -165,7 +165,7 @@ var commands = map[string]command{
 
 	api.CommandServiceUpdate:       streamed(Backend.ServiceUpdate),
 	api.CommandServiceUpdateFinish: call(Backend.ServiceUpdateFinish),
-	api.CommandBalancer:            streamed(Backend.Balancer),
+	api.CommandBalancer:            waits(streamed(Backend.Balancer), nil),
 	api.CommandBalancerAnswer:      call(Backend.BalancerAnswer),
 	api.CommandBalancerForget:      call(Backend.BalancerForget),
 

@@ -50,6 +50,7 @@ type conn struct {
 	closing   bool
 	answering bool      // see revoke
 	idle      time.Time // since when the connection waits for a request; zero if it has one
+	waiting   bool      // its request is one that waits for changes
 	streams   streams
 	queries   pendingQueries
 	tasks     sync.WaitGroup // goroutines of streams and queries

@@ -25,9 +25,9 @@ func (s *Server) admit(c *conn) bool {
 	if len(s.conns) >= s.cfg.MaxPerClient { // below that, no limit can be reached
 		count := s.perClient()
 		switch {
-		case count[c.client] >= s.cfg.MaxPerClient:
+		case count[c.client] >= s.cfg.MaxPerClient+s.cfg.Reserve:
 			count = map[string]int{c.client: count[c.client]} // it makes room for itself
-		case len(s.conns) < s.cfg.MaxConns:
+		case len(s.conns) < s.cfg.MaxConns+s.cfg.Reserve:
 			count = nil
 		}
 		if count != nil && !s.closeIdle(count) {
@@ -36,6 +36,61 @@ func (s *Server) admit(c *conn) bool {
 	}
 	s.conns[c] = struct{}{}
 	return true
+}
+
+// waits returns a command that occupies its connection for as long as the client likes, and so may not
+// use the reserve. empty is the body that follows its errors, or nil.
+func waits(cmd command, empty any) command {
+	return command{body: cmd.body, run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
+		if !c.srv.admitWaiting(c) {
+			c.srv.logRefusal(c)
+			return answer{err: c.srv.limitError(), body: empty}, nil
+		}
+		defer c.setWaiting(false)
+		return cmd.run(c, h, body)
+	}}
+}
+
+// admitWaiting marks a connection as waiting, unless the others that wait have reached a limit.
+func (s *Server) admitWaiting(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.conns) > s.cfg.MaxPerClient && !c.isWaiting() {
+		all, own := 0, 0
+		for other := range s.conns {
+			if !other.isWaiting() {
+				continue
+			}
+			if all++; other.client == c.client {
+				own++
+			}
+		}
+		if all >= s.cfg.MaxConns || own >= s.cfg.MaxPerClient {
+			return false
+		}
+	}
+	c.setWaiting(true)
+	return true
+}
+
+func (c *conn) setWaiting(waiting bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiting = waiting
+}
+
+func (c *conn) isWaiting() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.waiting || len(c.streams.running) > 0
+}
+
+func (s *Server) limitError() error {
+	return fmt.Errorf("too many RPC connections are in use: the limits are %d, and %d for one address", s.cfg.MaxConns, s.cfg.MaxPerClient)
+}
+
+func (s *Server) logRefusal(c *conn) {
+	s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name, "limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
 }
 
 // A connection without room waits refusalTime for its first request, whose answer names the limits.
@@ -52,8 +107,7 @@ func (s *Server) refuse(c *conn) {
 	context.AfterFunc(ctx, c.abort)
 	var h api.RequestHeader
 	if raw, err := c.in.Next(nil, maxHeader); err == nil && frame.Decode(raw, &h) == nil {
-		c.reply(h.Seq, answer{err: fmt.Errorf("too many RPC connections are in use: the limits are %d, and %d for one address",
-			s.cfg.MaxConns, s.cfg.MaxPerClient)})
+		c.reply(h.Seq, answer{err: s.limitError()})
 		c.linger()
 	}
 	cancel()

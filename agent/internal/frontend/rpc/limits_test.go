@@ -1,6 +1,7 @@
 package rpc_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,5 +62,32 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 		last.ask(api.CommandStream, api.StreamRequest{Type: "user"})
 		last.answer()
 		connect("10.0.0.6").hungUp() // none is idle
+	})
+}
+
+func TestWaitingClientsLeaveAReserve(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := serve(t, rpc.Config{MaxConns: 4, MaxPerClient: 2, Reserve: 2}, newBackend())
+		leak := func(command string, req any) (r *rawClient, refused bool) {
+			time.Sleep(time.Second)
+			r = rawDial(t, s)
+			r.ask(command, req)
+			return r, strings.HasPrefix(r.header().Error, "too many RPC connections")
+		}
+		for i := range 10 {
+			if _, refused := leak(api.CommandStream, api.StreamRequest{Type: "user"}); refused != (i >= 2) {
+				t.Fatalf("stream %d: refused is %v", i, refused)
+			}
+		}
+		time.Sleep(time.Second)
+		operator := rawDial(t, s)
+		watcher, refused := leak(api.CommandKVWatch, api.KVWatchRequest{})
+		if watcher.body(&api.KVWatchResponse{}); !refused {
+			t.Error("a watch of entries uses the reserve")
+		}
+		operator.ask(api.CommandStats, nil)
+		operator.answer()
+		operator.body(&api.Stats{})
 	})
 }

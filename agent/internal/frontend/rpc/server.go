@@ -11,6 +11,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -35,6 +36,10 @@ type Config struct {
 	// closed to make room. If none is idle, the new connection is refused. Defaults: 1024 or what the limit of open
 	// files allows, and half of MaxConns.
 	MaxConns, MaxPerClient int
+	// Reserve is the number of connections above both limits. Clients that wait for changes cannot use
+	// them up, so that results of checks and commands of operators get through. Default: 64 or what the
+	// limit of open files allows, but none if MaxConns is set.
+	Reserve int
 	// RequestTimeout is the time limit for the handshake and authentication, and then for each
 	// request from its first byte to its last. Default 10 s.
 	RequestTimeout time.Duration
@@ -75,6 +80,7 @@ type Server struct {
 func New(cfg Config, open func(access.Caller) Backend) *Server {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = descriptors.RPC.Cap(1024)
+		cfg.Reserve = cmp.Or(cfg.Reserve, descriptors.RPCReserve.Cap(64))
 	}
 	if cfg.MaxPerClient <= 0 {
 		cfg.MaxPerClient = (cfg.MaxConns + 1) / 2
@@ -184,7 +190,7 @@ func (s *Server) accept(nc net.Conn) {
 	case closed:
 		c.abort()
 	case !admitted:
-		s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name, "limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
+		s.logRefusal(c)
 		if told {
 			go s.refuse(c)
 		} else {

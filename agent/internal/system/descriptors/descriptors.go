@@ -10,6 +10,7 @@ const (
 	HTTP        Share = 2
 	HTTPRefused Share = 32
 	RPC         Share = 8
+	RPCReserve  Share = 128
 	RPCRefused  Share = 64
 	DNS         Share = 16
 )

@@ -17,7 +17,7 @@ func TestClientsLeaveAReserve(t *testing.T) {
 	}
 	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before) }()
 	sum := 0
-	for _, s := range []Share{HTTP, HTTPRefused, RPC, RPCRefused, DNS} {
+	for _, s := range []Share{HTTP, HTTPRefused, RPC, RPCReserve, RPCRefused, DNS} {
 		if sum += s.Cap(4096); s.Cap(2) != 2 {
 			t.Errorf("a low setting becomes %d", s.Cap(2))
 		}
