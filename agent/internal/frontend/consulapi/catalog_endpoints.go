@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/service"
 )
@@ -166,14 +168,48 @@ type healthList struct {
 	onlyActive bool
 }
 
-func (l healthList) appendJSON(text []byte) []byte {
-	text = append(text, '[')
+func (l healthList) has(i *instance) bool { return !l.onlyActive || i.standby == "" }
+
+// size returns the number of bytes that send writes.
+func (l healthList) size() int {
+	n := len("[")
 	for _, i := range l.instances {
-		if !l.onlyActive || i.standby == "" {
-			text = append(append(text, i.healthText()...), ',')
+		if l.has(i) {
+			n += len(i.healthText()) + len(",")
 		}
 	}
-	return append(bytes.TrimSuffix(text, []byte(",")), ']')
+	return max(n, len("[]"))
+}
+
+// listPart is about how many bytes of a list a client holds while it reads.
+const listPart = 128 << 10
+
+// parts are buffers for send. Load balancers ask for these lists often.
+var parts = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// send writes the list as JSON.
+func (l healthList) send(w io.Writer) error {
+	part, separator := parts.Get().(*bytes.Buffer), ""
+	defer parts.Put(part)
+	part.Reset()
+	part.WriteByte('[')
+	for _, i := range l.instances {
+		if !l.has(i) {
+			continue
+		}
+		text := i.healthText()
+		if part.Len()+len(text) >= listPart {
+			if _, err := part.WriteTo(w); err != nil {
+				return err
+			}
+		}
+		part.WriteString(separator)
+		part.Write(text)
+		separator = ","
+	}
+	part.WriteByte(']')
+	_, err := part.WriteTo(w)
+	return err
 }
 
 func (i *instance) healthShape() healthShape {

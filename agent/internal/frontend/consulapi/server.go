@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -169,9 +168,6 @@ func method(r *http.Request) string {
 	return r.Method
 }
 
-// lists are buffers for long answers. Load balancers ask for them often.
-var lists = sync.Pool{New: func() any { return new([]byte) }}
-
 // Values of headers, which all answers share.
 var (
 	knownLeader = []string{"true"}
@@ -227,10 +223,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	case healthList:
-		buffer := lists.Get().(*[]byte)
-		defer lists.Put(buffer)
-		body = b.appendJSON((*buffer)[:0])
-		*buffer = body
+		header["Content-Type"] = jsonType
+		header.Set("Content-Length", strconv.Itoa(b.size()))
+		_ = b.send(w) // the client has disconnected
+		return
 	default:
 		if body, err = json.Marshal(b); err != nil {
 			http.Error(w, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)

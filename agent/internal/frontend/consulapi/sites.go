@@ -1,6 +1,7 @@
 package consulapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -92,7 +93,11 @@ type executed struct {
 }
 
 // MarshalJSON returns the cached texts.
-func (l healthList) MarshalJSON() ([]byte, error) { return l.appendJSON(nil), nil }
+func (l healthList) MarshalJSON() ([]byte, error) {
+	text := bytes.NewBuffer(make([]byte, 0, l.size()))
+	err := l.send(text)
+	return text.Bytes(), err
+}
 
 // routed is the source of the answer to a prepared query.
 type routed struct {

@@ -206,7 +206,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if batch, ok := c.nc.(*batchConn); ok {
 		w = batchWriter{w, batch}
 	}
-	h.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
+	h.ServeHTTP(sharingWriter{w}, r.WithContext(access.WithCaller(r.Context(), caller)))
 }
 
 // embedded reports whether a page of another site has sent the request, other than by a link. Even

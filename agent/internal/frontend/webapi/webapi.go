@@ -245,8 +245,13 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
+	text, err := json.Marshal(body) // an Encoder would hold its buffer while the client reads
+	if err != nil {
+		http.Error(w, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(body) // the client has disconnected
+	_, _ = w.Write(append(text, '\n')) // the client has disconnected
 }
 
 func eventRequest(r *http.Request) api.EventReceiptsRequest {
