@@ -229,17 +229,37 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 	return c.kvResult(ctx, cl, write, resp, *o.wait)
 }
 
+// prefixTimeout limits the deletion of a prefix, which can have all keys of the store.
+const prefixTimeout = 2 * time.Minute
+
+// explainUnanswered adds to the error of a write without an answer that the agent does not undo it.
+func explainUnanswered(err error, write api.KVWrite) error {
+	if !errors.Is(err, client.ErrClosed) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
+		return err
+	}
+	what := "made the change"
+	if write.Prefix {
+		what = "deleted all these keys"
+	}
+	return fmt.Errorf("%w; the agent may have %s, or may still do so; check with 'gossip kv ls %s'", err, what, phrase.Argument(write.Key, "KEY"))
+}
+
 func (c *cli) kvChange(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (api.KVWriteResponse, error) {
 	if *o.wait != 0 {
 		if err := kvKnowsCluster(ctx, cl); err != nil {
 			return api.KVWriteResponse{}, fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
+	if write.Prefix {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, prefixTimeout)
+		defer cancel()
+	}
 	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
 	c.warnUnsaved(resp.Unsaved)
 	c.warnSuperseded(resp.Superseded)
 	c.warnAbout(resp.Warnings)
-	return resp, err
+	return resp, explainUnanswered(err, write)
 }
 
 // kvResult describes a write that has succeeded. Unless wait is 0, it waits for all members.
