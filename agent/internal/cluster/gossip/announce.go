@@ -4,8 +4,6 @@ import (
 	"math/rand/v2"
 	"reflect"
 
-	"github.com/hashicorp/memberlist"
-
 	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
 
@@ -62,10 +60,5 @@ func (g *Gossip) alivePacket() (packet []byte, err error) {
 	if packet == nil {
 		return nil, nil
 	}
-	if g.ml.GossipVerifyOutgoing {
-		if packet, err = g.encrypt(packet); err != nil {
-			return nil, err
-		}
-	}
-	return memberlist.AddLabelHeaderToPacket(packet, g.ml.Label)
+	return g.seal(packet)
 }

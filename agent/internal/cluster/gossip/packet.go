@@ -18,7 +18,7 @@ const (
 	compoundOverhead = 2 + 1 // each of them
 )
 
-// throughMemberlist reports whether memberlist must build the packets, because they are encrypted
+// throughMemberlist reports whether memberlist must read the packets, because they are encrypted
 // or have a label.
 func (g *Gossip) throughMemberlist() bool { return g.cfg.Keyring != nil || g.ml.Label != "" }
 
@@ -50,15 +50,28 @@ func (g *Gossip) pushTo(to peer, msg []byte) {
 	}
 }
 
-// sendPacket sends a message by UDP. Unencrypted packets are built here, which is faster.
+// sendPacket sends a message by UDP. memberlist would try to compress it (compression.go), which is only
+// worth its cost for a message above the normal size.
 func (g *Gossip) sendPacket(addr, node string, msg []byte) error {
-	if g.throughMemberlist() {
+	if g.throughMemberlist() && len(msg) > g.pushRoom() {
 		return g.list.SendToAddress(memberlist.Address{Addr: addr, Name: node}, msg)
 	}
 	packet := append(make([]byte, 0, 1+len(msg)), userMessage)
-	packet = append(packet, msg...)
-	_, err := g.ml.Transport.WriteTo(packet, addr)
+	packet, err := g.seal(append(packet, msg...))
+	if err == nil {
+		_, err = g.filter.WriteTo(packet, addr)
+	}
 	return err
+}
+
+// seal encrypts a packet and adds the label, as memberlist does.
+func (g *Gossip) seal(packet []byte) (_ []byte, err error) {
+	if g.ml.GossipVerifyOutgoing {
+		if packet, err = g.encrypt(packet); err != nil {
+			return nil, err
+		}
+	}
+	return memberlist.AddLabelHeaderToPacket(packet, g.ml.Label)
 }
 
 // Send sends one message to a member by UDP. It does not wait for the network, and the message may
