@@ -215,7 +215,7 @@ func (c *Cluster) retryJoin(seeds []string) {
 func (c *Cluster) recognize(peer state.Contact) (ok bool) {
 	peer.OtherStore = c.store().Decided && c.storeDiffers(peer) // until then, it may be a member of the seeds
 	c.core.Inspect(func(s *state.State) { ok = s.Recognize(peer) })
-	if !ok && slices.ContainsFunc(peer.Nodes, func(n state.Node) bool { return n.Name == c.cfg.NodeName }) {
+	if !ok && !c.gossip.InMassStart() && slices.ContainsFunc(peer.Nodes, func(n state.Node) bool { return n.Name == c.cfg.NodeName }) {
 		c.life.Go(c.fetchMissedJoin)
 	}
 	return ok

@@ -21,6 +21,9 @@ const (
 	suddenPause = 5
 )
 
+// clearMajority is the number of live members for each lost one with which a poll needs few answers.
+const clearMajority = 3
+
 // judgePause merges the results of many ports, because each verdict reads all instances.
 const judgePause = 100 * time.Millisecond
 
@@ -67,7 +70,9 @@ func (c *Cluster) pollMembers() {
 		if !c.progress().synced { // members are missing because the agent has just started
 			continue
 		}
-		if doubt.Lost > 0 {
+		// In a mass start, members are late. A close poll or a sweep would connect each of them to all others.
+		massStart := c.gossip.InMassStart()
+		if doubt.Lost > 0 && (!massStart || !doubt.Sudden || clearMajority*doubt.Lost < countLive(snap)) {
 			poll := reach.Poll(c.life, snap, doubt.Lost, &running, c.answers)
 			j.with(func(t *trust.Tracker) { t.Polled(began, poll) })
 			c.view.Reassess()
@@ -79,7 +84,7 @@ func (c *Cluster) pollMembers() {
 		if doubt.Sudden || doubt.Lost == 0 {
 			pause = suddenPause * c.gossip.ProbeInterval()
 			wake(j.judge)
-			if _, siteUp := c.otherSites(); siteUp || !doubt.Unheard { // else all members would be held anyway
+			if _, siteUp := c.otherSites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
 				c.detector.Sweep(c.life)
 			}
 		}
@@ -98,6 +103,9 @@ func (c *Cluster) otherSites() (failover func(service string) bool, up bool) {
 
 // answers reports whether a member answers. The attempt by TCP also shows whether its host refuses.
 func (c *Cluster) answers(m *view.Member) bool {
+	if c.gossip.InMassStart() { // many members cannot answer yet, because they do not know this agent
+		return c.gossip.Connect(m.AddrPort(), time.Duration(c.gossip.Slowdown())*c.gossip.ProbeTimeout()) == nil
+	}
 	return c.gossip.Ping(m.Name, m.AddrPort()) || m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, c.gossip.ProbeTimeout())
 }
 

@@ -17,6 +17,8 @@ const (
 	rejoinBatch = 8
 	// rejoinGrace is how long the others of a batch have once one peer has answered.
 	rejoinGrace = 500 * time.Millisecond
+	// rejoinTurn limits the wait for an earlier contact, whose agent may hang.
+	rejoinTurn = 3 * time.Second
 	// survivorWait is how long members that had failed have for their answer; see Cluster.survived.
 	survivorWait = time.Second
 )
@@ -25,8 +27,10 @@ const (
 // see this agent leave. Package heal continues to search those that do not answer.
 func (c *Cluster) rejoin() {
 	defer c.advance(savedTried)
-	for batch := range slices.Chunk(c.saved().contacts(), rejoinBatch) {
-		if c.move.moved.Load() || c.rejoinAny(batch) || c.life.Err() != nil {
+	contacts := c.saved().contacts()
+	many := c.gossip.ExpectJoins(len(contacts))
+	for batch := range slices.Chunk(contacts, rejoinBatch) {
+		if c.move.moved.Load() || c.rejoinAny(batch, many) || c.life.Err() != nil {
 			return
 		}
 	}
@@ -35,11 +39,28 @@ func (c *Cluster) rejoin() {
 	}
 }
 
-// rejoinAny contacts peers at the same time and reports whether one of them answered.
-func (c *Cluster) rejoinAny(peers savedMembers) bool {
+// rejoinAny contacts peers at the same time and reports whether one of them answered. With
+// inTurn, each contact waits for the earlier ones, and is left out once they have brought many members.
+func (c *Cluster) rejoinAny(peers savedMembers, inTurn bool) bool {
+	turn := make(chan struct{}, 1)
 	results := make(chan error, len(peers))
 	for _, p := range peers {
 		c.life.Go(func() {
+			if inTurn {
+				if err := c.gossip.Connect(p.addr, seedDial); err != nil { // a silent host must not hold the turn
+					results <- err
+					return
+				}
+				select {
+				case turn <- struct{}{}:
+					defer func() { <-turn }()
+				case <-time.After(rejoinTurn):
+				}
+				if c.progress().met() && c.gossip.NumAlive() > rejoinBatch {
+					results <- nil
+					return
+				}
+			}
 			c.log.Info("Attempting re-join to previously known node", "member", p.name, "addr", p.addr)
 			err := c.gossip.Rejoin(c.life, p.name, p.addr.String())
 			if err == nil {

@@ -257,7 +257,9 @@ func (c *Cluster) emit(e event.Event) {
 			for _, m := range e.Members {
 				c.gossip.Admit(m.AddrPort())
 			}
-			c.entryRepair.Wake()
+			if !c.gossip.InMassStart() { // its frequent digests find the differences
+				c.entryRepair.Wake()
+			}
 		}
 		c.seeds.notify()
 	}

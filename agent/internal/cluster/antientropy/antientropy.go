@@ -6,7 +6,7 @@
 // entries. Missing events and entries are fetched. The agent exchanges its full state:
 //
 //   - when Serf would, unless the digests are equal;
-//   - after a join, as long as the members differ;
+//   - after a join and in a mass start, as long as the members differ;
 //   - if the members differ twice in a row, and gossip brought no change in between;
 //   - rarely without a reason, because a digest does not cover everything.
 package antientropy
@@ -41,6 +41,7 @@ type Network interface {
 	Intervals() (gossip, pushPull time.Duration)
 	ProbeTimeout() time.Duration
 	Slowdown() int
+	InMassStart() bool
 }
 
 // Comparer compares digests with other agents. Set all fields before the first call. Its functions
@@ -84,6 +85,9 @@ func (c *Comparer) Run(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(schedule.Pause(c.Network.Slowdown())):
+			if c.Network.InMassStart() {
+				schedule.MassStart()
+			}
 			c.round(ctx, schedule)
 		case <-c.Network.Joined():
 			schedule.Joined()

@@ -33,13 +33,15 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	if err != nil {
 		return err
 	}
-	c.Expected, c.Recent = name, g.packetFilter.isRecent(addr)
+	// In a mass start, gaps between packets come from the load, and the list of members is incomplete.
+	massStart := g.InMassStart()
+	c.Expected, c.Recent = name, g.packetFilter.isRecent(addr) || massStart && g.peerList.addrs()[unmapped(addr).String()]
 	if g.cfg.Recognize(c) {
 		g.packetFilter.accept(addr, c.Nodes)
 		return nil
 	}
 	member, first := g.packetFilter.reject(addr)
-	if first {
+	if first && !massStart {
 		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
 	}
 	// If it has the member's name, it answers probes by TCP, and the member would stay alive.

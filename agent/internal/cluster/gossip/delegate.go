@@ -120,7 +120,10 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	}
 	d.packetFilter.join(node(n))
 	d.peerList.put(n)
-	d.piggyback.heard()
+	d.starvation.massStart.noteJoins(time.Now(), 1)
+	if !(*Gossip)(d).InMassStart() {
+		d.piggyback.heard()
+	}
 	d.failures.join(node(n))
 }
 
@@ -131,6 +134,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.incarnations.valid.Store(false)
 	d.packetFilter.leave(node(n))
 	d.peerList.remove(n.Name)
+	d.starvation.massStart.noteChange(time.Now())
 	d.piggyback.heard()
 	d.failures.leave(node(n))
 }
@@ -138,6 +142,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 // NotifyUpdate reports a node with a new address, meta or version.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	d.peerList.put(n)
+	d.starvation.massStart.noteChange(time.Now())
 	d.piggyback.heard()
 	d.returns.post(state.NodeUpdate{Node: node(n)})
 }

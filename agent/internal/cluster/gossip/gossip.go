@@ -197,6 +197,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.suspicion.confirmed, g.suspicion.unconfirmed = ml.SuspicionMult, ml.SuspicionMaxTimeoutMult
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
+	g.queues[state.QueueIntent].NumNodes = g.audience(cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.packetFilter = g.newPacketFilter()
 	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) })
@@ -204,7 +205,10 @@ func New(cfg Config) (*Gossip, error) {
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
 	g.returns = newReturnFilter(cfg.Inbox.Post)
 	g.failures = newFailureFilter(g.returns.post, g.reportRefuted)
-	g.starvation = starvation{ml: ml, peers: &g.peerList, slowed: g.slowProbes, changed: g.stretchSuspicions, paused: g.reportPause, stop: g.stop}
+	g.starvation = starvation{
+		ml: ml, peers: &g.peerList, stop: g.stop,
+		slowed: g.slowProbes, changed: g.stretchSuspicions, paced: g.paceTickers, paused: g.reportPause,
+	}
 
 	ml.Name = cfg.Name
 	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
@@ -271,6 +275,7 @@ func (g *Gossip) Listen() (err error) {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return fmt.Errorf("start gossip: %w", err)
 	}
+	g.wrapAudience()
 	g.listening.Store(true)
 	g.failures.verifyBy(g.verifyFailure)
 	if g.piggyback.fanout > 0 { // not with Serf's timing

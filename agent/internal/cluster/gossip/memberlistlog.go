@@ -3,6 +3,7 @@ package gossip
 import (
 	"io"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 )
@@ -18,6 +19,8 @@ func (g *Gossip) observe(e Evidence) {
 	switch e.Kind {
 	case history.DeclaredFailed:
 		g.failures.declared(e.Member)
+	case history.Refuted:
+		g.starvation.massStart.noteChange(time.Now())
 	case history.ProbeFailed:
 		g.starvation.watch()
 	}

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -19,6 +20,8 @@ func checkPrivateFields(list reflect.Type) error {
 	awareness, _ := list.FieldByName("awareness")
 	nodes, ok := list.FieldByName("nodes")
 	ok = ok && awareness.Type != nil && awareness.Type.Kind() == reflect.Pointer && awareness.Type.Implements(reflect.TypeFor[healthScore]())
+	ok = ok && has(list, "broadcasts", reflect.TypeFor[*memberlist.TransmitLimitedQueue]()) &&
+		has(list, "tickers", reflect.TypeFor[[]*time.Ticker]()) && has(list, "tickerLock", reflect.TypeFor[sync.Mutex]())
 	if ok && nodes.Type.Kind() == reflect.Slice && nodes.Type.Elem().Kind() == reflect.Pointer {
 		node := nodes.Type.Elem().Elem()
 		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
@@ -63,9 +66,33 @@ func (g *Gossip) stretchSuspicions(factor int) {
 	g.ml.SuspicionMaxTimeoutMult = (g.suspicion.unconfirmed + factor - 1) / factor
 }
 
-func nodeLock(m *memberlist.Memberlist) *sync.RWMutex {
-	return (*sync.RWMutex)(reflect.ValueOf(m).Elem().FieldByName("nodeLock").Addr().UnsafePointer())
+// wrapAudience applies Gossip.audience to memberlist's queue. Call it before this agent has peers: until
+// then, memberlist sends nothing from the queue.
+func (g *Gossip) wrapAudience() {
+	queue := *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
+	queue.NumNodes = g.audience(queue.NumNodes)
 }
+
+// paceTickers makes memberlist probe and gossip factor times less often than the profile does.
+func (g *Gossip) paceTickers(factor int) {
+	if !g.listening.Load() {
+		return
+	}
+	mu := private[sync.Mutex](g.list, "tickerLock")
+	mu.Lock()
+	defer mu.Unlock()
+	if tickers := *private[[]*time.Ticker](g.list, "tickers"); len(tickers) == 2 { // none after Stop
+		tickers[0].Reset(time.Duration(factor) * g.ml.ProbeInterval)
+		tickers[1].Reset(time.Duration(factor) * g.ml.GossipInterval)
+	}
+}
+
+// private returns an unexported field. checkPrivateFields must verify its type.
+func private[T any](m *memberlist.Memberlist, name string) *T {
+	return (*T)(reflect.ValueOf(m).Elem().FieldByName(name).Addr().UnsafePointer())
+}
+
+func nodeLock(m *memberlist.Memberlist) *sync.RWMutex { return private[sync.RWMutex](m, "nodeLock") }
 
 // withNodes calls f with memberlist's slice of nodes, and with its lock held for reading.
 //

@@ -58,6 +58,7 @@ type packetFilter struct {
 	deliver  func(*memberlist.Packet)
 	write    func(packet []byte, to netip.AddrPort)
 	slowdown func() int
+	pace     func() int    // the factor for the probe interval
 	turn     chan struct{} // capacity 1; see check
 
 	mu      sync.Mutex
@@ -73,7 +74,7 @@ func (g *Gossip) newPacketFilter() *packetFilter {
 		return nil
 	}
 	return &packetFilter{
-		ml: g.ml, spawn: g.spawn, verify: g.verify, slowdown: g.Slowdown, turn: make(chan struct{}, 1),
+		ml: g.ml, spawn: g.spawn, verify: g.verify, slowdown: g.Slowdown, pace: g.starvation.pace, turn: make(chan struct{}, 1),
 		deliver: func(p *memberlist.Packet) { g.filter.deliver(p) },
 		write:   func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
 		addrs:   map[netip.AddrPort]*address{}, held: map[netip.AddrPort]*held{},
@@ -103,7 +104,7 @@ func (t *packetFilter) entry(addr netip.AddrPort) *address {
 
 // checkSilence marks all members as stale if no packet has arrived for a while. The caller holds mu.
 func (t *packetFilter) checkSilence(now time.Time) {
-	if t.silent || now.Sub(t.heard) < t.staleAfter() {
+	if t.silent || now.Sub(t.heard) < time.Duration(t.pace())*t.staleAfter() {
 		return
 	}
 	t.silent = true

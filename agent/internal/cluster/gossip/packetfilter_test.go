@@ -17,7 +17,7 @@ import (
 func TestSenderThatCannotBeVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &packetFilter{
-			slowdown: func() int { return 1 }, ml: memberlist.DefaultLANConfig(),
+			slowdown: func() int { return 1 }, pace: func() int { return 1 }, ml: memberlist.DefaultLANConfig(),
 			spawn:   func(f func()) bool { go f(); return true },
 			verify:  func(string, netip.AddrPort, time.Duration) error { return net.ErrClosed },
 			deliver: func(*memberlist.Packet) { t.Error("a packet from before the check was delivered") },
@@ -45,7 +45,7 @@ func TestChecksOfSendersAreMerged(t *testing.T) {
 		var checks, delivered atomic.Int32
 		lan, _ := profile("lan")
 		f := &packetFilter{
-			ml: lan.ml, slowdown: func() int { return 4 }, turn: make(chan struct{}, 1),
+			ml: lan.ml, slowdown: func() int { return 4 }, pace: func() int { return 1 }, turn: make(chan struct{}, 1),
 			spawn:   func(f func()) bool { go f(); return true },
 			deliver: func(*memberlist.Packet) { delivered.Add(1) },
 			addrs:   map[netip.AddrPort]*address{}, held: map[netip.AddrPort]*held{}, heard: time.Now(),

@@ -3,6 +3,7 @@ package gossip
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -32,9 +33,13 @@ type starvation struct {
 	peers   *peerList
 	slowed  func(slowdown int) // is called after each late timer
 	changed func(slowdown int) // is called without locks
+	paced   func(factor int)   // is called when pace changes
 	paused  func(time.Duration)
 	stop    <-chan struct{}
 	meter   strain.Meter
+
+	massStart massStart
+	slowTicks atomic.Bool // memberlist runs at massStartPace
 
 	mu    sync.Mutex
 	last  time.Time // of the last call of tick
@@ -43,9 +48,20 @@ type starvation struct {
 
 func (s *starvation) note(late time.Duration) {
 	now := time.Now()
+	if s.massStart.noteLateness(now, late); s.massStart.active(now) {
+		late = max(late, strain.MaxSlowdown*strain.Step)
+	}
 	if s.meter.Note(now, late); late >= strain.Step {
 		s.slowed(s.meter.Slowdown(now))
 	}
+}
+
+// pace returns the present factor for the intervals of probes and gossip.
+func (s *starvation) pace() int {
+	if s.slowTicks.Load() {
+		return massStartPace
+	}
+	return 1
 }
 
 // tick notes that the process runs. It must be called before a peer is added or removed, and in each
@@ -54,12 +70,12 @@ func (s *starvation) tick() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	pause := now.Sub(s.last)
+	pause, interval := now.Sub(s.last), time.Duration(s.pace())*s.ml.GossipInterval
 	s.last = now
-	if others, _ := s.peers.size(); others == 0 || pause <= s.ml.GossipInterval+s.ml.ProbeTimeout {
+	if others, _ := s.peers.size(); others == 0 || pause <= interval+s.ml.ProbeTimeout {
 		return
 	}
-	s.note(pause - s.ml.GossipInterval)
+	s.note(pause - interval)
 	if pause > 2*s.ml.ProbeInterval {
 		s.paused(pause)
 	}
@@ -93,7 +109,11 @@ func (s *starvation) sample(was int) {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if slowdown > 1 || time.Now().Before(s.until) {
+		if slow := s.massStart.active(time.Now()); s.slowTicks.Swap(slow) != slow {
+			s.last = time.Now()
+			s.paced(s.pace())
+		}
+		if slowdown > 1 || s.slowTicks.Load() || time.Now().Before(s.until) {
 			s.sample(slowdown)
 		} else {
 			s.until = time.Time{}

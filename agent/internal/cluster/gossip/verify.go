@@ -20,7 +20,8 @@ import (
 // A starved agent (starvation.go) doubts all failures, also its own. It asks the member's kernel, which
 // accepts connections for an agent that is only slow.
 
-// maxPatience limits the wait of a starved agent for a member whose host accepts connections.
+// maxPatience limits the wait of a starved agent for a member whose host accepts connections. It
+// counts from the end of a mass start.
 const maxPatience = 30 * time.Second
 
 // askedPeers is the number of peers that are asked for refutations. One of them may be paused too.
@@ -79,6 +80,9 @@ func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
 		}
 	}
 	for slowdown := g.Slowdown(); slowdown > 1 && time.Now().Before(end); slowdown = g.Slowdown() {
+		if g.InMassStart() {
+			end = time.Now().Add(maxPatience)
+		}
 		// The ping carries the failure. If the refutation was lost before, only the member has it.
 		if g.Ping(n.Name, nodeAddr(n)) && waits() {
 			g.askForRefutations(n.Name, nodeAddr(n).String())

@@ -1,0 +1,107 @@
+package gossip
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/strain"
+)
+
+// Each member of a large cluster repeats each join 15 times, so the work of a mass start grows with the
+// square of the members. On shared processors, it starves the seeds, which are then suspected. The other
+// agents are hardly late meanwhile, because schedulers prefer processes that mostly sleep. So an agent
+// that is late at all during a burst of joins
+//
+//   - has the highest slowdown (starvation.go), and probes and gossips less often;
+//   - sends each join once. Exchanges of state (package antientropy) bring them in bulk.
+
+const (
+	// burstJoins is the number of recent joins above which they are a burst. A join counts less by a
+	// factor of e after burstMemory.
+	burstJoins  = 32
+	burstMemory = 3 * time.Second
+	// burstLateness is the lateness of a timer that makes a burst a mass start, for massStartTime.
+	burstLateness = strain.Step / 6
+	massStartTime = 8 * time.Second
+	// The load slows the joins down. So a burst lasts until none has arrived for burstGap, but at most
+	// for burstLimit: some clusters always have joins.
+	burstGap, burstLimit = 15 * time.Second, 2 * time.Minute
+	// massStartPace multiplies the intervals of probes and gossip.
+	massStartPace = 3
+	// repeatTime is how long messages are repeated as usual after a change that is no join.
+	repeatTime = 3 * time.Second
+)
+
+// massStart decides whether this agent is in a mass start. Safe for concurrent use.
+type massStart struct {
+	mu      sync.Mutex
+	joins   float64
+	counted time.Time // the last join
+	burst   time.Time // when there were last more than burstJoins; zero after a gap
+	until   time.Time
+	changed time.Time // the last change of a member that is no join
+}
+
+func (m *massStart) noteJoins(now time.Time, n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	gap := now.Sub(m.counted)
+	m.joins, m.counted = m.joins*math.Exp(-float64(gap)/float64(burstMemory))+float64(n), now
+	if m.joins > burstJoins {
+		m.burst = now
+	} else if gap > burstGap {
+		m.burst = time.Time{}
+	}
+}
+
+func (m *massStart) noteChange(now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.changed = now
+}
+
+func (m *massStart) noteLateness(now time.Time, late time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if late >= burstLateness && now.Sub(m.counted) <= burstGap && now.Sub(m.burst) < burstLimit {
+		m.until = now.Add(massStartTime)
+	}
+}
+
+func (m *massStart) active(now time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return now.Before(m.until)
+}
+
+// sendsOnce reports whether only joins are queued. memberlist has one limit for all messages of a queue.
+func (m *massStart) sendsOnce(now time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return now.Before(m.until) && now.Sub(m.changed) > repeatTime
+}
+
+// ExpectJoins counts the members of the last run as joins, because they may be starting, too. It reports
+// whether they are enough for a mass start.
+func (g *Gossip) ExpectJoins(n int) (many bool) {
+	if many = n > burstJoins; many {
+		g.starvation.massStart.noteJoins(time.Now(), n)
+		g.starvation.watch()
+	}
+	return many
+}
+
+// InMassStart reports whether gossip leaves joins to exchanges of state.
+func (g *Gossip) InMassStart() bool { return g.starvation.massStart.active(time.Now()) }
+
+// audience wraps the number of members from which a queue of joins derives its retransmissions.
+func (g *Gossip) audience(members func() int) func() int {
+	return func() int {
+		// Serf agents depend on gossip: they exchange state only every few minutes.
+		if others, extended := g.peerList.size(); others == extended && g.starvation.massStart.sendsOnce(time.Now()) {
+			return 0
+		}
+		return members()
+	}
+}

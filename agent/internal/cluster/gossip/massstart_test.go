@@ -1,0 +1,114 @@
+package gossip_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const slightlyLate = 15 * time.Millisecond
+
+// runLate lets time pass in which the timers of all agents are late.
+func (c *cluster) runLate(late, span time.Duration) {
+	for range span / time.Second {
+		for _, nd := range c.nodes {
+			nd.gossip.Late(late)
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func TestMassStartBeginsAndEnds(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		saved      int
+		late       time.Duration
+		joinsGoOn  bool
+		from, till time.Duration // when it ends
+	}{
+		"on time":           {saved: 200},
+		"a small cluster":   {saved: 30, late: slightlyLate},
+		"the joins end":     {saved: 200, late: slightlyLate, from: 20 * time.Second, till: 25 * time.Second},
+		"joins without end": {saved: 200, late: slightlyLate, joinsGoOn: true, from: 2 * time.Minute, till: 130 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, 1, "lan")
+				defer c.stop()
+				g := c.nodes[0].gossip
+				g.ExpectJoins(tt.saved)
+				var lasted time.Duration
+				for c.runLate(tt.late, time.Second); g.InMassStart() && lasted <= tt.till; c.runLate(tt.late, time.Second) {
+					if lasted += time.Second; tt.joinsGoOn && lasted%(10*time.Second) == 0 {
+						c.start(len(c.nodes), "lan")
+					}
+				}
+				if lasted < tt.from || lasted > tt.till {
+					t.Errorf("lasted %v, want %v to %v", lasted, tt.from, tt.till)
+				}
+				if c.runLate(0, 12*time.Second); g.Slowdown() != 1 {
+					t.Errorf("the slowdown is still %d", g.Slowdown())
+				}
+			})
+		})
+	}
+}
+
+func TestMassStartSendsLess(t *testing.T) {
+	t.Parallel()
+	sent := func(late time.Duration) (during, after int) {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 50, "lan")
+			defer c.stop()
+			for _, nd := range c.nodes {
+				nd.gossip.Exchange("n000", addr(0).String())
+			}
+			count := func(late, span time.Duration) int {
+				before := c.net.Counters().Packets
+				c.runLate(late, span)
+				return int(c.net.Counters().Packets - before)
+			}
+			during = count(late, 10*time.Second)
+			count(0, 15*time.Second)
+			after = count(0, 10*time.Second)
+		})
+		return during, after
+	}
+	usual, idle := sent(0)
+	during, after := sent(slightlyLate)
+	t.Logf("packets: %d and then %d on time, %d and then %d if late", usual, idle, during, after)
+	if 3*during > usual || 10*after < 9*idle {
+		t.Error("want at most a third, and then the usual probes")
+	}
+}
+
+// A mass start delays joins, but no failure.
+func TestMassStartSpreadsFailures(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n = 12
+		c := startCluster(t, n, "lan")
+		defer c.stop()
+		c.converge()
+		for _, nd := range c.nodes {
+			nd.gossip.ExpectJoins(200)
+		}
+		c.runLate(slightlyLate, 5*time.Second)
+		markFailed := func(g *gossip.Gossip, name string) {
+			incarnation, _ := g.Incarnation(name)
+			g.MarkFailed(name, incarnation, "its host refuses")
+		}
+		_ = c.nodes[n-1].gossip.Stop()
+		markFailed(c.nodes[0].gossip, "n011")
+		c.runLate(slightlyLate, 3*time.Second)
+		for i, nd := range c.nodes[:n-1] {
+			if failed := nd.count(view.StatusFailed); failed != 1 || !nd.gossip.InMassStart() {
+				t.Errorf("member %d lists %d as failed; in a mass start: %t", i, failed, nd.gossip.InMassStart())
+			}
+		}
+	})
+}
