@@ -173,6 +173,8 @@ type Local struct {
 	Failover    []api.FailoverCheck
 	Credentials []api.Finding // about the tokens and certificates of this agent
 	KeyringFile error         // why a restart would change or lose the gossip key
+
+	Balancers []api.Finding // about the load balancers of the cluster
 }
 
 // Examine returns the findings about one member.
@@ -385,7 +387,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Check: checkSeeds, Level: level,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
-			Remedy: "check those hosts and the firewall, then run `gossip join`; in -join and -retry-join, replace hosts that no longer exist by members that run",
+			Remedy: "check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join",
 		})
 	}
 	if l.SeedsGone && len(l.SilentSeeds)+len(l.Seeds) == 0 {
@@ -394,7 +396,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "give boot scripts a new invitation from `gossip invite`, and this host live members in retry_join",
 		})
 	}
-	found = append(found, l.Host.shortages()...)
+	found = slices.Concat(found, l.Balancers, l.Host.shortages())
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}

@@ -301,6 +301,8 @@ type question struct {
 	Serving  bool                  `json:"serving,omitempty"`
 	// Count asks for counters instead. Its answer is a list of counts.
 	Count bool `json:"count,omitempty"`
+	// Presence only asks which processes are gone. It has no Service, so earlier releases reject it.
+	Presence bool `json:"presence,omitempty"`
 	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
 	Brief bool `json:"brief,omitempty"`
 	// Entries are sent to an agent that has missed their push.
@@ -321,8 +323,11 @@ type answer struct {
 // Answer is the handler of peer.KindBalancer.
 func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q question
-	if json.Unmarshal(body, &q) != nil || q.Service == "" {
+	if json.Unmarshal(body, &q) != nil || q.Service == "" && !q.Presence {
 		return nil, errors.New("invalid question")
+	}
+	if q.Presence {
+		return json.Marshal(b.presence())
 	}
 	if q.Count {
 		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true}))
@@ -350,8 +355,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	lost := true
 	for _, key := range b.remembered(q) {
 		if d, gone := b.absence(key); gone {
-			_, name := splitKey(key)
-			text := fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
+			text := absenceText(key, d)
 			if brief || d < blockTime {
 				blocked, lost = append(blocked, text), lost && d >= returnTime
 			} else {

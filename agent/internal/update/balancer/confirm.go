@@ -107,8 +107,7 @@ func enumerate(clauses []string) string {
 }
 
 func unconfirmed(member, why string) string {
-	return fmt.Sprintf("load balancer on %s: %s; start its agent and gossip-lbsync, or run 'gossip service forget-balancer %[1]s' if it is gone for good",
-		member, printable(why))
+	return fmt.Sprintf("load balancer on %s: %s; %s", member, printable(why), absenceRemedy(member))
 }
 
 // wait is the state of await for one member.
