@@ -23,6 +23,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
+	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
@@ -151,6 +152,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		if err := (config.Errors{measure.Validate(), p.agent.Check(ctx)}); cmp.Or(err...) != nil {
 			return p.refuse(err)
 		}
+		p.warnUnreadable(cfg, files)
 		p.say("The configuration is valid")
 		return nil
 	}
@@ -181,6 +183,16 @@ func (p *process) listFiles(files []config.File) {
 			p.say("Skipped %s: %s", quoted(clean(f.Path)), f.Skipped)
 		}
 	}
+}
+
+func (p *process) warnUnreadable(cfg config.Config, files []config.File) {
+	paths := []string{cfg.InvitationFile, cfg.KeyringFile, cfg.TokensFile}
+	for _, f := range files {
+		if f.Skipped == "" {
+			paths = append(paths, f.Path)
+		}
+	}
+	p.warnAbout(setup.Unreadable(paths))
 }
 
 // refuse reports each error of a configuration on its own line. It returns the last one.

@@ -112,17 +112,19 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 			o := kvWriteFlags(fs)
 			protect := fs.Bool("protect", false, "let only rollouts change the key from now on, as 'gossip kv protect' does")
 			return func(ctx context.Context, args []string) error {
+				if err := checkWait(*o.wait, append(args, "")[0], "key"); err != nil {
+					return err
+				}
 				if len(args) == 0 || len(args) > 2 {
 					return usagef("give a key and a value, @FILE, or -")
-				}
-				if err := checkWait(*o.wait, args[0], "key"); err != nil {
-					return err
 				}
 				value, err := c.readValue(append(args, "")[1])
 				if err != nil {
 					return err
 				}
-				if len(args) == 1 && redirected(c.stdin) { // reading it would take the input of a loop
+				if len(args) == 1 && strings.Contains(args[0], "=") {
+					c.warnf("the key is %q, and its value is empty; put a space between the key and the value", args[0])
+				} else if len(args) == 1 && redirected(c.stdin) { // reading it would take the input of a loop
 					c.warnf("the value is empty, because standard input is read only with -, as in 'gossip kv put %s -'", phrase.Argument(args[0], "KEY"))
 				}
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
@@ -273,8 +275,12 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 			wait = 0 // members with the candidate would never confirm this value
 		}
 	case len(resp.Entries) == 0 && !write.Prefix:
+		if strings.HasSuffix(write.Key, "/") {
+			c.notef("to delete all keys that begin with %q, add -recursive", write.Key)
+		}
 		return resp, "", c.noKey(ctx, cl, write.Key)
 	case write.Prefix:
+		c.warnOfNeighbours(write.Key, resp.Entries)
 		text = fmt.Sprintf("Deleted %d entries\n", len(resp.Entries))
 	case write.Delete:
 		text = fmt.Sprintf("Deleted %s\n", clean(write.Key))
@@ -308,6 +314,21 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 	return status, text + c.kvStatusText(req.Key, status), err
 }
 
+// warnOfNeighbours names the deleted keys that a user who meant a folder does not expect: the prefix
+// app also matches app2/a.
+func (c *cli) warnOfNeighbours(prefix string, deleted []api.Entry) {
+	folder := strings.TrimSuffix(prefix, "/") + "/"
+	var others []string
+	for _, e := range deleted {
+		if !strings.HasPrefix(e.Key+"/", folder) {
+			others = append(others, clean(e.Key))
+		}
+	}
+	if len(others) > 0 && len(others) < len(deleted) {
+		c.warnf("keys outside %q were deleted, too: %s; 'gossip kv rollback KEY' restores one", folder, strings.Join(others, ", "))
+	}
+}
+
 func replacedText(now *api.Entry) string {
 	if now == nil {
 		return "The entry has disappeared from this agent while waiting\n"
@@ -324,7 +345,7 @@ func kvRemoveCommand() *command {
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			o := kvWriteFlags(fs)
-			recursive := fs.Bool("recursive", false, "delete all keys that begin with KEY")
+			recursive := fs.Bool("recursive", false, "delete all keys that begin with KEY; for a folder, end KEY with /")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" { // an unset variable of a script would delete everything
 					return usagef("name one key")

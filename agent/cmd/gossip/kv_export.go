@@ -59,6 +59,9 @@ func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, st
 		}
 		return failed("Error reading entries", err)
 	}
+	if len(entries) == 0 && prefix != "" {
+		c.notef("no key begins with %q", prefix)
+	}
 	c.protectOutput()
 	if err := export.Write(c.stdout, slices.Values(entries)); err != nil {
 		return failed("Error writing the export", err)

@@ -99,8 +99,12 @@ seconds.`,
 					return usagef("a node name must be specified to force leave")
 				}
 				return r.run(ctx, "Error force leaving", func(cl *client.Client) (any, string, error) {
-					if _, err := findMember(ctx, cl, args[0]); err != nil {
+					m, err := findMember(ctx, cl, args[0])
+					if err != nil {
 						return nil, "", err
+					}
+					if m.Status == api.StatusAlive && c.terminal { // scripts get Serf's output
+						c.notef("%q is alive, and will rejoin; to remove it, run 'gossip leave' on its host", m.Name)
 					}
 					return map[string]any{"node": args[0], "pruned": *prune}, "", cl.ForceLeave(ctx, args[0], *prune)
 				})

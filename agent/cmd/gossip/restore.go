@@ -168,6 +168,7 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *r.force}); err != nil {
 			return failed("Error founding the cluster", err)
 		}
+		r.notef("the backup lacks the services and tags that were set at run time; set them again on each host, and join the hosts of load balancers last")
 	}
 	if plan.agent.Volatile {
 		r.warnAbout([]string{"this agent has no data_dir, so it has the entries only in memory"})

@@ -95,7 +95,7 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	case err == nil:
 		return cl, nil
 	case errors.Is(err, client.ErrAuth):
-		err = withAuthHint(err)
+		err = withAuthHint(err, cfg)
 	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
@@ -126,14 +126,17 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 	defer func() { _ = cl.Close() }() // nothing is left unsaid
 	err = f(cl)
 	if errors.Is(err, client.ErrAuth) {
-		return withAuthHint(err)
+		return withAuthHint(err, cfg)
 	}
 	return err
 }
 
-func withAuthHint(err error) error {
-	return fmt.Errorf("%w (give a token whose level and scope allow this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH; "+
-		"if the agent has admin_group, use a member of that group)", err)
+func withAuthHint(err error, cfg client.Config) error {
+	hint := "give a token whose level and scope allow this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
+	if cfg.AuthKey == "" {
+		hint = "if the agent has admin_group, use sudo, or join that group and log in again; otherwise " + hint
+	}
+	return fmt.Errorf("%w (%s)", err, hint)
 }
 
 // noteScope prints a note if a list lacks the "services" or "keys" outside the scope of the token.

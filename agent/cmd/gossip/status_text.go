@@ -149,7 +149,7 @@ func deployedText(d deployedValue, now time.Time) string {
 		parts = append(parts, "written for all members "+agoText(now.Sub(d.Time)))
 	}
 	if d.Later != nil {
-		parts = append(parts, "next value: "+string(d.Later.State))
+		parts = append(parts, "later rollout: "+string(d.Later.State))
 	}
 	return clean(strings.Join(parts, "; "))
 }

@@ -92,6 +92,9 @@ func checkSettings(h host, inv invitation.Invitation, opts Options) error {
 func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts Options) error {
 	const move = "add -move: the host then leaves its cluster, and keeps a copy of its entries"
 	switch {
+	case name == "" && inv.Cluster != "":
+		return errors.New("an agent has run on this host already, alone or in a cluster without a name. " +
+			"If its service was only started too early, or to change the cluster, " + move)
 	case opts.Found:
 		return fmt.Errorf("this host belongs to %s already, and 'gossip invite' invites others to it. To found a new one, %s", describe(name), move)
 	case sameStore && name == inv.Cluster:

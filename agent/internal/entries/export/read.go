@@ -81,7 +81,7 @@ func (p *parser) list() ([]api.Entry, error) {
 		return nil, errors.New("the input is empty; an export without entries is []")
 	}
 	if t, err := p.token(); err != nil || t != json.Delim('[') {
-		return nil, errors.New("the input is not the output of 'kv export', which begins with [")
+		return nil, errors.New("the input is not the output of 'kv export', which begins with [; for a backup, use 'gossip restore'")
 	}
 	var entries []api.Entry
 	for p.dec.More() {
