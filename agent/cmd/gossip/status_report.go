@@ -368,6 +368,8 @@ func (r *statusReport) addAgent(f statusFacts) {
 		case finding.Level == api.LevelOK:
 		case same >= 0 && r.Attention[same].Check == checkReady: // the doctor has the better remedy
 			r.Attention[same].Text, r.Attention[same].Remedy = "this agent is not ready: "+finding.Text, finding.Remedy
+		case finding.Check == "balancers": // it names its own member
+			r.add(finding)
 		case same < 0 && finding.Check != "view" && finding.Check != checkReady:
 			finding.Text = r.Cluster.Agent + ": " + finding.Text
 			r.add(finding)
