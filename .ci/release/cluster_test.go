@@ -22,7 +22,9 @@ func testGuide(t *testing.T, dir string) {
 		name string
 		run  func()
 	}{
-		{"tutorial", c.tutorial}, {"again", c.again}, {"upgrade", c.upgrade}, {"encryption", c.encryption}, {"permissions", c.permissions},
+		{"tutorial", c.tutorial}, {"again", c.again}, {"upgrade", c.upgrade},
+		{"rejected settings", c.rejectedSettings}, {"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
+		{"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
@@ -92,7 +94,7 @@ func (c *cluster) upgrade() {
 		runs(rollback)
 		c.run(web2, "sudo install -m 600 /dev/null /etc/gossip/agent.d/unreadable.hcl")
 		install, _, _ := strings.Cut(c.script("upgrade", upgrade), "\n")
-		c.await(web2, "! "+install, "the old one keeps running")
+		c.await(web2, "! "+install, "unreadable.hcl")
 		runs(rollback)
 		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
 		c.follow("upgrade", upgrade, web2)
@@ -223,6 +225,7 @@ func (c *cluster) replace() {
 	c.await(edge, "gossip members -status failed", web1)
 	c.follow("install", "purge", web1)
 	c.follow("hosts", "force-leave", edge)
+	c.run(web1, "sudo userdel gossip; getent group gossip") // the group has an operator, so it stays
 	c.follow("install", "apt install", web1)
 	c.rebuild()
 	c.follow("tutorial", "usermod", web1)
@@ -259,9 +262,10 @@ func (c *cluster) purge() {
 	c.follow("install", "purge", edge)
 	c.await(web1, "gossip members -status left", edge)
 	if left := c.run(edge, `sudo find /etc /usr /var -name '*gossip*' ! -path '/usr/local/*'
-		grep gossip /etc/passwd /etc/group /proc/[0-9]*/comm /proc/net/dev -s || true`); left != "" {
+		grep gossip /proc/[0-9]*/comm /proc/net/dev -s || true`); left != "" {
 		c.Errorf("after the purge, edge still has:\n%s", left)
 	}
+	c.run(edge, "sudo userdel gossip; sudo groupdel -f gossip || true") // the purge keeps the user
 	c.withoutPackage()
 
 	c.run(web2, "gossip leave; sudo systemctl disable gossip")

@@ -1,0 +1,56 @@
+package main
+
+import "fmt"
+
+// installBoth returns a command that installs both packages.
+func (c *cluster) installBoth() string {
+	return fmt.Sprintf("sudo apt install ./gossip{,-lbsync}_%s_amd64.deb", packageVersions(c.T, "tutorial")[0])
+}
+
+// rejectedSettings upgrades gossip-lbsync while its settings have a mistake.
+func (c *cluster) rejectedSettings() {
+	const process = "systemctl show -p InvocationID -p ActiveState gossip-lbsync"
+	before := c.run(edge, process)
+	c.run(edge, "echo 'mistake = 1' | sudo tee -a /etc/gossip/lbsync.hcl")
+	c.await(edge, "! "+c.installBoth()+" --reinstall", "mistake")
+	c.await(edge, process, before)
+	c.run(edge, "sudo sed -i /^mistake/d /etc/gossip/lbsync.hcl; "+c.installBoth())
+	if c.run(edge, process) == before {
+		c.Error("the upgrade has not restarted gossip-lbsync")
+	}
+}
+
+// reinstall removes the packages and installs them again. Each unit must return to its state.
+func (c *cluster) reinstall() {
+	const (
+		remove = "sudo apt remove gossip gossip-lbsync"
+		units  = "gossip gossip-dns gossip-lbsync"
+		states = "systemctl show -p ActiveState -p UnitFileState " + units
+	)
+	before := c.run(edge, states)
+	c.run(edge, remove)
+	c.run(web1, "gossip service update web -- true") // does not wait for edge
+	c.run(edge, c.installBoth())
+	c.await(edge, states, before)
+
+	before = c.run(edge, "sudo systemctl stop gossip-lbsync gossip; sudo systemctl -q disable gossip; "+states)
+	c.run(edge, remove+"; "+c.installBoth())
+	c.await(edge, states, before)
+	c.run(edge, "sudo systemctl enable --now "+units)
+	c.healthy()
+}
+
+// agentAsRoot starts the service after root has run the agent by hand. Files outside of the data
+// directory must keep their owner.
+func (c *cluster) agentAsRoot() {
+	c.run(edge, `sudo systemctl stop gossip
+		sudo systemd-run -u by-hand -p Type=notify gossip agent -config-dir /etc/gossip/agent.d
+		gossip tags -set by=hand; sudo systemctl stop by-hand
+		sudo mkdir /var/outside; sudo touch /var/outside/{a,b}
+		sudo ln -s /var/outside /var/lib/gossip/soft; sudo ln /var/outside/b /var/lib/gossip/hard
+		sudo systemctl start gossip`)
+	c.await(edge, "stat -c %U /var/outside{,/a,/b}", "root root root")
+	c.await(edge, "gossip members edge", "by=hand")
+	c.run(edge, "gossip tags -delete by; sudo rm /var/lib/gossip/{soft,hard}")
+	c.healthy()
+}
