@@ -199,7 +199,7 @@ func (c *cluster) troubleshooting() {
 	c.await(edge, "gossip service ls -all db", "drain")
 	c.run(edge, "gossip tags -delete svc:db -delete role")
 	c.await(edge, "! "+c.script(page, "deploy broken"), "exit status 3")
-	c.run(edge, `payload=-1; gossip event -- deploy "$payload"`)
+	c.run(edge, `payload=-1; gossip event -- purge "$payload"`)
 	c.follow(page, "gossip-lbsync why", edge)
 	c.await(web1, "gossip why web-2; gossip why -all web-2; gossip service undamp web-2; gossip members -detailed; gossip rtt web-2", "rtt")
 	c.await(web1, "timeout 0.5 gossip monitor -log-level debug || true", "[INFO]")
