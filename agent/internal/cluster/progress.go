@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -107,4 +109,21 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 	alone := (p.contacted && p.seeded || resumes) && !p.refused && !now.Before(p.waitUntil)
 	p.synced = p.synced || found || alone
 	return p
+}
+
+// ListMissing lists the members of the last run as failed that are not back. After a power cut no other
+// member knows them, so DNS would deny their names and services.
+func (c *Cluster) ListMissing(ctx context.Context) error {
+	var names []string
+	for _, m := range c.saved() {
+		if !c.hasDeparted(m.name) {
+			names = append(names, m.name)
+		}
+	}
+	if len(names) == 0 || c.progress().withheld {
+		return nil
+	}
+	slices.Sort(names)
+	c.listUnseen(names)
+	return c.core.Sync(ctx)
 }

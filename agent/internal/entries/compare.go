@@ -15,6 +15,7 @@ import (
 var (
 	ErrOtherStore = errors.New("the member has another store")
 	ErrStarting   = errors.New("the member, or this agent, has not compared its store with that of its cluster yet")
+	ErrSlow       = errors.New("the entries of the member arrive slowly")
 )
 
 // Compared is the result of a comparison with a member.
@@ -27,14 +28,49 @@ type Compared struct {
 // both stores. Its error is ErrOtherStore if the member lacks the ID.
 func (rep *Replicator) CompareAll(ctx context.Context, member, id string) (Compared, error) {
 	c := rep.connect(ctx, member)
-	ask := c.askIn(id)
+	ask, first := c.askIn(id), true
 	return rep.compare(c, kv.AllEntries, func(question []byte) ([]byte, error) {
 		answer, err := ask(question)
 		if err == nil {
 			rep.admission.Share()
 		}
+		if first && err == nil && !rep.complete.Load() && kv.DiffersFromComplete(answer) {
+			time.AfterFunc(behindTime, rep.fallBehind)
+		}
+		first = false
 		return answer, err
 	})
+}
+
+// behindTime is how long a founder stays ready while it fetches from a complete store. That of its own
+// first member differs little, and must not interrupt its answers.
+const behindTime = time.Second
+
+func (rep *Replicator) fallBehind() {
+	if !rep.complete.Load() && rep.life.Err() == nil && !rep.behind.Swap(true) {
+		rep.cfg.View.Reassess()
+	}
+}
+
+// Behind reports whether the first transfer from a complete store has begun, and is slow or was interrupted.
+func (rep *Replicator) Behind() bool { return rep.behind.Load() && !rep.complete.Load() }
+
+// An answer is slow if it has at least slowSize bytes, and has taken at least slowTime.
+const slowSize, slowTime = 256 << 10, 2 * time.Second
+
+// untilSlow ends a comparison with ErrSlow after a slow answer. The next one continues
+// with another member, which helps if the slow link is that of this member.
+func untilSlow(ask kv.Ask) kv.Ask {
+	slow := false
+	return func(question []byte) ([]byte, error) {
+		if slow {
+			return nil, ErrSlow
+		}
+		began := time.Now()
+		answer, err := ask(question)
+		slow = len(answer) >= slowSize && time.Since(began) >= slowTime
+		return answer, err
+	}
 }
 
 // ComparePublic is CompareAll for the entries that agents write for themselves, which need no ID.
@@ -48,19 +84,23 @@ const longComparison = 4
 
 // compare returns when the followers have the result.
 func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compared, error) {
+	if !rep.patient.Load() {
+		ask = untilSlow(ask)
+	}
 	blank, questions := rep.kv.Blank(), 0
 	synced := func() bool { return rep.cfg.View.Load().Confidence.Synced }
 	result, err := rep.kv.Compare(rep.cfg.Now(), scope, func(question []byte) ([]byte, error) {
-		if questions++; questions == longComparison && !synced() {
+		if questions++; questions >= longComparison && !synced() {
 			rep.followers.loading.Store(true)
 		}
 		return ask(question)
 	})
 	rep.followers.loading.Store(false)
+	rep.patient.Store(errors.Is(err, ErrSlow) && (len(result.New) == 0 || result.Rejected > 0))
 	gained := rep.merged(c.member, result.Merged)
 	rep.compared(gained)
 	if blank && !rep.kv.Blank() && synced() { // the first write of a cluster, whose push was not taken
-		rep.Spread(slices.DeleteFunc(gained, func(e *kv.Entry) bool { return kv.Public(e.Key) || kv.IsID(e.Key) })...)
+		rep.Spread(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return kv.Public(e.Key) || kv.IsID(e.Key) })...)
 	}
 	rep.followers.catchUp()
 	return Compared{result, c.noUDP}, err

@@ -31,6 +31,8 @@ type Replicator struct {
 	// See SetProgress.
 	complete atomic.Bool
 	lack     atomic.Pointer[error]
+	behind   atomic.Bool // see Behind
+	patient  atomic.Bool // the next comparison would get the same slow answer, so it must not end there
 
 	mu       sync.Mutex
 	fetching map[string]kv.Version

@@ -138,6 +138,9 @@ func (s *Sync) compare(member string) (c entries.Compared, err error) {
 	}
 	if err == nil && s.completes(member, c.Compared) { // that member may have known no others when this agent met it
 		err = s.cfg.Cluster.FetchMembers(s.life, member)
+		if err == nil && s.admission.Phase() == kv.Settled { // in a conflict, they may be of another cluster
+			err = s.cfg.Cluster.ListMissing(s.life)
+		}
 	}
 	if err == nil && c.Partial {
 		err = s.checkSource(member)
@@ -199,6 +202,8 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	stalled, unchanged := r.stalled, complete && errors.Is(lack, r.lack())
 	s.mu.Unlock()
 	switch {
+	case stalled && !was && errors.Is(err, entries.ErrSlow):
+		s.log.Warn(slowEvidence, "member", member)
 	case stalled && !was:
 		s.log.Error(stalledEvidence+"; run 'gossip doctor'", "member", member, "err", err)
 	case was && !stalled:

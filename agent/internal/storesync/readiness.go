@@ -23,6 +23,7 @@ const (
 
 	loadingEvidence = "it is still fetching entries and services"
 	stalledEvidence = "it cannot compare entries and services with members that are alive"
+	slowEvidence    = "it is still fetching entries and services, which arrive slowly"
 )
 
 // readiness decides whether the store has the entries of its cluster. It is pure.
@@ -43,6 +44,7 @@ type readiness struct {
 	seen      map[string]time.Time // until complete: when a member was last alive
 	onlySeeds time.Time            // since when only a join is missing
 	conflict  bool                 // only services are fetched, and those of failed members get no traffic
+	behind    bool                 // see entries.Replicator.Behind
 	full      bool                 // entries of other members did not fit
 	// partialSource means that the entries are from a member that lacks some for want of space.
 	partialSource bool
@@ -50,6 +52,10 @@ type readiness struct {
 	failed  map[string]bool // the members that were tried since the last success
 	since   time.Time       // of the first of these failures
 	stalled bool
+	slow    bool // the last comparison has ended with entries.ErrSlow
+	// outdated means that such a comparison has brought services of third members, so the fault is not
+	// that of its source. It lasts until a comparison succeeds.
+	outdated bool
 }
 
 func newReadiness(self string) readiness {
@@ -96,6 +102,7 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
+		r.outdated = false
 		r.full = c.Rejected > 0 || r.full && c.Partial && crowded
 		if !c.Partial {
 			r.partialSource = false
@@ -107,7 +114,10 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		}
 		r.failed[member] = true
 	}
-	r.stalled = r.manyFail(members) && now.Sub(r.since) >= stallTime
+	if r.slow = errors.Is(err, entries.ErrSlow); r.slow && r.complete && !r.outdated {
+		r.outdated = slices.ContainsFunc(c.New, func(e *kv.Entry) bool { return kv.Public(e.Key) && e.Writer != member })
+	}
+	r.stalled = r.manyFail(members) && (r.outdated || now.Sub(r.since) >= stallTime)
 }
 
 // manyFail reports whether the failures are probably this agent's fault. It forgets those with
@@ -126,7 +136,7 @@ func (r *readiness) manyFail(members []*view.Member) bool {
 		}
 	}
 	r.failed = failed
-	return peers > 0 && len(failed) >= min(peers, stallMembers)
+	return len(failed) > 0 && (r.outdated || len(failed) >= min(peers, stallMembers))
 }
 
 // next returns a member whose entries are missing, if possible one that was not tried yet.
@@ -149,7 +159,9 @@ func (r *readiness) next(snap *view.Snapshot) (member string, untried bool) {
 // review adds the waits of the store to a confidence. While refused, only a complete store makes this one complete.
 func (r *readiness) review(now time.Time, members []*view.Member, joining, refused bool, c *view.Confidence) {
 	r.stalled = r.manyFail(members) && r.stalled
-	if r.stalled {
+	if r.stalled && r.slow {
+		c.Await(view.WaitComparison, slowEvidence)
+	} else if r.stalled {
 		c.Await(view.WaitComparison, stalledEvidence)
 	}
 	if lack := r.lack(); lack != nil {
@@ -180,6 +192,8 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 		r.finish()
 	case missing > 0 && joining || !r.founder:
 		r.founder = false
+		c.Await(view.WaitEntries, loadingEvidence)
+	case missing > 0 && peers > 0 && r.behind:
 		c.Await(view.WaitEntries, loadingEvidence)
 	}
 }

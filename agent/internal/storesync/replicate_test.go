@@ -100,6 +100,8 @@ func (a *agent) pick() *agent {
 	return a.agents[(a.index+1+a.random.IntN(len(a.agents)-1))%len(a.agents)]
 }
 
+func (a *agent) ListMissing(context.Context) error { return nil }
+
 func (a *agent) FetchMembers(context.Context, string) error { return nil }
 
 func (a *agent) Settings() (name string, keys [][]byte, seeds []string, self string) {

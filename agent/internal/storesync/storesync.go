@@ -20,7 +20,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Cluster is the membership; see package cluster. Its methods do not block, except the last three.
+// Cluster is the membership; see package cluster. Its methods do not block, except the last four.
 type Cluster interface {
 	// Settings returns the cluster name, the gossip keys, the sorted seeds, and the agent's own address.
 	Settings() (name string, keys [][]byte, seeds []string, self string)
@@ -45,6 +45,8 @@ type Cluster interface {
 	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 	// FetchMembers returns when the view has the live members that a member knows.
 	FetchMembers(ctx context.Context, member string) error
+	// ListMissing returns when the view has the members of the last run, as failed if they are not back.
+	ListMissing(ctx context.Context) error
 }
 
 // Config sets up a Sync.
@@ -123,7 +125,7 @@ func (s *Sync) Identity() *Identity { return s.identity }
 func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 	joining, refused, conflict := s.cfg.Cluster.Joining(), s.cfg.Cluster.Refused(), s.admission.Conflict()
 	s.mu.Lock()
-	s.readiness.conflict = conflict != nil
+	s.readiness.conflict, s.readiness.behind = conflict != nil, s.replicator.Behind()
 	s.readiness.review(time.Now(), members, joining, refused, c)
 	s.publishProgress()
 	s.mu.Unlock()

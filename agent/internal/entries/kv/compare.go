@@ -269,8 +269,7 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 		return c, err
 	}
 	d := decoder{rest: answer}
-	equal, since, expired := d.take(1), d.time(), Version(d.uint64())
-	c.Partial = len(d.rest) > 0 && d.take(1)[0]&1 != 0
+	c, since, expired := d.digestAnswer()
 	w := d.peerPresence(now, expired)
 	if w.Since = since; d.bad {
 		return c, ErrDamaged
@@ -278,7 +277,7 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	if scope == PublicEntries {
 		w = peerPresence{earlier: w.earlier}
 	}
-	if c.Equal = equal[0] == 1; !c.Equal {
+	if !c.Equal {
 		err = s.fetch(now, scope, w, ask, &c)
 	}
 	if err != nil || scope == PublicEntries {
@@ -291,6 +290,21 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 		s.synced(now, w)
 	}
 	return c, nil
+}
+
+// digestAnswer reads the start of the answer to askDigest.
+func (d *decoder) digestAnswer() (c Compared, since time.Time, expired Version) {
+	equal, since, expired := d.take(1), d.time(), Version(d.uint64())
+	c.Equal, c.Partial = !d.bad && equal[0] == 1, len(d.rest) > 0 && d.take(1)[0]&1 != 0
+	return c, since, expired
+}
+
+// DiffersFromComplete reports whether the first answer of a comparison is from a complete store with
+// other entries.
+func DiffersFromComplete(answer []byte) bool {
+	d := decoder{rest: answer}
+	c, _, _ := d.digestAnswer()
+	return !d.bad && !c.Equal && !c.Partial
 }
 
 // fetch takes over the entries that differ, and drops those that were deleted without a trace.
