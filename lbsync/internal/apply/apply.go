@@ -14,7 +14,7 @@
 // The record identifies the files that the load balancer has loaded, and the process that loaded
 // them. So the next pass repeats a reload that failed or was interrupted, and detects a restart or
 // reload by another program. If a load balancer can only be restarted and the restart fails, it is
-// started with the old files.
+// started with the old files. If the disk is slow, step 6 does not wait for the others (disk.go).
 package apply
 
 import (
@@ -77,6 +77,9 @@ type Updater struct {
 	now     func() time.Time
 	// restored means that the last reload failed, and that the old files are back.
 	restored bool
+	// running is the hash of the structure that the load balancer has loaded; empty if unknown.
+	running  string
+	slowDisk func(time.Duration, RuntimeUpdate) // may be nil
 }
 
 // New returns the updater of a target.
@@ -182,7 +185,8 @@ type pass struct {
 	actual   adapter.Actual
 	readErr  error
 	loaded   loaded
-	unsaved  bool // rec was changed and not saved
+	unsaved  bool          // rec was changed and not saved
+	waited   time.Duration // for the disk
 	res      Result
 }
 
@@ -191,17 +195,14 @@ type loaded struct{ bytes, structure string }
 
 func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error) {
 	p := &pass{t: t, pools: pools}
-	var err error
-	if p.rec, err = t.store.Target(t.ID()); err != nil {
-		return nil, t.fail(StageState, err)
-	}
-	if p.old, err = t.read(); err != nil {
-		return nil, t.fail(StageWrite, err)
+	err := p.onDisk(p.load)
+	if err != nil {
+		return nil, err
 	}
 	if a, ok := t.adapter.(adapter.Adopter); ok && (len(p.rec.Written) == 0 || p.foreign()) {
-		a.Adopt(ctx, asText(p.old), pools)
+		a.Adopt(ctx, asText(p.old), p.pools)
 	}
-	if p.rendered, err = t.adapter.Render(pools); err != nil {
+	if p.rendered, err = t.adapter.Render(p.pools); err != nil {
 		return nil, t.fail(StageRender, err)
 	}
 	p.res.Hash = hashAll(p.rendered.Files)
@@ -211,7 +212,21 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 		p.res.Unseen = p.readErr.Error()
 	}
 	p.loaded = p.known()
+	if t.running = p.loaded.structure; p.foreign() {
+		t.running = ""
+	}
 	return p, nil
+}
+
+// load reads the record and the files.
+func (p *pass) load() (err error) {
+	if p.rec, err = p.t.store.Target(p.t.ID()); err != nil {
+		return p.t.fail(StageState, err)
+	}
+	if p.old, err = p.t.read(); err != nil {
+		return p.t.fail(StageWrite, err)
+	}
+	return nil
 }
 
 // look reads the state of the load balancer.
@@ -388,7 +403,7 @@ func (p *pass) remains(plan adapter.Plan) {
 func (p *pass) verified() error {
 	want := p.rec
 	want.Loaded, want.LoadedStructure = p.res.Hash, p.structure()
-	want.Fallback, p.t.restored = false, false
+	want.Fallback, p.t.restored, p.t.running = false, false, p.structure()
 	want.Services = p.t.cfg.Services
 	if p.readErr == nil {
 		want.Instance, want.SeenAfterWrite = p.actual.Instance, p.actual.Instance != ""
@@ -405,7 +420,7 @@ func (p *pass) verified() error {
 
 func (p *pass) save() error {
 	p.unsaved = false
-	if err := p.t.store.SaveTarget(p.t.ID(), p.rec); err != nil {
+	if err := p.onDisk(func() error { return p.t.store.SaveTarget(p.t.ID(), p.rec) }); err != nil {
 		return p.t.fail(StageState, err)
 	}
 	return nil

@@ -92,7 +92,11 @@ func (p *pass) install(ctx context.Context) error {
 	var paths []string
 	for i, data := range p.rendered.Files {
 		f := t.cfg.Files[i]
-		s, err := atomicfile.Stage(f.Dest, data, options(f))
+		var s *atomicfile.Staged
+		err := p.onDisk(func() (err error) {
+			s, err = atomicfile.Stage(f.Dest, data, options(f))
+			return err
+		})
 		if err != nil {
 			return t.fail(StageWrite, err)
 		}
@@ -109,7 +113,7 @@ func (p *pass) install(ctx context.Context) error {
 		return err
 	}
 	for _, s := range staged {
-		if err := s.Commit(); err != nil {
+		if err := p.onDisk(s.Commit); err != nil {
 			return p.undo(t.fail(StageWrite, err))
 		}
 	}
@@ -191,7 +195,7 @@ func (p *pass) keepFallback() error {
 	if p.rec.Fallback || !p.t.adapter.Traits().Reloads {
 		return nil
 	}
-	if err := p.t.store.SaveFallback(p.t.ID(), p.old); err != nil {
+	if err := p.onDisk(func() error { return p.t.store.SaveFallback(p.t.ID(), p.old) }); err != nil {
 		return p.t.fail(StageState, err)
 	}
 	p.rec.Fallback = true
@@ -200,11 +204,15 @@ func (p *pass) keepFallback() error {
 
 // undo restores the old files and returns the failure.
 func (p *pass) undo(failure error) error {
-	if err := p.t.restore(p.old); err != nil {
+	if err := p.restore(p.old); err != nil {
 		return errors.Join(failure, p.t.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
 	}
 	p.res.RolledBack = true
 	return failure
+}
+
+func (p *pass) restore(files [][]byte) error {
+	return p.onDisk(func() error { return p.t.restore(files) })
 }
 
 func (t *Updater) restore(files [][]byte) error {

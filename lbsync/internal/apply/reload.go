@@ -86,10 +86,11 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 	}
 	// The reload may still succeed later, so the loaded files are unknown.
 	p.rec.Loaded, p.rec.LoadedStructure, p.rec.Instance, p.rec.SeenAfterWrite = "", "", "", false
+	p.t.running = ""
 	if p.rec.Fallback {
 		files, err := p.t.store.Fallback(p.t.ID())
 		if err == nil {
-			err = p.t.restore(files)
+			err = p.restore(files)
 		}
 		if err != nil {
 			failure = errors.Join(failure, p.t.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))

@@ -129,6 +129,10 @@ func ListenTCP(addr string, loop func() *reconcile.Loop, registry prometheus.Gat
 			fail(w, http.StatusServiceUnavailable, errors.New("the main loop has not run for three resync intervals"))
 			return
 		}
+		if err := loop().Stalled(); err != nil {
+			fail(w, http.StatusServiceUnavailable, err)
+			return
+		}
 		_, _ = io.WriteString(w, "ok\n")
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {

@@ -36,6 +36,8 @@ func (*fakeTarget) Read(context.Context) (adapter.Actual, error) {
 	return adapter.Actual{Instance: "7@1"}, nil
 }
 
+func (*fakeTarget) OnSlowDisk(func(time.Duration, apply.RuntimeUpdate)) {}
+
 func (*fakeTarget) Plan(context.Context, adapter.Pools) (apply.Result, error) {
 	return apply.Result{}, nil
 }

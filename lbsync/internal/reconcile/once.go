@@ -129,6 +129,7 @@ const (
 // until the view can be trusted, or in a preview only for a first view. An error means that nothing
 // was done.
 func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Report, error) {
+	defer l.saver.flush()
 	settle := l.cfg.Source.Settle
 	if mode == Preview {
 		settle = 0
@@ -165,6 +166,7 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 
 // saveOnce saves the decisions, and reports what an operator should know.
 func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
+	defer l.saver.flush()
 	for _, st := range statuses {
 		mayBeEmpty := slices.ContainsFunc(l.cfg.Services, func(s config.Service) bool { return s.Name == st.Service.Name && s.Guard.AllowEmpty })
 		if st.Known && len(st.Service.Servers) == 0 && !mayBeEmpty {
@@ -175,8 +177,9 @@ func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 		}
 		l.save(st)
 		if st.AckSpent {
-			if err := l.setOverrides(l.overrides.Spent(st.Service.Name)); err != nil {
-				return err
+			saved := l.setOverrides(l.overrides.Spent(st.Service.Name))
+			if <-saved.done; saved.err != nil {
+				return saved.err
 			}
 		}
 	}

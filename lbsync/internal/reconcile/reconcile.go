@@ -16,6 +16,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
@@ -45,6 +46,7 @@ type Updater interface {
 	Read(ctx context.Context) (adapter.Actual, error)
 	Plan(ctx context.Context, pools adapter.Pools) (apply.Result, error)
 	Apply(ctx context.Context, pools adapter.Pools, permission apply.Permission) (apply.Result, error)
+	OnSlowDisk(func(waited time.Duration, update apply.RuntimeUpdate))
 }
 
 // Permits limits how many load balancers of a group reload at the same time. The error says why
@@ -74,11 +76,13 @@ type Loop struct {
 	lastEntries source.EntryList // guarded by mu
 	hosts       *source.Hosts
 	store       *record.Store
+	saver       saver
 	workers     []*worker
 	log         *slog.Logger
 	metrics     *Metrics
 	permits     Permits
 	dryRun      bool
+	runs        atomic.Bool // Run was called
 	shared      *sharedState
 	woken       chan struct{} // capacity 1; wakes Run for other reasons than a new view
 
@@ -101,6 +105,7 @@ func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
 		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
 		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}, accepted: map[[2]string]time.Time{}}
+	l.saver.write = l.write
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
@@ -138,6 +143,7 @@ const maxPause = 100 * time.Millisecond
 
 // Run follows the members until ctx ends. Failed targets are tried again.
 func (l *Loop) Run(ctx context.Context) {
+	l.runs.Store(true)
 	l.shared.setCommon(l.common)
 	for _, st := range l.decider.Known() { // finish an interrupted update even if the agent is down
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})
@@ -216,9 +222,9 @@ func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 			continue
 		}
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen, caused: st.Caused})
-		l.save(st) // after waking the targets, which need not wait for the disk
+		l.save(st)
 		if st.AckSpent {
-			_ = l.setOverrides(l.overrides.Spent(st.Service.Name)) // logs errors
+			l.setOverrides(l.overrides.Spent(st.Service.Name))
 		}
 	}
 	return again
@@ -232,9 +238,7 @@ func (l *Loop) updateNode(view client.View) {
 		return
 	}
 	l.common.node = node
-	if err := l.store.Save(record.Node, node); err != nil {
-		l.log.Error("cannot save the member of this host", "error", err)
-	}
+	l.saver.save(record.Node, node)
 }
 
 // decide makes a decision with the view, the orders of operators and the state of the load balancers.
@@ -245,9 +249,7 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	l.updateNode(view)
 	failures := l.failures.Update(view, now)
 	if l.failures == nil || !maps.Equal(failures, l.failures) {
-		if err := l.store.Save(record.View, failures); err != nil {
-			l.log.Error("cannot save the times of failures", "error", err)
-		}
+		l.saver.save(record.View, failures)
 	}
 	l.failures = failures
 	distrust, until := source.Trust(view, failures, settle, now)
@@ -272,13 +274,21 @@ func (l *Loop) save(st decide.Status) {
 		return
 	}
 	l.unsaved[name] = false
-	if err := l.store.Save(record.ServicePrefix+name, l.decider.Kept(name)); err != nil {
-		l.log.Error("cannot save the servers", "service", name, "error", err)
+	l.saver.save(record.ServicePrefix+name, l.decider.Kept(name))
+}
+
+// write writes a record for the saver.
+func (l *Loop) write(name string, v any) error {
+	err := l.store.Save(name, v)
+	if err != nil {
+		l.log.Error("cannot save the state; a restart would lose this change", "record", name, "error", err)
 	}
+	return err
 }
 
 // flush saves all services with changes.
 func (l *Loop) flush() {
+	defer l.saver.flush()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, unsaved := range l.unsaved {
@@ -339,15 +349,15 @@ func (l *Loop) Override(o decide.Override) error {
 	case o.Kind == decide.Drain && !o.Ahead:
 		err = l.checkServer(o.Service, o.Member)
 	}
-	if err == nil {
-		err = l.setOverrides(list)
+	if err != nil {
+		l.mu.Unlock()
+		return err
 	}
+	saved := l.setOverrides(list)
 	l.mu.Unlock()
-	if err == nil {
-		l.log.Warn("override", "order", o.String())
-		l.Resync()
-	}
-	return err
+	l.log.Warn("override", "order", o.String())
+	l.Resync()
+	return l.awaitOrder(saved)
 }
 
 // checkAck returns an error if an ack does not name the removals that are held now. Before
@@ -394,24 +404,19 @@ func (l *Loop) Resume(service, member, target string) (int, error) {
 	if n == 0 { // also accept services that are no longer configured
 		err = l.Check(decide.Override{Service: service, Target: target})
 	}
-	if err == nil {
-		err = l.setOverrides(list)
-	}
-	l.mu.Unlock()
 	if err != nil {
+		l.mu.Unlock()
 		return 0, err
 	}
+	saved := l.setOverrides(list)
+	l.mu.Unlock()
 	l.log.Warn("overrides ended", "service", service, "member", member, "target", target, "count", n)
 	l.Resync()
-	return n, nil
+	return n, l.awaitOrder(saved)
 }
 
 // setOverrides replaces and saves the overrides. The caller holds mu.
-func (l *Loop) setOverrides(list decide.OverrideList) error {
+func (l *Loop) setOverrides(list decide.OverrideList) *saving {
 	l.overrides = list
-	if err := l.store.Save(record.Overrides, list); err != nil {
-		l.log.Error("cannot save the overrides; they end with this process", "error", err)
-		return err
-	}
-	return nil
+	return l.saver.save(record.Overrides, list)
 }

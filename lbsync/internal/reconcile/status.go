@@ -154,6 +154,9 @@ func (l *Loop) Status() Status {
 	}
 	for _, w := range l.workers {
 		t := w.snapshot()
+		if t.State == InSync && l.saver.stalled() {
+			t.State, t.Since, t.Error = IOErr, time.Time{}, errDiskStall.Error()
+		}
 		if t.State == InSync && out.Agent.Isolated != "" {
 			t.State, t.Since = Isolated, time.Time{}
 		}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/rate"
@@ -65,6 +66,7 @@ type worker struct {
 	reloads rate.Bucket
 	count   chan struct{} // requests a read of the counters; capacity 1
 	sample  sample        // guarded by loop.mu
+	stalled atomic.Bool   // the pass has waited diskStall for the disk
 
 	mu      sync.Mutex
 	status  TargetStatus
@@ -121,6 +123,10 @@ func (l *Loop) newWorker(t Updater) *worker {
 
 // follow keeps the target in sync until ctx ends.
 func (w *worker) follow(ctx context.Context) {
+	if !w.loop.dryRun {
+		w.followDuringWrites(ctx)
+		defer w.OnSlowDisk(nil)
+	}
 	for {
 		order, changed := w.loop.shared.watch(w.Updater)
 		next := time.Now().Add(w.loop.cfg.Source.Resync)
@@ -207,6 +213,7 @@ func (w *worker) needsPass(ctx context.Context) bool {
 // pass updates the target and returns when to do it again; zero if ctx ended.
 func (w *worker) pass(ctx context.Context, o desiredState, next time.Time) time.Time {
 	res, err := w.Apply(ctx, o.pools(), w.permission(ctx))
+	w.stalled.Store(false)
 	if ctx.Err() != nil && (err != nil || res.Waits != "") {
 		return time.Time{} // not a failure of the target
 	}

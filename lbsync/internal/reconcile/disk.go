@@ -1,0 +1,133 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/apply"
+)
+
+// diskStall is the wait for the disk that is reported as a fault.
+const diskStall = 5 * time.Second
+
+var errDiskStall = fmt.Errorf("the disk has not finished after %v; check the disks of state_dir and dest", diskStall)
+
+// saver saves the records of the loop in the background, so that no decision waits for the disk.
+type saver struct {
+	write func(name string, v any) error
+
+	mu    sync.Mutex
+	queue []*saving // the first one is being written
+	since time.Time // when that began
+}
+
+// saving is a record on its way to the disk.
+type saving struct {
+	name  string
+	value any
+	done  chan struct{}
+	err   error // set before done is closed
+}
+
+// save queues a value, which must not change afterwards. It replaces one that still waits.
+func (s *saver) save(name string, v any) *saving {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, r := range s.queue {
+		if i > 0 && r.name == name {
+			r.value = v
+			return r
+		}
+	}
+	r := &saving{name: name, value: v, done: make(chan struct{})}
+	if s.queue = append(s.queue, r); len(s.queue) == 1 {
+		s.startFirst()
+	}
+	return r
+}
+
+// startFirst writes the first record, and then starts the next. The caller holds mu.
+func (s *saver) startFirst() {
+	r := s.queue[0]
+	s.since = time.Now()
+	go func() {
+		r.err = s.write(r.name, r.value)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		close(r.done)
+		if s.queue = slices.Delete(s.queue, 0, 1); len(s.queue) > 0 {
+			s.startFirst()
+		}
+	}()
+}
+
+// flush waits for the records that are queued now.
+func (s *saver) flush() {
+	s.mu.Lock()
+	queue := slices.Clone(s.queue)
+	s.mu.Unlock()
+	for _, r := range queue {
+		<-r.done
+	}
+}
+
+func (s *saver) stalled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.queue) > 0 && time.Since(s.since) >= diskStall
+}
+
+// awaitOrder returns the result of saving the order of an operator.
+func (l *Loop) awaitOrder(r *saving) error {
+	var stall <-chan time.Time
+	if l.runs.Load() { // otherwise only the disk gives the order an effect
+		stall = time.After(diskStall)
+	}
+	select {
+	case <-r.done:
+		return r.err
+	case <-stall:
+		return fmt.Errorf("the order is in effect, but a restart would lose it: %w", errDiskStall)
+	}
+}
+
+// Stalled returns an error while the state or the files of a target wait for a disk that hangs.
+func (l *Loop) Stalled() error {
+	if l.saver.stalled() || slices.ContainsFunc(l.workers, func(w *worker) bool { return w.stalled.Load() }) {
+		return errDiskStall
+	}
+	return nil
+}
+
+// followDuringWrites lets the running load balancer follow the servers while a pass waits for the disk.
+// Their generations do not count as applied: a restart of the load balancer would undo them.
+func (w *worker) followDuringWrites(ctx context.Context) {
+	var gens map[string]uint64
+	var updated time.Time
+	w.OnSlowDisk(func(waited time.Duration, update apply.RuntimeUpdate) {
+		if waited >= diskStall && !w.stalled.Swap(true) {
+			w.log.Error("not in sync", "error", errDiskStall)
+			w.loop.metrics.inSync.WithLabelValues(w.ID()).Set(0)
+			w.set(func(s *TargetStatus) {
+				s.enter(IOErr)
+				s.Error = errDiskStall.Error()
+			})
+		}
+		o, _ := w.loop.shared.watch(w.Updater)
+		due := !maps.Equal(o.gens(), gens) || time.Since(updated) >= maxWatch
+		if !due || ctx.Err() != nil || o.waits != "" || !w.loop.heldUntil(w.ID()).IsZero() {
+			return
+		}
+		res, err := update(ctx, o.pools())
+		if gens, updated = o.gens(), time.Now(); res.Seen {
+			w.loop.shared.updateActual(w.ID(), res.Actual)
+		}
+		if err == nil && len(res.Commands) > 0 { // the pass reports errors that last
+			w.log.Warn("the disk is slow; servers were changed ahead of the file", "commands", len(res.Commands))
+		}
+	})
+}
