@@ -7,6 +7,8 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"reflect"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -70,16 +72,17 @@ type Config struct {
 
 // Server answers requests. It needs memory only after the first one. Safe for concurrent use.
 type Server struct {
-	cfg     Config
-	catalog *catalog
-	queries queryIndexes
-	root    *Server // has the others
-	scoped  scopedServers
+	cfg      Config
+	catalog  *catalog
+	queries  queryIndexes
+	root     *Server // has the others
+	scoped   scopedServers
+	encoders chan struct{} // has a token for each long list that is being encoded
 }
 
 // New returns a Server.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, catalog: newCatalog()}
+	s := &Server{cfg: cfg, catalog: newCatalog(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	s.root, s.catalog.datacenter = s, cfg.Datacenter
 	return s
 }
@@ -228,7 +231,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = b.send(w) // the client has disconnected
 		return
 	default:
-		if body, err = json.Marshal(b); err != nil {
+		if body, err = s.encode(b); err != nil {
 			http.Error(w, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
@@ -242,6 +245,18 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(a.code)
 	}
 	_, _ = w.Write(body) // the client has disconnected
+}
+
+// longList is the number of elements from which lists take turns to be encoded. More encoders than
+// processors are no faster, and each needs several times the memory of its answer.
+const longList = 256
+
+func (s *Server) encode(body any) ([]byte, error) {
+	if v := reflect.ValueOf(body); v.Kind() == reflect.Slice && v.Len() >= longList {
+		s.encoders <- struct{}{}
+		defer func() { <-s.encoders }()
+	}
+	return json.Marshal(body)
 }
 
 func (s *Server) answer(r *http.Request) (answer, error) {
