@@ -68,6 +68,7 @@ target "twemproxy" "cache" {
 	if err != nil {
 		t.Fatal(err)
 	}
+	cfg.Source.Address = "no port" // or the loop would dial a real socket for a virtual month
 	store, err := record.Open(cfg.StateDir)
 	if err != nil {
 		t.Fatal(err)
