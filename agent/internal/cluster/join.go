@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -110,6 +111,9 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	return n, err
 }
 
+// InMassStart reports whether many members are joining while this agent lacks processor time.
+func (c *Cluster) InMassStart() bool { return c.gossip.InMassStart() }
+
 // checkAlive returns state.ErrNotAlive once a leave has begun.
 func (c *Cluster) checkAlive() error {
 	phase := state.PhaseShutdown
@@ -201,6 +205,9 @@ func (c *Cluster) retryJoin(seeds []string) {
 				return
 			}
 			c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
+		}
+		if c.gossip.InMassStart() { // a busy seed still works on the attempt that has timed out
+			_ = life.Sleep(c.life, time.Since(began))
 		}
 		next := began.Add(heal.SeedPause(tries, c.cfg.RetryInterval, c.view.Roster().Confidence.Synced))
 		select {

@@ -21,9 +21,10 @@ const (
 	// are on their way, so more comparisons would only add to the load.
 	stormInterval = 4 * time.Second
 	// startingInterval applies while this agent, or a member that it needs, waits for its seeds.
-	startingInterval = 100 * time.Millisecond
-	conflictInterval = 2 * time.Second
-	firstDelay       = 20 * time.Millisecond // lets a member learn of this agent
+	startingInterval  = 100 * time.Millisecond
+	conflictInterval  = 2 * time.Second
+	massStartInterval = 1500 * time.Millisecond // see leavesToOthers
+	firstDelay        = 20 * time.Millisecond   // lets a member learn of this agent
 )
 
 // equalRounds is the number of consecutive comparisons of equal stores after which the store is idle
@@ -38,7 +39,23 @@ const (
 type comparisons struct {
 	sync          *Sync
 	equal, futile int
-	waiting       bool // the last round or repair ended with entries.ErrStarting
+	tries         int     // rounds and comparisons
+	lot           float64 // random, from 0 to 1
+	waiting       bool    // the last round or repair ended with entries.ErrStarting
+}
+
+const (
+	// collectors is the mean number of agents that compare at full speed in a mass start.
+	collectors = 4
+	// quickTries are enough for an agent that joins a running cluster.
+	quickTries = 8
+)
+
+// leavesToOthers reports whether this agent waits for a complete store. In a mass start all stores are
+// partial, and each agent would compare with all others. A few are enough: the others ask them in the end.
+func (c *comparisons) leavesToOthers() bool {
+	return c.tries > quickTries && c.sync.cfg.Cluster.InMassStart() &&
+		c.lot*float64(len(c.sync.cfg.View.Roster().Members)) > collectors
 }
 
 func (c *comparisons) Pace(changed bool) time.Duration {
@@ -48,6 +65,8 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	_, untried, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
 	switch {
+	case (urgent || c.waiting) && c.leavesToOthers():
+		return massStartInterval
 	case untried && !c.waiting:
 		return firstDelay
 	case c.waiting:
@@ -67,6 +86,7 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 func (c *comparisons) begin() bool {
 	s := c.sync
 	c.waiting = false
+	c.tries++
 	if s.admission.Phase() != kv.Settled {
 		if source := s.identity.askSeeds(); source != "" {
 			c.compare(source)
@@ -93,7 +113,9 @@ func (c *comparisons) Round() {
 		member = picked[0].Name
 	}
 	for untried := true; untried && c.sync.life.Err() == nil; member, untried, _ = c.sync.wanted() {
-		c.compare(member)
+		if c.compare(member); c.leavesToOthers() {
+			return
+		}
 	}
 }
 
@@ -110,6 +132,7 @@ func (c *comparisons) Repair(member string) {
 }
 
 func (c *comparisons) compare(member string) {
+	c.tries++
 	id := c.sync.admission.ID()
 	result, err := c.sync.compare(member)
 	switch {

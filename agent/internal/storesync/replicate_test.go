@@ -112,6 +112,8 @@ func (a *agent) SeedMembers() (names []string, pending, none bool) { return nil,
 
 func (a *agent) Seeks() bool { return true }
 
+func (a *agent) InMassStart() bool { return false }
+
 func (a *agent) Refused() bool { return false }
 
 func (a *agent) Joining() bool { return false }

@@ -7,6 +7,7 @@ package storesync
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -35,6 +36,8 @@ type Cluster interface {
 	Refused() bool
 	// Joining reports whether members that appear are found by this agent, so that it needs their entries.
 	Joining() bool
+	// InMassStart reports whether many members are joining while this agent lacks processor time.
+	InMassStart() bool
 	// Elsewhere returns evidence that the cluster runs without this agent, or nil.
 	Elsewhere() error
 	// Found ends the wait for seeds and saved members.
@@ -110,7 +113,7 @@ func Start(ctx context.Context, cfg Config) *Sync {
 	s.replicator.SetProgress(false, s.readiness.lack())
 	cfg.Store.Start(start)
 	cfg.View.SetReview(s.review)
-	s.life.Go(func() { cfg.Repairs.Run(s.life, &comparisons{sync: s}) })
+	s.life.Go(func() { cfg.Repairs.Run(s.life, &comparisons{lot: rand.Float64(), sync: s}) })
 	s.life.Every(homeInterval, func(time.Time) { s.identity.confirmHome() })
 	return s
 }

@@ -82,13 +82,15 @@ func (c *Comparer) Run(ctx context.Context) {
 	var t Timing
 	t.Gossip, t.PushPull = c.Network.Intervals()
 	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	for {
+	for took := time.Duration(0); ; {
 		select {
 		case <-time.After(schedule.Pause(c.Network.Slowdown())):
 			if c.Network.InMassStart() {
-				schedule.MassStart()
+				schedule.MassStart(took)
 			}
+			began := time.Now()
 			c.round(ctx, schedule)
+			took = time.Since(began)
 		case <-c.Network.Joined():
 			schedule.Joined()
 		case <-ctx.Done():

@@ -69,9 +69,10 @@ func NewSchedule(now time.Time, t Timing, members int, r *rand.Rand) *Schedule {
 // earlier ones, and gossip carries only about ten joins a second.
 func (s *Schedule) Joined() { s.pause = min(s.timing.Gossip/2, idlePause) }
 
-// MassStart renews the budget, because exchanges replace the gossip of joins. The pauses limit them.
-func (s *Schedule) MassStart() {
-	s.pause, s.budget = min(s.timing.Gossip, idlePause), rate.Bucket{Burst: burst}
+// MassStart renews the budget, because exchanges replace the gossip of joins. The pauses limit them, and
+// grow with the time that the last round took.
+func (s *Schedule) MassStart(took time.Duration) {
+	s.pause, s.budget = min(s.timing.Gossip+took, idlePause/2), rate.Bucket{Burst: burst}
 }
 
 func (s *Schedule) joining() bool { return s.pause < idlePause }

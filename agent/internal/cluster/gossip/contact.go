@@ -40,8 +40,11 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 		g.packetFilter.accept(addr, c.Nodes)
 		return nil
 	}
+	if c.Recent && c.State.Joining && g.starvation.massStart.seedsMayLag(time.Now()) {
+		return errUndecided // its seed has listed it, and it still waits for the answer
+	}
 	member, first := g.packetFilter.reject(addr)
-	if first && !massStart {
+	if awaitsSeed := g.ignoreOld.Load() > 0 && g.NumAlive() == 1; first && !massStart && !awaitsSeed {
 		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
 	}
 	// If it has the member's name, it answers probes by TCP, and the member would stay alive.

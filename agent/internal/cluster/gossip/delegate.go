@@ -121,7 +121,8 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.packetFilter.join(node(n))
 	d.peerList.put(n)
 	d.starvation.massStart.noteJoins(time.Now(), 1)
-	if !(*Gossip)(d).InMassStart() {
+	d.starvation.note(0)
+	if !d.starvation.massStart.sendsOnce(time.Now()) {
 		d.piggyback.heard()
 	}
 	d.failures.join(node(n))

@@ -139,7 +139,12 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 				if known := members.Load(); known != nil && (*known)[addrs[i]] {
 					return 0, nil
 				}
+				began := time.Now()
 				n, err := g.list.Join(addrs[i : i+1])
+				if n > 0 { // a starved seed counts like a late timer
+					g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
+					g.starvation.note(0)
+				}
 				if n > 0 && list {
 					members.Store(new(g.peerList.addrs()))
 				}
@@ -203,7 +208,7 @@ func (g *Gossip) exchange(name, addr string, answers func(netip.AddrPort) bool) 
 		_, err = g.list.Join([]string{joinAddr(name, addr)})
 		err = g.joinError(err)
 	}
-	if err != nil && g.filter.alive.Err() == nil {
+	if err != nil && !errors.Is(err, errUndecided) && g.filter.alive.Err() == nil {
 		g.cfg.Log.Warn("cannot exchange state with a member", "member", name, "err", err)
 		g.observe(Evidence{Member: name, Kind: history.ExchangeFailed, Text: err.Error()})
 	}

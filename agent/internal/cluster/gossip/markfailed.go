@@ -17,8 +17,9 @@ import (
 // it would receive from a member whose suspicion has ended. memberlist gossips the message, Serf
 // agents understand it, and a live member refutes it.
 
-// The type of that message, and the first byte of an encrypted packet (Serf reference 1.2, 1.3).
-const deadMessage, encryptionVersion = 5, 1
+// The types of a suspicion and of that message, and the first byte of an encrypted packet
+// (Serf reference 1.2, 1.3).
+const suspectMessage, deadMessage, encryptionVersion = 3, 5, 1
 
 // MarkFailed marks a member as failed on all members, unless it has another incarnation by now. The
 // reason is for the log and for Config.Observe.
@@ -39,7 +40,12 @@ func (g *Gossip) MarkFailed(name string, incarnation uint32, reason string) {
 
 // deadPacket reports a member as failed. If it is this agent, the packet means a leave.
 func (g *Gossip) deadPacket(name string, incarnation uint32) ([]byte, error) {
-	c := msgpack.OldEncoder([]byte{deadMessage})
+	return g.accusation(deadMessage, name, incarnation)
+}
+
+// accusation returns a packet with a suspicion or a failure, which have the same fields.
+func (g *Gossip) accusation(kind byte, name string, incarnation uint32) ([]byte, error) {
+	c := msgpack.OldEncoder([]byte{kind})
 	c.Object(func(c *msgpack.Codec) {
 		msgpack.Field(c, "Incarnation", &incarnation, msgpack.Number)
 		msgpack.Field(c, "Node", &name, msgpack.Text)

@@ -2,9 +2,12 @@ package gossip
 
 import (
 	"math"
+	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/system/strain"
 )
 
@@ -13,22 +16,25 @@ import (
 // agents are hardly late meanwhile, because schedulers prefer processes that mostly sleep. So an agent
 // that is late at all during a burst of joins
 //
-//   - has the highest slowdown (starvation.go), and probes and gossips less often;
+//   - has the highest slowdown (starvation.go), and gossips less often;
+//   - probes the hosts of members instead of their agents, because each suspicion is gossiped to all;
 //   - sends each join once. Exchanges of state (package antientropy) bring them in bulk.
 
 const (
 	// burstJoins is the number of recent joins above which they are a burst. A join counts less by a
 	// factor of e after burstMemory.
-	burstJoins  = 32
-	burstMemory = 3 * time.Second
+	burstJoins  = 16
+	burstMemory = 10 * time.Second
 	// burstLateness is the lateness of a timer that makes a burst a mass start, for massStartTime.
 	burstLateness = strain.Step / 6
 	massStartTime = 8 * time.Second
 	// The load slows the joins down. So a burst lasts until none has arrived for burstGap, but at most
 	// for burstLimit: some clusters always have joins.
-	burstGap, burstLimit = 15 * time.Second, 2 * time.Minute
+	burstGap, burstLimit = 15 * time.Second, 5 * time.Minute
 	// massStartPace multiplies the intervals of probes and gossip.
 	massStartPace = 3
+	// seedLag is the time for a few attempts to join.
+	seedLag = time.Minute
 	// repeatTime is how long messages are repeated as usual after a change that is no join.
 	repeatTime = 3 * time.Second
 )
@@ -39,7 +45,7 @@ type massStart struct {
 	joins   float64
 	counted time.Time // the last join
 	burst   time.Time // when there were last more than burstJoins; zero after a gap
-	until   time.Time
+	late    time.Time // the last late timer
 	changed time.Time // the last change of a member that is no join
 }
 
@@ -64,22 +70,35 @@ func (m *massStart) noteChange(now time.Time) {
 func (m *massStart) noteLateness(now time.Time, late time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if late >= burstLateness && now.Sub(m.counted) <= burstGap && now.Sub(m.burst) < burstLimit {
-		m.until = now.Add(massStartTime)
+	if late >= burstLateness {
+		m.late = now
 	}
 }
 
 func (m *massStart) active(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return now.Before(m.until)
+	return m.inBurst(now) && now.Sub(m.late) < massStartTime
 }
 
-// sendsOnce reports whether only joins are queued. memberlist has one limit for all messages of a queue.
+// inBurst requires mu.
+func (m *massStart) inBurst(now time.Time) bool {
+	return now.Sub(m.counted) <= burstGap && now.Sub(m.burst) < burstLimit
+}
+
+// seedsMayLag reports whether members of a burst may still wait for the answers of their seeds.
+func (m *massStart) seedsMayLag(now time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return now.Sub(m.burst) < seedLag && m.burst.Sub(m.late) < seedLag
+}
+
+// sendsOnce reports whether the load lasts, and only joins are queued. memberlist has one limit for all
+// messages of a queue.
 func (m *massStart) sendsOnce(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return now.Before(m.until) && now.Sub(m.changed) > repeatTime
+	return m.inBurst(now) && now.Sub(m.late) < massStartTime/2 && now.Sub(m.changed) > repeatTime
 }
 
 // ExpectJoins counts the members of the last run as joins, because they may be starting, too. It reports
@@ -94,6 +113,33 @@ func (g *Gossip) ExpectJoins(n int) (many bool) {
 
 // InMassStart reports whether gossip leaves joins to exchanges of state.
 func (g *Gossip) InMassStart() bool { return g.starvation.massStart.active(time.Now()) }
+
+// probeHost suspects a random member if its host accepts no connection. It does not block.
+func (g *Gossip) probeHost() {
+	if p, ok := g.peerList.random(rand.IntN); ok {
+		g.spawn(func() {
+			addr, err := netip.ParseAddrPort(p.addr)
+			incarnation, alive := g.Incarnation(p.name)
+			if err != nil || !alive || g.acceptsConnection(addr) || g.Ping(p.name, addr) {
+				return
+			}
+			if packet, err := g.accusation(suspectMessage, p.name, incarnation); err == nil {
+				g.observe(Evidence{Member: p.name, Kind: history.Suspect, Text: "its host accepts no connection; marked as suspect"})
+				g.starvation.massStart.noteChange(time.Now())
+				g.deliverOwn(packet)
+			}
+		})
+	}
+}
+
+// acceptsConnection also passes its result to Config.Dialed, as a sign of life or of a crash.
+func (g *Gossip) acceptsConnection(addr netip.AddrPort) bool {
+	conn, err := g.filter.DialTimeout(addr.String(), strain.MaxSlowdown*g.ml.ProbeInterval)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
+}
 
 // audience wraps the number of members from which a queue of joins derives its retransmissions.
 func (g *Gossip) audience(members func() int) func() int {

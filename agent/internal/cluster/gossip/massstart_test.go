@@ -1,11 +1,13 @@
 package gossip_test
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
+	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -30,9 +32,9 @@ func TestMassStartBeginsAndEnds(t *testing.T) {
 		from, till time.Duration // when it ends
 	}{
 		"on time":           {saved: 200},
-		"a small cluster":   {saved: 30, late: slightlyLate},
-		"the joins end":     {saved: 200, late: slightlyLate, from: 20 * time.Second, till: 25 * time.Second},
-		"joins without end": {saved: 200, late: slightlyLate, joinsGoOn: true, from: 2 * time.Minute, till: 130 * time.Second},
+		"a small cluster":   {saved: 12, late: slightlyLate},
+		"the joins end":     {saved: 200, late: slightlyLate, from: 14 * time.Second, till: 16 * time.Second},
+		"joins without end": {saved: 200, late: slightlyLate, joinsGoOn: true, from: 299 * time.Second, till: 330 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -111,4 +113,63 @@ func TestMassStartSpreadsFailures(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestMassStartProbesHosts(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]int{"hang": 0, "isolate": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			const n = 8
+			c := startCluster(t, n-1, "lan")
+			defer c.stop()
+			hangs := c.startHanging(n - 1)
+			overload := func(seconds int) {
+				for range seconds {
+					for _, nd := range c.nodes {
+						nd.gossip.ExpectJoins(200)
+					}
+					c.runLate(slightlyLate, time.Second)
+				}
+			}
+			overload(2)
+			if hangs.Store(fault == "hang"); fault == "isolate" {
+				c.isolate(n - 1)
+			}
+			overload(75)
+			for i, nd := range c.nodes[:n-1] {
+				if failed := nd.count(view.StatusFailed); failed != want {
+					t.Errorf("%s: member %d lists %d as failed, want %d", fault, i, failed, want)
+				}
+			}
+		})
+	}
+}
+
+// A seed lists a joining agent before that agent has the answer, and so before it knows its cluster.
+func TestMassStartSparesAgentsThatStillJoin(t *testing.T) {
+	t.Parallel()
+	for _, massStart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 0, "lan")
+			defer c.stop()
+			c.change = func(cfg *gossip.Config) {
+				cfg.Recognize = func(peer state.Contact) bool {
+					peer.State.Joining = true
+					return false
+				}
+			}
+			c.start(0, "lan")
+			c.change = nil
+			c.start(1, "lan")
+			time.Sleep(10 * time.Millisecond)
+			g := c.nodes[0].gossip
+			if massStart {
+				g.ExpectJoins(200)
+				g.Late(slightlyLate)
+			}
+			if err := g.Verify("n001", addr(1)); err == nil || errors.Is(err, gossip.ErrStranger) == massStart {
+				t.Errorf("in a mass start: %t; got %v", massStart, err)
+			}
+		})
+	}
 }

@@ -73,7 +73,7 @@ func (g *Gossip) wrapAudience() {
 	queue.NumNodes = g.audience(queue.NumNodes)
 }
 
-// paceTickers makes memberlist probe and gossip factor times less often than the profile does.
+// paceTickers makes memberlist gossip factor times less often. Above 1, its probes rest; see probeHost.
 func (g *Gossip) paceTickers(factor int) {
 	if !g.listening.Load() {
 		return
@@ -82,8 +82,11 @@ func (g *Gossip) paceTickers(factor int) {
 	mu.Lock()
 	defer mu.Unlock()
 	if tickers := *private[[]*time.Ticker](g.list, "tickers"); len(tickers) == 2 { // none after Stop
-		tickers[0].Reset(time.Duration(factor) * g.ml.ProbeInterval)
-		tickers[1].Reset(time.Duration(factor) * g.ml.GossipInterval)
+		probes, rounds := tickers[0], tickers[1]
+		if probes.Stop(); factor == 1 {
+			probes.Reset(g.ml.ProbeInterval)
+		}
+		rounds.Reset(time.Duration(factor) * g.ml.GossipInterval)
 	}
 }
 

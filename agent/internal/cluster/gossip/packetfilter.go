@@ -279,7 +279,7 @@ func (t *packetFilter) receive(p *memberlist.Packet) bool {
 // pass. Those so far do not: they may be the last ones of an agent of another cluster.
 func (t *packetFilter) checkSender(from netip.AddrPort) {
 	time.Sleep(introduceWait)
-	if err := t.check("", from, t.ml.ProbeTimeout); err == nil || errors.Is(err, errNoTurn) {
+	if err := t.check("", from, t.ml.ProbeTimeout); err == nil || errors.Is(err, errUndecided) {
 		return
 	}
 	t.mu.Lock()
@@ -287,7 +287,7 @@ func (t *packetFilter) checkSender(from netip.AddrPort) {
 	t.entry(from)
 }
 
-var errNoTurn = errors.New("another address is being checked")
+var errUndecided = errors.New("the address cannot be verified yet")
 
 // check verifies an address. Each check reads a whole state, and often the first one, or gossip, answers
 // the others. So a starved agent lets them take turns.
@@ -297,7 +297,7 @@ func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.
 		case t.turn <- struct{}{}:
 			defer func() { <-t.turn }()
 		case <-time.After(time.Duration(slowdown) * t.ml.ProbeInterval):
-			return errNoTurn
+			return errUndecided
 		}
 		dialTimeout *= time.Duration(slowdown)
 	}

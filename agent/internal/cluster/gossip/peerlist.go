@@ -92,6 +92,16 @@ func (r *peerList) choose(n int, intn func(int) int) []peer {
 	return choose(r.list, r.self, n, intn)
 }
 
+// random returns any member.
+func (r *peerList) random(intn func(int) int) (p peer, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.list) == 0 {
+		return p, false
+	}
+	return r.list[intn(len(r.list))], true
+}
+
 // find returns the member of a name.
 func (r *peerList) find(name string) (p peer, ok bool) {
 	r.mu.Lock()

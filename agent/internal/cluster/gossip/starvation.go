@@ -34,6 +34,7 @@ type starvation struct {
 	slowed  func(slowdown int) // is called after each late timer
 	changed func(slowdown int) // is called without locks
 	paced   func(factor int)   // is called when pace changes
+	probe   func()             // replaces the probes of memberlist in a mass start; must not block
 	paused  func(time.Duration)
 	stop    <-chan struct{}
 	meter   strain.Meter
@@ -41,14 +42,16 @@ type starvation struct {
 	massStart massStart
 	slowTicks atomic.Bool // memberlist runs at massStartPace
 
-	mu    sync.Mutex
-	last  time.Time // of the last call of tick
-	until time.Time // the end of the measurements; zero if there are none
+	mu     sync.Mutex
+	last   time.Time // of the last call of tick
+	probed time.Time
+	until  time.Time // the end of the measurements; zero if there are none
 }
 
+// note records how late a timer was. With 0, it only applies a mass start that has just begun.
 func (s *starvation) note(late time.Duration) {
 	now := time.Now()
-	if s.massStart.noteLateness(now, late); s.massStart.active(now) {
+	if s.massStart.noteLateness(now, late); s.massStart.active(now) { // so that the slowdown ends gradually
 		late = max(late, strain.MaxSlowdown*strain.Step)
 	}
 	if s.meter.Note(now, late); late >= strain.Step {
@@ -72,7 +75,10 @@ func (s *starvation) tick() {
 	now := time.Now()
 	pause, interval := now.Sub(s.last), time.Duration(s.pace())*s.ml.GossipInterval
 	s.last = now
-	if others, _ := s.peers.size(); others == 0 || pause <= interval+s.ml.ProbeTimeout {
+	if others, _ := s.peers.size(); others == 0 {
+		return
+	}
+	if s.massStart.noteLateness(now, pause-interval); pause <= interval+s.ml.ProbeTimeout {
 		return
 	}
 	s.note(pause - interval)
@@ -113,6 +119,10 @@ func (s *starvation) sample(was int) {
 			s.last = time.Now()
 			s.paced(s.pace())
 		}
+		if s.slowTicks.Load() && time.Since(s.probed) >= massStartPace*s.ml.ProbeInterval {
+			s.probed = time.Now()
+			s.probe()
+		}
 		if slowdown > 1 || s.slowTicks.Load() || time.Now().Before(s.until) {
 			s.sample(slowdown)
 		} else {
@@ -125,6 +135,9 @@ func (s *starvation) sample(was int) {
 // or was paused, in the last seconds. It is at most strain.MaxSlowdown.
 func (g *Gossip) Slowdown() int {
 	g.starvation.tick() // the caller may be the first to run after a pause
+	if g.InMassStart() {
+		return strain.MaxSlowdown
+	}
 	return g.starvation.meter.Slowdown(time.Now())
 }
 

@@ -50,6 +50,19 @@ func (h hanging) accept(done <-chan struct{}) {
 	}
 }
 
+// startHanging adds an agent that hangs while the result is true.
+func (c *cluster) startHanging(i int) *atomic.Bool {
+	var hangs atomic.Bool
+	c.change = func(cfg *gossip.Config) {
+		h := hanging{cfg.Transport, &hangs, make(chan net.Conn, 64)}
+		cfg.Transport = h
+		go h.accept(c.done)
+	}
+	c.start(i, "lan")
+	c.converge()
+	return &hangs
+}
+
 // Starved agents wait for a member that is only slow, and still find real failures in a bounded time.
 func TestStarvedAgentsArePatient(t *testing.T) {
 	t.Parallel()
@@ -72,14 +85,7 @@ func TestStarvedAgentsArePatient(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, n-1, "lan")
 				defer c.stop()
-				var hangs atomic.Bool
-				c.change = func(cfg *gossip.Config) {
-					h := hanging{cfg.Transport, &hangs, make(chan net.Conn, 64)}
-					cfg.Transport = h
-					go h.accept(c.done)
-				}
-				c.start(n-1, "lan")
-				c.converge()
+				hangs := c.startHanging(n - 1)
 				map[string]func(){
 					"hang":    func() { hangs.Store(true) },
 					"isolate": func() { c.isolate(n - 1) },
