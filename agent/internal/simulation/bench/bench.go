@@ -40,6 +40,7 @@ const outageTest = "outage"
 var sections = []section{
 	{"idle", []test{{"cost", (*bench).testIdle}}},
 	{"events", []test{
+		{"few", (*bench).testFewEvents},
 		{"event", (*bench).testEvents},
 		{"query", (*bench).testQueries},
 		{"bytes", (*bench).testBytes},
@@ -55,8 +56,8 @@ var sections = []section{
 		{"pause", (*bench).testPauses},
 		{"overlap", (*bench).testOverlap},
 		{"stall", (*bench).testStall},
-		{"start", (*bench).testMassStart},
 	}},
+	{"start", []test{{"first", (*bench).testMassStart}, {"again", (*bench).testPowerCut}}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"entries", []test{
 		{"spread", (*bench).testSpread},

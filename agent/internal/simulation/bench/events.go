@@ -21,6 +21,16 @@ import (
 // next exchange of state, up to minutes later.
 const patience = 5 * time.Second
 
+func (b *bench) testFewEvents() error {
+	return inTurn(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
+		took, _, err := c.fire(c.set.events, 200*time.Millisecond, patience)
+		if err == nil {
+			c.add(fmt.Sprintf("an event reaches all of %d agents", len(c.agents)), "ms", relative(0.02, serf), took...)
+		}
+		return err
+	}))
+}
+
 func (b *bench) testEvents() error {
 	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
 		c.add(fmt.Sprintf("%d agents start at once: all know all", len(c.agents)), "s", noTarget, c.cold.Seconds())

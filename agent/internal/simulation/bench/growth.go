@@ -140,7 +140,7 @@ func (b *bench) testCatalog() error {
 		if err != nil || members == few {
 			return err
 		}
-		b.add(what+"a new agent is ready, from its join", "s", atMost(10), ready.Seconds())
+		b.add(what+"a new agent is ready, from its join", "s", atMost(6), ready.Seconds())
 		memory, err := l.web.agents[0].memory("RssAnon")
 		b.add("its memory, without mapped files", "MiB", atMost(250), memory/(1<<20))
 		return err

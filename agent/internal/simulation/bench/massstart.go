@@ -4,6 +4,7 @@ package bench
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -21,7 +22,7 @@ const (
 	maxMass = 250
 )
 
-// testMassStart starts more agents at once than this host has processor time for, as after a power cut.
+// testMassStart starts more agents at once than this host has processor time for.
 func (b *bench) testMassStart() error {
 	type size struct {
 		agents int
@@ -33,14 +34,31 @@ func (b *bench) testMassStart() error {
 		if s.goal == noTarget {
 			kinds = kinds[:1]
 		}
-		return inTurn(kinds, func(kind agentKind) error { return b.massStart(kind, min(s.agents, maxMass), s.goal) })
+		return inTurn(kinds, func(kind agentKind) error {
+			c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
+			return c.massStart("new agents", s.agents, s.goal)
+		})
+	})
+}
+
+// testPowerCut kills all agents of an encrypted cluster, and starts them with their saved members.
+func (b *bench) testPowerCut() error {
+	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
+	c := &cluster{bench: b, kind: b.gossip(agentKind{flags: []string{"-cluster=bench", "-encrypt=" + key}}), id: int(b.clusters.Add(1))}
+	return inTurn([]string{"new agents with a name and a key", "such agents after a power cut"}, func(what string) error {
+		return c.massStart(what, 2*b.set.large, noTarget)
 	})
 }
 
 // massStart reads the logs of the agents. Connections to them would add load, and miss their start.
-func (b *bench) massStart(kind agentKind, n int, goal target) error {
-	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
+func (c *cluster) massStart(agents string, n int, goal target) error {
+	n, c.agents = min(n, maxMass), nil
 	defer c.stop()
+	defer func() { // all at once, or the last ones would save the first ones as failed
+		for _, a := range c.agents {
+			_ = a.cmd.Process.Kill()
+		}
+	}()
 	logs, began := make([]memberLog, n), time.Now()
 	for i := range n {
 		a := &agent{name: fmt.Sprintf("n%03d", i)}
@@ -51,16 +69,16 @@ func (b *bench) massStart(kind agentKind, n int, goal target) error {
 		}
 		c.agents = append(c.agents, a)
 	}
-	what := fmt.Sprintf("mass start of %d agents with two seeds: ", n)
-	for complete, _ := countLogs(logs); complete < n && b.ctx.Err() == nil; complete, _ = countLogs(logs) {
+	what := fmt.Sprintf("%d %s: ", n, agents)
+	for complete, _ := countLogs(logs); complete < n && c.ctx.Err() == nil; complete, _ = countLogs(logs) {
 		if time.Since(began) >= massLimit {
-			b.note("%s, %sonly %d knew all others after %v.", kind.label, what, complete, massLimit)
+			c.note("%s, %sonly %d knew all others after %v.", c.kind.label, what, complete, massLimit)
 			break
 		}
-		b.sleep(pollEvery)
+		c.sleep(pollEvery)
 	}
 	took := time.Since(began)
-	b.sleep(massAfter)
+	c.sleep(massAfter)
 	var used time.Duration
 	for _, a := range c.agents {
 		cpu, err := a.cpu()
@@ -82,6 +100,7 @@ func (c *cluster) massArgs(i int, name string) []string {
 		"agent", "-node=" + name, "-bind=" + bind(i), "-rpc-addr=" + c.clientAddr(i, rpcPort).String(),
 		"-retry-join=" + bind(0), "-retry-join=" + bind(1), "-retry-interval=1s",
 	}
+	args = append(args, c.kind.flags...)
 	data := filepath.Join(c.dir, fmt.Sprint(c.id, name))
 	if c.kind.label != gossip {
 		return append(args, "-snapshot="+data)

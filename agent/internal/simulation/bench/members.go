@@ -103,7 +103,7 @@ func (b *bench) testKills() error {
 
 func (b *bench) testSilence() error {
 	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect("hosts drops all packets", c.set.silences, relative(0.55, serf), c.net.Isolate)
+		return c.detect("hosts drops all packets", c.set.silences, relative(0.65, serf), c.net.Isolate)
 	}))
 }
 

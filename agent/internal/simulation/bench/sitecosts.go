@@ -203,26 +203,29 @@ func (s *site) usage(f func() error) ([]usage, error) {
 	return used, errors.Join(read(-1), f(), read(1))
 }
 
-// changeCosts measures single changes in another site, beyond the agents at rest. In both cases, each
-// agent gets a DNS question about that site after each pause.
+// changeCosts measures single changes in another site, beyond the agents at rest. In all cases, each
+// agent gets a DNS question about each site after each pause.
 func (s *site) changeCosts(other *site) error {
 	const changes, pause = 100, 100 * time.Millisecond
 	failing := other.addrs(offering[0])
 	p := s.probe("web0.service."+other.name, pause, s.all...)
 	defer p.stop()
+	defer s.probe("web0.service", pause, s.all...).stop()
 	idle, err1 := s.usage(func() error {
 		s.sleep(changes * pause)
 		return nil
 	})
-	busy, err2 := s.usage(func() (err error) {
+	change := func(at *site) (err error) {
 		began := time.Now()
 		for n := 0; n < changes && err == nil; n++ {
-			err = other.report(offering[1], "web0", n)
+			err = at.report(offering[1], "web0", n)
 			s.sleep(time.Until(began.Add(time.Duration(n+1) * pause)))
 		}
 		return err
-	})
-	if err := errors.Join(err1, err2); err != nil {
+	}
+	busy, err2 := s.usage(func() error { return change(other) })
+	own, err3 := s.usage(func() error { return change(s) })
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
 	// Agents combine changes that follow each other closely, which would look cheaper.
@@ -236,6 +239,11 @@ func (s *site) changeCosts(other *site) error {
 		for _, i := range role.agents {
 			s.add("a change in that site: processor time of "+role.name, "µs", noTarget, (busy[i].cpu-idle[i].cpu)/changes)
 			s.add("bytes that "+role.name+" sends for it in its own site", "B", noTarget, (busy[i].local-idle[i].local)/changes)
+		}
+	}
+	for _, i := range ordinary {
+		if i != offering[1] { // the writer has more to do
+			s.add("an agent's processor time for it, relative to a change in its own site", "", atMost(1.5), (busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
 		}
 	}
 	addresses := float64(len(gateways))
