@@ -165,3 +165,23 @@ func TestInterruptedTransferIsNotComplete(t *testing.T) {
 		b.awaitTransfer(0, 2*time.Minute)
 	})
 }
+
+func TestNewAgentBehindSlowLink(t *testing.T) {
+	withServices(t, slowAgent, nil, func(_ *testing.T, b *bubble) {
+		b.fillStore()
+		b.startSlow(256, nthAddr(0).String())
+		b.awaitTransfer(0, 100*time.Second) // the bytes need 80 s
+	})
+}
+
+func TestReturnBehindSlowLink(t *testing.T) {
+	withServices(t, slowAgent, nil, func(_ *testing.T, b *bubble) {
+		b.write(nthName(0), "first", "1")
+		b.startSlow(256, nthAddr(0).String())
+		time.Sleep(10 * time.Second)
+		b.cutSlowLink(true)
+		b.fillStore()
+		b.cutSlowLink(false)
+		b.awaitTransfer(35*time.Second, 150*time.Second)
+	})
+}

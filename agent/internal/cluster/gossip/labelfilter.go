@@ -30,6 +30,7 @@ type labelFilter struct {
 	streams         chan net.Conn
 	refusals        refusals
 	watchers        watchers
+	transfers       transfers
 	packetFilter    *packetFilter
 	sources         *sources // nil if the transport notes them
 
@@ -151,7 +152,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 		return
 	}
 	select {
-	case b.streams <- &peekedConn{Conn: b.wrap(conn), r: r}: // memberlist sets the deadline anew
+	case b.streams <- b.wrap(b.transfers.follow(b.alive, &peekedConn{Conn: conn, r: r})): // memberlist sets the deadline anew
 	case <-b.alive.Done():
 		_ = conn.Close()
 	}
@@ -234,7 +235,7 @@ func (b *labelFilter) DialTimeout(addr string, timeout time.Duration) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	return newDialedConn(b.wrap(conn)), nil
+	return newDialedConn(b.wrap(b.transfers.follow(b.alive, conn))), nil
 }
 
 // Shutdown closes the transport and waits for the goroutines of the filter.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -21,7 +22,12 @@ const (
 	// MaxLarge is the maximum length of an answer to AskLarge, in bytes.
 	MaxLarge  = 2 << 20
 	tokenSize = 8
-	largeWait = 5 * time.Second // for the answer, which may have to wait for others
+	largeWait = 5 * time.Second // for the start of the answer, which may have to wait for others
+	// slowestLink, in bytes a second, gives the time for a request that the kernel is still sending, and
+	// the limit for an answer.
+	slowestLink = 4 << 10
+	longestWait = MaxLarge / slowestLink * time.Second
+	receivePoll = 500 * time.Millisecond
 )
 
 // errToken means that the other agent has been restarted since it sent the token, or that this agent has another address now.
@@ -44,9 +50,16 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 		return p.askSelf(kind, body)
 	}
 	ask := func(kind uint8, body []byte, token bool) (Reply, error) {
-		return p.Ask(ctx, name, kind, body, Options{
-			Length: defaultLength, Tries: 1, Wait: largeWait, ByStream: true, AnswerByStream: true, token: token,
+		ctx, cancel := p.whileReceiving(ctx, p.stretched(largeWait)+time.Duration(len(body))*time.Second/slowestLink)
+		defer cancel()
+		r, err := p.Ask(ctx, name, kind, body, Options{
+			Length: defaultLength, Tries: 1, Wait: longestWait, ByStream: true, AnswerByStream: true, token: token,
 		})
+		if err != nil && errors.Is(context.Cause(ctx), ErrNoAnswer) {
+			p.count("unanswered")
+			return r, ErrNoAnswer
+		}
+		return r, err
 	}
 	for try := 0; ; try++ {
 		p.mu.Lock()
@@ -78,6 +91,30 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 		p.mu.Lock()
 		delete(p.tokens, name)
 		p.mu.Unlock()
+	}
+}
+
+// receiver is a Network that knows of messages before they are complete.
+type receiver interface {
+	// Receiving reports whether a long message is arriving that has begun between two times.
+	Receiving(from, to time.Time) bool
+}
+
+// whileReceiving returns a context that ends with ErrNoAnswer after wait, or after the long messages that have
+// begun in that time. Any of them may be the answer: only a complete one can be decrypted.
+func (p *Peer) whileReceiving(ctx context.Context, wait time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	began := time.Now()
+	timer := time.AfterFunc(wait, func() {
+		defer cancel(ErrNoAnswer)
+		network, ok := p.net.(receiver)
+		for ok && network.Receiving(began, began.Add(wait)) {
+			ok = life.Sleep(ctx, receivePoll) == nil
+		}
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
 	}
 }
 
