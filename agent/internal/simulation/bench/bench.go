@@ -130,6 +130,9 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 		return err
 	}
 	measured := stamp(ctx)
+	if options := args[:len(args)-len(names)]; len(options) > 0 {
+		measured += " Options: `" + strings.Join(options, " ") + "`."
+	}
 	var failures []error
 	for _, s := range all {
 		whole := len(names) == 0 || slices.Contains(names, s.name)
