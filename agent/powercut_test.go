@@ -2,8 +2,10 @@ package agent
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -31,5 +33,30 @@ func TestLateHostExistsAfterPowerCut(t *testing.T) {
 		}
 		b.StartNth(late, saving)
 		b.Sees(hosts, everyone, 2*time.Second)
+	})
+}
+
+// Agents with many saved members contact them in turn. That must leave no separate groups.
+func TestLargeClusterReturnsWithoutItsSeed(t *testing.T) {
+	t.Parallel()
+	const hosts = 24
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}))
+		defer b.End()
+		start := func(from int) {
+			for i := from; i < hosts; i++ {
+				b.StartNth(i, func(cfg *Config) {
+					cfg.DataDir, cfg.StartJoin, cfg.RetryJoin = dir, nil, []string{nthAddr(0).String()}
+				})
+			}
+			b.Sees(hosts-from, everyone, 15*time.Second)
+		}
+		start(0)
+		for i := range hosts {
+			b.Stop(nthName(i))
+		}
+		time.Sleep(time.Minute)
+		start(1)
 	})
 }

@@ -40,7 +40,7 @@ func (c *Cluster) rejoin() {
 }
 
 // rejoinAny contacts peers at the same time and reports whether one of them answered. With
-// inTurn, each contact waits for the earlier ones, and is left out once they have brought many members.
+// inTurn, each contact waits for the earlier ones, and is left out once they have brought enough members.
 func (c *Cluster) rejoinAny(peers savedMembers, inTurn bool) bool {
 	turn := make(chan struct{}, 1)
 	results := make(chan error, len(peers))
@@ -56,7 +56,7 @@ func (c *Cluster) rejoinAny(peers savedMembers, inTurn bool) bool {
 					defer func() { <-turn }()
 				case <-time.After(rejoinTurn):
 				}
-				if c.progress().met() && c.gossip.NumAlive() > rejoinBatch {
+				if c.rejoinedEnough() {
 					results <- nil
 					return
 				}
@@ -86,6 +86,13 @@ func (c *Cluster) rejoinAny(peers savedMembers, inTurn bool) bool {
 		}
 	}
 	return reached
+}
+
+// rejoinedEnough reports whether more contacts are needless, because two groups that each have most members
+// overlap. In a mass start they would add to the load, and the seeds and package heal connect the groups.
+func (c *Cluster) rejoinedEnough() bool {
+	alive := c.gossip.NumAlive()
+	return c.progress().met() && (2*alive > len(c.saved())+1 || alive > rejoinBatch && c.gossip.InMassStart())
 }
 
 func (c *Cluster) progress() joinProgress {

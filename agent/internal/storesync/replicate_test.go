@@ -23,8 +23,9 @@ import (
 
 // fleet connects agents in memory.
 type fleet struct {
-	agents []*agent
-	loss   float64
+	agents    []*agent
+	loss      float64
+	massStart bool
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -112,7 +113,7 @@ func (a *agent) SeedMembers() (names []string, pending, none bool) { return nil,
 
 func (a *agent) Seeks() bool { return true }
 
-func (a *agent) InMassStart() bool { return false }
+func (a *agent) InMassStart() bool { return a.massStart }
 
 func (a *agent) Refused() bool { return false }
 
@@ -207,6 +208,31 @@ func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *fleet)) 
 		cancel()
 		time.Sleep(time.Minute) // packets under way
 	})
+}
+
+// In a mass start all stores are partial. Only a few agents then compare with all others at once.
+func TestMassStartBoundsComparisons(t *testing.T) {
+	t.Parallel()
+	const size = 80
+	asked := func(massStart bool) (n int) {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			c := &fleet{massStart: massStart, random: rand.New(rand.NewPCG(1, size))}
+			for range size {
+				c.add(ctx).store.SetID(c.agents[0].sync.admission.ID())
+			}
+			time.Sleep(time.Second)
+			cancel()
+			time.Sleep(time.Minute)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			n = c.asked
+		})
+		return n
+	}
+	if usual, bounded := asked(false), asked(true); bounded < size || 2*bounded > usual {
+		t.Errorf("%d requests in a mass start, and %d otherwise", bounded, usual)
+	}
 }
 
 func TestLoss(t *testing.T) {
