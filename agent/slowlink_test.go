@@ -125,7 +125,7 @@ func (b *bubble) awaitTransfer(grace, limit time.Duration) {
 				return fmt.Errorf("%s has %d instances", m.Name, len(m.Registered))
 			}
 		}
-		if n := b.nth(slowAgent).kv.Stats().Size; int(n) < len(want) || b.entries(snap.Local) != want {
+		if n := b.nth(slowAgent).kv.Stats().Size; n < len(want) || b.entries(snap.Local) != want {
 			return fmt.Errorf("the store has %d bytes", n)
 		}
 		return nil
