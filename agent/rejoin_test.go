@@ -192,6 +192,27 @@ func TestRestartInSmallerPart(t *testing.T) {
 	})
 }
 
+// An agent that restarts at the start of a partition does not try the silent members one by one.
+func TestRestartAmongSilentMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newRejoinBubble(t)
+		defer b.End()
+		b.cluster("abcdefghi")
+		b.Net.Partition(func(a netip.AddrPort) int {
+			if a == b.addr("a") || a == b.addr("b") {
+				return 1
+			}
+			return 0
+		})
+		b.down("a")
+		b.up("a")
+		time.Sleep(4 * time.Second)
+		if c := b.Agents["a"].Confidence(); !c.Synced {
+			t.Errorf("not ready: %+v", c)
+		}
+	})
+}
+
 // TestNewAgentInSmallerPart: a new agent that reaches only isolated ones does not take them for the
 // whole cluster, also after its restart.
 func TestNewAgentInSmallerPart(t *testing.T) {

@@ -2,10 +2,12 @@ package storesync
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/storesync/origin"
@@ -42,6 +44,7 @@ type comparisons struct {
 	tries         int     // rounds and comparisons
 	lot           float64 // random, from 0 to 1
 	waiting       bool    // the last round or repair ended with entries.ErrStarting
+	silent        bool    // the last comparison got no answer
 }
 
 const (
@@ -113,6 +116,9 @@ func (c *comparisons) Round() {
 		member = picked[0].Name
 	}
 	for untried := true; untried && c.sync.life.Err() == nil; member, untried, _ = c.sync.wanted() {
+		if c.silent {
+			member = cmp.Or(c.sync.firstToAnswer(), member)
+		}
 		if c.compare(member); c.leavesToOthers() {
 			return
 		}
@@ -135,6 +141,7 @@ func (c *comparisons) compare(member string) {
 	c.tries++
 	id := c.sync.admission.ID()
 	result, err := c.sync.compare(member)
+	c.silent = errors.Is(err, peer.ErrNoAnswer)
 	switch {
 	case errors.Is(err, entries.ErrStarting):
 		c.waiting = c.sync.replicator.Partial()
@@ -245,6 +252,26 @@ func (s *Sync) wanted() (member string, untried, urgent bool) {
 	defer s.mu.Unlock()
 	member, untried = s.readiness.next(s.cfg.View.Roster())
 	return member, untried, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || (refused || s.readiness.unfounded()) && !s.readiness.complete
+}
+
+// searchWidth is the number of members that firstToAnswer asks.
+const searchWidth = 32
+
+// firstToAnswer asks several members whose entries the store waits for, and returns one that answers, or "".
+// In the small part of a partition most are silent, and a comparison with each would take seconds.
+func (s *Sync) firstToAnswer() (member string) {
+	s.mu.Lock()
+	asked := s.readiness.missing(s.cfg.View.Roster(), searchWidth, false)
+	s.mu.Unlock()
+	survey := peer.Survey{Timeout: 3 * entries.AskWait, Enough: func(i int) bool {
+		member = asked[i].Name
+		return true
+	}}
+	peer.AskAll(s.life, asked, survey, func(ctx context.Context, _ int, m *view.Member) bool {
+		_, err := s.cfg.Cluster.Call(ctx, m.Name, peer.KindVersion, nil, peer.Options{Wait: entries.AskWait})
+		return err == nil || peer.Unsupported(err)
+	})
+	return member
 }
 
 // pickPeer returns at most one random gossip agent. It prefers those with which no comparison has

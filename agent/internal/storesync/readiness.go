@@ -141,19 +141,23 @@ func (r *readiness) manyFail(members []*view.Member) bool {
 
 // next returns a member whose entries are missing, if possible one that was not tried yet.
 func (r *readiness) next(snap *view.Snapshot) (member string, untried bool) {
-	if r.complete {
-		return "", false
-	}
 	for _, again := range []bool{false, true} {
-		picked := snap.RandomPeers(1, func(m *view.Member) bool {
-			done, tried := r.fetched[m.Name]
-			return m.RunsGossip() && !done && tried == again
-		})
-		if len(picked) > 0 {
+		if picked := r.missing(snap, 1, again); len(picked) > 0 {
 			return picked[0].Name, !again
 		}
 	}
 	return "", false
+}
+
+// missing returns up to n random members whose entries are missing: with again, those that were tried before.
+func (r *readiness) missing(snap *view.Snapshot, n int, again bool) []*view.Member {
+	if r.complete {
+		return nil
+	}
+	return snap.RandomPeers(n, func(m *view.Member) bool {
+		done, tried := r.fetched[m.Name]
+		return m.RunsGossip() && !done && tried == again
+	})
 }
 
 // review adds the waits of the store to a confidence. While refused, only a complete store makes this one complete.

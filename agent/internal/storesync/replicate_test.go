@@ -161,6 +161,7 @@ func (a *agent) Call(_ context.Context, member string, kind uint8, question []by
 			time.Sleep(2 * latency)
 			answer, err := map[uint8]peer.Handler{
 				peer.KindCompareIn: to.sync.replicator.AnswerIn, peer.KindComparePublic: to.sync.replicator.AnswerPublic, peer.KindClaim: to.sync.identity.AnswerClaim,
+				peer.KindVersion: func(string, []byte, int) ([]byte, error) { return nil, nil },
 			}[kind](a.name(), question, kv.MaxAnswer)
 			if err != nil {
 				err = &peer.RefusedError{Reason: err.Error()}
