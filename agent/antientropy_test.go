@@ -2,6 +2,7 @@ package agent
 
 import (
 	"flag"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,5 +51,23 @@ func TestLostEntryIsFetched(t *testing.T) {
 		synctest.Wait()
 		b.Net.Loss(0)
 		b.same("key=value", 10*time.Second)
+	})
+}
+
+// Only the writer sends an entry to all members, whether its message has the value or not.
+func TestWriteCostsFewPackets(t *testing.T) {
+	const n = 20
+	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
+		b.write(nthName(0), "key", "first")
+		for size, most := range map[int]uint64{10: 3, 1024: 3, 8192: 8} {
+			time.Sleep(30 * time.Second)
+			value, before := strings.Repeat("x", size), b.Net.Counters().Packets
+			b.write(nthName(1), "key", value)
+			time.Sleep(100 * time.Millisecond)
+			if each := (b.Net.Counters().Packets - before) / n; each > most {
+				t.Errorf("%d bytes: %d packets for each agent, want at most %d", size, each, most)
+			}
+			b.same("key="+value, time.Second)
+		}
 	})
 }

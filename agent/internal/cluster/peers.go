@@ -77,10 +77,10 @@ func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
 	return c.core.Sync(ctx)
 }
 
-// PushEntry sends a message to a few random members.
-func (c *Cluster) PushEntry(msg []byte) { c.gossip.PushEntry(msg) }
+// PushEntry is gossip.Gossip.PushEntry.
+func (c *Cluster) PushEntry(msgs [][]byte, own bool) { c.gossip.PushEntry(msgs, own) }
 
-// PushEntries is PushEntry for many messages, which all go to the same members.
+// PushEntries is PushEntry for many entries, which all go to the same members.
 func (c *Cluster) PushEntries(msgs [][]byte, own bool) { c.gossip.PushEntries(msgs, own) }
 
 // Overloaded is gossip.Gossip.Overloaded.

@@ -31,10 +31,10 @@ import (
 
 // Network reaches the other gossip agents.
 type Network interface {
-	// PushEntry sends a message to a few random members. It does not wait, and messages may get lost.
-	PushEntry(msg []byte)
-	// PushEntries is PushEntry for many messages, which all go to the same members. Those of
-	// this agent's own entries go to all of DirectPeers.
+	// PushEntry sends the messages of one entry to a few random members, or those of an own entry to all
+	// of DirectPeers. It does not wait, and messages may get lost.
+	PushEntry(msgs [][]byte, own bool)
+	// PushEntries is PushEntry for many entries, which all go to the same members.
 	PushEntries(msgs [][]byte, own bool)
 	// DirectPeers is the number of other members in a small cluster, and 0 in a large one.
 	DirectPeers() int

@@ -72,7 +72,7 @@ func (rep *Replicator) decode(raw []byte) (r received, err error) {
 	if r.Entry, r.from, err = kv.DecodeMessage(raw); err != nil {
 		return r, err
 	}
-	whole, tag, err := kv.Unbind(raw, r.Entry)
+	whole, tag, err := kv.Unbind(raw, r.Entry, r.from)
 	switch {
 	case whole != nil:
 		r.Entry, r.tag = whole, tag

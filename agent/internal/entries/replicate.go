@@ -63,11 +63,21 @@ const maxPushes = 256
 func (rep *Replicator) Spread(entries ...*kv.Entry) {
 	entries = rep.collect(entries)
 	for _, e := range entries[:min(len(entries), maxPushes)] {
-		rep.cfg.Network.PushEntry(rep.message(e))
+		rep.cfg.Network.PushEntry(rep.pushed(e), e.Writer == rep.cfg.Self)
 	}
 	if len(entries) > 0 {
 		rep.cfg.Repairs.Wake()
 	}
+}
+
+// pushed returns the messages for an entry that is sent by itself.
+func (rep *Replicator) pushed(e *kv.Entry) [][]byte {
+	if !kv.Public(e.Key) {
+		if pair := e.BoundPair(rep.admission.ID(), rep.cfg.Network.EntryRoom()); pair != nil {
+			return pair
+		}
+	}
+	return [][]byte{rep.message(e)}
 }
 
 // message returns the message for an entry.
@@ -127,6 +137,9 @@ const maxFetches = 16
 
 // fetch gets the value of an entry in the background. Messages contain only small values.
 func (rep *Replicator) fetch(e *kv.Entry, from string) {
+	if rep.kv.Has(e) {
+		return
+	}
 	rep.mu.Lock()
 	defer rep.mu.Unlock()
 	switch {

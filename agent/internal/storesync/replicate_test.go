@@ -127,7 +127,7 @@ func (*agent) Elsewhere() error { return nil }
 
 func (a *agent) EntryRoom() int { return 1300 }
 
-func (a *agent) PushEntry(msg []byte) { a.PushEntries([][]byte{msg}, false) }
+func (a *agent) PushEntry(msgs [][]byte, own bool) { a.PushEntries(msgs, own) }
 
 func (a *agent) Overloaded() {}
 

@@ -94,20 +94,24 @@ type outgoing struct {
 }
 
 // push sends a message if its type is urgent, or queues it if a round was sent just now. It keeps
-// msg.
-func (p *eagerPush) push(msg []byte, by route) {
+// msg, and sends more with it.
+func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	if p.fanout == 0 || !urgent(wire.Type(msg[0])) {
 		return
 	}
 	p.mu.Lock()
+	empty := len(p.pending) == 0
 	if len(p.pending) < pushQueueDepth {
 		p.pending = append(p.pending, outgoing{msg, by})
+		for _, msg := range more {
+			p.pending = append(p.pending, outgoing{msg, by})
+		}
 	} else {
 		p.dropped++
 	}
-	first := len(p.pending) == 1 || p.waiting
+	first := empty || p.waiting
 	if p.waiting = first && by == routeDirect; p.waiting {
-		if len(p.pending) == 1 {
+		if empty {
 			others, _ := p.peerList.size()
 			p.copies.Reset(time.Duration(others) * copyDelay)
 		}

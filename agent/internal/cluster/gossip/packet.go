@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/memberlist"
@@ -84,7 +85,7 @@ func (g *Gossip) Send(to netip.AddrPort, node string, msg []byte) error {
 // SendEntries sends messages of PushEntry to an agent, which need not be a member yet. They may get lost.
 func (g *Gossip) SendEntries(to netip.AddrPort, node string, msgs [][]byte) {
 	for _, msg := range msgs {
-		_ = g.Send(to, node, append([]byte{byte(wire.TypeEntry)}, msg...))
+		_ = g.Send(to, node, entryMessage(msg))
 	}
 }
 
@@ -94,19 +95,28 @@ func (g *Gossip) SendReliable(to netip.AddrPort, node string, msg []byte) error 
 	return g.list.SendReliable(&memberlist.Node{Name: node, Addr: to.Addr().AsSlice(), Port: to.Port()}, msg)
 }
 
-// PushEntry sends an entry message of at most EntryRoom bytes to a few random gossip agents. It
-// keeps msg. Messages may get lost.
-func (g *Gossip) PushEntry(msg []byte) {
-	msg = append([]byte{byte(wire.TypeEntry)}, msg...)
-	g.eagerPush.push(msg, g.seen.forward(msg))
+// PushEntry sends the messages of one entry, of at most EntryRoom bytes, to a few random gossip agents, or
+// those of an own entry to all of DirectPeers. Messages may get lost.
+func (g *Gossip) PushEntry(msgs [][]byte, own bool) {
+	typed := make([][]byte, len(msgs))
+	for i, msg := range msgs {
+		typed[i] = entryMessage(msg)
+	}
+	by := g.seen.forward(typed[0])
+	if by == routeOwn && !own { // the entry was fetched, or arrived in another form
+		by = routeRelayed
+	}
+	g.eagerPush.push(typed[0], by, typed[1:]...)
 }
 
-// PushEntries is PushEntry for many messages. They go to the same members, so that each wakes once.
+func entryMessage(msg []byte) []byte { return slices.Concat([]byte{byte(wire.TypeEntry)}, msg) }
+
+// PushEntries is PushEntry for many entries. They go to the same members, so that each wakes once.
 // own messages go to all of DirectPeers, unless they are too many. No one forwards these under load.
 func (g *Gossip) PushEntries(msgs [][]byte, own bool) {
 	var typed [][]byte
 	for _, msg := range msgs {
-		msg = append(append(make([]byte, 0, 1+len(msg)), byte(wire.TypeEntry)), msg...)
+		msg = entryMessage(msg)
 		if g.seen.forward(msg) != routeDirect || own {
 			typed = append(typed, msg)
 		}

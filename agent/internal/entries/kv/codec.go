@@ -119,10 +119,15 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 	e.Version = Version(d.number())
 	e.Previous = e.Version - Version(d.number())
 	e.Created = e.Version - Version(d.number())
-	if writer := d.bytes(maxWriter); head[0]&(flagAnnounced|flagTail) != flagAnnounced|flagTail {
-		e.Writer = sharedName(writer, e.Key)
-	} else if !e.readTail(writer) {
-		d.fail()
+	switch {
+	case head[0]&(flagAnnounced|flagTail) == flagAnnounced|flagTail:
+		if !e.readTail(d.bytes(maxWriter)) {
+			d.fail()
+		}
+	case head[0]&(flagAnnounced|flagBound) == flagAnnounced|flagBound:
+		e.Writer = string(d.bytes(MaxValue))
+	default:
+		e.Writer = sharedName(d.bytes(maxWriter), e.Key)
 	}
 	e.Flags = d.number()
 	if announced = head[0]&flagAnnounced != 0; announced {

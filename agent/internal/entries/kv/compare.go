@@ -433,14 +433,17 @@ func (c *Compared) add(m Merged) {
 	c.Future = append(c.Future, m.Future...)
 }
 
+// Has reports whether the store has an announced entry, or a newer version.
+func (s *Store) Has(e *Entry) bool {
+	old := s.Get(e.Key)
+	return old != nil && (old.sum == e.sum || !e.newer(old))
+}
+
 // Fetch gets the values of announced entries from another agent, and passes them to merge a few at a time, until merge returns
 // false. It leaves out entries that the store has, or of which it has a newer version, and those that the other agent no longer
 // has.
 func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) error {
-	announced = slices.DeleteFunc(announced, func(e *Entry) bool {
-		old := s.Get(e.Key)
-		return old != nil && (old.sum == e.sum || !e.newer(old))
-	})
+	announced = slices.DeleteFunc(announced, s.Has)
 	for len(announced) > 0 {
 		question := []byte{askValues}
 		asked := 0

@@ -79,7 +79,7 @@ func FuzzPush(f *testing.F) {
 		if err != nil {
 			return
 		}
-		switch whole, _, err := Unbind(msg, e); {
+		switch whole, _, err := Unbind(msg, e, from); {
 		case whole != nil:
 			e = whole
 		case err != nil, from != "" && !e.Partial():
