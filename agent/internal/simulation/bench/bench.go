@@ -42,7 +42,6 @@ var sections = []section{
 	{"events", []test{
 		{"few", (*bench).testFewEvents},
 		{"event", (*bench).testEvents},
-		{"query", (*bench).testQueries},
 		{"bytes", (*bench).testBytes},
 		{"rate", (*bench).testRates},
 		{"missed", (*bench).testMissed},
@@ -57,7 +56,12 @@ var sections = []section{
 		{"overlap", (*bench).testOverlap},
 		{"stall", (*bench).testStall},
 	}},
-	{"start", []test{{"first", (*bench).testMassStart}, {"again", (*bench).testPowerCut}}},
+	{"start", []test{
+		{"many", testMassStart(150, relative(1, serf))},
+		{"more", testMassStart(200, relative(0.5, serf))},
+		{"most", testMassStart(250, noTarget)},
+		{"again", (*bench).testPowerCut},
+	}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"entries", []test{
 		{"spread", (*bench).testSpread},

@@ -321,10 +321,18 @@ func (a *agent) disconnect() {
 	}
 }
 
-func (c *cluster) stop() {
+// killAll ends all agents at once, or the last ones would save the first ones as failed.
+func (c *cluster) killAll() {
+	for _, a := range c.agents {
+		_ = a.cmd.Process.Kill()
+	}
 	for _, a := range c.agents {
 		a.end()
 	}
+}
+
+func (c *cluster) stop() {
+	c.killAll()
 	if c.net != nil {
 		c.net.Close()
 	}

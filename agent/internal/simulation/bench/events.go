@@ -31,6 +31,7 @@ func (b *bench) testFewEvents() error {
 	}))
 }
 
+// testEvents also measures queries and joins, because a large cluster of Serf can need minutes to start.
 func (b *bench) testEvents() error {
 	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
 		c.add(fmt.Sprintf("%d agents start at once: all know all", len(c.agents)), "s", noTarget, c.cold.Seconds())
@@ -41,7 +42,7 @@ func (b *bench) testEvents() error {
 		c.add(fmt.Sprintf("an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(15), took...)
 		c.add("the slowest of them, relative to the median", "", noTarget, slices.Max(took)/median(took))
 		c.add(fmt.Sprintf("those that had not reached all after %g s", patience.Seconds()), "", atMost(0), float64(late))
-		return nil
+		return c.queriesAndJoins()
 	}))
 }
 
@@ -79,46 +80,43 @@ func (c *cluster) fire(n int, interval, timeout time.Duration) (took []float64, 
 	return took, late, nil
 }
 
-// testQueries also measures joins, which need a cluster of the same size.
-func (b *bench) testQueries() error {
+func (c *cluster) queriesAndJoins() error {
 	const queries, joins = 15, 3
-	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
-		n, missing := len(c.agents), 0
-		for range queries {
-			began := time.Now()
-			q, err := c.random().rpc.Query(c.ctx, api.QueryRequest{Name: "bench", RequestAck: true, Timeout: patience})
-			if err != nil {
-				return err
-			}
-			answers := 0
-			for rec := range q.C() {
-				if rec.Type == api.QueryRecordResponse {
-					answers++
-				}
-				if answers == n {
-					break
-				}
-			}
-			c.add(fmt.Sprintf("all of %d agents answer a query, %d times", n, queries), "ms", noTarget, ms(time.Since(began)))
-			missing += n - answers
-			_ = q.Close()
-			c.sleep(200 * time.Millisecond)
+	n, missing := len(c.agents), 0
+	for range queries {
+		began := time.Now()
+		q, err := c.random().rpc.Query(c.ctx, api.QueryRequest{Name: "bench", RequestAck: true, Timeout: patience})
+		if err != nil {
+			return err
 		}
-		c.add(fmt.Sprintf("answers missing after %g s", patience.Seconds()), "", atMost(0), float64(missing))
-		for range joins {
-			began := time.Now()
-			a, err := c.grow()
-			if err != nil {
-				return err
+		answers := 0
+		for rec := range q.C() {
+			if rec.Type == api.QueryRecordResponse {
+				answers++
 			}
-			if err := c.seenByAll(c.agents[:n], a.name, "alive"); err != nil {
-				return err
+			if answers == n {
+				break
 			}
-			c.add(fmt.Sprintf("another agent starts: all %d know it", n), "s", noTarget, time.Since(began).Seconds())
-			c.sleep(time.Second)
 		}
-		return nil
-	}))
+		c.add(fmt.Sprintf("all of %d agents answer a query, %d times", n, queries), "ms", noTarget, ms(time.Since(began)))
+		missing += n - answers
+		_ = q.Close()
+		c.sleep(200 * time.Millisecond)
+	}
+	c.add(fmt.Sprintf("answers missing after %g s", patience.Seconds()), "", atMost(0), float64(missing))
+	for range joins {
+		began := time.Now()
+		a, err := c.grow()
+		if err != nil {
+			return err
+		}
+		if err := c.seenByAll(c.agents[:n], a.name, "alive"); err != nil {
+			return err
+		}
+		c.add(fmt.Sprintf("another agent starts: all %d know it", n), "s", noTarget, time.Since(began).Seconds())
+		c.sleep(time.Second)
+	}
+	return nil
 }
 
 // testBytes measures the traffic of idle agents, and what events add to it.
@@ -223,7 +221,7 @@ func (b *bench) testMissed() error {
 	what := fmt.Sprintf("%d events a second, one of %d agents is killed, another joins: missed of %d after 2 s, worst of %d clusters", rate, size, rate*seconds, size-1)
 	return inTurn(b.both(agentKind{}), func(k agentKind) error {
 		missed := make([]int, size)
-		err := each([]int{1, 2, 3, 4, 5}, func(i int) error {
+		err := inTurn([]int{1, 2, 3, 4, 5}, func(i int) error {
 			return b.with(size, func(c *cluster) (err error) {
 				others := c.others(c.agents[i])
 				joined := make(chan error)

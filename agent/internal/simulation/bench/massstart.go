@@ -22,23 +22,19 @@ const (
 	maxMass = 250
 )
 
-// testMassStart starts more agents at once than this host has processor time for.
-func (b *bench) testMassStart() error {
-	type size struct {
-		agents int
-		goal   target
-	}
-	n := b.set.large
-	return inTurn([]size{{n * 3 / 2, relative(1, serf)}, {n * 2, relative(0.5, serf)}, {n * 5 / 2, noTarget}}, func(s size) error {
+// testMassStart returns a test that starts more agents at once than this host has processor time for: a
+// percentage of a large cluster. Without a target, it leaves out Serf.
+func testMassStart(percent int, goal target) func(*bench) error {
+	return func(b *bench) error {
 		kinds := b.both(agentKind{})
-		if s.goal == noTarget {
+		if goal == noTarget {
 			kinds = kinds[:1]
 		}
 		return inTurn(kinds, func(kind agentKind) error {
 			c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
-			return c.massStart("new agents", s.agents, s.goal)
+			return c.massStart("new agents", b.set.large*percent/100, goal)
 		})
-	})
+	}
 }
 
 // testPowerCut kills all agents of an encrypted cluster, and starts them with their saved members.
@@ -54,11 +50,6 @@ func (b *bench) testPowerCut() error {
 func (c *cluster) massStart(agents string, n int, goal target) error {
 	n, c.agents = min(n, maxMass), nil
 	defer c.stop()
-	defer func() { // all at once, or the last ones would save the first ones as failed
-		for _, a := range c.agents {
-			_ = a.cmd.Process.Kill()
-		}
-	}()
 	logs, began := make([]memberLog, n), time.Now()
 	for i := range n {
 		a := &agent{name: fmt.Sprintf("n%03d", i)}
@@ -79,15 +70,12 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 	}
 	took := time.Since(began)
 	c.sleep(massAfter)
+	_, failures := countLogs(logs)
+	c.killAll() // while they overload the host, reading /proc would take minutes
 	var used time.Duration
 	for _, a := range c.agents {
-		cpu, err := a.cpu()
-		if err != nil {
-			return err
-		}
-		used += cpu
+		used += a.cmd.ProcessState.UserTime() + a.cmd.ProcessState.SystemTime()
 	}
-	_, failures := countLogs(logs)
 	c.add(what+"false failures", "", atMost(0), float64(failures))
 	c.add(what+"all know all", "s", goal, took.Seconds())
 	c.add(what+fmt.Sprintf("processor time until %v later", massAfter), "s", noTarget, used.Seconds())

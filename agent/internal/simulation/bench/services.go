@@ -86,7 +86,7 @@ func (b *bench) testCrash() error {
 
 // register starts a process on the host of an agent, and registers it as an instance of a service with a tcp check.
 func (c *cluster) register(k int, name string) (net.Listener, error) {
-	process, err := net.Listen("tcp", netip.AddrPortFrom(c.addr(k), 0).String())
+	process, err := serveTCP(netip.AddrPortFrom(c.addr(k), 0).String())
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (c *cluster) resolved(name string, k int, want bool) error {
 				break
 			}
 			if time.Since(began) > limit || c.ctx.Err() != nil {
-				return fmt.Errorf("the DNS of %s has %s on %s: %t, %w", a.name, name, c.agents[k].name, found, err)
+				return errors.Join(err, fmt.Errorf("the DNS of %s has %s on %s: %t", a.name, name, c.agents[k].name, found))
 			}
 		}
 	}
@@ -212,7 +212,7 @@ func (l *balancer) await(ctx context.Context, backend, server string, want bool)
 			return nil
 		}
 		if time.Since(began) > limit || ctx.Err() != nil {
-			return fmt.Errorf("HAProxy has %s/%s: %q, %w", backend, server, line, err)
+			return errors.Join(err, fmt.Errorf("HAProxy has %s/%s: %q", backend, server, line))
 		}
 	}
 }
@@ -273,6 +273,20 @@ func (b *bench) testChecks() error {
 	return nil
 }
 
+// serveTCP accepts the connections of checks, which would otherwise fill the kernel's queue.
+func serveTCP(addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			_ = conn.Close()
+		}
+	}()
+	return l, nil
+}
+
 // serveHTTP starts a web server that answers with a text.
 func serveHTTP(l net.Listener, text string) *http.Server {
 	s := &http.Server{ReadHeaderTimeout: limit, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -296,7 +310,7 @@ func (b *bench) definitions(n int, check string) (path string, err error) {
 // must not be affected.
 func (b *bench) testFlap() error {
 	const perAgent, period, turn = 10, 24 * time.Second, 3 * time.Second
-	process, err := net.Listen("tcp", "127.0.0.1:0")
+	process, err := serveTCP("127.0.0.1:0")
 	if err != nil {
 		return err
 	}
@@ -344,7 +358,7 @@ func (b *bench) testFlap() error {
 		err = process.Close()
 		b.sleep(turn)
 		if err == nil {
-			process, err = net.Listen("tcp", addr)
+			process, err = serveTCP(addr)
 		}
 		b.sleep(turn)
 	}
