@@ -20,9 +20,10 @@ var errDiskStall = fmt.Errorf("the disk has not finished after %v; check the dis
 type saver struct {
 	write func(name string, v any) error
 
-	mu    sync.Mutex
-	queue []*saving // the first one is being written
-	since time.Time // when that began
+	mu     sync.Mutex
+	queue  []*saving // the first one is being written
+	since  time.Time // when that began
+	failed []*saving // records whose last write has failed
 }
 
 // saving is a record on its way to the disk.
@@ -32,6 +33,8 @@ type saving struct {
 	done  chan struct{}
 	err   error // set before done is closed
 }
+
+func (r *saving) sameRecord(other *saving) bool { return r.name == other.name }
 
 // save queues a value, which must not change afterwards. It replaces one that still waits.
 func (s *saver) save(name string, v any) *saving {
@@ -43,6 +46,22 @@ func (s *saver) save(name string, v any) *saving {
 			return r
 		}
 	}
+	return s.enqueue(name, v)
+}
+
+// retry queues the records whose last write has failed, unless a newer value is on its way.
+func (s *saver) retry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.failed {
+		if !slices.ContainsFunc(s.queue, r.sameRecord) {
+			s.enqueue(r.name, r.value)
+		}
+	}
+}
+
+// enqueue requires mu.
+func (s *saver) enqueue(name string, v any) *saving {
 	r := &saving{name: name, value: v, done: make(chan struct{})}
 	if s.queue = append(s.queue, r); len(s.queue) == 1 {
 		s.startFirst()
@@ -58,6 +77,10 @@ func (s *saver) startFirst() {
 		r.err = s.write(r.name, r.value)
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		s.failed = slices.DeleteFunc(s.failed, r.sameRecord)
+		if r.err != nil {
+			s.failed = append(s.failed, r)
+		}
 		close(r.done)
 		if s.queue = slices.Delete(s.queue, 0, 1); len(s.queue) > 0 {
 			s.startFirst()
@@ -79,6 +102,33 @@ func (s *saver) stalled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queue) > 0 && time.Since(s.since) >= diskStall
+}
+
+// fault returns why the disk lacks a record, or nil.
+func (s *saver) fault() error {
+	if s.stalled() {
+		return errDiskStall
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.failed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cannot save the state, so a restart would lose changes: %w", s.failed[0].err)
+}
+
+// savePause is the time between two attempts to save a record.
+const savePause = 10 * time.Second
+
+// keepSaving repeats failed writes until ctx ends, and then once more.
+func (s *saver) keepSaving(ctx context.Context) {
+	for ended := false; !ended; s.retry() {
+		select {
+		case <-time.After(savePause):
+		case <-ctx.Done():
+			ended = true
+		}
+	}
 }
 
 // awaitOrder returns the result of saving the order of an operator.

@@ -107,7 +107,7 @@ func TestDiskThatHangs(t *testing.T) {
 			src.members(a, b, member("c", "10.0.0.3:80", "alive"))
 			expect("abc", "abc", reconcile.InSync)
 
-			loop.BeforeSave(disk.wait)
+			loop.BeforeSave(func() error { disk.wait(); return nil })
 			disk.hangs.Store(true)
 			src.members(a, b, member("c", "10.0.0.3:80", "left"))
 			time.Sleep(2 * time.Second)
@@ -121,4 +121,31 @@ func TestDiskThatHangs(t *testing.T) {
 			expect("abc ab a", "a", reconcile.InSync)
 		})
 	}
+}
+
+func TestFailedSaveIsReportedAndRepeated(t *testing.T) {
+	t.Parallel()
+	store, err := record.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = store.Close() })
+	cfg := www()
+	cfg.Reload.MinInterval, cfg.Files[0].Dest = time.Second, filepath.Join(t.TempDir(), "web")
+	bubble(t, apply.New(cfg, &runtimeAPI{}, store), time.Hour, reconcile.Options{}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, _ func()) {
+		repaired := time.Now().Add(90 * time.Second)
+		loop.BeforeSave(func() error {
+			if time.Now().Before(repaired) {
+				return os.ErrPermission
+			}
+			return nil
+		})
+		src.members(member("a", "10.0.0.1:80", "alive"))
+		for _, want := range []reconcile.TargetState{reconcile.IOErr, reconcile.InSync} {
+			time.Sleep(time.Minute)
+			if got := loop.Status().Targets[0]; got.State != want || strings.Contains(got.Error, "permission") != (want == reconcile.IOErr) {
+				t.Errorf("got %+v, want %s", got, want)
+			}
+		}
+	})
 }

@@ -34,6 +34,7 @@ const silence = time.Second
 type Report struct {
 	Services []decide.Status
 	Targets  []Outcome
+	Unsaved  error // why the state is not on the disk; the targets are updated all the same
 }
 
 // Held reports whether some changes are held for safety.
@@ -51,9 +52,9 @@ func (r Report) Held() bool {
 	return false
 }
 
-// Err joins the errors of the targets.
+// Err joins the errors of the targets and of the state.
 func (r Report) Err() error {
-	var errs []error
+	errs := []error{r.Unsaved}
 	for _, o := range r.Targets {
 		errs = append(errs, o.Err)
 	}
@@ -155,6 +156,7 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 		if err := l.saveOnce(statuses, progress); err != nil {
 			return report, err
 		}
+		report.Unsaved = l.saver.fault()
 	}
 	for _, w := range l.workers {
 		o := l.once(ctx, w, mode, progress)

@@ -153,6 +153,7 @@ func (l *Loop) Run(ctx context.Context) {
 		workers.Go(func() { w.follow(ctx) })
 	}
 	workers.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
+	workers.Go(func() { l.saver.keepSaving(ctx) })
 	workers.Go(func() { l.hosts.Run(ctx, l.wake) })
 	if !l.dryRun {
 		workers.Go(func() { source.ServeUpdates(ctx, l.cfg.Source, l.announcement(), l.Answer, l.log) })

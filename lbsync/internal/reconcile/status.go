@@ -154,8 +154,8 @@ func (l *Loop) Status() Status {
 	}
 	for _, w := range l.workers {
 		t := w.snapshot()
-		if t.State == InSync && l.saver.stalled() {
-			t.State, t.Since, t.Error = IOErr, time.Time{}, errDiskStall.Error()
+		if err := l.saver.fault(); t.State == InSync && err != nil {
+			t.State, t.Since, t.Error = IOErr, time.Time{}, err.Error()
 		}
 		if t.State == InSync && out.Agent.Isolated != "" {
 			t.State, t.Since = Isolated, time.Time{}
