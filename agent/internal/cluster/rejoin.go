@@ -47,7 +47,7 @@ func (c *Cluster) rejoinAny(peers savedMembers, inTurn bool) bool {
 	for _, p := range peers {
 		c.life.Go(func() {
 			if inTurn {
-				if err := c.gossip.Connect(p.addr, seedDial); err != nil { // a silent host must not hold the turn
+				if err := c.gossip.ConnectAndReport(p.addr, seedDial); err != nil { // a silent host must not hold the turn
 					results <- err
 					return
 				}

@@ -120,7 +120,7 @@ func (g *Gossip) probeHost() {
 		g.spawn(func() {
 			addr, err := netip.ParseAddrPort(p.addr)
 			incarnation, alive := g.Incarnation(p.name)
-			if err != nil || !alive || g.acceptsConnection(addr) || g.Ping(p.name, addr) {
+			if err != nil || !alive || g.ConnectAndReport(addr, strain.MaxSlowdown*g.ml.ProbeInterval) == nil || g.Ping(p.name, addr) {
 				return
 			}
 			if packet, err := g.accusation(suspectMessage, p.name, incarnation); err == nil {
@@ -130,15 +130,6 @@ func (g *Gossip) probeHost() {
 			}
 		})
 	}
-}
-
-// acceptsConnection also passes its result to Config.Dialed, as a sign of life or of a crash.
-func (g *Gossip) acceptsConnection(addr netip.AddrPort) bool {
-	conn, err := g.filter.DialTimeout(addr.String(), strain.MaxSlowdown*g.ml.ProbeInterval)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err == nil
 }
 
 // audience wraps the number of members from which a queue of joins derives its retransmissions.

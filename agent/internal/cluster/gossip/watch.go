@@ -23,7 +23,16 @@ const (
 
 // Connect opens a connection to a gossip port and closes it. Config.Dialed is not called.
 func (g *Gossip) Connect(addr netip.AddrPort, timeout time.Duration) error {
-	conn, err := g.filter.Transport.DialTimeout(addr.String(), timeout)
+	return connect(g.filter.Transport, addr, timeout)
+}
+
+// ConnectAndReport also passes the result to Config.Dialed, as a sign of life or of a crash.
+func (g *Gossip) ConnectAndReport(addr netip.AddrPort, timeout time.Duration) error {
+	return connect(g.filter, addr, timeout)
+}
+
+func connect(t memberlist.Transport, addr netip.AddrPort, timeout time.Duration) error {
+	conn, err := t.DialTimeout(addr.String(), timeout)
 	if err == nil {
 		_ = conn.Close()
 	}
