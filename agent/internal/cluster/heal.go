@@ -108,7 +108,7 @@ func (c *Cluster) settle(t heal.Target, err error) {
 		metrics.IncrCounter([]string{"gossip", "heal", "reached"}, 1)
 		c.log.Info("reached a peer that was missing", who...)
 	case refused:
-		c.log.Warn("a peer that we look for refuses us; asking rarely from now on", append(who, "err", err)...)
+		c.log.Warn("a missing member refuses this agent; it is contacted less often from now on", append(who, "err", err)...)
 	default:
 		metrics.IncrCounter([]string{"gossip", "heal", "failed"}, 1)
 		c.log.Debug("a missing peer is still not there", append(who, "err", err)...)

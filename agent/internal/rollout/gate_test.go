@@ -234,7 +234,7 @@ func TestApprovalFreezeAndUndo(t *testing.T) {
 		good := f.result(1, api.RolloutPromoted, "")
 		f.start(1, "no-package")
 		f.result(1, api.RolloutRolledBack, "")
-		if _, err := undo(); err == nil || !strings.Contains(err.Error(), "name the ID "+good.ID) {
+		if _, err := undo(); err == nil || !strings.Contains(err.Error(), "with -id "+good.ID) {
 			t.Errorf("got %v", err)
 		}
 		if r, err := f.client(1).RolloutUndo(t.Context(), api.RolloutUndoRequest{Key: key, ID: good.ID, DryRun: true}); err != nil || r.Undoes != good.ID {

@@ -51,9 +51,9 @@ func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 	case id != "":
 		return fmt.Errorf("rollout %s has brought the present value of %q, not %.40q; nothing was changed", promoted.ID, key, id)
 	case promoted.Undoes != "":
-		return fmt.Errorf("rollout %s of %q is already undone; to bring its value back, name the ID %s", promoted.Undoes, key, promoted.ID)
+		return fmt.Errorf("rollout %s of %q is already undone; to bring its value back, repeat the command with -id %s", promoted.Undoes, key, promoted.ID)
 	case last.Plan != promoted:
-		return fmt.Errorf("rollout %s of %q was not promoted, so there is nothing to undo; to undo the one before it, name the ID %s",
+		return fmt.Errorf("rollout %s of %q was not promoted, so there is nothing to undo; to undo the one before it, repeat the command with -id %s",
 			last.Plan.ID, key, promoted.ID)
 	}
 	return nil
