@@ -376,7 +376,7 @@ func (b *bench) testFlap() error {
 		return err
 	}
 	b.sleep(2 * time.Second) // the last checks
-	took, err := c.equal(c.agents, perAgent*len(c.agents)+1, time.Now())
+	took, err := c.equal(c.agents, 0, time.Now()) // services count for the digest only
 	if err != nil {
 		return err
 	}
