@@ -375,7 +375,7 @@ func (b *bench) testFlap() error {
 	if err := process.Close(); err != nil {
 		return err
 	}
-	b.sleep(2 * time.Second) // the last checks
+	b.sleep(2 * time.Second)                      // the last checks
 	took, err := c.equal(c.agents, 0, time.Now()) // services count for the digest only
 	if err != nil {
 		return err

@@ -158,7 +158,7 @@ func (b *bench) testMistakes() error {
 			make, repair func() error
 		}{
 			{"a wrong token", "token is missing or was refused", relink(link{to: us, token: twin.file("token")}), relink(us.link(""))},
-			{"an expired certificate", "certificate has expired", certify(-time.Hour), certify(time.Hour)},
+			{"an expired certificate", "certificate has expired", certify(-time.Hour), certify(24 * time.Hour)},
 			{"two sites with one name", "two sites have the name us", relink(twin.link("")), relink(us.link(""))},
 		} {
 			began, p := time.Now(), eu.probe("web0.service.us", sparsely, eu.all...)
