@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261228105214-6d7d902022ae
+	github.com/gossip/gossip/agent v0.0.0-20261228140224-31e1aa3d8052
 )
 
 require (
