@@ -161,7 +161,7 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 	w.OnSlowDisk(func(waited time.Duration, update apply.RuntimeUpdate) {
 		if waited >= diskStall && !w.stalled.Swap(true) {
 			w.log.Error("not in sync", "error", errDiskStall)
-			w.loop.metrics.inSync.WithLabelValues(w.ID()).Set(0)
+			w.loop.metrics.inSync.set(w.ID(), false)
 			w.set(func(s *TargetStatus) {
 				s.enter(IOErr)
 				s.Error = errDiskStall.Error()

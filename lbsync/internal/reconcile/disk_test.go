@@ -2,6 +2,7 @@ package reconcile_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,7 +133,8 @@ func TestFailedSaveIsReportedAndRepeated(t *testing.T) {
 	t.Cleanup(func() { _ = store.Close() })
 	cfg := www()
 	cfg.Reload.MinInterval, cfg.Files[0].Dest = time.Second, filepath.Join(t.TempDir(), "web")
-	bubble(t, apply.New(cfg, &runtimeAPI{}, store), time.Hour, reconcile.Options{}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, _ func()) {
+	metrics := reconcile.NewMetrics()
+	bubble(t, apply.New(cfg, &runtimeAPI{}, store), time.Hour, reconcile.Options{Metrics: metrics}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, stop func()) {
 		repaired := time.Now().Add(90 * time.Second)
 		loop.BeforeSave(func() error {
 			if time.Now().Before(repaired) {
@@ -146,6 +148,32 @@ func TestFailedSaveIsReportedAndRepeated(t *testing.T) {
 			if got := loop.Status().Targets[0]; got.State != want || strings.Contains(got.Error, "permission") != (want == reconcile.IOErr) {
 				t.Errorf("got %+v, want %s", got, want)
 			}
+			if got := inSyncMetric(t, metrics); (got == 1) != (want == reconcile.InSync) {
+				t.Errorf("lbsync_in_sync is %v in the state %q", got, want)
+			}
+		}
+
+		stop()
+		loop.BeforeSave(func() error { return os.ErrPermission })
+		src.members(member("a", "10.0.0.1:80", "alive"), member("b", "10.0.0.2:80", "alive"))
+		report, err := loop.Once(t.Context(), reconcile.Apply, func(string) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o := report.Targets[0]; !o.Wrote || o.String() != "failed" || !errors.Is(report.Err(), os.ErrPermission) {
+			t.Errorf("once must write the file and fail, but wrote = %v, %q, %v", o.Wrote, o, report.Err())
 		}
 	})
+}
+
+func inSyncMetric(t *testing.T, m *reconcile.Metrics) float64 {
+	t.Helper()
+	families, err := m.Registry.Gather()
+	for _, f := range families {
+		if f.GetName() == "lbsync_in_sync" {
+			return f.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	t.Fatalf("no metric: %v", err)
+	return 0
 }

@@ -2,6 +2,8 @@ package reconcile
 
 import (
 	"maps"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,10 +21,11 @@ type Metrics struct {
 	vecs     []interface{ DeletePartialMatch(prometheus.Labels) int }
 
 	sourceUp, members, servers, desired, held, refused *prometheus.GaugeVec
-	serving, inSync, lastSuccess, oldWorkers           *prometheus.GaugeVec
+	serving, lastSuccess, oldWorkers                   *prometheus.GaugeVec
 	failover, remote, isolated                         *prometheus.GaugeVec
 	passes, commands, reloads                          *prometheus.CounterVec
 	applied                                            *prometheus.HistogramVec
+	inSync                                             syncGauge
 	deprecated                                         deprecatedMetrics
 }
 
@@ -39,7 +42,8 @@ func NewMetrics() *Metrics {
 	m.failover = m.gauge("lbsync_failover_active", "1 while another site has the traffic of a service with failover.", "service")
 	m.remote = m.gauge("lbsync_remote_servers", "Servers in other sites of a service with failover, including backups.", "service")
 	m.serving = m.gauge("lbsync_up_servers", "Servers that get traffic according to the load balancer.", "target", "service")
-	m.inSync = m.gauge("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", "target")
+	m.inSync.desc = prometheus.NewDesc("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", []string{"target"}, nil)
+	m.Registry.MustRegister(&m.inSync)
 	m.lastSuccess = m.gauge("lbsync_last_success_timestamp_seconds", "Unix time of the last successful pass.", "target")
 	m.oldWorkers = m.gauge("lbsync_old_workers", "Processes that finish what they had before a reload.", "target")
 	m.passes = m.counter("lbsync_passes_total", "Passes by result.", "target", "result")
@@ -73,6 +77,28 @@ func (m *Metrics) seconds(name, help string, labels ...string) *prometheus.Histo
 func (m *Metrics) Forget(label, value string) {
 	for _, v := range m.vecs {
 		v.DeletePartialMatch(prometheus.Labels{label: value})
+	}
+	if label == "target" {
+		m.inSync.targets.Delete(value)
+	}
+}
+
+// syncGauge is lbsync_in_sync. It asks the saver when it is read, because saves fail and hang between passes.
+type syncGauge struct {
+	desc    *prometheus.Desc
+	targets sync.Map // ID → bool
+	saver   atomic.Pointer[saver]
+}
+
+func (g *syncGauge) set(target string, inSync bool) { g.targets.Store(target, inSync) }
+
+func (g *syncGauge) Describe(out chan<- *prometheus.Desc) { out <- g.desc }
+
+func (g *syncGauge) Collect(out chan<- prometheus.Metric) {
+	s := g.saver.Load()
+	saved := s == nil || s.fault() == nil
+	for target, inSync := range g.targets.Range {
+		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, truth(saved && inSync.(bool)), target.(string))
 	}
 }
 
@@ -140,7 +166,7 @@ func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 		result = "waits"
 	}
 	m.passes.WithLabelValues(id, result).Inc()
-	m.inSync.WithLabelValues(id).Set(truth(result == "ok"))
+	m.inSync.set(id, result == "ok")
 	if result == "ok" {
 		m.lastSuccess.WithLabelValues(id).Set(float64(time.Now().UnixMilli()) / 1000)
 	}

@@ -34,7 +34,6 @@ const silence = time.Second
 type Report struct {
 	Services []decide.Status
 	Targets  []Outcome
-	Unsaved  error // why the state is not on the disk; the targets are updated all the same
 }
 
 // Held reports whether some changes are held for safety.
@@ -52,9 +51,9 @@ func (r Report) Held() bool {
 	return false
 }
 
-// Err joins the errors of the targets and of the state.
+// Err joins the errors of the targets.
 func (r Report) Err() error {
-	errs := []error{r.Unsaved}
+	var errs []error
 	for _, o := range r.Targets {
 		errs = append(errs, o.Err)
 	}
@@ -156,10 +155,13 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 		if err := l.saveOnce(statuses, progress); err != nil {
 			return report, err
 		}
-		report.Unsaved = l.saver.fault()
 	}
+	unsaved := l.saver.fault() // the targets are updated all the same
 	for _, w := range l.workers {
 		o := l.once(ctx, w, mode, progress)
+		if o.Err == nil && unsaved != nil {
+			o.Err = fmt.Errorf("target %s: %w", o.ID, unsaved)
+		}
 		o.Isolated = source.Isolation(view) != ""
 		report.Targets = append(report.Targets, o)
 	}

@@ -132,7 +132,7 @@ func (w *worker) updateOutage(actual adapter.Actual) {
 		} else if s.State == InSync {
 			s.Error = ""
 		}
-		w.loop.metrics.inSync.WithLabelValues(w.ID()).Set(truth(s.State == InSync))
+		w.loop.metrics.inSync.set(w.ID(), s.State == InSync)
 	})
 	w.loop.metrics.up(w.ID(), t.up)
 	w.changes.log("outage", t.outage, func() {

@@ -144,6 +144,7 @@ const maxPause = 100 * time.Millisecond
 // Run follows the members until ctx ends. Failed targets are tried again.
 func (l *Loop) Run(ctx context.Context) {
 	l.runs.Store(true)
+	l.metrics.inSync.saver.Store(&l.saver)
 	l.shared.setCommon(l.common)
 	for _, st := range l.decider.Known() { // finish an interrupted update even if the agent is down
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})

@@ -152,10 +152,11 @@ func (l *Loop) Status() Status {
 	for _, s := range l.cfg.Services {
 		out.Services = append(out.Services, l.serviceStatus(s.Name))
 	}
+	unsaved := l.saver.fault()
 	for _, w := range l.workers {
 		t := w.snapshot()
-		if err := l.saver.fault(); t.State == InSync && err != nil {
-			t.State, t.Since, t.Error = IOErr, time.Time{}, err.Error()
+		if t.State == InSync && unsaved != nil {
+			t.State, t.Since, t.Error = IOErr, time.Time{}, unsaved.Error()
 		}
 		if t.State == InSync && out.Agent.Isolated != "" {
 			t.State, t.Since = Isolated, time.Time{}
