@@ -96,6 +96,9 @@ var sections = []section{
 	{"operations", []test{{"functions", (*bench).testFunctions}}},
 }
 
+// partOf names the test that includes another measurement.
+var partOf = map[string]string{"query": "event"}
+
 const defaultPage = "docs/internals/performance.md"
 
 // settings are the options of the command line.
@@ -245,11 +248,13 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 		return s, nil, errors.New("-n and -small must be 8 to 240, and -events at least 1")
 	}
 	for _, name := range f.Args() {
+		name = cmp.Or(partOf[name], name)
+		names = append(names, name)
 		if !slices.Contains(known, name) {
 			return s, nil, fmt.Errorf("unknown section or test %q; choose from:%s", name, &list)
 		}
 	}
-	return s, f.Args(), nil
+	return s, names, nil
 }
 
 // sleep returns early if the test is interrupted.

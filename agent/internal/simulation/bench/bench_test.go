@@ -193,3 +193,9 @@ func TestProbeState(t *testing.T) {
 		}
 	}
 }
+
+func TestQuerySelectsItsTest(t *testing.T) {
+	if _, names, err := parse(sections, []string{"query"}); err != nil || len(names) != 1 || names[0] != "event" {
+		t.Errorf("got %v, %v", names, err)
+	}
+}
