@@ -395,7 +395,7 @@ func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Comp
 			return 0, nil, ErrDamaged
 		}
 		switch {
-		case e.partial:
+		case e.partial, len(e.Writer) > maxWriter: // only messages have these forms
 			return 0, nil, ErrDamaged
 		case !scope.has(e.Key): // earlier releases answer with all entries
 		case !withoutValue || e.Version > latest(now):
