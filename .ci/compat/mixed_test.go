@@ -155,6 +155,30 @@ func TestUpgradeAndRollback(t *testing.T) {
 	}
 }
 
+// TestMixedValues sends values of each form of message in both directions. The first one reaches the
+// release before the ID of the store.
+func TestMixedValues(t *testing.T) {
+	t.Parallel()
+	for _, release := range releases {
+		if !release.has(t, "kv") {
+			continue
+		}
+		parallel(t, release.name, func(t *testing.T) {
+			hosts := newCluster(t, nil, tree, release, tree)
+			for _, size := range []int{504, 505, 1024, 4096} {
+				for _, writer := range hosts[:2] {
+					key, value := fmt.Sprintf("app/%s/%d", writer.name, size), strings.Repeat("v", size)
+					writer.cli("kv", "put", key, value).ok(t)
+					for _, h := range hosts {
+						h.await("kv get "+key, value)
+					}
+				}
+			}
+			hosts[1].await("kv verify", "3 of 3")
+		})
+	}
+}
+
 // TestMixedCatalog sends what earlier releases do not know through an agent of each of them: changes of
 // status without the definition, and external services.
 func TestMixedCatalog(t *testing.T) {

@@ -83,9 +83,11 @@ type Facts struct {
 }
 
 // NeedsContent reports whether Decide reads the last fields of Facts, because IDs cannot tell.
+// Release 384c772 has none, and 478d30e4 invents one if an entry of its cluster arrives before the ID.
 func NeedsContent(mine, theirs Claim) bool {
+	invented := theirs.Earlier && theirs.Shared && !theirs.Renamed && !mine.Renamed
 	return Common(mine, theirs) == "" && !mine.Blank && !theirs.Blank &&
-		(mine.unmatched() || theirs.unmatched() || len(theirs.IDs) == 0 || mine.Inherited && theirs.Inherited)
+		(mine.unmatched() || theirs.unmatched() || len(theirs.IDs) == 0 || mine.Inherited && theirs.Inherited || invented)
 }
 
 // Verdict is what an agent does about the store of another one. Of the verdicts about several seeds,

@@ -99,6 +99,10 @@ func TestDecide(t *testing.T) {
 		{"a starting", "earlier", Facts{Seed: true, TheirsAddsNothing: true}, Conflict},
 		{"a inherited lone", "b renamed", Facts{MineAddsNothing: true}, Apart},
 		{"a", "earlier", Facts{}, Apart},
+		{"a", "b earlier", Facts{CommonVersion: true}, Merge},
+		{"a", "b earlier", Facts{MineAddsNothing: true, TheirsAddsNothing: true}, Apart},
+		{"a", "b earlier renamed", Facts{CommonVersion: true}, Apart},
+		{"a renamed", "b earlier", Facts{CommonVersion: true}, Apart},
 	} {
 		if got := Decide(claim(tt.mine), claim(tt.theirs), tt.facts); got != tt.want {
 			t.Errorf("%q meets %q with %+v: got %d, want %d", tt.mine, tt.theirs, tt.facts, got, tt.want)
