@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261228140224-31e1aa3d8052
+	github.com/gossip/gossip/agent v0.0.0-20261228183552-38c1b77a9a95
 	golang.org/x/sys v0.49.0
 )
 
