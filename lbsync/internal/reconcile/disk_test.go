@@ -163,6 +163,9 @@ func TestFailedSaveIsReportedAndRepeated(t *testing.T) {
 		if o := report.Targets[0]; !o.Wrote || o.String() != "failed" || !errors.Is(report.Err(), os.ErrPermission) {
 			t.Errorf("once must write the file and fail, but wrote = %v, %q, %v", o.Wrote, o, report.Err())
 		}
+		if report, err = loop.Once(t.Context(), reconcile.Preview, func(string) {}); err != nil || report.Err() != nil {
+			t.Errorf("a preview needs no saved state, but got %v, %v", err, report.Err())
+		}
 	})
 }
 

@@ -151,12 +151,13 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 		}
 	}
 	report := Report{Services: statuses}
+	var unsaved error // the targets are updated all the same
 	if mode != Preview {
 		if err := l.saveOnce(statuses, progress); err != nil {
 			return report, err
 		}
+		unsaved = l.saver.fault()
 	}
-	unsaved := l.saver.fault() // the targets are updated all the same
 	for _, w := range l.workers {
 		o := l.once(ctx, w, mode, progress)
 		if o.Err == nil && unsaved != nil {
