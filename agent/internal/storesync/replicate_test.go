@@ -1,6 +1,7 @@
 package storesync
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -32,6 +33,7 @@ type fleet struct {
 	cut    bool // between the first half of the agents and the others
 	asked  int
 	pushes int
+	onPush func(from *agent, msgs [][]byte)
 	bytes  int
 }
 
@@ -135,7 +137,9 @@ func (a *agent) DirectPeers() int { return 0 }
 
 func (a *agent) PushEntries(msgs [][]byte, _ bool) {
 	a.mu.Lock()
-	a.pushes++
+	if a.pushes++; a.onPush != nil {
+		a.onPush(a, msgs)
+	}
 	next := a.agents[(a.index+1)%len(a.agents)]
 	a.mu.Unlock()
 	for _, to := range []*agent{next, a.pick(), a.pick()} {
@@ -384,6 +388,13 @@ func TestDirectEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		a, msg := c.agents[0], written[0].AppendMessage(nil, "x", 1300)
+		c.mu.Lock()
+		c.onPush = func(from *agent, msgs [][]byte) { // the other stores prove nothing: comparisons fetch the entry
+			if from == a && bytes.Contains(slices.Concat(msgs...), []byte("web")) {
+				t.Error("the receiver has forwarded the entry")
+			}
+		}
+		c.mu.Unlock()
 		if a.sync.replicator.CollectDirect(msg) {
 			t.Error("a single change waits for a round")
 		}
@@ -394,8 +405,8 @@ func TestDirectEntries(t *testing.T) {
 			t.Error("during rounds, want only the intact message collected")
 		}
 		time.Sleep(500 * time.Millisecond)
-		if here, next := a.store.Get(key), c.agents[1].store.Get(key); here == nil || next != nil {
-			t.Errorf("the receiver has %v, and the next member %v; want the entry, and nil", here, next)
+		if a.store.Get(key) == nil {
+			t.Error("the receiver lacks the entry")
 		}
 	})
 }
