@@ -28,8 +28,8 @@ const (
 	// burstLateness is the lateness of a timer that makes a burst a mass start, for massStartTime.
 	burstLateness = strain.Step / 6
 	massStartTime = 8 * time.Second
-	// The load slows the joins down. So a burst lasts until none has arrived for burstGap, but at most
-	// for burstLimit: some clusters always have joins.
+	// The load slows the joins down. So a burst lasts until they or the load have paused for burstGap, but
+	// at most for burstLimit: some clusters always have joins.
 	burstGap, burstLimit = 15 * time.Second, 5 * time.Minute
 	// massStartPace multiplies the intervals of probes and gossip.
 	massStartPace = 3
@@ -56,7 +56,7 @@ func (m *massStart) noteJoins(now time.Time, n int) {
 	m.joins, m.counted = m.joins*math.Exp(-float64(gap)/float64(burstMemory))+float64(n), now
 	if m.joins > burstJoins {
 		m.burst = now
-	} else if gap > burstGap {
+	} else if max(gap, now.Sub(m.late)) > burstGap {
 		m.burst = time.Time{}
 	}
 }

@@ -60,6 +60,45 @@ func TestMassStartBeginsAndEnds(t *testing.T) {
 	}
 }
 
+// In a rolling restart, each agent learns all members at once, and then one after the other.
+func TestSingleJoinsProlongNoBurstWithoutLoad(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, "lan")
+		defer c.stop()
+		g := c.nodes[0].gossip
+		g.ExpectJoins(30)
+		for range 4 {
+			time.Sleep(10 * time.Second)
+			c.start(len(c.nodes), "lan")
+		}
+		if g.Late(slightlyLate); g.InMassStart() {
+			t.Error("one late timer has begun a mass start")
+		}
+	})
+}
+
+// One late timer after its restart puts an agent into a mass start. It must not keep a dead host for that.
+func TestMassStartFollowsReportsOfSilentHosts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n = 8
+		c := startCluster(t, n, "lan")
+		defer c.stop()
+		c.converge()
+		restarted, reporter := c.nodes[0], c.nodes[1].gossip
+		restarted.gossip.ExpectJoins(30)
+		restarted.gossip.Late(slightlyLate)
+		c.isolate(n - 1)
+		incarnation, _ := reporter.Incarnation("n007")
+		reporter.MarkFailed("n007", incarnation, "it is silent")
+		time.Sleep(2 * time.Second)
+		if failed := restarted.count(view.StatusFailed); failed != 1 || !restarted.gossip.InMassStart() {
+			t.Errorf("it lists %d as failed; in a mass start: %t", failed, restarted.gossip.InMassStart())
+		}
+	})
+}
+
 func TestMassStartSendsLess(t *testing.T) {
 	t.Parallel()
 	sent := func(late time.Duration) (during, after int) {

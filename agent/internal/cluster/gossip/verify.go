@@ -60,7 +60,7 @@ func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confir
 		if g.hasLeft(n.Name) {
 			return
 		}
-		if starved {
+		if starved && (own || !g.hostIsSilent(n)) {
 			g.outwaitStarvation(n, waits)
 		}
 		if waits() && g.answers(n) && sleep(g.ml.ProbeInterval, g.stop) && waits() {
@@ -68,6 +68,19 @@ func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confir
 			sleep(g.ml.ProbeTimeout, g.stop)
 		}
 	})
+}
+
+// hostIsSilent reports whether two short attempts to connect have failed while this agent ran on time.
+// That confirms the report of another member. The slowdown lasts longer than its cause, so it would keep
+// a dead host for seconds.
+func (g *Gossip) hostIsSilent(n state.Node) bool {
+	for range 2 {
+		due := time.Now().Add(g.ml.ProbeTimeout)
+		if g.Connect(nodeAddr(n), g.ml.ProbeTimeout) == nil || time.Since(due) >= burstLateness {
+			return false
+		}
+	}
+	return true
 }
 
 // outwaitStarvation returns when this agent runs on time or the failure is refuted, and at once unless
