@@ -111,7 +111,9 @@ func (b *bench) testSpread() error {
 	seen := make(chan seenKey, 10*b.set.large)
 	ready := make(chan error, b.set.large)
 	for _, a := range c.agents {
-		watching.Go(func() { ready <- a.watchEntries(ctx, "spread/", seen, ready) })
+		var first sync.Once
+		report := func(err error) { first.Do(func() { ready <- err }) }
+		watching.Go(func() { report(a.watchEntries(ctx, "spread/", seen, func() { report(nil) })) })
 	}
 	for range c.agents {
 		if err := <-ready; err != nil {
@@ -164,16 +166,21 @@ func (b *bench) testSpread() error {
 	return nil
 }
 
-// watchEntries sends what a watcher receives to seen, and nil to ready when it has begun.
-func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- seenKey, ready chan<- error) error {
+// watchEntries sends what a watcher receives to seen, and calls listed when it has all entries.
+func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- seenKey, listed func()) error {
 	cl, err := a.newClient(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = cl.Close() }()
+	for began := time.Now(); time.Since(began) < limit; time.Sleep(pollEvery) { // an agent lists nothing until it is ready
+		if stats, err := cl.Stats(ctx); err != nil || stats["view"][api.StatReady] == "true" {
+			break
+		}
+	}
 	err = cl.KVWatch(ctx, prefix, func(entries []api.Entry, all bool) error {
 		if all {
-			ready <- nil
+			listed()
 		}
 		for _, e := range entries {
 			select {
