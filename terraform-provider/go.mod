@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261228183552-38c1b77a9a95
+	github.com/gossip/gossip/agent v0.0.0-20261229004420-304b0bc3f7d0
 )
 
 require (
