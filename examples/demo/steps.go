@@ -319,16 +319,15 @@ func (d *demo) crash(ctx context.Context) error {
 	return d.follow(ctx, "web-1", "web-2")
 }
 
-// why shows why a member without a web server gets no traffic. A check that ran during the kill has
-// another output, and only the member's own agent replaces that at once.
+// why shows why a member without a web server gets no traffic.
 func (d *demo) why(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	args := []string{"why", "-rpc-addr=" + d.Agents[name].RPC, name}
 	err := harness.Eventually(ctx, func() error {
 		r, err := d.Run(ctx, nil, "gossip", args...)
-		if err == nil && !strings.Contains(r.Stdout, "refused") {
-			err = fmt.Errorf("no check was refused: %s%s", r.Stdout, r.Stderr)
+		if err == nil && !strings.Contains(r.Stdout, "Service web: critical") {
+			err = fmt.Errorf("the service is not critical: %s%s", r.Stdout, r.Stderr)
 		}
 		return err
 	})
