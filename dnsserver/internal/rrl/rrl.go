@@ -174,6 +174,7 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 	}
 	l.allocate.Do(func() { l.rows = new([2][rowSize]atomic.Int64) })
 	high, low := bits.Mul64(network^l.seed[0], l.seed[1]^uint64(kind)<<56|1)
+	high, low = bits.Mul64(high^low, 0x9e3779b97f4a7c15) // after one round, adjacent networks collide in runs
 	hash := high ^ low
 	places := [2]uint64{hash % rowSize, hash >> 32 % rowSize}
 	// A reply passes if one of the two counters allows it: the other may be shared with a busy

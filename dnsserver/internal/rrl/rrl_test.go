@@ -1,6 +1,7 @@
 package rrl
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -108,13 +109,23 @@ func TestOverLimit(t *testing.T) {
 	}
 }
 
-// TestNeighbours: a thousand networks over the limit affect hardly any other.
+// TestNeighbours: a thousand networks over the limit affect hardly any other, with any seed.
 func TestNeighbours(t *testing.T) {
 	t.Parallel()
-	l := New(Config{Rate: 5})
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		l := New(Config{Rate: 5})
+		l.seed = [2]uint64{random.Uint64(), random.Uint64()}
+		if lost := lostNeighbours(l); lost > 10 { // 0.5 expected
+			t.Errorf("seed %x: %d of 2000 quiet networks got no answer", l.seed, lost)
+		}
+	}
+}
+
+func lostNeighbours(l *Limiter) int {
 	addr := func(first byte, i int) netip.Addr { return netip.AddrFrom4([4]byte{first, byte(i >> 8), byte(i), 1}) }
 	for i := range 1000 {
-		for range 50 {
+		for range 6 {
 			l.Decide(addr(198, i), Answer, 0)
 		}
 	}
@@ -124,9 +135,7 @@ func TestNeighbours(t *testing.T) {
 			lost++
 		}
 	}
-	if lost > 10 { // 0.5 expected
-		t.Errorf("%d of 2000 quiet networks got no answer", lost)
-	}
+	return lost
 }
 
 // TestConcurrent: concurrent calls for one network pass as many replies as sequential ones.
