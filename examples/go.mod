@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261229004420-304b0bc3f7d0
+	github.com/gossip/gossip/agent v0.0.0-20261229022557-67dbf1ba78ea
 	golang.org/x/sys v0.49.0
 )
 

@@ -6,8 +6,8 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261229004420-304b0bc3f7d0
-	github.com/gossip/gossip/dnsserver v0.0.0-20261228034620-7cf3bb42291f
+	github.com/gossip/gossip/agent v0.0.0-20261229022557-67dbf1ba78ea
+	github.com/gossip/gossip/dnsserver v0.0.0-20261229022551-2e05f5b42fd9
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6
 )
