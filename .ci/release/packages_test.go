@@ -36,8 +36,20 @@ func (c *cluster) reinstall() {
 	before = c.run(edge, "sudo systemctl stop gossip-lbsync gossip; sudo systemctl -q disable gossip; "+states)
 	c.run(edge, remove+"; "+c.installBoth())
 	c.await(edge, states, before)
+	c.eraseAsRPM()
 	c.run(edge, "sudo systemctl enable --now "+units)
 	c.healthy()
+}
+
+// eraseAsRPM runs the scripts with the arguments of RPM, which renames edited settings between them.
+func (c *cluster) eraseAsRPM() {
+	const script, file = "sudo /var/lib/dpkg/info/gossip.", "/etc/gossip/agent.d/agent.hcl"
+	c.run(edge, script+"prerm 0")
+	c.run(edge, "sudo mv "+file+" "+file+".rpmsave")
+	c.run(edge, script+"postrm 0")
+	c.run(edge, script+"postinst 1")
+	c.run(edge, "sudo cmp "+file+" "+file+".rpmsave")
+	c.run(edge, "sudo rm "+file+".rpmsave")
 }
 
 // agentAsRoot starts the service after root has run the agent by hand. Files outside of the data
