@@ -68,6 +68,11 @@ func (e *example) start(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, h := range e.hosts { // HAProxy answers before gossip-lbsync follows changes
+		if err := e.InSync(ctx, h.dir+"/lbsync.hcl"); err != nil {
+			return err
+		}
+	}
 	return e.answer(ctx, "v1")
 }
 
