@@ -82,6 +82,8 @@ func (c *cluster) upgrade() {
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
 	before := c.run(web2, files)
+	c.run(web2, "gossip kv put -wait upgrade 1")
+	defer c.run(web2, "gossip kv rm -wait upgrade")
 	const upgrade, rollback = "install ./gossip_", "--allow-downgrades"
 	runs := func(block string) {
 		c.Helper()
