@@ -60,6 +60,8 @@ type RolloutOptions struct {
 	MaxErrors string `json:"max_errors,omitempty"`
 	// Force continues where the rollout would pause to protect traffic.
 	Force bool `json:"force,omitempty"`
+	// Deploy applies the stricter rules of "gossip deploy". It requires Service.
+	Deploy bool `json:"deploy,omitempty"`
 }
 
 // RolloutStartRequest starts a rollout. The response is a Rollout. If one with the same value has not
