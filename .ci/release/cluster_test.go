@@ -302,7 +302,7 @@ func (c *cluster) restore() {
 	c.run(edge, "sudo systemctl stop gossip")
 	c.follow("install", "purge", web1)
 	c.follow("install", "apt install", web1)
-	c.await(web1, "echo y | sudo gossip restore gossip.backup -dns", "sudo gossip join -dns gossip1-")
+	c.await(web1, "echo y | sudo gossip restore gossip.backup -dns", "sudo gossip join -dns - <<< gossip1-")
 	c.await(web1, "gossip kv get color", "blue")
 	c.await(web1, "getent hosts web-1.node.gossip", "10.0.0.11")
 	c.run(web1, "sudo gossip restore -found gossip.backup; sudo gossip reload")

@@ -53,7 +53,7 @@ func (c *cluster) tutorial() {
 	if len(typed) > mostCommands {
 		c.Errorf("the tutorial has more than %d commands: %q", mostCommands, typed)
 	}
-	plain := regexp.MustCompile(`^(sudo )?(apt|gossip|gossip-lbsync|curl) [^|;&<>$]+$`)
+	plain := regexp.MustCompile(`^(sudo )?(apt|gossip|gossip-lbsync|curl) [^|;&<>$]+(<<< gossip1-\.+)?$`)
 	for _, line := range slices.DeleteFunc(typed, plain.MatchString) {
 		c.Errorf("this may be several commands, or edit a file: %s", line)
 	}
@@ -114,7 +114,11 @@ func (c *cluster) again() {
 	c.run(web1, "sudo systemd-run --wait -u boot-script gossip init prod")
 	c.await(web1, "sudo journalctl -u boot-script", "'gossip invite' prints")
 	for _, host := range allHosts {
-		if strings.Contains(c.run(host, "sudo journalctl | grep -v ' sudo\\['"), c.secret[20:40]) {
+		journal := "sudo journalctl"
+		if host == web2 { // it was given the invitation as an argument, which sudo logs
+			journal += " | grep -v ' sudo\\['"
+		}
+		if strings.Contains(c.run(host, journal), c.secret[20:40]) {
 			c.Errorf("the journal of %s has the invitation", host)
 		}
 	}

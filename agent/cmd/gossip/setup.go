@@ -101,10 +101,12 @@ func (c *cli) printFounded(form format, result setup.Result, opts setup.Options)
 		return err
 	}
 	value["invitation"] = secret
+	join := "sudo gossip join"
 	if opts.DNS {
-		secret = "-dns " + secret
+		join += " -dns"
 	}
-	return c.print(form, value, text+"On every other host, run:\n\n    sudo gossip join "+secret+"\n\n")
+	// sudo logs its arguments, but not its input. The invitation stays last, where scripts look for it.
+	return c.print(form, value, text+"On every other host, run:\n\n    "+join+" - <<< "+secret+"\n\n")
 }
 
 // writesToJournal reports whether systemd logs standard output. Terminals can inherit the variable.
@@ -191,7 +193,7 @@ func inviteCommand() *command {
 		advice:   ": give each seed its own -seed",
 		synopsis: "Print an invitation for new hosts",
 		help: `Print an invitation to the cluster of this agent, with its present key and seeds. This works in every
-encrypted cluster. On the new host, run 'gossip join INVITATION'.
+encrypted cluster. On the new host, give it to 'gossip join -' on standard input.
 
 An invitation is as secret as the key. It stays valid until its key is removed from the cluster.
 

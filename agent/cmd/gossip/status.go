@@ -22,7 +22,7 @@ const statusTimeout = 10 * time.Second
 
 const noAgentAdvice = `
 To start a new cluster on this host:  sudo gossip init NAME
-To join a cluster:                    sudo gossip join INVITATION  ('gossip invite' on a member prints it)
+To join a cluster:                    sudo gossip join - <<< INVITATION  ('gossip invite' on a member prints it)
 If this host is set up already, start the service gossip, and read its log if that fails.
 `
 
