@@ -36,7 +36,7 @@ resource "gossip_invitation" "demo" {
 }
 
 # These processes stand for machines. Those would get the invitation in their user data, from the
-# module agent-bootstrap.
+# module host.
 resource "terraform_data" "host" {
   for_each = var.hosts
   input    = each.value
