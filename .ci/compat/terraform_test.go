@@ -109,6 +109,12 @@ func TestCloudInit(t *testing.T) {
 		if b.has(t, "invite") {
 			write(t, dir, "invited.tf", read(t, own("testdata", "bootstrap-invited.tf")))
 		}
+		// As docs/upgrade.md says. The module "defaults" does not follow it.
+		if strings.Contains(read(t, dir+"/module/variables.tf"), `"start_limit"`) {
+			for _, name := range []string{"custom", "invited", "invited_by_file"} {
+				write(t, dir, name+"_override.tf", `module "`+name+`" { start_limit = true }`)
+			}
+		}
 		b.terraform(t, dir, "get").ok(t)
 		b.terraform(t, dir, "apply", "-auto-approve").ok(t)
 		for name, output := range decode[map[string]struct{ Value object }](t, b.terraform(t, dir, "output", "-json").ok(t, "#cloud-config")) {

@@ -18,6 +18,9 @@ locals {
     leave_on_terminate = true
   }, var.settings) : key => value if value != null && try(length(value) > 0, true) }
 
+  # Unlike local.settings, this is known in the plan if a seed is not.
+  given = [for key, value in merge(var.settings) : key if value != null]
+
   config = jsonencode(local.settings)
 
   unit = templatefile("${path.module}/gossip.service.tftpl", {
@@ -27,6 +30,7 @@ locals {
     user          = var.user
     restart_sec   = var.restart_sec
     keep_handlers = var.keep_handlers
+    start_limit   = var.start_limit
   })
 
   cloud_init = "#cloud-config\n${yamlencode({
@@ -41,4 +45,11 @@ locals {
       ["systemctl", "enable", "--now", "gossip.service"],
     ])
   })}"
+}
+
+check "access_rules" {
+  assert {
+    condition     = length(setintersection(local.given, ["admin_group", "default_level", "rpc_auth"])) > 0
+    error_message = "agent-bootstrap sets no access rules: each user of the machine can read the key and operate the cluster. Use the module host, or add to settings: admin_group = \"${var.user}\", default_level = \"read\", cluster_tokens = true. Both change the user data, which can replace machines."
+  }
 }

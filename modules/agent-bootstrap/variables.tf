@@ -130,3 +130,9 @@ variable "keep_handlers" {
   type        = bool
   default     = false
 }
+
+variable "start_limit" {
+  description = "Whether systemd gives up after five failed starts. It keeps the user data of release 0.4.0."
+  type        = bool
+  default     = false
+}

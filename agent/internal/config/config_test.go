@@ -619,3 +619,13 @@ func TestHelpNamesEveryFlag(t *testing.T) {
 		}
 	})
 }
+
+// Both programs can have their settings in /etc/gossip. Elsewhere, the name means nothing.
+func TestDirectoryWithSettingsOfLBSync(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]bool{"/etc/gossip/lbsync.hcl": true, "/etc/gossip/agent.d/lbsync.hcl": false} {
+		if why := whySkipped(filepath.FromSlash(path)); (why != "") != want {
+			t.Errorf("%s: got the reason %q, want skipped = %v", path, why, want)
+		}
+	}
+}

@@ -138,6 +138,8 @@ func whySkipped(path string) string {
 		return "it is the lock file of an editor"
 	case strings.HasPrefix(name, "._"):
 		return "it has the metadata of macOS"
+	case filepath.ToSlash(path) == "/etc/gossip/lbsync.hcl": // the module agent-bootstrap reads /etc/gossip
+		return "it has the settings of gossip-lbsync"
 	case err == nil && info.IsDir():
 		return "it is a directory"
 	case !IsHCL(name) && !strings.EqualFold(filepath.Ext(name), ".json"):

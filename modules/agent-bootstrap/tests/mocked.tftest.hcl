@@ -1,5 +1,9 @@
 # Output of the module. It has no provider, so no mocks are needed.
 
+variables {
+  settings = { default_level = "read" }
+}
+
 run "renders" {
   command = apply
 
@@ -7,7 +11,7 @@ run "renders" {
     retry_join       = ["10.0.0.2", "10.0.0.3:7946"]
     tags             = { role = "web" }
     encrypted        = true
-    settings         = { log_level = "warn" }
+    settings         = { log_level = "warn", admin_group = "gossip" }
     install_commands = [["install", "/mnt/gossip", "/usr/local/bin/gossip"]]
   }
 
@@ -78,6 +82,25 @@ run "bad_restart_sec" {
   }
 
   expect_failures = [var.restart_sec]
+}
+
+run "no_access_rules" {
+  command = plan
+
+  variables {
+    settings = { log_level = "warn", rpc_auth = null }
+  }
+
+  expect_failures = [check.access_rules]
+}
+
+run "never_gives_up" {
+  command = plan
+
+  assert {
+    condition     = strcontains(split("[Service]", output.systemd_unit)[0], "\nStartLimitIntervalSec=0\n")
+    error_message = "the agent stays down after five failed starts"
+  }
 }
 
 run "keep_handlers" {

@@ -6,10 +6,12 @@ resource "terraform_data" "invitation" {
 module "agent" {
   source     = "../.."
   invitation = sensitive(terraform_data.invitation.output)
+  settings   = { rpc_auth = sensitive("secret") }
 }
 
 output "agent_config" {
-  value = module.agent.agent_config
+  value     = module.agent.agent_config
+  sensitive = true
 }
 
 output "cloud_init" {
