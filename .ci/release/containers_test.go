@@ -91,6 +91,10 @@ func (c *cluster) agentsInContainers() {
 	c.await(web1, "docker exec gossip gossip kv put color blue", "")
 	c.await(web2, "docker exec gossip gossip kv get color", "blue")
 	c.await(edge, "docker inspect -f '{{.State.Health.Status}}.' gossip | grep -x healthy.", "")
+	c.await(edge, "! docker exec -u 1000 gossip gossip invite", "admin_group")
+	c.await(edge, "docker exec -u 1000 gossip gossip kv get color", "blue")
+	token := c.run(web1, "docker exec gossip gossip token new ci -level write 2>/dev/null")
+	c.await(edge, "docker exec -u 1000 -e GOSSIP_RPC_AUTH="+token+" gossip gossip kv put color red", "")
 }
 
 // composeExample runs the commands of the example in one shell, as a user who looks at each result.

@@ -24,6 +24,7 @@ b run --env "GOSSIP_INVITATION=$invitation" -v "$example:/etc/gossip:ro" agent $
 until b run agent $health >/dev/null; do kill -0 $!; sleep 0.1; done
 b run agent gossip cluster found
 b run agent gossip service ls | grep web
+b run --user 1000 agent gossip invite 2>&1 | grep admin_group
 haproxy -c -f "$example/haproxy.cfg"
 find "$storage" -name kv.db -printf 'data of user %U'
 `

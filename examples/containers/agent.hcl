@@ -1,4 +1,9 @@
 retry_interval = "1s"
 
+# The access rules of "gossip join". 65532 is the user and the group of the image.
+cluster_tokens = true
+admin_group    = "65532"
+default_level  = "read"
+
 # A stopped container often does not return, or returns with another address.
 leave_on_terminate = true
