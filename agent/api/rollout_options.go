@@ -37,6 +37,8 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 		return o, fmt.Errorf("invalid pause-after %d: use the number of a wave, from 1", o.PauseAfter)
 	case o.MaxErrors != "" && o.Service == "":
 		return o, errors.New("max-errors requires the name of the service")
+	case o.Deploy && o.Service == "":
+		return o, errors.New("a deploy requires the name of the service")
 	case slices.Contains(o.IgnoreChecks, ""):
 		return o, errors.New("a check to ignore needs an ID or a name")
 	}

@@ -70,6 +70,8 @@ type ServiceMaintenanceRequest struct {
 	// Drain lets the service finish present requests without new ones. Without it, the service counts as failed.
 	Drain  bool
 	Reason string
+	// Force ends a maintenance although the host has not installed the release of a deployed service.
+	Force bool `codec:",omitempty"`
 }
 
 // CheckUpdateRequest sets the status of a check with a TTL.

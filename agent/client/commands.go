@@ -21,7 +21,8 @@ func waits(command string) bool {
 	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave, api.CommandGate,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
 		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch, api.CommandKVReaders,
-		api.CommandClusterFound, api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl:
+		api.CommandClusterFound, api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl,
+		api.CommandDeployStatus, api.CommandDeployAnnounce:
 		return true
 	}
 	return false

@@ -12,12 +12,14 @@ import (
 // RolloutStart starts a rollout, which the agent then drives. It does not wait for the result: see
 // FollowRollout. If the agent is too old for an option, the error wraps ErrUnsupported.
 func (c *Client) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
-	if hasNewOptions(req.Options) {
+	if hasNewOptions(req.Options) || req.Options.Deploy {
 		dry := req
 		dry.DryRun = true
 		plan, err := call[api.Rollout](ctx, c, api.CommandRolloutStart, dry)
 		switch {
-		case err == nil && !plan.Existing && !hasNewOptions(plan.Options):
+		case err == nil && !plan.Existing && req.Options.Deploy && !plan.Options.Deploy:
+			return api.Rollout{}, fmt.Errorf("%w: it would ignore the rules of a deploy; upgrade it", ErrUnsupported)
+		case err == nil && !plan.Existing && hasNewOptions(req.Options) && !hasNewOptions(plan.Options):
 			return api.Rollout{}, fmt.Errorf("%w: it would ignore ignore-check, pause-after, max-errors and force; upgrade it", ErrUnsupported)
 		case err != nil || req.DryRun:
 			return plan, err

@@ -19,7 +19,7 @@ func tasks() []task {
 	return []task{
 		{"Get started", []*command{initCommand(), joinCommand(), statusCommand(), inviteCommand()}},
 		{"Publish and find services", []*command{serviceCommand(), resolveCommand(), dnsCommand()}},
-		{"Configure and deploy", []*command{kvCommand(), rolloutCommand(), eventCommand(), queryCommand()}},
+		{"Configure and deploy", []*command{deployCommand(), kvCommand(), rolloutCommand(), eventCommand(), queryCommand()}},
 		{"Manage members", []*command{
 			membersCommand(), tagsCommand(), agentCommand(), reloadCommand(), leaveCommand(), forceLeaveCommand(),
 		}},

@@ -43,7 +43,7 @@ var argumentSources = map[string][]source{
 	"members": {nodeNames}, "members ls": {nodeNames}, "members rm": {nodeNames}, "force-leave": {nodeNames},
 	"doctor": {nodeNames}, "rtt": {nodeNames}, "why": {nodeNames, anyServiceNames},
 
-	"service ls": {anyServiceNames}, "failover set": {anyServiceNames}, "failover rm": {anyServiceNames},
+	"deploy": {anyServiceNames}, "service ls": {anyServiceNames}, "failover set": {anyServiceNames}, "failover rm": {anyServiceNames},
 	"service show": {ownInstanceIDs}, "service rm": {ownInstanceIDs}, "service update": {ownInstanceIDs},
 	"service drain": {ownInstanceIDs}, "service maintenance": {ownInstanceIDs},
 

@@ -223,10 +223,11 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 		name: "service " + name, args: "[options] [id] on|off", synopsis: synopsis, help: help, words: []string{"on", "off"},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			reason, wait := "", false
+			reason, wait, force := "", false, false
 			var waiting api.ServiceUpdateRequest
 			if name == "maintenance" {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
+				fs.BoolVar(&force, "force", false, "with off: also if the host has not installed the release of the service")
 			} else {
 				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have followed")
 				drainFlags(fs, &waiting, "with -wait: ")
@@ -235,7 +236,7 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if n := len(args); n == 0 || n > 2 || args[n-1] != "on" && args[n-1] != "off" {
 					return usagef("write on or off, behind the ID of a service or alone")
 				}
-				req := api.ServiceMaintenanceRequest{On: args[len(args)-1] == "on", Drain: name == "drain", Reason: reason}
+				req := api.ServiceMaintenanceRequest{On: args[len(args)-1] == "on", Drain: name == "drain", Reason: reason, Force: force}
 				what, state := "All services of the node are", off
 				if len(args) == 2 {
 					req.ID = args[0]

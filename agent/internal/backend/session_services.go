@@ -164,6 +164,11 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 	if !req.On {
 		operation += "-end"
 	}
+	if !req.On && !req.Drain && !req.Force {
+		if err := s.b.cfg.Rollouts.MayEndMaintenance(req.ID); err != nil {
+			return api.Done{}, s.changed(operation, err, req.ID)
+		}
+	}
 	resp, err := s.b.serviceMaintenance(req, unlock)
 	return resp, s.changed(operation, err, req.ID)
 }

@@ -17,11 +17,11 @@ func TestLevelOfEachOperation(t *testing.T) {
 	needs := map[string]access.Level{}
 	for level, names := range map[access.Level]string{
 		access.Read: `Gate View SeeServices SeeSiteServices SeeServiceID Stats Metrics Coordinate Recent Why Doctor Versions Subscribe KVList KVWatch KVIndex KVHistory KVProtected
-			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowDeploys Releases Balancer BalancerAnswer Balancers Attention
+			KVStatus Services LocalServices LocalChecks RolloutList RolloutStatus FollowDeploys DeployStatus Releases Balancer BalancerAnswer Balancers Attention
 			SeeAnyService SeeEvents RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverCheck FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			ExternalRegister ExternalDeregister ChangeExternal FailoverSet FailoverDelete
-			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutUndo RolloutRepeat RolloutControl ServiceUpdate ServiceUpdateFinish`,
+			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutUndo RolloutRepeat RolloutControl DeployAnnounce ServiceUpdate ServiceUpdateFinish`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			needs[name] = level

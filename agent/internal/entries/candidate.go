@@ -105,7 +105,7 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
 				open = fmt.Errorf("handler %q has not finished in time", command)
 			case r.State == kvhandler.Failed:
-				return fmt.Errorf("handler %q failed: %s", command, shorten(r.Output, maxHandlerOutput))
+				return fmt.Errorf("handler %q failed: %s", command, shorten(r.Output, maxFailureOutput))
 			}
 		}
 		if open == nil {

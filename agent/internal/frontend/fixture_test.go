@@ -77,7 +77,7 @@ func newFixture(t *testing.T, change func(*agent.Config)) *fixture {
 	f, cfg := &fixture{T: t, log: &accessLog{}}, agenttest.Config("n1")
 	cfg.HTTPAddr, cfg.TokensFile, cfg.KVWriteRate = "127.0.0.1:0", filepath.Join(t.TempDir(), "tokens"), 10000
 	cfg.EventHandlers = []string{"user:mine=true", "user:other=true"}
-	scope := &tokens.Scope{Keys: []string{"mine/"}, Services: []string{"mine", "mine-*"}, Events: []string{"mine"}}
+	scope := &tokens.Scope{Keys: []string{"mine/", "deploy/mine/"}, Services: []string{"mine", "mine-*"}, Events: []string{"mine"}}
 	for secret, token := range map[*string]tokens.Token{
 		&f.scoped:  {Name: "team", Level: tokens.Operate, Scope: scope},
 		&f.reader:  {Name: "reader", Level: tokens.Read},

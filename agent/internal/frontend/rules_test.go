@@ -197,6 +197,11 @@ var rpcRules = map[string]rule{
 		return api.RolloutControlRequest{Key: n + "/key", Action: api.RolloutPause}
 	}},
 
+	api.CommandDeployStatus: {access: named, request: func(n string) any { return api.DeployStatusRequest{Service: n} }},
+	api.CommandDeployAnnounce: {access: named, logs: "deploy-announce", request: func(n string) any {
+		return api.DeployAnnounceRequest{Service: n, Release: "v1"}
+	}},
+
 	api.CommandGate: {access: named, request: func(n string) any {
 		return api.GateRequest{Nodes: []string{"n1"}, Service: n, Step: api.GateNote}
 	}},

@@ -22,6 +22,13 @@ type question struct {
 	ID      string `json:"id,omitempty"` // without it, the question is about a start
 	Service string `json:"service,omitempty"`
 	Watch   int64  `json:"watch,omitempty"` // see decide.Decision
+
+	// With Deploys, the question is instead what the member runs of these services. With Retry, it
+	// first repeats their failed handlers.
+	Deploys []string `json:"deploys,omitempty"`
+	Retry   bool     `json:"retry,omitempty"`
+	// replaces marks the dry run of a deploy, which would abort a rollout that has not ended.
+	replaces bool
 }
 
 type answer struct {
@@ -42,6 +49,8 @@ type answer struct {
 	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
 	// Withheld means that an operator has taken one of the instances out of traffic.
 	Withheld bool `json:"withheld,omitempty"`
+
+	Deploys map[string]api.DeployHost `json:"deploys,omitempty"` // by service; earlier releases have none
 }
 
 // Answer is the peer.Handler for peer.KindRollout.
@@ -54,6 +63,9 @@ func (m *Manager) Answer(_ string, body []byte, _ int) ([]byte, error) {
 }
 
 func (m *Manager) answer(q question) answer {
+	if len(q.Deploys) > 0 {
+		return m.answerDeploys(q)
+	}
 	m.mu.Lock()
 	a := answer{Supported: true, Gate: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
 	m.mu.Unlock()

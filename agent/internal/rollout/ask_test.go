@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -76,7 +77,7 @@ func TestAskEachRelease(t *testing.T) {
 			}
 			return peer.Reply{Capability: tt.capability}, peer.ErrUnknownKind
 		})
-		if got, ok := m.ask(t.Context(), "b", question{Key: "k"}); !ok || got != tt.want || !slices.Equal(asked, tt.asked) {
+		if got, ok := m.ask(t.Context(), "b", question{Key: "k"}); !ok || !reflect.DeepEqual(got, tt.want) || !slices.Equal(asked, tt.asked) {
 			t.Errorf("%s: got %+v, %v after the requests %v", tt.release, got, ok, asked)
 		}
 	}

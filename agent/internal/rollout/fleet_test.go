@@ -124,7 +124,7 @@ func (f *fleet) add(disk bool) {
 func (f *fleet) boot(i int) {
 	s, cfg := f.hosts[i], agent.DefaultConfig()
 	cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = name(i), addr(i).String(), s.dir, "ERR"
-	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/=./deploy"}
+	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/,entry:deploy/web/=./deploy"}
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second
 	}

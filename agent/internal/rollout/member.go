@@ -20,8 +20,8 @@ const (
 	reportDelay = 300 * time.Millisecond
 	// resendPause is the time until a report that could not be stored, or was replaced, is written again.
 	resendPause = time.Second
-	// maxError keeps a report within a packet.
-	maxError = 400
+	// maxError has room for the command of a handler and its output.
+	maxError = 750
 )
 
 // member is the part of this agent in one rollout.

@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
-// The entries of rollouts. All but the two values are JSON.
+// The entries of rollouts. All but the values and releases are JSON.
 //
 //	_rollout/ID/plan               decide.Plan
 //	_rollout/ID/candidate          the new value
@@ -23,6 +23,7 @@ import (
 //	_rollout/ID/order              decide.Order
 //	_rollout/ID/progress/DRIVER    decide.Progress
 //	_rollout/report/SLOT/MEMBER    decide.Report
+//	_rollout/request/SLOT          the release that was announced last
 //
 // All rollouts of a key share a slot. Otherwise each would leave a tombstone for each member.
 const (

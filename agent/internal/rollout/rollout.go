@@ -41,6 +41,8 @@ type Config struct {
 	Responses func(ctx context.Context, service string) (list []balancer.Responses, problem string)
 	// Failovers returns the services whose traffic is in another site.
 	Failovers func() []api.Failover
+	// FailoverWarnings is balancer.Balancers.FailoverWarnings.
+	FailoverWarnings func(service string) []string
 	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindRollout, and Manager.AnswerEntry
 	// peer.KindEntry.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)

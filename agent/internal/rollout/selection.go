@@ -286,7 +286,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 	}
 	for _, m := range snap.Members {
 		if !seen[m.Name] && !p.State.Ended() && up(m) {
-			if _, selected := instances(m, plan.Options); selected {
+			if _, selected := instances(m, plan.Options); selected && !leftOut(m, plan.Options) {
 				late = append(late, m.Name)
 			}
 		}

@@ -35,12 +35,15 @@ type Request struct {
 	api.RolloutStartRequest
 	Undoes string // the ID of the rollout whose earlier value it brings back
 	Caller string // see api.Rollout.StartedBy
+
+	drainStated bool // Options.Drain is not the default
 }
 
 // Begin plans a rollout, and starts it unless the request is a dry run. If a rollout with the same
 // value has not ended, Begin returns that one.
 func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 	var err error
+	req.forDeploy()
 	if req.Options, err = req.Options.Complete(); err != nil {
 		return api.Rollout{}, err
 	}
@@ -102,12 +105,12 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		}
 		defer m.unclaim(req.Key)
 	}
-	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service})
+	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service, replaces: options.Deploy && req.DryRun})
 	if err != nil {
 		return api.Rollout{}, err
 	}
 	intended := countIntended(snap, options, answers)
-	plan, err := decide.Arrange(options, describe(snap, chosen, options, answers, intended))
+	plan, err := m.arrange(ctx, req, describe(snap, chosen, options, answers, intended), intended)
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -223,6 +226,7 @@ func (m *Manager) survey(ctx context.Context, id string, q question) (map[string
 		for name, a := range answers {
 			plan := records.plans[a.Active]
 			switch {
+			case q.replaces:
 			case plan != nil && active(records.rollout(plan, m.store)):
 				return nil, fmt.Errorf("rollout %s of %q has not ended; see 'gossip rollout status', or abort it", a.Active, q.Key)
 			case a.Claim != "" && id != "" && a.Claim < id:

@@ -75,6 +75,8 @@ type Backend interface {
 	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
 	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
+	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
+	DeployAnnounce(context.Context, api.DeployAnnounceRequest) (api.Done, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
 	RolloutControl(context.Context, api.RolloutControlRequest) (api.Rollout, error)
@@ -153,6 +155,8 @@ var commands = map[string]command{
 	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
 	api.CommandRolloutList:    call(Backend.RolloutList),
 	api.CommandRolloutControl: call(Backend.RolloutControl),
+	api.CommandDeployStatus:   call(Backend.DeployStatus),
+	api.CommandDeployAnnounce: call(Backend.DeployAnnounce),
 
 	api.CommandServices:           call(Backend.Services),
 	api.CommandServiceRegister:    call(Backend.ServiceRegister),

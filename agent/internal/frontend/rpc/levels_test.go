@@ -22,12 +22,12 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandMembers, api.CommandMembersFiltered, api.CommandWatch, api.CommandStats, api.CommandGetCoordinate, api.CommandStream, api.CommandGate,
 			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandVersions, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
 			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
-			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList, api.CommandFailoverCheck, api.CommandKVProtected,
+			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList, api.CommandFailoverCheck, api.CommandKVProtected, api.CommandDeployStatus,
 		},
 		access.Write: {
 			api.CommandRolloutStart, api.CommandRolloutUndo, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandKVProtect, api.CommandServiceRegister, api.CommandServiceDeregister,
-			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp,
+			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp, api.CommandDeployAnnounce,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
 		},
 	} {

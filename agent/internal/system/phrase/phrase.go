@@ -53,3 +53,14 @@ func Argument(text, placeholder string) string {
 	}
 	return `"` + escaper.Replace(text) + `"`
 }
+
+var digest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}$`)
+
+// Release shortens the digest in a release as Docker does, and cuts what is still too long for a table.
+func Release(release string) string {
+	const most = 64
+	if release = digest.ReplaceAllString(release, "$1"); len(release) > most {
+		return strings.ToValidUTF8(release[:most-3], "") + "..."
+	}
+	return release
+}

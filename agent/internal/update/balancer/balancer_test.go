@@ -238,7 +238,7 @@ func TestFailoversOfOtherSitesAreWarnings(t *testing.T) {
 		r := newRig(t)
 		expect := func(when, service string, want int) {
 			t.Helper()
-			if got := r.web.failoverWarnings(service); len(got) != want {
+			if got := r.web.FailoverWarnings(service); len(got) != want {
 				t.Errorf("%s: %q", when, got)
 			}
 		}

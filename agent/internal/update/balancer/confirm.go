@@ -65,7 +65,7 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 	answers := b.await(ctx, names, q, entries, c)
 	result, err := combine(names, answers, c)
 	if !c.Serving {
-		result.Warnings = append(result.Warnings, b.failoverWarnings(c.Service)...)
+		result.Warnings = append(result.Warnings, b.FailoverWarnings(c.Service)...)
 	}
 	return result, err
 }

@@ -77,8 +77,8 @@ func (b *Balancers) publishFailovers() {
 	_ = b.cfg.Store.WriteReserved(w)
 }
 
-// failoverWarnings has a line for each other site that sends the requests of a service here.
-func (b *Balancers) failoverWarnings(service string) (warnings []string) {
+// FailoverWarnings has a line for each other site that sends the requests of a service here.
+func (b *Balancers) FailoverWarnings(service string) (warnings []string) {
 	var sites []string
 	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
 		if _, name := splitKey(e.Key); name != "" || time.Since(e.Version.Time()) > failoverLife {

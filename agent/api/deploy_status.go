@@ -1,0 +1,86 @@
+package api
+
+// Commands of deploys. A deploy itself is a rollout with RolloutOptions.Deploy: see client.Deploy.
+const (
+	CommandDeployStatus   = "x-gossip-deploy-status"   // which release of a service runs where
+	CommandDeployAnnounce = "x-gossip-deploy-announce" // set DeployStatus.Requested
+)
+
+// DeployStatusRequest asks the hosts of a service what they run. Without a name, it asks about each
+// service that has a release.
+type DeployStatusRequest struct{ Service string }
+
+// DeployStatusResponse is sorted by name.
+type DeployStatusResponse struct {
+	Services []DeployStatus `json:"services"`
+}
+
+// DeployAnnounceRequest makes earlier deploys of other releases give way. Hosts whose handler has
+// failed run it again at once. The response is Done.
+type DeployAnnounceRequest struct{ Service, Release string }
+
+// DeployStatus is the state of the deploys of one service.
+type DeployStatus struct {
+	Service string `json:"service"`
+	// Release is the stable value of DeployKey, or "". A text that is too long for a release is cut.
+	Release   string `json:"release"`
+	Protected bool   `json:"protected"`
+	// Requested is the release that was announced last. It may be forgotten after an hour.
+	Requested string `json:"requested,omitempty"`
+	// Refusal is why no deploy can start now, with the remedy.
+	Refusal string       `json:"refusal,omitempty"`
+	Hosts   []DeployHost `json:"hosts"`   // sorted by name
+	Deploys []Deploy     `json:"deploys"` // newest first
+}
+
+// Unfinished returns the deploy that has not ended, or nil.
+func (s DeployStatus) Unfinished() *Deploy {
+	for i, d := range s.Deploys {
+		if !d.State.Ended() {
+			return &s.Deploys[i]
+		}
+	}
+	return nil
+}
+
+// Deploy is a rollout of DeployKey, without its members.
+type Deploy struct {
+	Rollout
+	// Release is "" if the value is no longer kept, or if the caller may not read it.
+	Release string `json:"release"`
+}
+
+// HostState is the state of a service on one host, as far as deploys are concerned.
+type HostState string
+
+// The values of HostState.
+const (
+	HostReady      HostState = "ready"      // its handlers have succeeded, and no check is critical
+	HostInstalling HostState = "installing" // its handlers have not finished
+	HostFailed     HostState = "failed"     // a handler has failed
+	HostCritical   HostState = "critical"   // its handlers have succeeded, but its instances do not pass
+
+	HostDown        HostState = "down" // or it does not answer
+	HostMaintenance HostState = "maintenance"
+
+	HostNoHandler HostState = "no-handler"
+	HostNoCheck   HostState = "no-check"
+	HostOutdated  HostState = "old-agent" // it runs Serf, or a release of gossip without deploys
+)
+
+// LeftOut reports whether a deploy succeeds without the host.
+func (s HostState) LeftOut() bool { return s == HostDown || s == HostMaintenance }
+
+// DeployHost is a member with instances of a service.
+type DeployHost struct {
+	Name  string    `json:"name"`
+	State HostState `json:"state"`
+	// Release is what its handlers have installed, or are to install. It is "" if that is not known.
+	Release string `json:"release,omitempty"`
+	// Detail is the output of the handler or check that fails.
+	Detail string `json:"detail,omitempty"`
+	Serves bool   `json:"serves"` // an instance can take requests
+}
+
+// Runs reports whether the host has installed a release, and passes its checks.
+func (h DeployHost) Runs(release string) bool { return h.State == HostReady && h.Release == release }

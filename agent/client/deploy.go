@@ -1,0 +1,413 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// DeployRequest installs a release on the hosts of a service.
+type DeployRequest struct {
+	Service string
+	Release string // empty with Undo
+	// Options set the pace. Deploy sets their fields Service and Deploy. Undo uses only Force.
+	Options api.RolloutOptions
+	// Undo returns to the previous release. UndoID is api.RolloutUndoRequest.ID.
+	Undo   bool
+	UndoID string
+	DryRun bool
+	// AwaitHosts is how long the service may take to appear with its handler and check.
+	AwaitHosts time.Duration
+	// AwaitApproval waits for the approval of Options.PauseAfter, in place of ErrNeedsApproval.
+	AwaitApproval bool
+
+	// Note, if not nil, gets each step that is not part of a rollout, as a clause.
+	Note func(text string)
+	// Progress, if not nil, gets each state of the rollout, and before it those of one that is aborted.
+	Progress func(api.Deploy)
+}
+
+// DeployResult is what Deploy has found last, also after an error.
+type DeployResult struct {
+	Service string `json:"service"`
+	Release string `json:"release"`
+	// Previous is the release at the start, or "".
+	Previous string `json:"previous,omitempty"`
+	// Rollout is nil if none was needed or started.
+	Rollout *api.Rollout     `json:"rollout,omitempty"`
+	Hosts   []api.DeployHost `json:"hosts"`
+}
+
+// ErrNeedsApproval is in the error of a deploy that has passed so far, and waits for a resume.
+var ErrNeedsApproval = errors.New("waits for approval")
+
+// Check returns an error if the request is invalid in any cluster.
+func (r DeployRequest) Check() error {
+	switch {
+	case r.Service == "":
+		return errors.New("the name of the service is empty")
+	case r.Undo && r.Release != "":
+		return errors.New("an undo takes no release")
+	case r.Undo:
+		return nil
+	case r.Release == "latest":
+		return errors.New(`"latest" is no release: hosts would run different images, and a rollback would change nothing; ` +
+			"use a tag that never changes, such as a version or a commit ID")
+	}
+	_, err := r.options().Complete()
+	return cmp.Or(api.CheckRelease(r.Release), err)
+}
+
+func (r DeployRequest) options() api.RolloutOptions {
+	o := r.Options
+	o.Service, o.Deploy = r.Service, true
+	return o
+}
+
+// DeployStatus returns what the hosts of a service run. With an empty name, it returns each service
+// that has a release.
+func (c *Client) DeployStatus(ctx context.Context, service string) ([]api.DeployStatus, error) {
+	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, api.DeployStatusRequest{Service: service})
+	return resp.Services, err
+}
+
+// Deploy does what "gossip deploy" does. Except in a dry run, the error is nil only if each host that
+// is up and not in maintenance has the release, and passes its checks. Of several calls for a service,
+// the last one wins. A rollout continues when ctx ends.
+func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
+	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
+	err := req.Check()
+	if err == nil {
+		err = d.run(ctx)
+	}
+	if d.client != nil {
+		_ = d.client.Close()
+	}
+	return DeployResult{req.Service, d.Release, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...)}, err
+}
+
+const (
+	deployPoll = 500 * time.Millisecond
+	// deployRetries is how often a step is repeated that another deploy may have come before.
+	deployRetries = 5
+)
+
+// deploy is one call of Deploy.
+type deploy struct {
+	DeployRequest
+	cfg      Config
+	client   *Client
+	key      string
+	previous string
+	status   api.DeployStatus // the latest
+	own      *api.Rollout     // whose result is that of this deploy
+	retries  int
+	noted    []string
+}
+
+func (d *deploy) run(ctx context.Context) error {
+	if err := d.awaitHosts(ctx); err != nil {
+		return err
+	}
+	if d.previous = d.status.Release; d.Undo {
+		return d.undo(ctx)
+	}
+	if err := d.plan(ctx); err != nil || d.DryRun {
+		return err
+	}
+	if err := d.announce(ctx); err != nil {
+		return err
+	}
+	for d.own == nil {
+		if err := d.refresh(ctx); err != nil {
+			return err
+		}
+		var err error
+		switch other := d.status.Unfinished(); {
+		case d.overtaken():
+			return d.overtakenError()
+		case other == nil && d.status.Release == d.Release:
+			return d.verify(ctx)
+		case other == nil:
+			err = d.start(ctx)
+		case other.Release == "" && d.retry(ctx): // a value can arrive after its plan
+		case other.Release != d.Release || other.State == api.RolloutRollingBack:
+			err = d.replace(ctx, *other)
+		case other.NoDriver: // it may be rolling back, which shows afterwards
+			err = d.takeOver(ctx, other.Rollout)
+		default:
+			d.note("the deploy of %s has not ended; following it", d.Release)
+			d.own = &other.Rollout
+		}
+		if _, refused := errors.AsType[*RemoteError](err); err != nil && (!refused || !d.retry(ctx)) {
+			return err
+		}
+	}
+	return d.finish(ctx)
+}
+
+func (d *deploy) awaitHosts(ctx context.Context) error {
+	for until := time.Now().Add(d.AwaitHosts); ; {
+		err := d.refresh(ctx)
+		if err == nil && d.status.Refusal != "" && !d.Undo {
+			err = errors.New(d.status.Refusal)
+		}
+		if err == nil || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth) || !time.Now().Before(until) {
+			return err
+		}
+		if d.note("waiting, because %v", err); !pause(ctx) {
+			return err
+		}
+	}
+}
+
+// plan returns each refusal that it can before anything is changed.
+func (d *deploy) plan(ctx context.Context) error {
+	other := d.status.Unfinished()
+	switch {
+	case other == nil && d.status.Release == d.Release:
+		return nil
+	case other != nil && other.Release != d.Release:
+		if err := d.mayReplace(ctx, *other); err != nil {
+			return err
+		}
+		if d.DryRun {
+			d.note("the deploy of %s has not ended, and would be aborted", other.Release)
+		}
+	}
+	plan, err := d.request(ctx, true)
+	if err == nil && d.DryRun {
+		d.own = &plan
+	}
+	return err
+}
+
+func (d *deploy) announce(ctx context.Context) error {
+	return d.with(ctx, func(c *Client) error {
+		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.Release})
+		if err == nil && !d.status.Protected {
+			_, err = c.KVProtect(ctx, api.KVProtectRequest{Key: d.key})
+		}
+		return err
+	})
+}
+
+func (d *deploy) request(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
+	err = d.with(ctx, func(c *Client) (err error) {
+		r, err = c.RolloutStart(ctx, api.RolloutStartRequest{Key: d.key, Value: []byte(d.Release), Options: d.options(), DryRun: dryRun})
+		return err
+	})
+	return r, err
+}
+
+func (d *deploy) start(ctx context.Context) error {
+	r, err := d.request(ctx, false)
+	if err != nil {
+		return err
+	}
+	// A newer deploy that came during the start may have found nothing to abort, and nothing to do.
+	if d.own = &r; d.refresh(ctx) == nil && d.overtaken() {
+		_ = d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutAbort}) // finish reports the result
+	}
+	return nil
+}
+
+func (d *deploy) undo(ctx context.Context) error {
+	if len(d.status.Deploys) == 0 {
+		return fmt.Errorf("no deploy of %s is known, so there is nothing to undo", d.Service)
+	}
+	err := d.with(ctx, func(c *Client) error {
+		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{Key: d.key, ID: d.UndoID, Force: d.Options.Force, DryRun: d.DryRun})
+		if err != nil {
+			return err
+		}
+		d.own = &r
+		d.Release, err = d.releaseOf(ctx, c, r)
+		return err
+	})
+	if err != nil || d.DryRun {
+		return err
+	}
+	return d.finish(ctx)
+}
+
+// releaseOf returns the candidate of an undo. A dry run has none, but the rollout that it undoes has it.
+func (d *deploy) releaseOf(ctx context.Context, c *Client, undo api.Rollout) (string, error) {
+	r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: cmp.Or(undo.ID, undo.Undoes), Values: true})
+	switch {
+	case err != nil || r.Values == nil:
+		return "", err
+	case undo.ID == "":
+		return string(r.Values.Stable), nil
+	}
+	return string(r.Values.Candidate), nil
+}
+
+// mayReplace returns why the deploy of another release must be left alone.
+func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
+	if d.Options.Force {
+		return nil
+	}
+	if other.Undoes != "" && other.State != api.RolloutRollingBack {
+		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", other.Release)
+	}
+	return d.with(ctx, func(c *Client) error {
+		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: other.ID})
+		return cmp.Or(err, d.uncleanRollback(other.Release, r))
+	})
+}
+
+// replace returns when another deploy has ended, or has lost its driver.
+func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
+	if other.State == api.RolloutRollingBack {
+		d.note("waiting for the rollback of %s", other.Release)
+	} else {
+		if err := d.mayReplace(ctx, other); err != nil {
+			return err
+		}
+		d.note("aborting the deploy of %s, which has not ended", other.Release)
+		if err := d.control(ctx, api.RolloutControlRequest{ID: other.ID, Action: api.RolloutAbort}); err != nil {
+			return err
+		}
+	}
+	r, err := d.follow(ctx, other)
+	switch {
+	case err != nil:
+		return err
+	case !d.Options.Force:
+		err = d.uncleanRollback(other.Release, r)
+	}
+	if err == nil && !r.State.Ended() && !d.retry(ctx) {
+		err = fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.Release, other.Release, r.Reason)
+	}
+	return err
+}
+
+// takeOver makes this agent the driver. With the revision, it cannot approve a wave that has just ended.
+func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
+	d.note("the driver %s is lost; taking over", r.Driver)
+	return d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutResume, Revision: r.Revision})
+}
+
+// finish waits for the result of the own rollout.
+func (d *deploy) finish(ctx context.Context) error {
+	for {
+		r, err := d.follow(ctx, api.Deploy{Rollout: *d.own, Release: d.Release})
+		switch d.own = &r; {
+		case err != nil:
+			return err
+		case r.State == api.RolloutPromoted:
+			return d.verify(ctx)
+		case r.NoDriver:
+			if err := d.takeOver(ctx, r); err != nil && !d.retry(ctx) {
+				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w", d.Release, r.Driver, err)
+			}
+		case r.NeedsApproval && d.AwaitApproval:
+			if d.note("%v", d.failure(r)); !pause(ctx) {
+				return fmt.Errorf("%w: %w", ctx.Err(), d.failure(r))
+			}
+		case d.refresh(ctx) == nil && d.overtaken():
+			return d.overtakenError()
+		default:
+			return d.failure(r)
+		}
+	}
+}
+
+// verify waits until the hosts have the stable release. A rollout is promoted without hosts that were
+// critical before, or that have just joined.
+func (d *deploy) verify(ctx context.Context) error {
+	limit := cmp.Or(time.Duration(d.Options.Timeout), api.DefaultRolloutTimeout)
+	for until := time.Now().Add(limit); ; {
+		err := d.refresh(ctx)
+		if err == nil {
+			if other := d.status.Unfinished(); d.overtaken() || d.status.Release != d.Release || other != nil && other.Release != d.Release {
+				return d.overtakenError()
+			}
+			if err = d.unverified(); err == nil {
+				return nil
+			}
+		}
+		if errors.Is(err, ErrAuth) || !time.Now().Before(until) {
+			return err
+		}
+		if d.note("waiting up to %v, because %v", limit, err); !pause(ctx) {
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+	}
+}
+
+// overtaken reports whether another release was announced after this one.
+func (d *deploy) overtaken() bool {
+	return !d.Undo && d.status.Requested != "" && d.status.Requested != d.Release
+}
+
+func (d *deploy) refresh(ctx context.Context) error {
+	return d.with(ctx, func(c *Client) error {
+		list, err := c.DeployStatus(ctx, d.Service)
+		switch {
+		case errors.Is(err, ErrUnsupported):
+			return fmt.Errorf("%w: it runs Serf or an earlier release of gossip; upgrade it, or use 'gossip rollout start'", err)
+		case err == nil && len(list) != 1:
+			return fmt.Errorf("the agent has answered with %d services", len(list))
+		case err == nil:
+			d.status = list[0]
+		}
+		return err
+	})
+}
+
+func (d *deploy) control(ctx context.Context, req api.RolloutControlRequest) error {
+	req.Key = d.key
+	return d.with(ctx, func(c *Client) error {
+		_, err := c.RolloutControl(ctx, req)
+		return err
+	})
+}
+
+// follow returns the last known state, also with an error.
+func (d *deploy) follow(ctx context.Context, one api.Deploy) (api.Rollout, error) {
+	_, err := FollowRollout(ctx, d.cfg, one.ID, func(r api.Rollout) {
+		if one.Rollout = r; d.Progress != nil {
+			d.Progress(one)
+		}
+	})
+	return one.Rollout, err
+}
+
+// with connects unless the connection is open. The agent may have restarted during a rollout.
+func (d *deploy) with(ctx context.Context, f func(*Client) error) (err error) {
+	if d.client == nil || d.client.Err() != nil {
+		if d.client, err = Dial(ctx, d.cfg); err != nil {
+			return fmt.Errorf("cannot connect to the agent: %w", err)
+		}
+	}
+	return f(d.client)
+}
+
+// note passes on each text once.
+func (d *deploy) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); d.Note != nil && !slices.Contains(d.noted, text) {
+		d.noted = append(d.noted, text)
+		d.Note(text)
+	}
+}
+
+func (d *deploy) retry(ctx context.Context) bool {
+	d.retries++
+	return d.retries <= deployRetries && pause(ctx)
+}
+
+func pause(ctx context.Context) bool {
+	select {
+	case <-time.After(deployPoll):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

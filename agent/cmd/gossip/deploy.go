@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// deployOptions are those of 'rollout start' that 'deploy' has, too.
+var deployOptions = []string{"drain", "max-errors", "pause-after", "timeout", "watch", "waves"}
+
+func deployCommand() *command {
+	return &command{
+		name:     "deploy",
+		args:     "[options] service [release]",
+		synopsis: "Install a release on the hosts of a service, in waves",
+		help: `Install a release on the hosts of a service, in waves. Each host is drained, installs the release, and
+gets traffic again when its checks pass. After a failure, all return to the release before. Prepare
+each host once with 'gossip service init'.
+
+The exit code is 0 only if each host that is up, and not in maintenance, has the release and passes its
+checks. The deploy continues if this command is interrupted. Repeating the command follows it, and a
+deploy of another release replaces it. Without a release, show what runs where, and the last deploys.
+
+  gossip deploy web v2
+  gossip deploy web -undo
+  gossip deploy web
+
+A token for the deploys of one service:
+
+  gossip token new -level write -service web -key deploy/web/release ci-web`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			r, all := c.requestFlags(fs), flag.NewFlagSet("", flag.ContinueOnError)
+			options := rolloutFlags(all)
+			for _, name := range deployOptions {
+				fs.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
+			}
+			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, and require HAProxy to count them (default 5% where it does)"
+			var req client.DeployRequest
+			fs.BoolVar(&options.Force, "force", false, "continue where the deploy would refuse or pause to protect traffic")
+			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
+			fs.BoolVar(&req.Undo, "undo", false, "return to the previous release")
+			fs.StringVar(&req.UndoID, "id", "", "`ID`: with -undo, the deploy to undo; required after a rollback or another undo")
+			return func(ctx context.Context, args []string) error {
+				if err := checkDeployLine(fs, args, req.Undo); err != nil {
+					return err
+				}
+				if req.Service, req.Options = args[0], *options; len(args) == 2 {
+					req.Release = args[1]
+				} else if !req.Undo {
+					return r.showDeploys(ctx, req.Service)
+				}
+				if err := req.Check(); err != nil {
+					return usagef("%v", err)
+				}
+				return r.deploy(ctx, req)
+			}
+		},
+	}
+}
+
+// checkDeployLine rejects options that would have no effect. With an unset variable in place of the
+// release, they would otherwise make a job succeed that has deployed nothing.
+func checkDeployLine(fs *flag.FlagSet, args []string, undo bool) (err error) {
+	switch {
+	case len(args) == 0 || len(args) > 2:
+		return usagef("name a service and a release")
+	case len(args) == 2 && undo:
+		return usagef("give a release or -undo, not both")
+	}
+	fs.Visit(func(f *flag.Flag) {
+		switch pace := slices.Contains(deployOptions, f.Name); {
+		case f.Name == "id" && !undo:
+			err = usagef("-id requires -undo")
+		case pace && undo:
+			err = usagef("-undo has the options of the deploy that it undoes; omit -%s", f.Name)
+		case len(args) == 1 && !undo && (pace || f.Name == "force" || f.Name == "dry-run"):
+			err = usagef("-%s requires a release", f.Name)
+		}
+	})
+	return err
+}
+
+func (r request) showDeploys(ctx context.Context, service string) error {
+	return r.run(ctx, "Error reading the deploys", func(cl *client.Client) (any, string, error) {
+		list, err := cl.DeployStatus(ctx, service)
+		if err != nil {
+			return nil, "", err
+		}
+		s := list[0]
+		if len(s.Hosts) == 0 && len(s.Deploys) == 0 && s.Release == "" {
+			return nil, "", errors.New(s.Refusal)
+		}
+		return s, deployStatusText(s), nil
+	})
+}
+
+// deployReport is the JSON of a deploy.
+type deployReport struct {
+	OK bool `json:"ok"`
+	client.DeployResult
+	Error string `json:"error,omitempty"`
+}
+
+func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
+	cfg, err := r.config()
+	if err == nil {
+		err = withAgent(ctx, cfg, func(*client.Client) error { return nil }) // its errors name the remedy
+	}
+	if err != nil {
+		return err
+	}
+	if *r.format == formatText {
+		display := &deployDisplay{cli: r.cli, service: req.Service, release: req.Release}
+		req.Note, req.Progress = display.note, display.show
+	}
+	result, err := client.Deploy(ctx, cfg, req)
+	switch name := phrase.Argument(req.Service, "NAME"); {
+	case err != nil && ctx.Err() != nil:
+		err = fmt.Errorf("interrupted, but a deploy that has started continues; repeat the command to follow it, or see 'gossip deploy %s'", name)
+	case errors.Is(err, client.ErrAuth):
+		err = fmt.Errorf("%w (use sudo, or -token-file with a token of 'gossip token new -level write -service %s -key %s NAME')",
+			err, name, phrase.Argument(api.DeployKey(req.Service), "KEY"))
+	}
+	report, text := deployReport{OK: err == nil, DeployResult: result}, ""
+	if err == nil {
+		text = deployResultText(result, req.DryRun)
+	} else {
+		report.Error = err.Error()
+	}
+	if unprinted := r.cli.print(*r.format, report, text); err == nil {
+		return unprinted
+	}
+	if errors.Is(err, client.ErrNeedsApproval) {
+		fmt.Fprintln(r.cli.stderr, "Paused: "+oneLine(err))
+		return errNeedsApproval
+	}
+	return failed("Error", err)
+}

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// deployDisplay prints the steps of a deploy.
+type deployDisplay struct {
+	cli              *cli
+	service, release string // release is empty for an undo
+	id               string // of the rollout that progress shows
+	progress         *progress
+}
+
+func (d *deployDisplay) note(text string) {
+	if d.progress != nil {
+		d.progress.drawn = 0 // the next state must not erase the note
+	}
+	_ = d.cli.printf("%s\n", clean(strings.ToUpper(text[:1])+text[1:])) // the result counts, and it is printed separately
+}
+
+func (d *deployDisplay) show(one api.Deploy) {
+	if one.ID != d.id {
+		d.id, d.progress = one.ID, newProgress(d.cli.stdout, d.cli.getenv)
+		d.progress.warned = one.Warnings
+		if d.release == "" || one.Release == d.release && one.State != api.RolloutRollingBack {
+			_ = d.cli.printf("%s", deployPlanText(d.service, one))
+		}
+	}
+	d.progress.show(one.Rollout)
+}
+
+func shortRelease(release string) string { return cmp.Or(clean(phrase.Release(release)), "-") }
+
+// deployPlanText describes a deploy before its first step.
+func deployPlanText(service string, d api.Deploy) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Deploy of %s %s to %s", clean(service), shortRelease(d.Release), counted(d.Total, "host"))
+	if d.ID != "" {
+		fmt.Fprintf(&b, " (ID %s)", clean(d.ID))
+	}
+	b.WriteString("\n")
+	waves := make([][]string, d.Waves+1)
+	var notes []string
+	for _, m := range d.Members {
+		if m.Wave == 0 {
+			notes = append(notes, "Left out: "+clean(m.Name+" "+m.Note))
+		} else if m.Note != "" {
+			notes = append(notes, "Note: "+clean(m.Name+" "+m.Note))
+		}
+		if m.Wave < len(waves) {
+			waves[m.Wave] = append(waves[m.Wave], clean(m.Name))
+		}
+	}
+	for i, names := range waves[1:] {
+		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))
+	}
+	for _, text := range d.Warnings {
+		notes = append(notes, "Warning: "+clean(text))
+	}
+	for _, line := range notes {
+		b.WriteString(line + "\n")
+	}
+	return b.String()
+}
+
+// deployResultText is the end of a deploy that has succeeded.
+func deployResultText(r client.DeployResult, dryRun bool) string {
+	service, release := clean(r.Service), shortRelease(r.Release)
+	switch {
+	case dryRun && r.Rollout == nil:
+		return fmt.Sprintf("Dry run: %s is already the release of %s, so the deploy would only check its hosts.\n", release, service)
+	case dryRun:
+		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release}) + "Dry run: nothing was changed.\n"
+	}
+	var leftOut []string
+	for _, h := range r.Hosts {
+		if h.State.LeftOut() {
+			leftOut = append(leftOut, fmt.Sprintf("%s (%s)", clean(h.Name), h.State))
+		}
+	}
+	hosts := counted(len(r.Hosts)-len(leftOut), "host")
+	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
+	if r.Rollout == nil {
+		text = fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
+	}
+	if len(leftOut) > 0 {
+		text += "; left out: " + phrase.Some(leftOut)
+	}
+	return text + ".\n"
+}
+
+// deployStatusText is the output of 'deploy NAME'.
+func deployStatusText(s api.DeployStatus) string {
+	const mostDeploys = 5
+	text := fmt.Sprintf("The release of %s is %s.\n", clean(s.Service), cmp.Or(clean(s.Release), "not set"))
+	if s.Refusal != "" {
+		text += "A deploy would be refused: " + clean(s.Refusal) + ".\n"
+	}
+	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
+	for _, h := range s.Hosts {
+		rows = append(rows, []string{clean(h.Name), shortRelease(h.Release), clean(strings.TrimSuffix(string(h.State)+": "+h.Detail, ": "))})
+	}
+	if len(s.Hosts) > 0 {
+		text += "\n" + columns(rows) + "\n"
+	}
+	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
+	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
+		result := string(d.State)
+		if d.State == api.RolloutPromoted {
+			result = "deployed"
+		}
+		if d.Undoes != "" {
+			result += " (undo)"
+		}
+		rows = append(rows, []string{
+			clean(d.ID), shortRelease(d.Release), d.Started.Format(time.RFC3339), clean(cmp.Or(d.StartedBy, d.StartedOn)),
+			clean(strings.TrimSuffix(result+": "+d.Reason, ": ")),
+		})
+	}
+	if len(s.Deploys) > 0 {
+		text += "\n" + columns(rows) + "\n"
+	}
+	return text
+}

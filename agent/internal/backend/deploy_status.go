@@ -1,0 +1,53 @@
+package backend
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/access"
+)
+
+// DeployStatus returns what the hosts of a service run, or those of all deployed services.
+func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) (api.DeployStatusResponse, error) {
+	names := []string{req.Service}
+	if req.Service == "" {
+		if err := s.allow(access.See, access.Members, ""); err != nil {
+			return api.DeployStatusResponse{}, err
+		}
+		names = slices.DeleteFunc(s.b.cfg.Rollouts.Deployed(), func(name string) bool {
+			return !s.seesService(name) || !s.sees(access.Entries, api.DeployKey(name))
+		})
+	} else if err := s.allowDeploy(access.See, req.Service); err != nil {
+		return api.DeployStatusResponse{}, err
+	}
+	list, err := s.b.cfg.Rollouts.Deploys(ctx, names)
+	for _, status := range list {
+		for i, d := range status.Deploys {
+			if status.Deploys[i].Rollout = s.visibleRollout(d.Rollout); !s.seesValues(d.Rollout) {
+				status.Deploys[i].Release = ""
+			}
+		}
+		for i, h := range status.Hosts {
+			if h.State == api.HostFailed && !s.sees(access.Handlers, api.DeployKey(status.Service)) {
+				status.Hosts[i].Detail = "the level write shows the output of its handler"
+			}
+		}
+	}
+	return api.DeployStatusResponse{Services: list}, err
+}
+
+// DeployAnnounce makes earlier deploys of a service give way.
+func (s Session) DeployAnnounce(ctx context.Context, req api.DeployAnnounceRequest) (api.Done, error) {
+	if err := s.allowDeploy(access.Change, req.Service); err != nil {
+		return api.Done{}, err
+	}
+	return api.Done{}, s.changed("deploy-announce", s.b.cfg.Rollouts.Announce(ctx, req), req.Service)
+}
+
+func (s Session) allowDeploy(action access.Action, service string) error {
+	if err := s.allow(action, access.Services, service); err != nil {
+		return err
+	}
+	return s.allow(action, access.Entries, api.DeployKey(service))
+}

@@ -1,0 +1,110 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// This file has the rules for the plan of a deploy.
+
+// arrange is decide.Arrange, with the rules of api.RolloutOptions.Deploy. intended is the result of
+// countIntended.
+func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Selected, intended map[string]int) (*decide.Plan, error) {
+	o := req.Options
+	if !o.Deploy {
+		return decide.Arrange(o, selected)
+	}
+	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
+	warnings := m.cfg.FailoverWarnings(o.Service)
+	if req.Undoes == "" { // an undo is for emergencies
+		if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts)); err != nil {
+			return nil, err
+		}
+		if len(warnings) > 0 && !req.drainStated && !o.Force {
+			return nil, errors.New(warnings[0])
+		}
+	}
+	included := 0
+	for i, s := range selected {
+		if slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.State == api.HostMaintenance }) {
+			selected[i].Skip, selected[i].Down = "is in maintenance", true
+		} else if s.Skip == "" {
+			included++
+		}
+	}
+	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
+		o.NoDrain, o.Drain = true, nil
+	}
+	plan, err := decide.Arrange(o, selected)
+	if err != nil {
+		return nil, err
+	}
+	if e := m.store.Get(req.Key); e == nil || e.Deleted {
+		plan.Warnings = append(plan.Warnings, o.Service+" has no earlier release, so a failure cannot be undone")
+	}
+	return plan, nil
+}
+
+// forDeploy prepares the options of a request for Complete. The plan decides about the drain, also for
+// an undo that has the options of a time with one host.
+func (req *Request) forDeploy() {
+	if req.Options.Deploy {
+		req.Options.NoDrain, req.drainStated = false, req.Options.Drain != nil
+	}
+}
+
+func checkDeploy(req Request) error {
+	if key := api.DeployKey(req.Options.Service); req.Key != key {
+		return fmt.Errorf("a deploy of %q changes the key %q, not %q", req.Options.Service, key, req.Key)
+	}
+	return api.CheckRelease(string(req.Value))
+}
+
+// refusal returns why a service with these hosts cannot be deployed.
+func refusal(name string, hosts []api.DeployHost) error {
+	in := func(state api.HostState) (names []string) {
+		for _, h := range hosts {
+			if h.State == state {
+				names = append(names, h.Name)
+			}
+		}
+		return names
+	}
+	prepare := "'sudo gossip service init " + phrase.Argument(name, "NAME") + " -port PORT -check PATH -compose FILE'"
+	switch old, unhandled, unchecked := in(api.HostOutdated), in(api.HostNoHandler), in(api.HostNoCheck); {
+	case len(hosts) == 0:
+		return fmt.Errorf("no host has a service %q; check the name with 'gossip service ls -all', or run %s on its hosts", name, prepare)
+	case len(old) > 0:
+		return fmt.Errorf("the agent is too old for deploys on %s; upgrade it, or use 'gossip rollout start'", phrase.Some(old))
+	case len(unhandled) > 0:
+		return fmt.Errorf("%s has no handler for %s on %s; run %s there", name, api.DeployKey(name), phrase.Some(unhandled), prepare)
+	case len(unchecked) > 0:
+		return fmt.Errorf("%s has no check on %s, so a broken release would pass; add one, or run %s there", name, phrase.Some(unchecked), prepare)
+	case !slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return !h.State.LeftOut() }):
+		return fmt.Errorf("each host of %s is down or in maintenance; see 'gossip why -service %s'", name, phrase.Argument(name, "NAME"))
+	}
+	return nil
+}
+
+// inMaintenance reports whether an operator has put an instance into maintenance. An instance that
+// waits for its entry handlers has the same status, but may need the next release to start at all.
+func inMaintenance(i service.Instance) bool {
+	return i.Status == service.Maintenance && !strings.HasPrefix(i.Output, entries.HoldReason)
+}
+
+// leftOut reports whether a deploy does not take a member in later. After its maintenance, it does.
+func leftOut(m *view.Member, o api.RolloutOptions) bool {
+	own, _ := instances(m, o)
+	return o.Deploy && !slices.ContainsFunc(own, func(c service.Candidate) bool { return !inMaintenance(c.Instance) })
+}

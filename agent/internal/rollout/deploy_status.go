@@ -1,0 +1,173 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/registry"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/update"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// requestKey has api.DeployStatus.Requested. Without it, two CI jobs that wait for the same rollback
+// could not tell which is newer. It has no plan, so a later start deletes it as an orphan.
+func requestKey(name string) string { return partKey("request", slot(api.DeployKey(name))) }
+
+// Announce sets api.DeployStatus.Requested, and makes the hosts repeat failed handlers.
+func (m *Manager) Announce(ctx context.Context, req api.DeployAnnounceRequest) error {
+	if err := cmp.Or(api.CheckRelease(req.Release), m.cfg.Entries.Admits(api.DeployKey(req.Service), []byte(req.Release))); err != nil {
+		return err
+	}
+	if err := m.cfg.Entries.WriteReserved(kv.Write{Key: requestKey(req.Service), Value: []byte(req.Release)}); err != nil {
+		return err
+	}
+	if releaseIn(m.store.Get(api.DeployKey(req.Service))) == req.Release { // otherwise a rollout runs them
+		m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{req.Service}, Retry: true})
+	}
+	return nil
+}
+
+// Deployed returns the names of the services that have a release, sorted.
+func (m *Manager) Deployed() (names []string) {
+	for _, c := range m.cfg.View.Load().Candidates(service.Selector{}) {
+		if name := c.Instance.Name; !slices.Contains(names, name) && releaseIn(m.store.Get(api.DeployKey(name))) != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Deploys asks the hosts of some services what they run.
+func (m *Manager) Deploys(ctx context.Context, names []string) ([]api.DeployStatus, error) {
+	if err := m.cfg.Entries.Ready(); err != nil {
+		return nil, err
+	}
+	snap, list := m.cfg.View.Load(), []api.DeployStatus{}
+	hosts := m.askHosts(ctx, snap, question{Deploys: names})
+	for _, name := range names {
+		key := api.DeployKey(name)
+		rollouts, err := m.List(key) // before the release, which a promotion changes
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		s := api.DeployStatus{
+			Service: name, Release: releaseIn(m.store.Get(key)), Requested: releaseIn(m.store.Get(requestKey(name))),
+			Protected: m.cfg.Entries.Protected(key), Refusal: snap.Confidence.Distrust(),
+			Hosts: append([]api.DeployHost{}, hosts[name]...), Deploys: []api.Deploy{},
+		}
+		if err := refusal(name, s.Hosts); err != nil && s.Refusal == "" {
+			s.Refusal = err.Error()
+		}
+		for _, r := range rollouts {
+			s.Deploys = append(s.Deploys, api.Deploy{Rollout: r, Release: releaseIn(m.store.Get(partKey(r.ID, partCandidate)))})
+		}
+		list = append(list, s)
+	}
+	return list, nil
+}
+
+// releaseIn returns the value of an entry, which may be nil. A plain write can have stored any bytes.
+func releaseIn(e *kv.Entry) string {
+	const most = 256 // more than a release has
+	if e == nil || e.Deleted {
+		return ""
+	}
+	return strings.ToValidUTF8(string(e.Value[:min(len(e.Value), most)]), "?")
+}
+
+// askHosts returns the hosts of each service in question.Deploys.
+func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question) map[string][]api.DeployHost {
+	chosen := map[string][]*view.Member{}
+	var asked []string
+	for _, name := range q.Deploys {
+		chosen[name], _ = choose(snap, api.RolloutOptions{Service: name}) // the error means that there is none
+		for _, member := range chosen[name] {
+			if up(member) {
+				asked = append(asked, member.Name)
+			}
+		}
+	}
+	answers, hosts := m.askAll(ctx, asked, q, nil), map[string][]api.DeployHost{}
+	for name, members := range chosen {
+		for _, member := range members {
+			a, answered := answers[member.Name]
+			h, known := a.Deploys[name]
+			switch {
+			case member.Status != view.StatusAlive:
+				h.State = api.HostDown
+			case !answered && member.RunsGossip():
+				h.State, h.Detail = api.HostDown, "it does not answer"
+			case !known:
+				h.State = api.HostOutdated
+			}
+			own, _ := instances(member, api.RolloutOptions{Service: name})
+			h.Name, h.Serves = member.Name, len(serves(own)) > 0
+			hosts[name] = append(hosts[name], h)
+		}
+	}
+	return hosts
+}
+
+// answerDeploys is the part of this agent in askHosts.
+func (m *Manager) answerDeploys(q question) answer {
+	a := answer{Supported: true, Gate: true, Deploys: map[string]api.DeployHost{}}
+	for _, name := range q.Deploys {
+		if q.Retry {
+			m.cfg.Entries.RetryHandlers(api.DeployKey(name))
+		}
+		a.Deploys[name] = m.ownState(name)
+	}
+	return a
+}
+
+func (m *Manager) ownState(name string) api.DeployHost {
+	key, all := api.DeployKey(name), m.cfg.Updater.Services(update.Select(name, nil))
+	release := releaseIn(m.cfg.Entries.Get(key))
+	list := slices.DeleteFunc(slices.Clone(all), func(s registry.Service) bool { return inMaintenance(s.Instance) })
+	switch failure := m.cfg.Entries.HandlerFailure(key); {
+	case len(all) > 0 && len(list) == 0:
+		if !m.cfg.Entries.Handled(key) || !m.reads(key) {
+			release = ""
+		}
+		return api.DeployHost{State: api.HostMaintenance, Release: release}
+	case !m.reads(key):
+		return api.DeployHost{State: api.HostNoHandler}
+	case failure != "":
+		return api.DeployHost{State: api.HostFailed, Release: release, Detail: failure}
+	case len(list) == 0, slices.ContainsFunc(list, func(s registry.Service) bool { return len(s.Service.Checks) == 0 }):
+		return api.DeployHost{State: api.HostNoCheck, Release: release}
+	case !m.cfg.Entries.Handled(key):
+		return api.DeployHost{State: api.HostInstalling, Release: release}
+	}
+	for _, s := range list {
+		if i := s.Instance; i.Status != service.Passing && i.Status != service.Warning {
+			return api.DeployHost{State: api.HostCritical, Release: release, Detail: i.Output}
+		}
+	}
+	return api.DeployHost{State: api.HostReady, Release: release}
+}
+
+// MayEndMaintenance returns an error if the instance with an ID, or with "" any, would get traffic
+// without the release of its service. Deploys leave hosts in maintenance out.
+func (m *Manager) MayEndMaintenance(id string) error {
+	for _, s := range m.cfg.Updater.Services(update.Select("", nil)) {
+		key := api.DeployKey(s.Name)
+		release := releaseIn(m.cfg.Entries.Get(key))
+		if id != "" && s.ID != id || !inMaintenance(s.Instance) || release == "" || m.cfg.Entries.Handled(key) {
+			continue
+		}
+		cause := cmp.Or(m.cfg.Entries.HandlerFailure(key), "its handler has not finished")
+		m.cfg.Entries.RetryHandlers(key) // the operator may have just repaired the host
+		return fmt.Errorf("%s stays in maintenance, because the release %s is not installed (repeat the command later, or use -force): %s",
+			s.ID, phrase.Release(release), cause)
+	}
+	return nil
+}
