@@ -40,6 +40,7 @@ Define services in configuration files, or register them with 'gossip service re
 			serviceRegisterCommand(),
 			serviceRemoveCommand(),
 			serviceShowCommand(),
+			servicePreStopCommand(),
 			serviceUndampCommand(),
 			serviceUpdateCommand(),
 		},

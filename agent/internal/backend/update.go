@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -20,12 +21,15 @@ func (s Session) ServiceUpdate(req api.ServiceUpdateRequest) (func(context.Conte
 	if err := s.allowUpdate(req.Service); err != nil {
 		return nil, err
 	}
+	if req.Action == update.ActionPreStop && req.Service != "" { // a token for one service must not drain all
+		return nil, errors.New("pre-stop applies to all services of the node, so it takes no service")
+	}
 	if req.Timeout < 0 || req.CheckTimeout < 0 {
 		return nil, errors.New("the timeouts of an update must not be negative")
 	}
 	return func(ctx context.Context, send func(api.ServiceUpdateRecord)) {
 		operation := "service-update"
-		if req.Action == api.UpdateDrain || req.Action == api.UpdateResume {
+		if req.Action == api.UpdateDrain || req.Action == api.UpdateResume || req.Action == update.ActionPreStop {
 			operation = "service-" + string(req.Action)
 		}
 		if err := s.changed(operation, s.b.update(ctx, req, send), req.Service); err != nil {
@@ -73,6 +77,11 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		return b.cfg.Updates.Drain(limited, r)
 	case api.UpdateResume:
 		return b.cfg.Updates.Resume(limited, r)
+	case update.ActionPreStop:
+		var rollouts sync.WaitGroup
+		defer rollouts.Wait()
+		rollouts.Go(func() { b.cfg.Rollouts.PreStop(limited) })
+		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)

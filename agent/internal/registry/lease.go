@@ -41,12 +41,27 @@ func (r *Registry) Lease(ids []string) (*Lease, error) {
 			return nil, ErrLeased
 		}
 	}
+	return r.addLease(ids), nil
+}
+
+// DrainUntilExit drains services with a lease that never ends, beside any others. Their results are
+// not saved, so after the next start they wait for new ones.
+func (r *Registry) DrainUntilExit(ids []string) {
+	r.mu.Lock()
+	l := r.addLease(ids)
+	l.shared, l.ordered = true, true
+	r.mu.Unlock()
+	l.Drain(true)
+}
+
+// addLease returns a new lease. The caller holds mu.
+func (r *Registry) addLease(ids []string) *Lease {
 	l := &Lease{r: r}
 	for _, id := range ids {
 		s, _ := r.service(id)
 		l.ids, l.names, r.leases[id] = append(l.ids, id), append(l.names, s.Name), append(r.leases[id], l)
 	}
-	return l, nil
+	return l
 }
 
 // extendLeases adds the services that were not there before to the leases of their names. The caller holds mu.

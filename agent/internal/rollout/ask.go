@@ -40,6 +40,8 @@ type answer struct {
 	Phase api.RolloutPhase `json:"phase,omitempty"`
 	// Failing means that the member is updated, but its checks lack a result or do not pass.
 	Failing bool `json:"failing,omitempty"`
+	// Stays means that its host does not shut down. Earlier releases cannot know that.
+	Stays bool `json:"stays,omitempty"`
 
 	Stable    uint64 `json:"stable,omitempty"` // version of the key
 	Active    string `json:"active,omitempty"` // ID of a rollout of the key
@@ -71,6 +73,7 @@ func (m *Manager) answer(q question) answer {
 	m.mu.Unlock()
 	records, _ := m.loadOwn()
 	if q.ID != "" {
+		a.Stays = !m.stopping.Load()
 		if plan := records.plans[q.ID]; plan != nil {
 			r := records.rollout(plan, m.store)
 			report := r.Report(m.cfg.Self)

@@ -54,6 +54,10 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			records, changed = m.load()
 			r = w.rollout(records)
 		}
+		if m.stopping.Load() {
+			w.suspend()
+			return
+		}
 		snap, next := m.cfg.View.Watch()
 		report, wake := decide.Next(w.report, r, w.host(r, snap, ended))
 		if ended = (decide.Host{}); report != w.report {
@@ -94,6 +98,10 @@ func (w *member) rollout(records records) decide.Rollout {
 
 // resume continues with the report in the store.
 func (w *member) resume(r decide.Rollout, restored bool) {
+	if w.report.Stopped {
+		w.report = decide.Rebooted(w.report, w.plan, w.cfg.Now())
+		w.send()
+	}
 	switch {
 	case !w.report.Busy():
 	case !restored: // it came from the other agents: this one has lost its data, and runs the stable value

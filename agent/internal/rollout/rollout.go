@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -65,6 +66,8 @@ type Manager struct {
 	driving map[string]bool      // by ID
 	taking  map[string]bool      // by key: this member takes part
 	claims  map[string]string    // by key: the ID of a rollout that this agent is about to start
+
+	stopping atomic.Bool // see PreStop
 
 	watchMu sync.Mutex
 	watches map[string]int64 // by key: the last decide.Decision.Watch for which the checks have run

@@ -224,7 +224,7 @@ func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view
 	o := r.Plan.Options
 	for _, member := range members {
 		m, ok := snap.Member(member.Name)
-		if !ok || o.Service == "" || !up(m) {
+		if !ok || o.Service == "" || !up(m) || r.Report(m.Name).Stopped {
 			continue
 		}
 		report := r.Report(m.Name)
@@ -267,6 +267,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
 			member.Up, member.Left, member.Serves = up(m), m.Status == view.StatusLeft, serves(own)
+			member.Left = member.Left || !member.Up && r.Report(name).Stopped
 			_, member.Critical = critical(own)
 		}
 		list = append(list, member)

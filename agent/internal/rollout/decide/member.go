@@ -76,6 +76,19 @@ func Restored(old Report, plan *Plan, now time.Time) Report {
 	return m.Report
 }
 
+// Rebooted returns the report of a member whose host has returned from a shutdown. The step that this
+// has interrupted gets its whole time again.
+func Rebooted(old Report, plan *Plan, now time.Time) Report {
+	m := &member{Report: old, plan: plan, host: Host{Now: now}}
+	switch m.Stopped = false; {
+	case m.Phase == api.PhaseDraining && !m.Touched: // a drain fails until the agent has rejoined
+		m.rest(api.PhaseWaiting)
+	case m.updating():
+		m.enter(m.Phase)
+	}
+	return m.Report
+}
+
 type member struct {
 	Report
 	rollout  Rollout

@@ -183,6 +183,8 @@ type Report struct {
 	// this happened afterwards, and that they were then stopped, as before a host is removed.
 	Withheld bool `json:"withheld,omitempty"`
 	Retired  bool `json:"retired,omitempty"`
+	// Stopped means that the host shuts down. When its agent is gone, it counts as a member that has left.
+	Stopped bool `json:"stopped,omitempty"`
 	// Hold means that Error has ended the drain before any change, and is the cause of a pause.
 	Hold   string `json:"hold,omitempty"`
 	Notice string `json:"notice,omitempty"` // the warnings of its drains
