@@ -57,6 +57,16 @@ func (e *Entry) seal() *Entry {
 	return e
 }
 
+// sealed returns an entry that a store may hold. Other packages can build an Entry, but cannot seal
+// it, so each method that takes one in calls this. Indexes and digests would miss its value otherwise.
+func (e *Entry) sealed() *Entry {
+	if e.sum != 0 || e.partial {
+		return e
+	}
+	whole := *e
+	return whole.seal()
+}
+
 // newer reports whether e replaces other. Every agent decides alike, in whatever order it hears of the two: the newer
 // version wins, then the greater name of the writer.
 func (e *Entry) newer(other *Entry) bool {

@@ -13,7 +13,7 @@ func (s *Store) Override(key string, e *Entry) {
 	defer s.mu.Unlock()
 	before := s.visible(key)
 	if delete(s.overrides, key); e != nil {
-		s.overrides[key] = e
+		s.overrides[key] = e.sealed()
 	}
 	switch e = s.visible(key); {
 	case e == nil && before != nil:
@@ -24,7 +24,7 @@ func (s *Store) Override(key string, e *Entry) {
 }
 
 // absent is what watchers get for a key that is gone without a tombstone.
-func absent(key string) *Entry { return &Entry{Key: key, Version: 1, Deleted: true} }
+func absent(key string) *Entry { return (&Entry{Key: key, Version: 1, Deleted: true}).seal() }
 
 // Local returns the entries with the overrides.
 func (s *Store) Local() Reader { return local{s} }

@@ -38,3 +38,25 @@ func TestOverride(t *testing.T) {
 	s.Override("b", nil)
 	check("b=stored d=stored e=new ", "a= b=stored ")
 }
+
+// Commit IDs have equal length, so only the checksum of a sealed entry shows their change.
+func TestEntriesOfOtherPackagesRaiseTheIndex(t *testing.T) {
+	t.Parallel()
+	for name, store := range map[string]func(*Store, *Entry){
+		"override": func(s *Store, e *Entry) { s.Override(e.Key, e) },
+		"merge":    func(s *Store, e *Entry) { s.Merge(start, e) },
+	} {
+		s := newStore("a")
+		version := put(t, s, start, "release", "v1").Version
+		var i Index
+		for _, value := range []string{"v2", "v3", "v4"} {
+			s.Local().Index(&i, "release", false)
+			before := i.Content()
+			version += 2
+			store(s, &Entry{Key: "release", Value: []byte(value), Version: version})
+			if s.Local().Index(&i, "release", false); i.Content() <= before {
+				t.Errorf("%s: the index is %d before and %d with %s", name, before, i.Content(), value)
+			}
+		}
+	}
+}

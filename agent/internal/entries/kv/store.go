@@ -242,7 +242,7 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 	defer s.mu.Unlock()
 	defer func() { s.lost += uint64(len(m.Lost)) }()
 	for _, e := range entries {
-		if e.Version > latest(now) {
+		if e = e.sealed(); e.Version > latest(now) {
 			m.Future = append(m.Future, e)
 			continue
 		}
