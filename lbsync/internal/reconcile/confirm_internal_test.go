@@ -62,8 +62,30 @@ func TestIncreaseOfCounters(t *testing.T) {
 		"resets after aborts":   {counters{Attempts: 9, Answered: 9, Aborts: 9}, counters{Attempts: 13, Answered: 9, Faults: 8, Aborts: 9}, 4, 4},
 		"server is added again": {counters{Attempts: 9, Answered: 9}, counters{Attempts: 4, Answered: 4, Failed: 1}, 4, 1},
 	} {
-		if total, errors := increase(c.was, c.is); total != c.total || errors != c.errors {
+		if total, errors := (&reading{Counters: c.was}).advance(c.is, true); total != c.total || errors != c.errors {
 			t.Errorf("%s: %d responses, %d errors", name, total, errors)
+		}
+	}
+}
+
+func TestUnansweredAttempts(t *testing.T) {
+	t.Parallel()
+	var last reading
+	for _, step := range []struct {
+		name   string
+		is     adapter.Counters
+		inUse  bool
+		errors uint64
+	}{
+		{"a client gives up beside a stream", adapter.Counters{Aborts: 1, Open: 1}, true, 0},
+		{"the stream ends", adapter.Counters{Aborts: 1, Unanswered: 1}, true, 0},
+		{"bodies break off", adapter.Counters{Aborts: 9, Unanswered: 1}, true, 0},
+		{"the server drops requests", adapter.Counters{Aborts: 9, Unanswered: 3}, true, 2},
+		{"it is stopped in a drain", adapter.Counters{Aborts: 9, Unanswered: 7}, false, 0},
+		{"it is back", adapter.Counters{Aborts: 9, Unanswered: 7}, true, 0},
+	} {
+		if _, errors := last.advance(step.is, step.inUse); errors != step.errors {
+			t.Errorf("%s: %d errors, want %d", step.name, errors, step.errors)
 		}
 	}
 }

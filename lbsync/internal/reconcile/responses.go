@@ -29,25 +29,43 @@ type sample struct {
 	started  time.Time
 	err      error
 	instance string
-	servers  map[sampled]adapter.Counters
+	servers  map[sampled]reading
 	missing  map[string]string // by service: a pool that has no counters
 }
 
 type sampled struct{ pool, server, id string }
 
-// increase returns the responses and errors that clients got between two reads of a server.
+// reading is the last read of a server.
+type reading struct {
+	adapter.Counters
+	explained int64 // of its unanswered attempts: those that were counted as errors, or were aborted
+}
+
+// advance returns the responses and errors that clients got since the last read.
 //
 // A request that gets 502 or 504 has no counter of its own. In HAProxy 2.6, Faults counts a reset
 // twice, and also counts clients that give up and bodies that break off. So only faults that no
 // abort explains count, and at most one for each attempt that has ended without another result.
-func increase(was, is adapter.Counters) (total, errors uint64) {
+//
+// If a server closes a reused connection, HAProxy 2.4 to 3.4 close that of the client, and raise no
+// error counter at all. Such a request is an unanswered attempt that nothing else explains. It does
+// not count on a server that is out of traffic, whose sessions may have been ended on purpose.
+func (r *reading) advance(is adapter.Counters, inUse bool) (total, errors uint64) {
+	was := *r
 	if is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
-		was = adapter.Counters{} // the server was added again
+		was = reading{} // the server was added again
 	}
 	answered, refused := is.Answered-was.Answered, is.Refused-was.Refused
 	unanswered := is.Attempts - was.Attempts - (is.Retried - was.Retried) - answered - refused
-	broken := max(0, min(is.Faults-was.Faults-max(0, is.Aborts-was.Aborts), unanswered))
-	return uint64(max(0, answered+refused+broken)), uint64(max(0, is.Failed-was.Failed+refused+broken))
+	aborts := max(0, is.Aborts-was.Aborts)
+	broken := max(0, min(is.Faults-was.Faults-aborts, unanswered))
+	failed, explained := is.Failed-was.Failed, was.explained+broken+aborts
+	if inUse {
+		broken += max(0, is.Unanswered-explained)
+	}
+	// An abort after the response explains nothing, so it must not hide later errors.
+	*r = reading{is, min(max(explained, is.Unanswered), is.Unanswered+is.Open)}
+	return uint64(max(0, answered+refused+broken)), uint64(max(0, failed+refused+broken))
 }
 
 // counts reports whether the load balancer can have counters.
@@ -58,7 +76,7 @@ func (w *worker) counts() bool {
 
 // readCounters reads the load balancer, and adds its new responses to the totals.
 func (w *worker) readCounters(ctx context.Context) {
-	next := sample{started: time.Now(), servers: map[sampled]adapter.Counters{}, missing: map[string]string{}}
+	next := sample{started: time.Now(), servers: map[sampled]reading{}, missing: map[string]string{}}
 	actual, err := w.Read(ctx)
 	select {
 	case <-w.count: // a question that this read does not answer is repeated
@@ -88,25 +106,26 @@ func (w *worker) readCounters(ctx context.Context) {
 				continue
 			}
 			key := sampled{srv.Pool, srv.Name, srv.Counters.ID}
-			was, known := w.sample.servers[key]
-			if next.servers[key] = srv.Counters; !known && srv.Counters.Shared {
-				was = srv.Counters
+			last, known := w.sample.servers[key]
+			if c := srv.Counters; !known && c.Shared {
+				last = reading{c, c.Unanswered + c.Open}
 			}
+			total, errors := last.advance(srv.Counters, !srv.Draining && !srv.Out)
+			next.servers[key] = last
 			if member := members[srv.Name]; member != "" {
-				l.addResponses(source.Published(s), member, was, srv.Counters)
+				l.addResponses(source.Published(s), member, total, errors)
 			}
 		}
 	}
 	w.sample = next
 }
 
-// addResponses adds the increase of counters to the totals of a member. The caller holds mu.
-func (l *Loop) addResponses(service, member string, was, is adapter.Counters) {
+// addResponses adds new responses to the totals of a member. The caller holds mu.
+func (l *Loop) addResponses(service, member string, total, errors uint64) {
 	if l.responses[service] == nil {
 		l.responses[service] = map[string]totals{}
 	}
 	t := l.responses[service][member]
-	total, errors := increase(was, is)
 	t.Node, t.Total, t.Errors, t.seen = member, t.Total+total, t.Errors+errors, time.Now()
 	l.responses[service][member] = t
 }

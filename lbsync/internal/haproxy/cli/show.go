@@ -192,6 +192,7 @@ type Requests struct {
 	HTTP                  bool
 	Sessions              int64 // stot: each attempt counts
 	Responses, Status5xx  int64 // final ones from the server: not those that HAProxy makes
+	Informational         int64 // 1xx, which is the only response to an upgrade
 	ConnectErrors         int64 // econ: after the last retry
 	ResponseErrors        int64 // eresp
 	Retries, Redispatches int64
@@ -211,8 +212,8 @@ func requests(r row) Requests {
 	}
 	return Requests{
 		HTTP: true, Sessions: sum("stot"), Status5xx: sum("hrsp_5xx"), ConnectErrors: sum("econ"), ResponseErrors: sum("eresp"),
-		Responses: sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
-		Retries:   sum("wretr"), Redispatches: sum("wredis"), Aborts: sum("cli_abrt", "srv_abrt"),
+		Responses:     sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
+		Informational: sum("hrsp_1xx"), Retries: sum("wretr"), Redispatches: sum("wredis"), Aborts: sum("cli_abrt", "srv_abrt"),
 	}
 }
 
