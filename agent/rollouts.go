@@ -11,9 +11,9 @@ func (a *Agent) startRollouts() {
 	a.rollouts = rollout.Start(a.life, rollout.Config{
 		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Updater: a.updates,
 		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate, Responses: a.balancers.Responses,
-		Failovers:        func() []api.Failover { return a.sites.Load().Failovers() },
-		FailoverWarnings: a.balancers.FailoverWarnings,
-		Call:             a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
+		Uncounted: a.balancers.Uncounted, FailoverWarnings: a.balancers.FailoverWarnings,
+		Failovers: func() []api.Failover { return a.sites.Load().Failovers() },
+		Call:      a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
 	})
 	a.life.OnStop("rollouts", a.rollouts.Stop)
 	a.cluster.Handle(peer.KindRollout, a.rollouts.Answer)

@@ -52,7 +52,7 @@ wave, the value is then promoted. If no watch runs, nothing changes, and the exi
 
 const (
 	ignoreCheckUsage  = "`CHECK`: ID or name of a check that may become worse; may be repeated"
-	forceRolloutUsage = "continue where the rollout would pause to protect traffic"
+	forceRolloutUsage = "continue where the rollout would refuse or pause to protect traffic"
 )
 
 // rolloutPromote is the command for api.RolloutApprove.
@@ -96,7 +96,7 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 		}
 		return nil
 	})
-	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of 5xx for an updated member")
+	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of errors for updated members")
 	fs.BoolVar(&o.Force, "force", false, forceRolloutUsage)
 	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) { o.Watch = &d })
 	duration("drain", "minimum time of each drain, for clients of DNS and HTTP (default 1s)", func(d api.Duration) { o.Drain = &d })
@@ -154,8 +154,8 @@ func rolloutUndoCommand() *command {
 		name:     "rollout undo",
 		args:     "[options] key|id",
 		synopsis: "Roll the previous value out",
-		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout.
-To end a rollout that still runs, use 'gossip rollout abort'.`,
+		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout
+except -pause-after and -max-errors. To end a rollout that still runs, use 'gossip rollout abort'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, detach := c.requestFlags(fs), detachFlag(fs)
 			var req api.RolloutUndoRequest
@@ -270,7 +270,8 @@ func rolloutListCommand() *command {
 		name:     "rollout ls",
 		args:     "[options] [key]",
 		synopsis: "List running and past rollouts",
-		help:     "List the rollouts of a key, or all, newest first. The agents keep the last 20 that have ended.",
+		help:     `List the rollouts of a key, or all, newest first. Of those that have ended, the agents keep the
+last 20, and the last 3 of each key.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -335,11 +336,11 @@ func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.
 		show = display.show
 	}
 	last, err := client.FollowRollout(ctx, cfg, first.ID, show)
-	switch key := phrase.Argument(first.Key, "KEY"); {
+	switch id := phrase.Argument(first.ID, "ID"); {
 	case ctx.Err() != nil:
-		return fmt.Errorf("interrupted, but the rollout continues; see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", key)
+		return fmt.Errorf("interrupted, but the rollout continues; see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", id)
 	case err != nil:
-		return fmt.Errorf("%w; run 'gossip rollout status %s' on another agent", err, key)
+		return fmt.Errorf("%w; run 'gossip rollout status %s' on another agent", err, id)
 	case display == nil:
 		err = r.cli.printJSON(last)
 	}

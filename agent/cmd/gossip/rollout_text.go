@@ -166,7 +166,8 @@ func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) 
 			text = fmt.Sprintf("Not promoted: %s has no stable value to return to; roll out one that works\nCause: %s", key, clean(r.Reason))
 		}
 	case api.RolloutPaused:
-		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'", clean(r.Reason), phrase.Argument(r.Key, "KEY"))
+		// With the key, a late approval would reach the rollout that has replaced this one.
+		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'", clean(r.Reason), phrase.Argument(r.ID, "ID"))
 	default:
 		text = fmt.Sprintf("Not promoted: %s", clean(r.Reason))
 	}

@@ -21,7 +21,7 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 	} else if err := s.allowDeploy(access.See, req.Service); err != nil {
 		return api.DeployStatusResponse{}, err
 	}
-	list, err := s.b.cfg.Rollouts.Deploys(ctx, names)
+	list, err := s.b.cfg.Rollouts.Deploys(ctx, names, s.rolloutViewer())
 	for _, status := range list {
 		for i, d := range status.Deploys {
 			if status.Deploys[i].Rollout = s.visibleRollout(d.Rollout); !s.seesValues(d.Rollout) {

@@ -102,7 +102,7 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 	if id == "" {
 		return nil
 	}
-	r, err := s.b.cfg.Rollouts.Status(ctx, api.RolloutStatusRequest{ID: id})
+	r, err := s.b.cfg.Rollouts.Status(ctx, api.RolloutStatusRequest{ID: id}, s.rolloutViewer())
 	if err != nil {
 		return err
 	}

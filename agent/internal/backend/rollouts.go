@@ -9,7 +9,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/backend/monitoring"
-	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
@@ -34,6 +33,7 @@ func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rol
 	if s.caller.Name != access.Anonymous {
 		req.Caller = s.caller.Name
 	}
+	req.Viewer = s.rolloutViewer()
 	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
 	if req.DryRun || r.Existing {
 		return s.visibleRollout(r), err
@@ -77,7 +77,7 @@ func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest
 	if err := s.allowRead(req.Key, req.Key == ""); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Status(ctx, req)
+	r, err := s.b.cfg.Rollouts.Status(ctx, req, s.rolloutViewer())
 	if err == nil {
 		err = s.allowRead(r.Key, false) // the request may have only an ID
 	}
@@ -97,7 +97,7 @@ func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api
 }
 
 func (s Session) visibleRollouts(key string) ([]api.Rollout, error) {
-	list, err := s.b.cfg.Rollouts.List(key)
+	list, err := s.b.cfg.Rollouts.List(key, s.rolloutViewer())
 	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return !s.sees(access.Entries, r.Key) })
 	for i, r := range list {
 		list[i] = s.visibleRollout(r)
@@ -110,22 +110,19 @@ func (s Session) seesValues(r api.Rollout) bool {
 	return !r.State.Ended() || s.seesVersion(r.Key, cmp.Or(r.StableVersion, r.Version))
 }
 
-// visibleRollout removes the output of handlers, deleted values and the names of services, unless the
-// caller may read them.
+func (s Session) rolloutViewer() rollout.Viewer {
+	return rollout.Viewer{
+		Handlers: func(key string) bool { return s.sees(access.Handlers, key) },
+		Key:      func(key string) bool { return s.sees(access.Entries, key) },
+	}
+}
+
+// visibleRollout removes deleted values and the names of services, unless the caller may read them.
 func (s Session) visibleRollout(r api.Rollout) api.Rollout {
 	if r.Values != nil && !s.seesValues(r) {
 		r.Values = nil
 	}
 	r.Services = slices.DeleteFunc(slices.Clone(r.Services), func(name string) bool { return !s.seesService(name) })
-	if other, waits := rollout.WaitsFor(r.Reason); waits && !s.sees(access.Entries, other) {
-		r.Reason = "waiting for the rollout of another key"
-	}
-	if !s.sees(access.Handlers, r.Key) {
-		r.Reason, r.Members = entries.WithoutHandler(r.Reason), slices.Clone(r.Members)
-		for i, m := range r.Members {
-			r.Members[i].Error, r.Members[i].Note = entries.WithoutHandler(m.Error), entries.WithoutHandler(m.Note)
-		}
-	}
 	return r
 }
 
@@ -134,7 +131,7 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return api.Rollout{}, err
 	}
-	r, err := s.b.cfg.Rollouts.Control(ctx, req)
+	r, err := s.b.cfg.Rollouts.Control(ctx, req, s.rolloutViewer())
 	operation := "rollout-control"
 	if rollout.IsAction(req.Action) {
 		operation = "rollout-" + req.Action

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
@@ -89,6 +88,27 @@ func (s *Store) AwaitHandlerTurn(ctx context.Context, key string) error {
 	return s.handlers.AwaitTurn(ctx, key, s.hasCandidate(key))
 }
 
+// AwaitHandlerRuns waits while a script runs for a key, whatever its result is. The error is that of ctx.
+func (s *Store) AwaitHandlerRuns(ctx context.Context, key string) error {
+	for {
+		changed := s.handlers.Changed()
+		if !slices.ContainsFunc(s.handlers.Status(key), func(r kvhandler.Result) bool { return r.State == kvhandler.Running && r.Blocked == "" }) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// HandlerError is an error of AwaitHandlers. It has a command line and output, which not each client may see.
+type HandlerError struct{ command, result string }
+
+// Agents up to 0.4.0 find these details by the start of this text, so it must stay.
+func (e *HandlerError) Error() string { return fmt.Sprintf("handler %q %s", e.command, e.result) }
+
 // AwaitHandlers waits until all handlers of a key have succeeded with what this agent sees of it. It
 // returns the first failure, or which handler has not finished when ctx ends. Handlers that have failed
 // before get another attempt at once.
@@ -101,11 +121,11 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 		for _, r := range s.handlers.Status(key) {
 			switch command := shorten(r.Command, maxHandlerCommand); {
 			case r.Blocked != "":
-				open = fmt.Errorf("handler %q has not finished in time: %s", command, r.Blocked)
+				open = &HandlerError{command, "has not finished in time: " + r.Blocked}
 			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
-				open = fmt.Errorf("handler %q has not finished in time", command)
+				open = &HandlerError{command, "has not finished in time"}
 			case r.State == kvhandler.Failed:
-				return fmt.Errorf("handler %q failed: %s", command, shorten(r.Output, maxFailureOutput))
+				return &HandlerError{command, "failed: " + shorten(r.Output, maxFailureOutput)}
 			}
 		}
 		if open == nil {
@@ -117,13 +137,4 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 			return open
 		}
 	}
-}
-
-// WithoutHandler returns a text that may contain an error of AwaitHandlers, cut before the command
-// line and the output.
-func WithoutHandler(text string) string {
-	if before, _, found := strings.Cut(text, `handler "`); found {
-		return before + "a handler has not succeeded; the level write shows the details"
-	}
-	return text
 }

@@ -49,6 +49,8 @@ type answer struct {
 	Instances int    `json:"instances,omitempty"` // that are registered
 	Checks    int    `json:"checks,omitempty"`
 	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
+	// Template means that it has only a template. Releases up to 0.4.0 do not say so.
+	Template bool `json:"template,omitempty"`
 	// Withheld means that an operator has taken one of the instances out of traffic.
 	Withheld bool `json:"withheld,omitempty"`
 
@@ -89,6 +91,7 @@ func (m *Manager) answer(q question) answer {
 		a.Active = r.Plan.ID
 	}
 	a.Reads = m.reads(q.Key)
+	a.Template = a.Reads && !m.cfg.Entries.HasHandler(q.Key)
 	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++
 		a.Checks += len(s.Checks)

@@ -63,8 +63,24 @@ func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	return s
 }
 
+// Viewer says whether a client may see the handlers of a key, and a key itself. The zero value sees neither.
+type Viewer struct{ Handlers, Key func(key string) bool }
+
+// statusFor is status without what a client may not see. The revision is the same for all.
+func (m *Manager) statusFor(v Viewer, r decide.Rollout, snap *view.Snapshot) api.Rollout {
+	s := m.status(r, snap)
+	if v.Handlers == nil || !v.Handlers(r.Plan.Key) {
+		public := r.WithoutHandlers().Status(members(r, snap), m.lost(r, snap))
+		s.Reason, s.Members = public.Reason, public.Members
+	}
+	if other := r.Awaited(); other != "" && s.Reason == r.Current().Waits && (v.Key == nil || !v.Key(other)) {
+		s.Reason = "waiting for the rollout of another key"
+	}
+	return s
+}
+
 // Status returns a rollout, at once or after its next change.
-func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest) (api.Rollout, error) {
+func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest, v Viewer) (api.Rollout, error) {
 	if req.Wait <= 0 || req.Wait > api.MaxKVWait {
 		req.Wait = api.MaxKVWait
 	}
@@ -81,7 +97,7 @@ func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest) (api
 		if err != nil {
 			return api.Rollout{}, err
 		}
-		if s := m.status(r, snap); s.Revision != req.After || ctx.Err() != nil {
+		if s := m.statusFor(v, r, snap); s.Revision != req.After || ctx.Err() != nil {
 			if req.Values {
 				s.Values = m.Values(s.ID)
 			}
@@ -108,7 +124,7 @@ func (m *Manager) Values(id string) *api.RolloutValues {
 }
 
 // List returns the rollouts of a key, or all, newest first and without their members.
-func (m *Manager) List(key string) ([]api.Rollout, error) {
+func (m *Manager) List(key string, v Viewer) ([]api.Rollout, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return nil, err
 	}
@@ -116,7 +132,7 @@ func (m *Manager) List(key string) ([]api.Rollout, error) {
 	list, snap := []api.Rollout{}, m.cfg.View.Load()
 	for _, r := range records.all(m.store) {
 		if key == "" || r.Plan.Key == key {
-			s := m.status(r, snap)
+			s := m.statusFor(v, r, snap)
 			s.Members = nil
 			list = append(list, s)
 		}
@@ -132,7 +148,7 @@ func (m *Manager) Changes() (records, members <-chan struct{}) {
 }
 
 // Control carries out an action of an operator. If the driver does not answer, this agent takes over.
-func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (api.Rollout, error) {
+func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v Viewer) (api.Rollout, error) {
 	if !IsAction(req.Action) {
 		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume, approve, skip-watch or abort", req.Action)
 	}
@@ -167,7 +183,7 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest) (a
 	}
 	m.cfg.Log.Info("an operator has changed a rollout", "key", r.Plan.Key, "action", req.Action, "driver", order.Driver)
 	m.save(ctx)
-	return m.Status(ctx, api.RolloutStatusRequest{ID: req.ID, Wait: time.Second})
+	return m.Status(ctx, api.RolloutStatusRequest{ID: req.ID, Wait: time.Second}, v)
 }
 
 func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout, snap *view.Snapshot, err error) {

@@ -46,7 +46,7 @@ func (m *Manager) Deployed() (names []string) {
 }
 
 // Deploys asks the hosts of some services what they run.
-func (m *Manager) Deploys(ctx context.Context, names []string) ([]api.DeployStatus, error) {
+func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.DeployStatus, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (m *Manager) Deploys(ctx context.Context, names []string) ([]api.DeployStat
 	hosts := m.askHosts(ctx, snap, question{Deploys: names})
 	for _, name := range names {
 		key := api.DeployKey(name)
-		rollouts, err := m.List(key) // before the release, which a promotion changes
+		rollouts, err := m.List(key, v) // before the release, which a promotion changes
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -35,7 +34,7 @@ type driver struct {
 	timers   decide.Driver
 	silent   sync.Map      // names of members that are alive, but do not answer
 	answered chan struct{} // one of them does again
-	samples  chan sample   // nil without the option max-errors
+	samples  chan sample   // nil without an error limit
 }
 
 // sample has the counters of the load balancers.
@@ -78,7 +77,7 @@ func (m *Manager) drive(id string) {
 		if r.Driver() != m.cfg.Self || !r.Current().Ended.IsZero() {
 			return
 		}
-		if plan.Options.MaxErrors != "" && d.samples == nil {
+		if plan.ErrorLimit() != "" && d.samples == nil {
 			d.samples = make(chan sample)
 			d.run.Go(func() { d.count(plan.Options.Service) })
 		}
@@ -92,7 +91,7 @@ func (m *Manager) drive(id string) {
 				continue // the answers took time, so decide again
 			}
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
-			decision.Progress.Waits, decision.Progress.WatchEnds = err.Error(), time.Time{}
+			decision.Progress.Waits, decision.Progress.WaitsFor, decision.Progress.WatchEnds = err.Error(), "", time.Time{}
 		}
 		if confirmed = nil; decision.Promote {
 			last := r.Current()
@@ -137,10 +136,11 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 		case other.Plan.Key == r.Plan.Key && earlier && other.Current().State == api.RolloutRunning:
 			c.Rival = other.Plan.ID
 		case other.Plan.Key == r.Plan.Key:
-			c.Blocked = "waiting for the rollback of rollout " + other.Plan.ID + " of the same key"
+			c.Blocked, c.BlockedBy = "waiting for the rollback of rollout "+other.Plan.ID+" of the same key", ""
 		case other.Paused(d.lost(other, snap)) != "" && (!other.Begun() || r.Plan.Options.Force):
 		case other.Precedes(r, earlier):
-			c.Blocked = waitsBefore + other.Plan.Key + waitsAfter
+			// Agents up to 0.4.0 find the key by this wording.
+			c.Blocked, c.BlockedBy = "waiting for the rollout of "+other.Plan.Key+", which changes the same members", other.Plan.Key
 		}
 	}
 	return c
@@ -263,13 +263,4 @@ func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) 
 	records, _ := d.loadOwn()
 	r.Progress = records.progress[r.Plan.ID] // with the warnings of the last watch
 	return d.timers.Decide(r, c).Progress
-}
-
-// The reason of a rollout that waits for that of another key.
-const waitsBefore, waitsAfter = "waiting for the rollout of ", ", which changes the same members"
-
-// WaitsFor returns the other key in the reason of a rollout, if it has one.
-func WaitsFor(reason string) (key string, found bool) {
-	key, found = strings.CutPrefix(reason, waitsBefore)
-	return strings.TrimSuffix(key, waitsAfter), found
 }

@@ -128,7 +128,7 @@ func TestChangeThatCutsTheNetworkUndoesItself(t *testing.T) {
 
 func TestIsolatedAgentNeitherStartsNorPromotes(t *testing.T) {
 	withFleet(t, 5, "v1", func(t *testing.T, f *fleet) {
-		onlyOne := func(o *api.RolloutOptions) { o.Members = []string{"web0"} }
+		onlyOne := func(o *api.RolloutOptions) { o.Members, o.Force = []string{"web0"}, true }
 		f.start(1, "v2", onlyOne)
 		f.await(1, inPhase(0, api.PhaseUpdated))
 		f.partition(0, 1)
@@ -194,7 +194,7 @@ func TestRestartedMemberMustPassBeforeThePromotion(t *testing.T) {
 		})
 		f.must(err)
 		time.Sleep(2 * time.Second)
-		f.start(1, "late", func(o *api.RolloutOptions) { o.Members, o.Waves, o.Watch = []string{name(0)}, "1", seconds(12) })
+		f.start(1, "late", func(o *api.RolloutOptions) { o.Members, o.Force, o.Watch = []string{name(0)}, true, seconds(12) })
 		f.await(1, inPhase(0, api.PhaseUpdated))
 		f.kill(0)
 		time.Sleep(10 * time.Second) // the release breaks, and the saved result expires

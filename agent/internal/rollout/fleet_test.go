@@ -38,6 +38,7 @@ const (
 type fleet struct {
 	t   *testing.T
 	net *simnet.Network
+	key string // of its requests
 
 	mu         sync.Mutex
 	hosts      []*server
@@ -57,8 +58,11 @@ type server struct {
 	release string
 	started time.Time
 	runs    []string
-	slow    time.Duration // its handler waits so long before the restart
-	broken  bool          // its handler fails with every release but v1
+	slow    time.Duration    // its handler waits so long before the restart
+	broken  bool             // its handler fails with every release but v1
+	dead    bool             // it passes with no release
+	probed  bool             // blips replace the checks that its agent runs
+	blips   []service.Status // their next results; then they pass
 }
 
 func name(i int) string { return fmt.Sprintf("web%d", i) }
@@ -74,7 +78,7 @@ func withFleet(t *testing.T, hosts int, release string, test func(*testing.T, *f
 func withDisks(t *testing.T, hosts int, release string, disks []int, test func(*testing.T, *fleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})}
+		f := &fleet{t: t, key: key, net: simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})}
 		defer func() {
 			for i := range f.hosts {
 				f.kill(i)
@@ -110,8 +114,11 @@ func (f *fleet) must(err error) {
 	}
 }
 
-func (f *fleet) add(disk bool) {
+func (f *fleet) add(disk bool, change ...func(*server)) {
 	s := &server{index: len(f.hosts)}
+	for _, do := range change {
+		do(s)
+	}
 	if disk {
 		s.dir = f.t.TempDir()
 	}
@@ -124,7 +131,7 @@ func (f *fleet) add(disk bool) {
 func (f *fleet) boot(i int) {
 	s, cfg := f.hosts[i], agent.DefaultConfig()
 	cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = name(i), addr(i).String(), s.dir, "ERR"
-	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/,entry:deploy/web/=./deploy"}
+	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/,entry:deploy/web/,entry:only/" + name(i) + "=./deploy"}
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second
 	}
@@ -132,8 +139,13 @@ func (f *fleet) boot(i int) {
 	f.must(err)
 	ctx, stop := context.WithCancel(f.t.Context())
 	sockets := new(simnet.Loopback)
+	var probe func(string) service.Status
+	if s.probed {
+		probe = func(string) service.Status { return f.probe(s) }
+	}
 	f.must(inmemory.Boot(ctx, a, f.net, addr(i), host.Host{
 		Sockets: sockets, ClockOffset: clock + time.Duration(i)*time.Second,
+		Check: probe,
 		Shell: func(_ string, _ []string, value []byte) error { return f.install(s, string(value)) },
 	}))
 	if known, _ := a.Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
@@ -193,7 +205,26 @@ func (f *fleet) separate(hosts []int) {
 
 func (s *server) healthy() bool {
 	age := time.Since(s.started)
+	if s.dead || s.release == "slow-start" && age < 40*time.Second {
+		return false
+	}
 	return age >= time.Second && !strings.HasPrefix(s.release, "500") && (s.release != "late" || age < 10*time.Second)
+}
+
+func (f *fleet) probe(s *server) (status service.Status) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if status = service.Passing; len(s.blips) > 0 {
+		status, s.blips = s.blips[0], s.blips[1:]
+	}
+	return status
+}
+
+// change changes a host while its agent runs.
+func (f *fleet) change(i int, do func(*server)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	do(f.hosts[i])
 }
 
 // install is the handler.
@@ -286,7 +317,7 @@ func (f *fleet) client(i int) *client.Client {
 }
 
 func (f *fleet) put(i int, value string) {
-	_, err := f.client(i).KVWrite(f.t.Context(), api.KVWrite{Key: key, Value: []byte(value)})
+	_, err := f.client(i).KVWrite(f.t.Context(), api.KVWrite{Key: f.key, Value: []byte(value)})
 	f.must(err)
 }
 
@@ -297,7 +328,7 @@ func (f *fleet) get(i int, stable bool) string {
 	if stable {
 		get = cl.KVGetStable
 	}
-	e, _, err := get(f.t.Context(), key)
+	e, _, err := get(f.t.Context(), f.key)
 	f.must(err)
 	return string(e.Value)
 }
@@ -329,14 +360,16 @@ func request(release string, change ...func(*api.RolloutOptions)) api.RolloutSta
 
 func (f *fleet) start(i int, release string, change ...func(*api.RolloutOptions)) api.Rollout {
 	f.t.Helper()
-	r, err := f.client(i).RolloutStart(f.t.Context(), request(release, change...))
+	req := request(release, change...)
+	req.Key = f.key
+	r, err := f.client(i).RolloutStart(f.t.Context(), req)
 	f.must(err)
 	return r
 }
 
 func (f *fleet) control(i int, action string) api.Rollout {
 	f.t.Helper()
-	r, err := f.client(i).RolloutControl(f.t.Context(), api.RolloutControlRequest{Key: key, Action: action})
+	r, err := f.client(i).RolloutControl(f.t.Context(), api.RolloutControlRequest{Key: f.key, Action: action})
 	f.must(err)
 	return r
 }
@@ -346,7 +379,7 @@ func (f *fleet) await(i int, accept func(api.Rollout) bool) (r api.Rollout) {
 	f.t.Helper()
 	cl, err := f.client(i), error(nil)
 	for until := time.Now().Add(5 * time.Minute); time.Now().Before(until); {
-		if r, err = cl.RolloutStatus(f.t.Context(), api.RolloutStatusRequest{Key: key, After: r.Revision, Wait: time.Second}); err != nil {
+		if r, err = cl.RolloutStatus(f.t.Context(), api.RolloutStatusRequest{Key: f.key, After: r.Revision, Wait: time.Second}); err != nil {
 			time.Sleep(100 * time.Millisecond) // the agent has just started
 		} else if accept(r) {
 			return r

@@ -33,22 +33,28 @@ func (w *member) withheld(r decide.Report) bool {
 	return len(list) > 0 && !slices.ContainsFunc(list, func(s registry.Service) bool { return !s.Withheld })
 }
 
-// watch returns when a check of an updated member is worse, or when a retired member passes again or
-// gets traffic. After a restart, the checks have time to pass first.
+// watch returns when a check of an updated member stays worse, when a member that stayed critical
+// passes, or when a retired member passes again or gets traffic. After a restart, the checks have time
+// to pass first.
 func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outcome {
 	var grace <-chan time.Time
 	if restored {
 		grace = time.After(w.plan.Patience())
 	}
+	worse := map[[2]string]int{} // runs, by instance and check, since all checks have passed
 	for {
 		v, next := w.judge(w.plan, r)
 		switch withheld := w.withheld(r); {
-		case v.Err() == nil && r.Retired:
-			return outcome{}
+		case v.Err() == nil && (r.Retired || r.Unhealthy && v.Down == nil):
+			return outcome{Host: decide.Host{Down: v.Down != nil}}
 		case v.Err() == nil:
 			grace = nil
+			clear(worse)
 		case v.Worse != nil && grace == nil && !(r.Retired && withheld):
-			return outcome{err: v.Worse, Host: decide.Host{Withheld: withheld}}
+			check := [2]string{v.Worse.Instance, v.Worse.Check}
+			if worse[check]++; !w.cfg.Updater.Repeat(v.Worse, worse[check]) {
+				return outcome{err: v.Worse, Host: decide.Host{Withheld: withheld}}
+			}
 		}
 		select {
 		case <-next:

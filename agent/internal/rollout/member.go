@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -119,6 +120,9 @@ func (w *member) ended(o outcome) decide.Host {
 	h := o.Host
 	if h.Done, h.Notice = true, shorten(h.Notice); o.err != nil {
 		h.Error = shorten(o.err.Error())
+	}
+	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
+		h.PublicError = decide.HandlerFailed
 	}
 	if errors.Is(o.err, errCutOff) {
 		h.Isolated = w.cfg.Now()

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
@@ -34,15 +33,6 @@ const (
 	partStable    = "stable"
 	partOrder     = "order"
 	partProgress  = "progress"
-)
-
-// Limits of the rollouts in the store.
-const (
-	maxActive    = 16
-	maxPast      = 20
-	maxPastBytes = 4 << 20 // of the values of past rollouts
-	// orphanAge is how long an entry may wait for its plan.
-	orphanAge = time.Hour
 )
 
 func partKey(id, part string) string { return prefix + id + "/" + part }
@@ -182,36 +172,6 @@ func Unfinished(store kv.Reader) (keys []string) {
 		}
 	}
 	return keys
-}
-
-// obsolete returns the deletions that keep the past rollouts within their limits.
-func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
-	drop, dropValues := map[string]bool{}, map[string]bool{}
-	past, bytes := 0, 0
-	for _, one := range r.all(store) {
-		if active(one) {
-			continue
-		}
-		for _, part := range []string{partCandidate, partStable} {
-			if e := store.Get(partKey(one.Plan.ID, part)); e != nil {
-				bytes += len(e.Value)
-			}
-		}
-		past++
-		drop[one.Plan.ID], dropValues[one.Plan.ID] = past >= maxPast, bytes > maxPastBytes
-	}
-	store.Each(prefix, "", func(e *kv.Entry) bool {
-		id, part, member := splitKey(e.Key)
-		if id == reports {
-			id = r.reports[part][member].ID
-		}
-		orphan := r.plans[id] == nil && now.Sub(e.Version.Time()) > orphanAge
-		if !e.Deleted && (drop[id] || orphan || dropValues[id] && (part == partCandidate || part == partStable)) {
-			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
-		}
-		return true
-	})
-	return writes
 }
 
 // IsRecord reports whether a key is that of a record of a rollout.

@@ -40,10 +40,11 @@ type Config struct {
 	HasTemplate func(key string) bool
 	// Responses is balancer.Balancers.Responses.
 	Responses func(ctx context.Context, service string) (list []balancer.Responses, problem string)
+	// Uncounted and FailoverWarnings are those of balancer.Balancers.
+	Uncounted        func(ctx context.Context, service string) string
+	FailoverWarnings func(service string) []string
 	// Failovers returns the services whose traffic is in another site.
 	Failovers func() []api.Failover
-	// FailoverWarnings is balancer.Balancers.FailoverWarnings.
-	FailoverWarnings func(service string) []string
 	// Call is peer.Peer.Call. Manager.Answer must handle peer.KindRollout, and Manager.AnswerEntry
 	// peer.KindEntry.
 	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)

@@ -205,7 +205,7 @@ func TestNextWaveFollowsAtOnce(t *testing.T) {
 
 func TestOthersGetTheValueAtThePromotion(t *testing.T) {
 	withFleet(t, 4, "v1", func(t *testing.T, f *fleet) {
-		f.start(1, "v2", func(o *api.RolloutOptions) { o.Service, o.Tags = "", map[string]string{"zone": "a"} })
+		f.start(1, "v2", func(o *api.RolloutOptions) { o.Service, o.Tags, o.Force = "", map[string]string{"zone": "a"}, true })
 		f.await(1, func(r api.Rollout) bool { return r.Updated == 2 })
 		f.ran("v2", "", "v2", "")
 		if r := f.result(1, api.RolloutPromoted, ""); r.Total != 2 {

@@ -35,6 +35,7 @@ type Request struct {
 	api.RolloutStartRequest
 	Undoes string // the ID of the rollout whose earlier value it brings back
 	Caller string // see api.Rollout.StartedBy
+	Viewer Viewer
 
 	drainStated bool // Options.Drain is not the default
 }
@@ -70,7 +71,7 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
 		return api.Rollout{}, false
 	}
-	e, s := candidate(r.Plan, m.store), m.status(r, m.cfg.View.Load())
+	e, s := candidate(r.Plan, m.store), m.statusFor(req.Viewer, r, m.cfg.View.Load())
 	if e == nil || !bytes.Equal(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
 		return api.Rollout{}, false
 	}
@@ -119,6 +120,9 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	plan.Undoes, plan.Caller, plan.Servers = req.Undoes, req.Caller, selectedServers(chosen, options, intended)
 	away := m.awayWarnings(plan)
 	plan.Warnings, plan.Away = append(plan.Warnings, away...), len(away) > 0
+	if err := m.checkTraffic(ctx, plan, snap, answers); err != nil {
+		return api.Rollout{}, err
+	}
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {
 		if plan.Base = uint64(e.Version); !e.Deleted {

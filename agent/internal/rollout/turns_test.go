@@ -69,7 +69,7 @@ func TestRolloutsOfOneServiceTakeTurns(t *testing.T) {
 				for i := range f.hosts {
 					f.slowDown(i, 15*time.Second)
 					req := request("v2", oneAtOnce, func(o *api.RolloutOptions) { o.Members = []string{name(i)} })
-					req.Key = "release/" + name(i)
+					req.Key = "only/" + name(i)
 					go func() {
 						r, err := f.client(i).RolloutStart(t.Context(), req)
 						if ids <- r.ID; err != nil {

@@ -32,7 +32,8 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	}
 	u := Request{RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable}, Undoes: promoted.ID}
 	u.Options = m.withoutLostMembers(promoted.Options)
-	u.Options.Force = req.Force
+	// An undo is for emergencies: it waits for no approval, and the errors of an outage do not stop it.
+	u.Options.Force, u.Options.PauseAfter, u.Options.MaxErrors = req.Force, 0, ""
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
 	return u, err
 }

@@ -56,7 +56,7 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	if o.err = w.awaitCandidate(phase); o.err != nil {
 		return o
 	}
-	w.awaitTurn(phase)
+	w.awaitIdle(phase)
 	if o.err = w.open(phase, r); o.err != nil {
 		return o
 	}
@@ -101,7 +101,7 @@ func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
 			w.killCandidate(errOverdue)
 		}
 	case api.PhaseVerifying:
-		v, err := w.update.Verify(ctx)
+		v, err := w.update.VerifyWith(ctx, w.plan.Recovery())
 		o.Down, o.err = v.Down != nil, cmp.Or(w.contact(phase, r.Deadline), err)
 	case api.PhaseUndraining:
 		o.err = w.update.Finish(ctx)
@@ -124,6 +124,15 @@ func (w *member) awaitTurn(phase context.Context) time.Duration {
 	start := time.Now()
 	_ = w.cfg.Entries.AwaitHandlerTurn(ctx, w.plan.Key) // after that, the timeout of the rollout runs
 	return time.Since(start)
+}
+
+// awaitIdle is awaitTurn before the change. It also waits for a script that has the key itself, such as
+// the first installation on a new host.
+func (w *member) awaitIdle(phase context.Context) {
+	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
+	defer cancel()
+	w.awaitTurn(ctx)
+	_ = w.cfg.Entries.AwaitHandlerRuns(ctx, w.plan.Key) // as in awaitTurn
 }
 
 // reads reports whether this agent has a handler or template for a key.

@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gossip/gossip/agent/gate"
@@ -78,6 +79,19 @@ func (up *Updater) Recheck(selected Selection, stage gate.Stage) {
 // their runs have ended.
 func (up *Updater) RecheckFailed(selected Selection, ignore []string) {
 	up.eachFailed(selected, ignore, func(_ gate.Instance, c gate.Check) { up.cfg.Registry.Recheck(c.ID) })
+}
+
+// Repeat is Recheck for a check that has had some worse runs. It does nothing and returns false if
+// these have reached its failures_before_critical, or if the agent cannot run it.
+func (up *Updater) Repeat(worse *gate.CheckError, runs int) bool {
+	for _, c := range up.cfg.Registry.Checks() {
+		if c.ServiceID == worse.Instance && cmp.Or(c.Name, c.ID) == worse.Check && c.Raw.Worse(service.Passing) &&
+			!c.IsTTL() && c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical {
+			up.cfg.Registry.Recheck(c.ID)
+			return true
+		}
+	}
+	return false
 }
 
 // eachFailed calls do for the checks that can run again, have not passed, and are not ignored.

@@ -79,6 +79,11 @@ func (u *Update) Judge(stage gate.Stage) (gate.Verdict, <-chan struct{}) {
 // Verify runs the checks at once, and repeats failed ones quickly, until they pass the gate. If ctx
 // ends before, the error is a *gate.CheckError. Without checks it succeeds at once.
 func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
+	return u.VerifyWith(ctx, u.req.Patience)
+}
+
+// VerifyWith is Verify with another Request.Patience.
+func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.Verdict, error) {
 	u.verified = false
 	u.lease.Share(false)
 	u.updater.Recheck(u.has, gate.Changed)
@@ -87,8 +92,8 @@ func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 	defer retry.Stop()
 	for {
 		v, next := u.Judge(gate.Changed)
-		err := u.unmet(v)
-		hopes := v.Down != nil && time.Since(start) < u.req.Patience
+		err := unmet(v, patience)
+		hopes := v.Down != nil && time.Since(start) < patience
 		if ended := ctx.Err() != nil; ended || err == nil && !hopes {
 			u.verified, u.replaced = err == nil, v.Replaced
 			return v, err
@@ -96,7 +101,7 @@ func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 		select {
 		case <-next:
 		case <-retry.C:
-			u.retry(v, hopes || u.req.Patience == 0)
+			u.retry(v, hopes || patience == 0)
 			retry.Reset(pause(start))
 		case <-ctx.Done():
 		}
@@ -104,8 +109,8 @@ func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 }
 
 // unmet adds Request.Patience to a verdict.
-func (u *Update) unmet(v gate.Verdict) error {
-	if critical := v.Critical(); v.Err() == nil && critical != nil && u.req.Patience == 0 {
+func unmet(v gate.Verdict, patience time.Duration) error {
+	if critical := v.Critical(); v.Err() == nil && critical != nil && patience == 0 {
 		return critical
 	}
 	return v.Err()
@@ -129,7 +134,7 @@ func (u *Update) retry(v gate.Verdict, critical bool) {
 // stay out; see Serving. Finish closes the update, also after an error.
 func (u *Update) Finish(ctx context.Context) error {
 	defer u.Close()
-	if v, _ := u.Judge(gate.Changed); !u.verified || u.unmet(v) != nil {
+	if v, _ := u.Judge(gate.Changed); !u.verified || unmet(v, u.req.Patience) != nil {
 		if _, err := u.Verify(ctx); err != nil {
 			return err
 		}

@@ -170,7 +170,7 @@ func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NoDriver:
 		err = nil // it is paused, and no agent continues it
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NeedsApproval:
-		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`", rollout.Wave, write.Key)
+		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`", rollout.Wave, rollout.ID)
 	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
 		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
 	}

@@ -44,6 +44,7 @@ func TestEntriesOfOtherPackagesRaiseTheIndex(t *testing.T) {
 	t.Parallel()
 	for name, store := range map[string]func(*Store, *Entry){
 		"override": func(s *Store, e *Entry) { s.Override(e.Key, e) },
+		"load":     func(s *Store, e *Entry) { s.Load(e); s.changes.add(e) },
 		"merge":    func(s *Store, e *Entry) { s.Merge(start, e) },
 	} {
 		s := newStore("a")

@@ -292,7 +292,7 @@ func (s *Store) Load(entries ...*Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range entries {
-		if e.newer(s.get(e.Key)) {
+		if e = e.sealed(); e.newer(s.get(e.Key)) {
 			s.replace(e)
 		}
 	}

@@ -75,7 +75,7 @@ func (s *step) advance() (watching bool) {
 		p.Waits = "waiting for " + phrase.Some(c.silent) + ": no answer"
 		return false
 	case s.Blocked != "":
-		p.Waits = s.Blocked
+		p.Waits, p.WaitsFor = s.Blocked, s.BlockedBy
 		return false
 	case s.holdForLeaves(c.left), s.holdForBystanders():
 		return false
@@ -87,7 +87,7 @@ func (s *step) advance() (watching bool) {
 		p.Halt = "no selected member is up, so none has tested the candidate"
 		return false
 	case !c.proven && p.Wave >= waves:
-		s.fail(s.unproven(c.updated))
+		s.fail(plain(s.unproven(c.updated)))
 		return false
 	case len(c.updated) > 0 && len(s.Cluster.Away) > 0 && !s.Plan.Away && !s.passed(d.away, s.Plan.Timeout()):
 		p.Waits = "waiting for the traffic to return from another site, so that requests test the candidate"
@@ -102,13 +102,24 @@ func (s *step) advance() (watching bool) {
 	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
 		c.due = c.remaining[:1]
 		s.admit(c)
-	case !s.Order.Skips.Equal(ends) && !s.passed(d.watching, s.Plan.Watch()):
+	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
 		p.Waits, p.WatchEnds = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()), ends
-	case s.failErrors(0):
+	case s.failErrors(0), s.holdForRequests():
 	default:
 		s.endWatch(c)
 	}
 	return true
+}
+
+// urgent reports whether an undo ends an outage: only members that it has repaired serve. A watch would
+// keep the others down, and leave all requests to these.
+func (s *step) urgent() bool {
+	return s.Plan.Undoes != "" && !slices.ContainsFunc(s.Members, func(m Member) bool {
+		if r := s.Report(m.Name); r.Touched {
+			return !r.Down
+		}
+		return len(m.Serves) > 0
+	})
 }
 
 func (s *step) unproven(updated []string) string {
@@ -123,7 +134,7 @@ func (s *step) unproven(updated []string) string {
 func (s *step) endWatch(c census) {
 	p := &s.Decision.Progress
 	s.Confirm, s.Watch = c.updated, s.timers.watching.UnixNano()
-	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.unjudged(c.updated))...)
+	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())...)
 	if slices.Contains(c.updated, p.Canary) {
 		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
 		return

@@ -34,7 +34,9 @@ type Cluster struct {
 	Rival string
 	// Blocked is why no member may be admitted now.
 	Blocked string
-	Frozen  bool
+	// BlockedBy is the other key that Blocked names, if any.
+	BlockedBy string
+	Frozen    bool
 	// Servers has how many nodes serve each service, and Updating how many are drained for an update.
 	Servers, Updating map[string]int
 	// Away has a warning for each selected service whose traffic is in another site.
@@ -97,9 +99,10 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		if p.Attempt != r.Order.Attempt || r.Order.Action == api.RolloutAbort {
 			p.Back = nil
 		}
-		p.Seq, p.Halt, p.Holds, p.Attempt = r.Order.Seq, "", nil, r.Order.Attempt
+		p.Seq, p.Attempt = r.Order.Seq, r.Order.Attempt
+		p.pause(text{})
 	}
-	p.Waits, p.WatchEnds, s.starved, d.starved = "", time.Time{}, d.starved, time.Time{}
+	p.Waits, p.WaitsFor, p.WatchEnds, s.starved, d.starved = "", "", time.Time{}, d.starved, time.Time{}
 	s.track()
 	if p.State == api.RolloutRunning {
 		s.judge()
@@ -206,13 +209,14 @@ func (s *step) judge() {
 	failure := s.failure()
 	switch {
 	case s.Order.Action == api.RolloutAbort:
-		p.State, p.Cause = api.RolloutRollingBack, "aborted on "+s.Order.By
-		if failure != "" {
-			p.Cause += " after " + failure
+		cause := plain("aborted on " + s.Order.By)
+		if failure.all != "" {
+			cause = cause.then(plain(" after ")).then(failure)
 		}
+		p.conclude(api.RolloutRollingBack, cause)
 	case s.Rival != "":
-		p.State, p.Cause = api.RolloutRollingBack, "rollout "+s.Rival+" of the same key was started earlier"
-	case failure != "":
+		p.conclude(api.RolloutRollingBack, plain("rollout "+s.Rival+" of the same key was started earlier"))
+	case failure.all != "":
 		s.fail(failure)
 	case s.failErrors(earlyErrors):
 	case s.Frozen:
@@ -222,28 +226,48 @@ func (s *step) judge() {
 	}
 }
 
-func (s *step) fail(cause string) {
+// fail rolls back, or pauses. In an outage, a rollback would stop the only members that serve.
+func (s *step) fail(cause text) {
+	repaired := s.repaired()
+	if len(repaired) > 0 {
+		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that was critical there"))
+	}
 	switch p := &s.Decision.Progress; {
-	case !s.Plan.pauses():
-		p.State, p.Cause = api.RolloutRollingBack, cause
+	case !s.Plan.pauses() && len(repaired) == 0:
+		p.conclude(api.RolloutRollingBack, cause)
 	case p.Halt == "" || p.Holds != nil:
-		p.Halt, p.Holds = cause, nil
+		p.pause(cause)
 	}
 }
 
-func (s *step) failure() string {
+// repaired returns the members that were critical before, and pass with the candidate. It reads the
+// reports, because the view may still show their drains.
+func (s *step) repaired() (names []string) {
+	for _, m := range s.Members {
+		r := s.Report(m.Name)
+		if m.Up && r.Down && !r.Unhealthy && !r.Retired && !r.Withheld && (r.Phase == api.PhaseUpdated || r.Phase == api.PhaseUndraining) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
 		if r.Error != "" && r.Hold == "" && s.reported(r) {
-			return m.Name + " failed: " + r.Error
+			return plain(m.Name + " failed: ").then(r.failure())
+		}
+		if s.Plan.Options.Deploy && r.Phase == api.PhaseUpdated && r.Unhealthy { // it has joined with an earlier release
+			return plain(m.Name + " failed: it stayed critical")
 		}
 		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {
 			if why := s.lost(m); why != "" {
-				return m.Name + " failed: " + why
+				return plain(m.Name + " failed: " + why)
 			}
 		}
 	}
-	return ""
+	return text{}
 }
 
 // rollBack returns the members within the limit. Members that do not come back healthy keep their
@@ -269,12 +293,12 @@ func (s *step) rollBack() {
 	}
 	due = slices.Concat(worse, failed, due)
 	free := min(len(due), s.Plan.Limit-out-len(broken))
-	switch p.Halt, p.Holds = "", nil; {
+	switch p.pause(text{}); {
 	case free > 0:
 		p.Return, s.Confirm = append(p.Return, due[:free]...), due[:free]
 	case out > 0:
 	case len(due) > 0:
-		p.Halt = "the rollback has stopped, because the stable value fails on " + phrase.Some(broken) + "; the cause was: " + p.Cause
+		p.pause(plain("the rollback has stopped, because the stable value fails on " + phrase.Some(broken) + "; the cause was: ").then(p.cause()))
 	default:
 		s.end(api.RolloutRolledBack)
 	}
@@ -292,12 +316,12 @@ func (s *step) end(state api.RolloutState) {
 		for _, m := range s.Members {
 			if result := s.result(s.Report(m.Name), m, state); result.Phase != api.PhaseWaiting {
 				if errs += count(result.Error != ""); errs > maxErrors {
-					result.Error = ""
+					result.Error, result.PublicError = "", ""
 				}
 				p.Results[m.Name] = result
 			}
 		}
 	}
-	p.State, p.Admit, p.Return, p.Holds, p.Halt, p.Waits, s.Wake = state, nil, nil, nil, "", "", time.Time{}
-	p.WatchEnds = time.Time{}
+	p.State, p.Admit, p.Return, p.Waits, p.WaitsFor, p.WatchEnds, s.Wake = state, nil, nil, "", "", time.Time{}, time.Time{}
+	p.pause(text{})
 }

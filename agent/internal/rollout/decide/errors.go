@@ -4,16 +4,28 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 const (
 	// minRequests is how many responses a share of errors needs.
 	minRequests = 20
 	// earlyErrors is how many errors end a wave before its watch has. With fewer, one of the many
-	// looks at a good release would find too many by chance.
+	// looks at a good release would find too many by chance. So many need no minRequests.
 	earlyErrors = 10
+	// deployErrors is the error limit of a deploy that has none in its options.
+	deployErrors = "5%"
 )
+
+// ErrorLimit returns the max-errors that applies, or "". An undo must not fail for the errors of an outage.
+func (p *Plan) ErrorLimit() string {
+	if p.Options.MaxErrors == "" && p.Options.Deploy && p.Undoes == "" {
+		return deployErrors
+	}
+	return p.Options.MaxErrors
+}
+
+// RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
+func (p *Plan) RequiresCounts() bool { return p.Options.Deploy && p.Options.MaxErrors != "" }
 
 // Responses are counted by a load balancer.
 type Responses struct{ Total, Errors uint64 }
@@ -82,48 +94,80 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 	e.last, e.phases, e.problem = counters, phases, problem
 }
 
+// pooled returns the responses of all updated members.
+func (e *errorCount) pooled() (sum Responses) {
+	for _, r := range e.updated {
+		sum = Responses{sum.Total + r.Total, sum.Errors + r.Errors}
+	}
+	return sum
+}
+
 // failErrors fails the rollout if an updated member has too large a share of errors, and at least a
-// number of them.
+// number of them. With little traffic, only all updated members together have enough requests.
 func (s *step) failErrors(least uint64) bool {
-	if s.Plan.Options.MaxErrors == "" {
+	limit := s.Plan.ErrorLimit()
+	if limit == "" {
 		return false
 	}
-	limit, _ := s.Plan.Options.ErrorShare() // checked at the start
+	share, _ := api.RolloutOptions{MaxErrors: limit}.ErrorShare() // checked at the start
 	e := &s.timers.errors
 	others := e.others
 	if others.Total < minRequests {
 		others = e.earlier
 	}
+	fails := func(r Responses, blamed, subject string) bool {
+		if r.Total < minRequests && r.Errors < earlyErrors || r.Errors < least || r.share() <= share || r.share() < 2*others.share() {
+			return false
+		}
+		s.Decision.Progress.Blamed = blamed
+		s.fail(plain(fmt.Sprintf("%s failed: %d of %d requests got 5xx or no answer, which is more than %s; the others had %.1f%%",
+			subject, r.Errors, r.Total, limit, 100*others.share())))
+		return true
+	}
+	worst := ""
 	for _, m := range s.Members {
 		r := e.updated[m.Name]
-		if r.Total >= minRequests && r.Errors >= least && r.share() > limit && r.share() >= 2*others.share() {
-			s.Decision.Progress.Blamed = m.Name
-			s.fail(fmt.Sprintf("%s failed: %d of its %d responses were 5xx, which is more than %s; the others had %.1f%%",
-				m.Name, r.Errors, r.Total, s.Plan.Options.MaxErrors, 100*others.share()))
+		if fails(r, m.Name, m.Name) {
 			return true
 		}
-	}
-	return false
-}
-
-// unjudged returns a warning if members of the present wave had too few requests.
-func (s *step) unjudged(updated []string) []string {
-	if s.Plan.Options.MaxErrors == "" {
-		return nil
-	}
-	e, wave := &s.timers.errors, s.Decision.Progress.Wave
-	var few []string
-	for _, name := range updated {
-		if s.member(name).Wave >= wave && e.updated[name].Total < minRequests {
-			few = append(few, name)
+		if r.Errors > e.updated[worst].Errors {
+			worst = m.Name
 		}
 	}
-	switch text := fmt.Sprintf("max-errors could not judge wave %d: ", wave); {
-	case len(few) == 0:
-		return nil
+	return fails(e.pooled(), worst, "the updated members")
+}
+
+// unjudged returns why the error limit cannot judge the present wave, or "".
+func (s *step) unjudged() string {
+	switch e := &s.timers.errors; {
+	case s.Plan.ErrorLimit() == "" || e.pooled().Total >= minRequests:
+		return ""
 	case e.problem != "":
-		return []string{text + e.problem}
-	default:
-		return []string{fmt.Sprintf("%s%s had fewer than %d requests", text, phrase.Some(few), minRequests)}
+		return e.problem
 	}
+	return fmt.Sprintf("the updated members had fewer than %d requests", minRequests)
+}
+
+// errorWarnings says that a wave was not judged, unless the plan has said that none will be.
+func (s *step) errorWarnings() []string {
+	why := s.unjudged()
+	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("max-errors could not judge wave %d: %s", s.Decision.Progress.Wave, why)}
+}
+
+// holdForRequests reports whether a deploy lacks the requests for the error limit that its user has given.
+func (s *step) holdForRequests() bool {
+	why := s.unjudged()
+	if why == "" || !s.Plan.RequiresCounts() || s.overrides(holdRequests) {
+		return false
+	}
+	reason := fmt.Sprintf("max-errors cannot judge wave %d: %s", s.Decision.Progress.Wave, why)
+	if s.passed(s.timers.watching, s.Plan.Timeout()) {
+		s.halt(reason+"; a resume continues without enough requests", holdRequests)
+	} else {
+		s.Decision.Progress.Waits = "waiting, because " + reason
+	}
+	return true
 }

@@ -14,6 +14,7 @@ import (
 // operator has seen, for the rest of the rollout. The option force overrides all but the approval.
 const (
 	holdApproval  = "approval"
+	holdRequests  = "requests"
 	HoldBalancers = "balancers"
 	HoldLast      = "last:"  // and the service
 	holdLeft      = "left:"  // and the member
@@ -34,7 +35,7 @@ func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides
 // halt pauses a rollout that is not paused yet.
 func (s *step) halt(reason string, holds ...string) {
 	if p := &s.Decision.Progress; p.Halt == "" {
-		p.Halt, p.Holds = reason, holds
+		p.pause(plain(reason), holds...)
 	}
 }
 

@@ -94,11 +94,12 @@ func TestMaxErrors(t *testing.T) {
 		early, want   string
 	}{
 		"good":                {Responses{100, 5}, Responses{100, 0}, "", "watching", "admit bc"},
-		"half fail":           {Responses{10, 5}, Responses{10, 0}, "", "a failed: 45 of its 90 responses were 5xx", ""},
-		"few errors":          {Responses{4, 1}, Responses{4, 0}, "", "watching", "a failed: 9 of its 36"},
+		"half fail":           {Responses{10, 5}, Responses{10, 0}, "", "a failed: 45 of 90 requests got 5xx or no answer", ""},
+		"few errors":          {Responses{4, 1}, Responses{4, 0}, "", "watching", "a failed: 9 of 36"},
 		"the others fail too": {Responses{100, 19}, Responses{100, 10}, "", "watching", "admit bc"},
 		"twice the others":    {Responses{100, 20}, Responses{100, 10}, "", "the others had 10.0%", ""},
-		"too few requests":    {Responses{2, 2}, Responses{2, 0}, "", "watching", "could not judge wave 1: a had fewer than 20 requests"},
+		"too few requests":    {Responses{1, 1}, Responses{1, 0}, "", "watching", "could not judge wave 1: the updated members had fewer than 20 requests"},
+		"few, and all fail":   {Responses{2, 2}, Responses{2, 0}, "", "a failed: 18 of 18", ""},
 		"no HAProxy":          {Responses{}, Responses{}, "none counts", "watching", "could not judge wave 1: none counts"},
 	} {
 		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "a=undraining")
@@ -117,6 +118,49 @@ func TestMaxErrors(t *testing.T) {
 		late := d.Decide(r, cluster)
 		if got := late.String() + strings.Join(late.Progress.Warnings, ""); !strings.Contains(early, c.early) || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, then %q", name, early, got)
+		}
+	}
+}
+
+func TestErrorLimitOfDeploys(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		deploy        bool
+		limit, undoes string
+		each          Responses // of the three updated members
+		early, late   string    // after the watch, and after the timeout
+	}{
+		"members together":      {false, "5%", "", Responses{7, 1}, "the updated members failed: 3 of 21", ""},
+		"no limit":              {false, "", "", Responses{70, 10}, "admit de", ""},
+		"default of a deploy":   {true, "", "", Responses{70, 10}, "more than 5%", ""},
+		"its own limit":         {true, "20%", "", Responses{70, 10}, "admit de", ""},
+		"undo":                  {true, "", "earlier", Responses{70, 10}, "admit de", ""},
+		"default, few requests": {true, "", "", Responses{6, 0}, "admit demax-errors could not judge wave 2", ""},
+		"given, few requests":   {true, "5%", "", Responses{6, 0}, "waits waiting, because max-errors cannot", "halt max-errors cannot judge wave 2"},
+	} {
+		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 2}, "a=updated b=updated c=updated")
+		r.Plan.Options.Deploy, r.Plan.Options.MaxErrors, r.Plan.Undoes = c.deploy, c.limit, c.undoes
+		var d Driver
+		d.Decide(r, cluster)
+		for _, n := range []Responses{{}, c.each} {
+			d.Count(r, map[Counter]Responses{{"lb", "a"}: n, {"lb", "b"}: n, {"lb", "c"}: n}, "")
+		}
+		cluster.Now = start.Add(10 * time.Second)
+		got := d.Decide(r, cluster)
+		if text := got.String() + strings.Join(got.Progress.Warnings, ""); !strings.Contains(text, c.early) {
+			t.Errorf("%s: got %q, want %q", name, text, c.early)
+		}
+		if c.late == "" {
+			continue
+		}
+		cluster.Now = start.Add(time.Minute)
+		if got = settle(&d, &r, &cluster); !strings.Contains(got.String(), c.late) {
+			t.Errorf("%s: got %q, want %q", name, got, c.late)
+		}
+		r.Order = r.NextOrder(api.RolloutResume, "b", cluster.Members)
+		r.Order.Seq = 1
+		if got = settle(&d, &r, &cluster); !strings.Contains(got.String(), "admit de") || len(got.Progress.Warnings) != 1 {
+			t.Errorf("%s after a resume: got %+v", name, got.Progress)
 		}
 	}
 }

@@ -19,6 +19,8 @@ type Host struct {
 	// for a recovery.
 	Done  bool
 	Error string
+	// PublicError is as in Report.
+	PublicError string
 	// The other results of the work have the meaning of the fields of Report.
 	Before                       *gate.Baseline
 	Down, Broken, Idle, Withheld bool
@@ -47,7 +49,7 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	case m.returning():
 		m.stepBack()
 	case m.Phase == api.PhaseReturnFailed && h.Done && h.Error == "":
-		m.Phase, m.ReturnError, m.Broken = api.PhaseReturned, "", false
+		m.Phase, m.ReturnError, m.PublicReturnError, m.Broken = api.PhaseReturned, "", "", false
 	case r.Overwritten():
 		m.release()
 	case m.updating():
@@ -139,7 +141,7 @@ func (m *member) begin() {
 		m.Report = Report{ID: m.ID}
 	}
 	m.Attempt, m.Drain = m.progress.Attempt, !m.plan.Options.NoDrain
-	m.Error, m.Hold, m.Broken, m.Unhealthy = "", "", false, false
+	m.Error, m.PublicError, m.Hold, m.Broken, m.Unhealthy = "", "", "", false, false
 	m.enter(api.PhaseDraining)
 }
 
@@ -159,7 +161,7 @@ func (m *member) stepForward() {
 		m.Retired = true
 		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
-		m.Error, m.Hold, m.Attempt = h.Error, h.Hold, m.progress.Attempt
+		m.Error, m.PublicError, m.Hold, m.Attempt = h.Error, h.PublicError, h.Hold, m.progress.Attempt
 		if m.Touched && m.plan.pauses() && !m.undone() && h.Isolated.IsZero() {
 			m.rest(api.PhaseFailed)
 		} else {
@@ -216,6 +218,7 @@ func (m *member) hold() {
 		m.Broken = h.Broken
 	case h.Error == "" || m.retires():
 		m.Retired = h.Error != ""
+		m.Unhealthy = m.Unhealthy && (m.Retired || h.Down) // a later pass is proof, too
 	default:
 		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, true, false
 		m.host.Failed = h.Now
@@ -299,7 +302,7 @@ func (m *member) stepBack() {
 	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
 		m.enter(api.PhaseReturning)
 	case m.host.Error != "":
-		m.ReturnError, m.Broken = m.host.Error, m.host.Broken
+		m.ReturnError, m.PublicReturnError, m.Broken = m.host.Error, m.host.PublicError, m.host.Broken
 		m.rest(api.PhaseReturnFailed)
 	default:
 		m.Broken = false

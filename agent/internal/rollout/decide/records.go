@@ -43,6 +43,8 @@ type Plan struct {
 	Servers map[string]int `json:"servers,omitempty"`
 	// Away means that the traffic of one of them was in another site at the start.
 	Away bool `json:"away,omitempty"`
+	// Uncounted means that a warning says that no load balancer counts errors.
+	Uncounted bool `json:"uncounted,omitempty"`
 	// Handled means that a selected member has a handler or template for the key. Otherwise programs
 	// are taken to read the key by themselves.
 	Handled     bool   `json:"handled,omitempty"`
@@ -84,12 +86,22 @@ func (p *Plan) BalancerWait() time.Duration { return max(p.Timeout(), api.Defaul
 // Watch is the time between the end of a wave and the next step.
 func (p *Plan) Watch() time.Duration { return duration(p.Options.Watch) }
 
-// Patience is how long a member may be silent, isolated, or as critical as before.
+// Patience is how long a member may be silent or isolated, or as critical as before after its return
+// to the stable value.
 func (p *Plan) Patience() time.Duration { return min(p.Timeout(), maxPatience) }
 
 const maxPatience = 30 * time.Second
 
-// MaxQueueTime is how long a step may wait for handlers that are busy with other keys.
+// Recovery is how long a member that was critical before has to pass with the candidate, before the
+// rollout goes on. With 0, it fails if it has not passed at the timeout.
+func (p *Plan) Recovery() time.Duration {
+	if p.Options.Deploy {
+		return 0
+	}
+	return p.Timeout()
+}
+
+// MaxQueueTime is how long a step may wait for handlers that are busy with earlier work.
 const MaxQueueTime = 15 * time.Minute
 
 func (p *Plan) pauses() bool { return p.Options.OnFailure == api.OnFailurePause }
@@ -133,6 +145,10 @@ type Progress struct {
 	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
 	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order
 	Waits string `json:"waits,omitempty"`
+	// PublicCause and PublicHalt are as Report.PublicError. WaitsFor is the other key that Waits names.
+	PublicCause string `json:"public_cause,omitempty"`
+	PublicHalt  string `json:"public_halt,omitempty"`
+	WaitsFor    string `json:"waits_for,omitempty"`
 	// WatchEnds is set while Waits is a watch.
 	WatchEnds time.Time `json:"watch_ends,omitzero"`
 	// Holds name the causes of Halt that a resume overrides.
@@ -154,6 +170,8 @@ type Progress struct {
 type Result struct {
 	Phase api.RolloutPhase `json:"phase"`
 	Error string           `json:"error,omitempty"`
+	// PublicError is as in Report.
+	PublicError string `json:"public_error,omitempty"`
 }
 
 // Report is the state of one member. It survives a restart of the member.
@@ -191,6 +209,9 @@ type Report struct {
 
 	Error       string `json:"error,omitempty"`
 	ReturnError string `json:"return_error,omitempty"`
+	// These replace the errors for clients that may not see handlers. They are empty if they are equal.
+	PublicError       string `json:"public_error,omitempty"`
+	PublicReturnError string `json:"public_return_error,omitempty"`
 }
 
 // Baseline returns the checks before the change.
@@ -277,7 +298,7 @@ func (r Rollout) Current() Progress {
 		other := r.Progress[driver]
 		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
-			p.State, p.Cause, p.Ended, p.Results = other.State, other.Cause, other.Ended, other.Results
+			p.State, p.Cause, p.PublicCause, p.Ended, p.Results = other.State, other.Cause, other.PublicCause, other.Ended, other.Results
 		}
 		if !own || other.Seq > p.Seq { // these members may be on their way
 			p.Admit, p.Return, p.Attempt = union(p.Admit, other.Admit), union(p.Return, other.Return), max(p.Attempt, other.Attempt)
@@ -285,9 +306,9 @@ func (r Rollout) Current() Progress {
 	}
 	switch {
 	case r.Stable == r.Plan.Version:
-		p.State, p.Cause = api.RolloutPromoted, ""
+		p.conclude(api.RolloutPromoted, text{})
 	case r.Overwritten() && !p.State.Ended():
-		p.State, p.Cause = api.RolloutSuperseded, "a write of the key on "+r.Writer+" has ended the rollout; all members get that value"
+		p.conclude(api.RolloutSuperseded, plain("a write of the key on "+r.Writer+" has ended the rollout; all members get that value"))
 	}
 	return p
 }

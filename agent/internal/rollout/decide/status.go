@@ -32,14 +32,15 @@ func (r Report) result(state api.RolloutState) Result {
 	if state == api.RolloutPromoted && r.Touched && r.Error == "" {
 		return Result{Phase: api.PhaseUpdated} // it has returned to the stable value, which is the candidate
 	}
-	text := r.Error
+	why := r.failure()
 	if r.ReturnError != "" {
-		if text != "" {
-			text += "; "
+		if why.all != "" {
+			why = why.then(plain("; "))
 		}
-		text += "with the stable value: " + r.ReturnError
+		why = why.then(plain("with the stable value: ")).then(r.returnFailure())
 	}
-	return Result{r.Phase, text}
+	all, public := why.fields()
+	return Result{r.Phase, all, public}
 }
 
 // Paused returns why a rollout that has not ended makes no progress, or "". lost is why its driver

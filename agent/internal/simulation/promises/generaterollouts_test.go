@@ -110,7 +110,7 @@ func (g *generator) harm() string {
 }
 
 func (g *generator) rollOut() {
-	selection := g.pick("", "", fmt.Sprint("only=", 1+g.IntN(g.size-1)))
+	selection := g.pick("", "", fmt.Sprint("force only=", 1+g.IntN(g.size-1)))
 	if g.untidy {
 		selection = g.pick(selection, selection+" blue", fmt.Sprint("all only=", g.size)) + " " + g.rarely("ignore=role")
 	}

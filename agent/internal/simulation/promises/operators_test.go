@@ -136,10 +136,14 @@ func (w *world) undo(m *machine, _ step) {
 	if !w.idle() || last == nil || last.previous == "" || last.overwritten {
 		return
 	}
-	r := w.model.newRollout(last.previous, last.value, last.options.without("force"))
+	options := last.options.without("approve=1")
+	if only := options.number("only"); only == 0 || options.has("all") { // otherwise it leaves serving hosts out again
+		options = options.without("force")
+	}
+	r := w.model.newRollout(last.previous, last.value, options)
 	var plan api.Rollout
 	err := w.call(func(ctx context.Context) (err error) {
-		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey, ID: last.id})
+		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey, ID: last.id, Force: options.has("force")})
 		return err
 	})
 	if w.planned(m, r, plan, err); err != nil {

@@ -32,6 +32,20 @@ type counts struct {
 // Responses returns the counters of all load balancers that count the responses of a service. They
 // are read during the call. problem is why some or all are missing, or "".
 func (b *Balancers) Responses(ctx context.Context, service string) (list []Responses, problem string) {
+	list, _, problem = b.responses(ctx, service)
+	return list, problem
+}
+
+// Uncounted returns why no load balancer counts the responses of a service, or "" if one may. One
+// that has no server yet counts, as before the first release.
+func (b *Balancers) Uncounted(ctx context.Context, service string) string {
+	if _, counted, problem := b.responses(ctx, service); !counted {
+		return problem
+	}
+	return ""
+}
+
+func (b *Balancers) responses(ctx context.Context, service string) (list []Responses, counted bool, problem string) {
 	members := b.members(service)
 	answers := make([][]counts, len(members))
 	q := question{ID: rand.Uint64(), Service: service, Count: true}
@@ -43,6 +57,7 @@ func (b *Balancers) Responses(ctx context.Context, service string) (list []Respo
 	for i, member := range members {
 		for _, c := range answers[i] {
 			id := member + "/" + c.Name
+			counted = counted || len(c.Members) > 0 || c.Problem == "" || c.Pending
 			for _, m := range c.Members {
 				list = append(list, Responses{Balancer: id, Member: m.Node, Total: m.Total, Errors: m.Errors})
 			}
@@ -52,9 +67,9 @@ func (b *Balancers) Responses(ctx context.Context, service string) (list []Respo
 		}
 	}
 	if len(list) == 0 && len(problems) == 0 {
-		return nil, "no load balancer counts the responses of " + service
+		return nil, counted, "no load balancer counts the responses of " + service
 	}
-	return list, enumerate(slices.Compact(problems))
+	return list, counted, enumerate(slices.Compact(problems))
 }
 
 // count asks a member, and reports whether all its load balancers have answered. last is the result of

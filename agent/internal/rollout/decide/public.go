@@ -1,0 +1,82 @@
+package decide
+
+import (
+	"cmp"
+	"maps"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// This file keeps apart what not each client may see: the commands and the output of handlers, and
+// the keys of other rollouts.
+
+// HandlerFailed is the public form of the error of a handler.
+const HandlerFailed = "a handler has not succeeded; the level write shows the details"
+
+// text is a sentence with all details, and its form for clients that may not see handlers.
+type text struct{ all, public string }
+
+func plain(s string) text { return text{s, s} }
+
+// stored returns the text of two fields of a record. Releases up to 0.4.0 write only the first, with
+// this wording for handlers.
+func stored(all, public string) text {
+	if before, _, found := strings.Cut(all, `handler "`); found && public == "" {
+		public = before + HandlerFailed
+	}
+	return text{all, cmp.Or(public, all)}
+}
+
+// fields is the reverse of stored.
+func (t text) fields() (all, public string) {
+	if t.public == t.all {
+		return t.all, ""
+	}
+	return t.all, t.public
+}
+
+func (t text) then(next text) text { return text{t.all + next.all, t.public + next.public} }
+
+func (r Report) failure() text       { return stored(r.Error, r.PublicError) }
+func (r Report) returnFailure() text { return stored(r.ReturnError, r.PublicReturnError) }
+func (p *Progress) cause() text      { return stored(p.Cause, p.PublicCause) }
+
+func (p *Progress) conclude(state api.RolloutState, cause text) {
+	p.State = state
+	p.Cause, p.PublicCause = cause.fields()
+}
+
+// pause sets why the rollout is paused. The zero text ends the pause.
+func (p *Progress) pause(reason text, holds ...string) {
+	p.Halt, p.PublicHalt = reason.fields()
+	p.Holds = holds
+}
+
+// WithoutHandlers returns the records with the public forms of their texts.
+func (r Rollout) WithoutHandlers() Rollout {
+	r.Progress, r.Reports = maps.Clone(r.Progress), maps.Clone(r.Reports)
+	for driver, p := range r.Progress {
+		p.Cause, p.Halt, p.Results = p.cause().public, stored(p.Halt, p.PublicHalt).public, maps.Clone(p.Results)
+		for name, result := range p.Results {
+			result.Error = stored(result.Error, result.PublicError).public
+			p.Results[name] = result
+		}
+		r.Progress[driver] = p
+	}
+	for name, report := range r.Reports {
+		report.Error, report.ReturnError = report.failure().public, report.returnFailure().public
+		r.Reports[name] = report
+	}
+	return r
+}
+
+// Awaited returns the other key that Progress.Waits names, or "".
+func (r Rollout) Awaited() string {
+	p := r.Current()
+	// Releases up to 0.4.0 write only this sentence.
+	if key, found := strings.CutPrefix(p.Waits, "waiting for the rollout of "); found && p.WaitsFor == "" {
+		return strings.TrimSuffix(key, ", which changes the same members")
+	}
+	return p.WaitsFor
+}

@@ -1,0 +1,102 @@
+package rollout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+)
+
+// Limits of the rollouts in the store.
+const (
+	maxActive    = 16
+	maxPast      = 20
+	maxPastBytes = 4 << 20 // of the values of past rollouts
+	// An undo needs the last rollouts of its key, however many other keys have had one since. So
+	// keptPerKey of them stay beyond maxPast. Their records, and values up to smallValues, have
+	// maxKeptBytes: users must not lose the store to them.
+	keptPerKey   = 3
+	smallValues  = 4 << 10
+	maxKeptBytes = 4 << 20
+	// orphanAge is how long an entry may wait for its plan.
+	orphanAge = time.Hour
+)
+
+// stay says which entries of a past rollout stay.
+type stay struct{ records, values, reports bool }
+
+// retain returns what stays of each past rollout when another one starts.
+func (r records) retain(store kv.Reader) map[string]stay {
+	past := slices.DeleteFunc(r.all(store), active)
+	stays, perKey := map[string]stay{}, map[string]int{}
+	var first, others []string // that claim maxPastBytes
+	keptBytes := 0
+	for i, one := range past {
+		id, recent := one.Plan.ID, i < maxPast-1
+		perKey[one.Plan.Key]++
+		all, values := sizes(store, id)
+		kept, small := needed(one, perKey[one.Plan.Key], store), values <= smallValues
+		if kept && !small {
+			all -= values
+		}
+		if kept {
+			keptBytes += all
+		}
+		kept = kept && keptBytes <= maxKeptBytes
+		stays[id] = stay{records: recent || kept, values: kept && small, reports: recent}
+		if kept && !small {
+			first = append(first, id)
+		} else if recent && !kept {
+			others = append(others, id)
+		}
+	}
+	bytes := 0
+	for _, id := range append(first, others...) {
+		_, values := sizes(store, id)
+		bytes += values
+		s := stays[id]
+		s.values = bytes <= maxPastBytes
+		stays[id] = s
+	}
+	return stays
+}
+
+// needed reports whether the nth past rollout of a key is one of its last, or has brought its value.
+func needed(r decide.Rollout, nth int, store kv.Reader) bool {
+	e := store.Get(r.Plan.Key)
+	return e != nil && !e.Deleted && (nth <= keptPerKey || r.Stable == r.Plan.Version)
+}
+
+// sizes returns what the entries of a rollout count in the store, and the length of its two values.
+func sizes(store kv.Reader, id string) (all, values int) {
+	store.Each(partKey(id, ""), "", func(e *kv.Entry) bool {
+		all += kv.Size(e.Key, e.Value)
+		if _, part, _ := splitKey(e.Key); isValue(part) {
+			values += len(e.Value)
+		}
+		return true
+	})
+	return all, values
+}
+
+func isValue(part string) bool { return part == partCandidate || part == partStable }
+
+// obsolete returns the deletions that keep the past rollouts within their limits.
+func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
+	stays := r.retain(store)
+	store.Each(prefix, "", func(e *kv.Entry) bool {
+		id, part, member := splitKey(e.Key)
+		report := id == reports
+		if report {
+			id = r.reports[part][member].ID
+		}
+		s, past := stays[id]
+		orphan := r.plans[id] == nil && now.Sub(e.Version.Time()) > orphanAge
+		if !e.Deleted && (orphan || past && (!s.records || report && !s.reports || isValue(part) && !s.values)) {
+			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
+		}
+		return true
+	})
+	return writes
+}

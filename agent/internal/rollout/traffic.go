@@ -1,0 +1,54 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// checkTraffic refuses a plan that would lose requests, and adds the warnings about them.
+func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *view.Snapshot, answers map[string]answer) error {
+	o := plan.Options
+	if list := unselected(plan, snap, answers); len(list) > 0 && !o.Force {
+		return fmt.Errorf("the selection leaves out instances that serve, and whose hosts have a handler for %q: %s. "+
+			"They would all get the value at the promotion, without a drain. Select them, and use pause-after to try one host first; or use force",
+			plan.Key, phrase.Some(list))
+	}
+	if plan.ErrorLimit() != "" {
+		switch why := m.cfg.Uncounted(ctx, o.Service); {
+		case why == "":
+		case plan.RequiresCounts():
+			return fmt.Errorf("max-errors cannot judge the release: %s; it requires HAProxy with gossip-lbsync, so set that up or omit max-errors", why)
+		default:
+			plan.Warnings, plan.Uncounted = append(plan.Warnings, "max-errors cannot judge the release: "+why), true
+		}
+	}
+	if !o.NoDrain {
+		for _, name := range slices.Sorted(maps.Keys(plan.Servers)) {
+			plan.Warnings = append(plan.Warnings, m.cfg.FailoverWarnings(name)...)
+		}
+	}
+	return nil
+}
+
+// unselected names the serving instances of the selected services on other hosts with a handler for the key.
+func unselected(plan *decide.Plan, snap *view.Snapshot, answers map[string]answer) (list []string) {
+	selected := map[string]bool{}
+	for _, m := range plan.Members {
+		selected[m.Name] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(plan.Servers)) {
+		for _, c := range snap.Candidates(service.Selector{Name: name}) {
+			if a := answers[c.Node.Name]; usable(c) && !selected[c.Node.Name] && a.Reads && !a.Template {
+				list = append(list, name+" on "+c.Node.Name)
+			}
+		}
+	}
+	return slices.Compact(list)
+}
