@@ -1,5 +1,13 @@
 package api
 
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
 // Commands of deploys. A deploy itself is a rollout with RolloutOptions.Deploy: see client.Deploy.
 const (
 	CommandDeployStatus   = "x-gossip-deploy-status"   // which release of a service runs where
@@ -41,6 +49,30 @@ func (s DeployStatus) Unfinished() *Deploy {
 		}
 	}
 	return nil
+}
+
+// Complete returns nil if no deploy is in progress, and each host that is not left out runs the release.
+func (s DeployStatus) Complete() error {
+	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool { return h.State.LeftOut() || h.Runs(s.Release) })
+	switch d := s.Unfinished(); {
+	case d != nil:
+		return fmt.Errorf("the deploy of %s is %s", cmp.Or(d.Release, s.Service), d.State)
+	case s.Refusal != "":
+		return errors.New(s.Refusal)
+	case s.Release == "":
+		return fmt.Errorf("%s has no release", s.Service)
+	case len(behind) == 0:
+		return nil
+	}
+	h, more := behind[0], ""
+	if len(behind) > 1 {
+		more = fmt.Sprintf(" and %d more", len(behind)-1)
+	}
+	cause := strings.TrimSuffix(string(h.State)+": "+h.Detail, ": ")
+	if h.State == HostReady {
+		cause = "it still has " + cmp.Or(h.Release, "no release")
+	}
+	return fmt.Errorf("%s is the release of %s, but is not ready on %s%s (%s)", s.Release, s.Service, h.Name, more, cause)
 }
 
 // Deploy is a rollout of DeployKey, without its members.

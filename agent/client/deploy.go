@@ -21,8 +21,10 @@ type DeployRequest struct {
 	Undo   bool
 	UndoID string
 	DryRun bool
-	// AwaitHosts is how long the service may take to appear with its handler and check.
+	// AwaitHosts is how long the service may take to appear with its handler and check, on at least
+	// MinHosts hosts that are not left out.
 	AwaitHosts time.Duration
+	MinHosts   int
 	// AwaitApproval waits for the approval of Options.PauseAfter, in place of ErrNeedsApproval.
 	AwaitApproval bool
 
@@ -46,11 +48,13 @@ type DeployResult struct {
 // ErrNeedsApproval is in the error of a deploy that has passed so far, and waits for a resume.
 var ErrNeedsApproval = errors.New("waits for approval")
 
+var errNoService = errors.New("the name of the service is empty")
+
 // Check returns an error if the request is invalid in any cluster.
 func (r DeployRequest) Check() error {
 	switch {
 	case r.Service == "":
-		return errors.New("the name of the service is empty")
+		return errNoService
 	case r.Undo && r.Release != "":
 		return errors.New("an undo takes no release")
 	case r.Undo:
@@ -69,10 +73,18 @@ func (r DeployRequest) options() api.RolloutOptions {
 	return o
 }
 
-// DeployStatus returns what the hosts of a service run. With an empty name, it returns each service
-// that has a release.
-func (c *Client) DeployStatus(ctx context.Context, service string) ([]api.DeployStatus, error) {
+// DeployStatus returns the release of a service, what its hosts run, and its last deploys.
+func (c *Client) DeployStatus(ctx context.Context, service string) (api.DeployStatus, error) {
 	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, api.DeployStatusRequest{Service: service})
+	if err != nil || service == "" || len(resp.Services) == 0 {
+		return api.DeployStatus{}, cmp.Or(err, errNoService)
+	}
+	return resp.Services[0], nil
+}
+
+// DeployList is DeployStatus for each service that has a release and hosts, sorted by name.
+func (c *Client) DeployList(ctx context.Context) ([]api.DeployStatus, error) {
+	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, api.DeployStatusRequest{})
 	return resp.Services, err
 }
 
@@ -154,8 +166,12 @@ func (d *deploy) run(ctx context.Context) error {
 func (d *deploy) awaitHosts(ctx context.Context) error {
 	for until := time.Now().Add(d.AwaitHosts); ; {
 		err := d.refresh(ctx)
-		if err == nil && d.status.Refusal != "" && !d.Undo {
+		switch included := slices.DeleteFunc(slices.Clone(d.status.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() }); {
+		case err != nil || d.Undo:
+		case d.status.Refusal != "":
 			err = errors.New(d.status.Refusal)
+		case len(included) < d.MinHosts:
+			err = fmt.Errorf("only %d of %d hosts have the service %s", len(included), d.MinHosts, d.Service)
 		}
 		if err == nil || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth) || !time.Now().Before(until) {
 			return err
@@ -329,7 +345,7 @@ func (d *deploy) verify(ctx context.Context) error {
 			if other := d.status.Unfinished(); d.overtaken() || d.status.Release != d.Release || other != nil && other.Release != d.Release {
 				return d.overtakenError()
 			}
-			if err = d.unverified(); err == nil {
+			if err = d.status.Complete(); err == nil {
 				return nil
 			}
 		}
@@ -349,14 +365,12 @@ func (d *deploy) overtaken() bool {
 
 func (d *deploy) refresh(ctx context.Context) error {
 	return d.with(ctx, func(c *Client) error {
-		list, err := c.DeployStatus(ctx, d.Service)
+		status, err := c.DeployStatus(ctx, d.Service)
 		switch {
 		case errors.Is(err, ErrUnsupported):
 			return fmt.Errorf("%w: it runs Serf or an earlier release of gossip; upgrade it, or use 'gossip rollout start'", err)
-		case err == nil && len(list) != 1:
-			return fmt.Errorf("the agent has answered with %d services", len(list))
 		case err == nil:
-			d.status = list[0]
+			d.status = status
 		}
 		return err
 	})

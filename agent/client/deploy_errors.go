@@ -2,9 +2,7 @@ package client
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
@@ -60,25 +58,4 @@ func (d *deploy) uncleanRollback(other string, r api.Rollout) error {
 		}
 	}
 	return nil
-}
-
-// unverified returns an error unless all included hosts run the release.
-func (d *deploy) unverified() error {
-	var names []string
-	var first api.DeployHost
-	for _, h := range d.status.Hosts {
-		if !h.State.LeftOut() && !h.Runs(d.Release) {
-			names, first = append(names, h.Name), cmp.Or(first, h)
-		}
-	}
-	cause := strings.TrimSuffix(string(first.State)+": "+first.Detail, ": ")
-	switch {
-	case d.status.Refusal != "":
-		return errors.New(d.status.Refusal)
-	case len(names) == 0:
-		return nil
-	case first.State == api.HostReady:
-		cause = "it still has " + cmp.Or(first.Release, "no release")
-	}
-	return fmt.Errorf("%s is the release of %s, but is not ready on %s (%s: %s)", d.Release, d.Service, phrase.Some(names), first.Name, cause)
 }

@@ -89,11 +89,10 @@ func checkDeployLine(fs *flag.FlagSet, args []string, undo bool) (err error) {
 
 func (r request) showDeploys(ctx context.Context, service string) error {
 	return r.run(ctx, "Error reading the deploys", func(cl *client.Client) (any, string, error) {
-		list, err := cl.DeployStatus(ctx, service)
+		s, err := cl.DeployStatus(ctx, service)
 		if err != nil {
 			return nil, "", err
 		}
-		s := list[0]
 		if len(s.Hosts) == 0 && len(s.Deploys) == 0 && s.Release == "" {
 			return nil, "", errors.New(s.Refusal)
 		}

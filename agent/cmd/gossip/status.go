@@ -88,6 +88,7 @@ type statusFacts struct {
 	stores   answer[problems.Stores]
 	rollouts answer[[]api.Rollout] // newest first; those that have not ended have their values
 	deployed answer[[]api.Entry]   // a key without a value is Deleted
+	deploys  answer[[]api.DeployStatus]
 	sites    answer[api.SitesResponse]
 	failover answer[api.FailoverListResponse]
 }
@@ -143,6 +144,9 @@ func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err erro
 	asking.Go(func() {
 		f.sites = ask(ctx, cfg, func(cl *client.Client) (api.SitesResponse, error) { return cl.Sites(ctx) })
 		f.failover = ask(ctx, cfg, func(cl *client.Client) (api.FailoverListResponse, error) { return cl.FailoverList(ctx) })
+	})
+	asking.Go(func() {
+		f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
 	})
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
 	f.deployed = readDeployed(ctx, cfg, f.rollouts)

@@ -92,7 +92,7 @@ func (f statusFacts) report() statusReport {
 func (f statusFacts) problems() []problems.Problem {
 	return problems.Find(problems.Facts{
 		Stats: f.stats, Nodes: f.nodes.value, Own: f.doctor.value.Local, Stores: f.stores.value, Rollouts: f.rollouts.value,
-		Sites: f.sites.value.Sites, Failover: f.failover.value,
+		Deploys: f.deploys.value, Sites: f.sites.value.Sites, Failover: f.failover.value,
 	})
 }
 
@@ -205,6 +205,9 @@ func (r *statusReport) addRollouts(f statusFacts) {
 func (r *statusReport) addDeployed(f statusFacts) {
 	if !r.read(partDeployed, f.deployed.err) {
 		return
+	}
+	if !errors.Is(f.deploys.err, client.ErrUnsupported) { // an earlier release has no deploys
+		r.read(partDeployed, f.deploys.err)
 	}
 	r.noteScope(partDeployed, f, "keys")
 	r.Deployed = []deployedValue{}

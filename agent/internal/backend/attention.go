@@ -25,7 +25,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	if f.Stats, err = s.Stats(); err != nil {
 		return Attention{}, err
 	}
-	var errOwn, errStores, errSites, errRollouts, errFailover error
+	var errOwn, errStores, errSites, errRollouts, errDeploys, errFailover error
 	var asking sync.WaitGroup
 	if s.sees(access.Diagnoses, "") {
 		asking.Go(func() {
@@ -34,6 +34,11 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 			f.Own = resp.Local
 		})
 	}
+	asking.Go(func() {
+		var resp api.DeployStatusResponse
+		resp, errDeploys = s.DeployStatus(ctx, api.DeployStatusRequest{})
+		f.Deploys = resp.Services
+	})
 	if s.sees(access.Entries, "") {
 		before := s.b.cfg.Entries.Changes()
 		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
@@ -55,7 +60,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 		state := s.b.cfg.Sites.Load()
 		f.Failover = api.FailoverListResponse{Active: s.visibleFailovers(state), Checks: s.checkRules(state)}
 	}
-	complete := s.caller.Scope == nil && len(f.Stores.Silent()) == 0 && cmp.Or(errOwn, errStores, errSites, errRollouts, errFailover) == nil
+	complete := s.caller.Scope == nil && len(f.Stores.Silent()) == 0 && cmp.Or(errOwn, errStores, errSites, errRollouts, errDeploys, errFailover) == nil
 	found := problems.Find(f)
 	return Attention{problems.Level(found, complete), found}, nil
 }

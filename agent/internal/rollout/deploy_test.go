@@ -69,9 +69,9 @@ func (f *fleet) deploys(i int) api.DeployStatus {
 	f.t.Helper()
 	cl := f.client(i)
 	defer cl.Close()
-	list, err := cl.DeployStatus(f.t.Context(), "web")
+	s, err := cl.DeployStatus(f.t.Context(), "web")
 	f.must(err)
-	return list[0]
+	return s
 }
 
 // awaitDeploy waits until an agent has a deploy that has not ended, and that accept accepts.
@@ -272,7 +272,7 @@ func TestDeployNeedsCleanRollback(t *testing.T) {
 		older.fails("replaced")
 
 		// With the release that is stable, there is no rollout, but the hosts count.
-		f.job(1, "v2").fails("is not ready on web0 (web0: failed: ")
+		f.job(1, "v2").fails("is not ready on web0 (failed: ")
 		time.Sleep(10 * time.Minute)
 		f.alter(0, func(s *server) { s.broken = false })
 		f.job(1, "v2").succeeds()

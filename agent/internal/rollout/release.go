@@ -7,15 +7,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // maxReleaseName is enough for a commit ID or the tag of an image.
 const maxReleaseName = 64
 
-// ReleaseName returns a value that is one short line of text, and otherwise "".
+// ReleaseName returns a value that is one short line of text, and otherwise "". It shortens the digest
+// of an image.
 func ReleaseName(value []byte) string {
 	text := bytes.TrimSpace(value)
+	if bytes.Contains(text, []byte("sha256:")) && api.CheckRelease(string(text)) == nil {
+		return phrase.Release(string(text))
+	}
 	if len(text) > maxReleaseName || !utf8.Valid(text) || bytes.ContainsFunc(text, unicode.IsControl) {
 		return ""
 	}

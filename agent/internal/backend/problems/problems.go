@@ -26,6 +26,7 @@ type Facts struct {
 	Own      []api.Finding       // api.DoctorResponse.Local of a test of the agent itself
 	Stores   Stores
 	Rollouts []api.Rollout
+	Deploys  []api.DeployStatus
 	Sites    []api.Site
 	Failover api.FailoverListResponse
 }
@@ -66,6 +67,7 @@ func Find(f Facts) []Problem {
 		l.addServices(f.Nodes.Members)
 	}
 	l.addRollouts(f.Rollouts)
+	l.addDeploys(f.Deploys)
 	l.addSites(f)
 	l.addStores(f.Stores)
 	l.addOwn(f)

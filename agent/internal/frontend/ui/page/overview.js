@@ -114,7 +114,8 @@ function summary({status, instances, versions, services, node, doubt, waits}) {
 function details(p) {
   if (aboutThisAgent(p)) return link('members', state.node);
   const view = {
-    services: 'services', balancers: 'services', rollouts: 'rollouts', handlers: 'entries', sites: 'sites', failover: 'sites',
+    services: 'services', balancers: 'services', deploys: 'services', rollouts: 'rollouts', handlers: 'entries',
+    sites: 'sites', failover: 'sites',
   }[p.check] ?? 'members';
   return p.subject ? link(view, p.subject) : link(view);
 }
