@@ -132,8 +132,8 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	}
 	state.stays = state.staysBehind(seen.Protected)
-	if r.planDestroy(ctx, req, resp, &state) {
-		if known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
+	if req.Plan.Raw.IsNull() {
+		if r.planRemoval(ctx, resp, &state); known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
 			state.asset().report(&resp.Diagnostics)
 		}
 		return

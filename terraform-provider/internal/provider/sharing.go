@@ -47,13 +47,20 @@ func (r *resourceBase) planDestroy(ctx context.Context, req resource.ModifyPlanR
 	if r.shared == nil || req.State.Raw.IsNull() {
 		return true
 	}
-	if resp.Diagnostics.Append(req.State.Get(ctx, state)...); resp.Diagnostics.HasError() {
-		return true
+	resp.Diagnostics.Append(req.State.Get(ctx, state)...)
+	r.planRemoval(ctx, resp, state)
+	return true
+}
+
+// planRemoval is planDestroy for a state that was read already. Reading it again would reset the
+// fields that are no attributes.
+func (r *resourceBase) planRemoval(ctx context.Context, resp *resource.ModifyPlanResponse, state sharer) {
+	if r.shared == nil || resp.Diagnostics.HasError() {
+		return
 	}
 	if object := state.object(r.agent); object != nil && object.PlanDestroy(ctx) {
 		saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
 	} else {
 		r.renames.destroyed(state.asset(), &resp.Diagnostics)
 	}
-	return true
 }
