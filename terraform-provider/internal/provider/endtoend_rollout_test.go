@@ -25,17 +25,22 @@ type release struct {
 	addr   string
 	client *client.Client
 	agents []*agent.Agent
+	key    string
 }
 
-func newRelease(t *testing.T) release {
+func newRelease(t *testing.T) release { return newReleaseOf(t, "release") }
+
+func newReleaseOf(t *testing.T, key string) release {
 	w := newWorkspace(t)
 	w.UseDevOverrides(t)
 	agents := agenttest.Cluster(t, "web", 2, func(_ int, cfg *agent.Config) {
-		cfg.Tags = map[string]string{"role": "web"}
-		cfg.EventHandlers = []string{fmt.Sprintf(`entry:release=cd %s; v=$(cat); echo "$v" >>runs; `+
-			`while [ -e hold ]; do sleep 0.05; done; [ "$v" != bad ] || { echo cannot unpack; exit 1; }`, w.Dir)}
+		if key == "release" { // the tag is also a service without a check
+			cfg.Tags = map[string]string{"role": "web"}
+		}
+		cfg.EventHandlers = []string{fmt.Sprintf(`entry:%s=cd %s; v=$(cat); echo "$v" >>runs; `+
+			`while [ -e hold ]; do sleep 0.05; done; [ "$v" != bad ] || { echo cannot unpack; exit 1; }`, key, w.Dir)}
 	})
-	return release{w, t, agents[0].RPCAddr(), agenttest.Dial(t, agents[0]), agents}
+	return release{w, t, agents[0].RPCAddr(), agenttest.Dial(t, agents[0]), agents, key}
 }
 
 func (r release) configure(name, value, rollout string) {
@@ -91,6 +96,10 @@ func (r release) runs() string {
 
 // interrupt interrupts an apply while the first member runs its handler.
 func (r release) interrupt() (proceed func()) {
+	return r.interruptWith("Error: The result of the rollout is not known", "gossip rollout abort release")
+}
+
+func (r release) interruptWith(texts ...string) (proceed func()) {
 	r.Write(r.t, "hold", "")
 	var out bytes.Buffer
 	before, cmd := r.runs(), r.command(r.t, "apply", "-auto-approve")
@@ -101,7 +110,7 @@ func (r release) interrupt() (proceed func()) {
 	agenttest.Poll(r.t, "the handler runs", func() bool { return r.runs() != before }, r.runs)
 	_ = cmd.Process.Signal(os.Interrupt)
 	err := cmd.Wait()
-	r.check(out.String(), err, "Error: The result of the rollout is not known", "gossip rollout abort release")
+	r.check(out.String(), err, texts...)
 	return func() { _ = os.Remove(filepath.Join(r.Dir, "hold")) }
 }
 
@@ -235,7 +244,7 @@ func (r release) plain(name, value, more string) {
 func (r release) await(what string, accept func(api.Rollout) bool) {
 	r.t.Helper()
 	agenttest.Poll(r.t, what, func() bool {
-		now, _ := r.client.RolloutStatus(r.t.Context(), api.RolloutStatusRequest{Key: "release"})
+		now, _ := r.client.RolloutStatus(r.t.Context(), api.RolloutStatusRequest{Key: r.key})
 		return accept(now)
 	}, r.runs)
 }
@@ -258,7 +267,7 @@ func (r release) applyUntilApproval() (expect func(texts ...string)) {
 
 func (r release) resume() {
 	r.t.Helper()
-	if _, err := r.client.RolloutControl(r.t.Context(), api.RolloutControlRequest{Key: "release", Action: api.RolloutResume}); err != nil {
+	if _, err := r.client.RolloutControl(r.t.Context(), api.RolloutControlRequest{Key: r.key, Action: api.RolloutResume}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -295,6 +304,16 @@ func TestEntryRenameWarns(t *testing.T) {
 	r.expect("plan -parallelism=1", warning, "`moved`")
 	r.Write(t, "moved.tf", "moved {\nfrom = gossip_entry.e\nto = gossip_entry.renamed\n}")
 	if out := r.Run(t, "plan"); strings.Contains(out, warning) {
+		t.Error(out)
+	}
+}
+
+func TestProtectedEntryIsNotSaidToBeDeleted(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	r.plain("e", "v1", "protect = true\nrollout {\ntags = { role = \"web\" }\nwatch = \"0s\"\n}")
+	r.expect(applyNow, "1 added")
+	if out := r.Run(t, "destroy", "-auto-approve"); strings.Contains(out, "may delete") || !strings.Contains(out, "was not deleted") {
 		t.Error(out)
 	}
 }

@@ -50,6 +50,15 @@ type rolloutModel struct {
 // rolloutBlock is a block, because Terraform drops unknown names inside an attribute without an
 // error. A misspelt names or watch would then deploy to more members, or faster.
 func rolloutBlock() schema.Block {
+	return schema.SingleNestedBlock{MarkdownDescription: "Changes the value in waves. Each selected member is drained, runs its handlers, and " +
+		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
+		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
+		"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
+		"at once, unless it is protected.", Attributes: rolloutAttributes()}
+}
+
+// rolloutAttributes returns those of the block. gossip_deploy has some of them, too.
+func rolloutAttributes() map[string]schema.Attribute {
 	// An empty set is an error: it would select all members, not none.
 	set := func(description string) schema.Attribute {
 		return schema.SetAttribute{
@@ -57,11 +66,7 @@ func rolloutBlock() schema.Block {
 			Validators: []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
 		}
 	}
-	return schema.SingleNestedBlock{MarkdownDescription: "Changes the value in waves. Each selected member is drained, runs its handlers, and " +
-		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
-		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
-		"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
-		"at once, unless it is protected.", Attributes: map[string]schema.Attribute{
+	return map[string]schema.Attribute{
 		"service": optionalString("Selects the members with this service. Without it, all services of a member "+
 			"are drained and checked.", stringvalidator.LengthAtLeast(1)),
 		"service_tags": set("Selects the instances of `service` with all these tags."),
@@ -92,23 +97,24 @@ func rolloutBlock() schema.Block {
 		"max_errors": optionalString("Share of responses with 5xx, such as `5%`, above which an updated member fails, if it " +
 			"also has twice the share of the others. Requires `service` and HAProxy."),
 		"force": optionalBool("Whether to continue where the rollout would pause to protect traffic. Defaults to `false`."),
-	}}
+	}
+}
+
+func optionalTime(v types.String) *api.Duration {
+	if !known(v) {
+		return nil
+	}
+	return new(api.Duration(duration(v, 0)))
 }
 
 // rolloutOptions returns the options of an argument whose values are all known.
 func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOptions, diag.Diagnostics) {
 	var m rolloutModel
 	diags := argument.As(ctx, &m, objectOptions)
-	optional := func(v types.String) *api.Duration {
-		if v.IsNull() {
-			return nil
-		}
-		return new(api.Duration(duration(v, 0)))
-	}
 	return api.RolloutOptions{
 		Service: m.Service.ValueString(), ServiceTags: m.ServiceTags, Tags: m.Tags, Members: m.Names,
 		Waves: strings.Join(m.Waves, ","), MaxUnavailable: m.MaxUnavailable.ValueString(), By: m.By.ValueString(),
-		Watch: optional(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)), Drain: optional(m.Drain),
+		Watch: optionalTime(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)), Drain: optionalTime(m.Drain),
 		NoDrain: m.NoDrain.ValueBool(), OnFailure: m.OnFailure.ValueString(),
 		IgnoreChecks: m.IgnoreChecks, PauseAfter: int(m.PauseAfter.ValueInt64()), MaxErrors: m.MaxErrors.ValueString(), Force: m.Force.ValueBool(),
 	}, diags

@@ -294,6 +294,7 @@ func (p *gossipProvider) Resources(context.Context) []func() resource.Resource {
 	return []func() resource.Resource{
 		newBarrierResource,
 		newClusterResource,
+		newDeployResource,
 		newEntryResource,
 		newEventResource,
 		newExternalServiceResource,

@@ -68,9 +68,7 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 	for r.ID != "" {
 		_, err := client.FollowRollout(ctx, a.clientConfig(addrs[0]), r.ID, func(now api.Rollout) {
 			if now.Revision != r.Revision {
-				tflog.Info(ctx, "rollout", map[string]any{
-					"key": now.Key, "id": now.ID, "state": now.State, "reason": now.Reason, "wave": now.Wave, "updated": now.Updated, "total": now.Total,
-				})
+				logRollout(ctx, now)
 			}
 			r = now
 		})
@@ -84,6 +82,12 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 		}
 	}
 	return r, nil
+}
+
+func logRollout(ctx context.Context, r api.Rollout) {
+	tflog.Info(ctx, "rollout", map[string]any{
+		"key": r.Key, "id": r.ID, "state": r.State, "reason": r.Reason, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
+	})
 }
 
 // AbortRollout makes the members of a rollout return, unless it has ended. It does not wait.

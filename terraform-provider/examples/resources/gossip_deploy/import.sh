@@ -1,0 +1,1 @@
+terraform import gossip_deploy.web web

@@ -1,0 +1,211 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/booldefault"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/terraform-provider/internal/membership"
+)
+
+// defaultHostsWait is enough for new hosts to install their packages.
+const defaultHostsWait = 10 * time.Minute
+
+// deployResource is the resource gossip_deploy.
+type deployResource struct{ resourceBase }
+
+func newDeployResource() resource.Resource { return &deployResource{resourceBase{name: "deploy"}} }
+
+type deployModel struct {
+	Service      types.String `tfsdk:"service"`
+	Release      types.String `tfsdk:"release"`
+	Waves        types.List   `tfsdk:"waves"`
+	Watch        types.String `tfsdk:"watch"`
+	Timeout      types.String `tfsdk:"timeout"`
+	Drain        types.String `tfsdk:"drain"`
+	PauseAfter   types.Int64  `tfsdk:"pause_after"`
+	MaxErrors    types.String `tfsdk:"max_errors"`
+	Force        types.Bool   `tfsdk:"force"`
+	MinHosts     types.Int64  `tfsdk:"min_hosts"`
+	WaitForHosts types.String `tfsdk:"wait_for_hosts"`
+	Timeouts     types.Object `tfsdk:"timeouts"`
+	Complete     types.Bool   `tfsdk:"complete"`
+}
+
+func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
+	attributes := map[string]schema.Attribute{
+		"service": schema.StringAttribute{
+			Required: true, MarkdownDescription: "Name of the service. Prepare its hosts with `gossip service init`.",
+			Validators:    []validator.String{stringvalidator.LengthAtLeast(1)},
+			PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()},
+		},
+		"release": schema.StringAttribute{
+			Required: true, MarkdownDescription: "A name, a tag or `TAG@sha256:DIGEST`, but not `latest`.",
+		},
+		"max_errors": optionalString("Share of failed requests, such as `2%`, above which an updated host fails. If set, " +
+			"HAProxy must count them. Defaults to `5%` where it does."),
+		"force": optionalBool("Whether to continue where the deploy would refuse or pause to protect traffic. Defaults to `false`."),
+		"min_hosts": optionalCount("Number of hosts that must have the service before the first apply deploys. Hosts that "+
+			"come later install the release by themselves, and the apply does not check them. Defaults to `1`.", 1),
+		"wait_for_hosts": optionalDuration("Time in which the hosts must get the service, its check and its handler, "+
+			"as after a boot. Defaults to `10m`.", 0),
+		"timeouts": timeoutsAttribute(map[string]string{
+			"create": "Timeout for the first deploy. Defaults to 1h.",
+			"update": "Timeout for each later deploy. Defaults to 1h.",
+		}),
+		"complete": schema.BoolAttribute{
+			Computed: true, Default: booldefault.StaticBool(true),
+			MarkdownDescription: "Whether the hosts run the release and pass their checks, and no deploy is in progress. " +
+				"If not, the next apply deploys again.",
+		},
+	}
+	shared := rolloutAttributes()
+	for _, name := range []string{"waves", "watch", "timeout", "drain", "pause_after"} {
+		attributes[name] = shared[name]
+	}
+	resp.Schema = schema.Schema{
+		MarkdownDescription: "Deploys a release to the hosts of a service, as `gossip deploy` does. The apply succeeds only " +
+			"if each host that is up, and not in maintenance, has the release and passes its checks. After a failure, the " +
+			"hosts return to the release before. If something else has deployed another release, or is deploying one, the " +
+			"next apply replaces it. Destroying the resource changes nothing in the cluster.",
+		Attributes: attributes,
+	}
+}
+
+// request returns the deploy of a model. Unknown values count as not set.
+func (m deployModel) request() client.DeployRequest {
+	var waves []string
+	for _, element := range m.Waves.Elements() {
+		if wave, ok := element.(types.String); ok && known(wave) {
+			waves = append(waves, wave.ValueString())
+		}
+	}
+	return client.DeployRequest{
+		Service: m.Service.ValueString(), Release: m.Release.ValueString(),
+		Options: api.RolloutOptions{
+			Waves: strings.Join(waves, ","), Watch: optionalTime(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)),
+			Drain: optionalTime(m.Drain), PauseAfter: int(m.PauseAfter.ValueInt64()), MaxErrors: m.MaxErrors.ValueString(),
+			Force: m.Force.ValueBool(),
+		},
+		AwaitHosts: duration(m.WaitForHosts, defaultHostsWait), AwaitApproval: true,
+	}
+}
+
+// ValidateConfig applies the rules of the command. Terraform validates again when all values are known.
+func (r *deployResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+	var config deployModel
+	if resp.Diagnostics.Append(req.Config.Get(ctx, &config)...); resp.Diagnostics.HasError() {
+		return
+	}
+	for _, v := range []*types.String{&config.Service, &config.Release} {
+		if !known(*v) {
+			*v = types.StringValue("unknown")
+		}
+	}
+	if err := config.request().Check(); err != nil {
+		addError(&resp.Diagnostics, "The deploy is not valid", err)
+	}
+}
+
+func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	var plan deployModel
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	request := plan.request()
+	request.MinHosts = int(plan.MinHosts.ValueInt64())
+	if r.deploy(ctx, request, objectDuration(plan.Timeouts, "create", defaultRolloutWait), &resp.Diagnostics) {
+		resp.State.Raw = req.Plan.Raw
+	}
+}
+
+func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	var plan deployModel
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	if r.deploy(ctx, plan.request(), objectDuration(plan.Timeouts, "update", defaultRolloutWait), &resp.Diagnostics) {
+		resp.State.Raw = req.Plan.Raw
+	} else { // so that the earlier release is applied again, also without a refresh
+		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("complete"), false)...)
+	}
+}
+
+// deploy reports whether the hosts run the release.
+func (r *deployResource) deploy(run context.Context, req client.DeployRequest, timeout time.Duration, diags *diag.Diagnostics) bool {
+	ctx, cancel := operation(run, timeout)
+	defer cancel()
+	result, err := r.agent.Deploy(ctx, req)
+	var warnings []string
+	if result.Rollout != nil {
+		warnings = result.Rollout.Warnings
+	}
+	for _, h := range result.Hosts {
+		if h.State.LeftOut() {
+			warnings = append(warnings, fmt.Sprintf("the host %s was left out: %s", h.Name, h.State))
+		}
+	}
+	addWarnings(diags, fmt.Sprintf("Warnings of the deploy of %q", req.Service), warnings)
+	details := "For details, run `gossip deploy " + req.Service + "`."
+	switch {
+	case err == nil:
+	case ctx.Err() != nil:
+		if run.Err() != nil {
+			err = errors.New("the run was interrupted")
+		} else {
+			err = fmt.Errorf("the timeout of %v has passed: %w", timeout, err)
+		}
+		diags.AddError("The result of the deploy is not known", explain(err)+"\n\nA deploy that has started continues. "+
+			"Apply again to wait for its result, or apply the earlier release to return. "+details)
+	default:
+		diags.AddError("The deploy has not succeeded", explain(err)+"\n\n"+details)
+	}
+	return err == nil
+}
+
+func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	var state deployModel
+	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+		return
+	}
+	status, err := r.agent.DeployStatus(ctx, state.Service.ValueString())
+	if err == nil && status.Release == "" { // an isolated agent may not have received the release
+		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
+	}
+	switch {
+	case readFailed(&resp.Diagnostics, "The deploy could not be read", err):
+	case status.Release == "":
+		resp.State.RemoveResource(ctx)
+	default:
+		incomplete := status.Complete()
+		if incomplete != nil {
+			resp.Diagnostics.AddWarning(fmt.Sprintf("The deploy of %q is not complete", status.Service), explain(incomplete)+
+				"\n\nThe apply deploys the release of the configuration, and aborts a deploy of another one.")
+		}
+		state.Release, state.Complete = types.StringValue(status.Release), types.BoolValue(incomplete == nil)
+		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+	}
+}
+
+// Delete removes only the state. The hosts keep their release, and new hosts still get it.
+func (*deployResource) Delete(context.Context, resource.DeleteRequest, *resource.DeleteResponse) {}
+
+// ImportState imports a deploy by the name of its service.
+func (r *deployResource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
+	resource.ImportStatePassthroughID(ctx, path.Root("service"), req, resp)
+}
