@@ -80,7 +80,7 @@ func TestDemo(t *testing.T) {
 	}
 	for _, want := range []string{
 		`SRV\s.*web-1\.node\.gossip\.`, "hello from web-2", "web-2 handles deploy v41", "Resources: 2 added", "db-1 handles deploy v42",
-		"Rolled back: release/web", "Cause: web-1 failed.*500", `HAProxy got [1-9]\d+ requests, and 0 failed`,
+		"Deployed: web runs v42 on 2 hosts", "web keeps v42: web-1 failed.*500", `HAProxy got [1-9]\d+ requests, and 0 failed`,
 		`DNS returns web-1\n.*HAProxy sends requests to web-1\n`, "Service web: critical .*(connection refused|reset by peer|broken pipe|EOF|closed)", "HAProxy sends requests to web-1 and web-2",
 		`web-2 .* failed`, "HAProxy sends all requests to web-1", "5 programs stopped",
 	} {

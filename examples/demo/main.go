@@ -1,5 +1,5 @@
 // Command demo runs all of gossip on one machine: three agents with DNS, a service with health checks, an HAProxy that
-// follows it, an event, a Terraform configuration, a bad release, a web server that crashes, and a member that fails.
+// follows it, an event, a Terraform configuration, two deploys, a web server that crashes, and a member that fails.
 // Run it with `make demo`.
 package main
 
@@ -25,7 +25,7 @@ func main() {
 	keep := flag.Bool("keep", false, "leave everything running at the end, and print how to use it")
 	harness.Main("demo", nil, func(ctx context.Context, shared *harness.Example) error {
 		d := &demo{Example: shared, began: time.Now(), pages: map[string]*page{}}
-		if err := harness.Steps(ctx, d.cluster, d.services, d.dns, d.balance, d.event, d.terraform, d.rollout, d.crash, d.failure); err != nil {
+		if err := harness.Steps(ctx, d.cluster, d.services, d.dns, d.balance, d.event, d.terraform, d.deploy, d.crash, d.failure); err != nil {
 			return err
 		}
 		if *keep {

@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	releaseKey = "release/web"
+	releaseKey = "deploy/web/release"
 	badRelease = "v43"
 )
 
-// installScript handles the entry releaseKey on the web servers.
+// installScript handles the entry releaseKey on the web servers. On real hosts, 'gossip service init'
+// installs a handler, which needs root and systemd.
 const installScript = "cat >%s/$GOSSIP_SELF_NAME.release\n"
 
 // site is the web server of a member. It fails while the member has the bad release.
@@ -30,27 +31,27 @@ func site(name string) http.Handler {
 	})
 }
 
-// rollout rolls a bad release out while clients send requests.
-func (d *demo) rollout(ctx context.Context) error {
-	d.title("A bad release is stopped and undone: %s answers with status 500", badRelease)
+// deploy deploys a good release and a bad one while clients send requests.
+func (d *demo) deploy(ctx context.Context) error {
+	d.title("v42 is deployed. %s answers with status 500, so it is stopped and undone", badRelease)
 	rpc := "-rpc-addr=" + d.Agents["web-1"].RPC
-	if _, err := d.show(ctx, "gossip", "kv", "put", rpc, "-wait=30s", releaseKey, "v42"); err != nil {
-		return err
-	}
 	var load *harness.Load
 	if d.balancer != nil {
 		load = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
 		defer load.Stop()
 	}
-	args := []string{"rollout", "start", rpc, releaseKey, badRelease, "-service=web", "-timeout=8s"}
+	if _, err := d.show(ctx, "gossip", "deploy", "web", "v42", "-watch=1s", rpc); err != nil {
+		return err
+	}
+	args := []string{"deploy", "web", badRelease, "-timeout=8s", rpc}
 	d.command("gossip", args...)
 	r, err := d.Run(ctx, nil, "gossip", args...)
 	if err != nil {
 		return err
 	}
 	d.Say("%s", strings.TrimSpace(r.Stdout+r.Stderr))
-	if !strings.Contains(r.Stderr, "Rolled back") {
-		return fmt.Errorf("the rollout was not rolled back; its exit code is %d", r.Code)
+	if !strings.Contains(r.Stderr, "web keeps v42") {
+		return fmt.Errorf("the deploy was not rolled back; its exit code is %d", r.Code)
 	}
 	if load == nil {
 		return nil
@@ -58,7 +59,7 @@ func (d *demo) rollout(ctx context.Context) error {
 	failed := load.Stop()
 	d.Say("Meanwhile, HAProxy got %d requests, and %d failed.", load.Total(), len(failed))
 	if len(failed) > 0 {
-		return fmt.Errorf("a request failed during the rollout: %w", failed[0])
+		return fmt.Errorf("a request failed during the deploys: %w", failed[0])
 	}
 	return nil
 }
