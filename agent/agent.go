@@ -117,6 +117,7 @@ type Agent struct {
 
 	reload   sync.Mutex // serialises Reload
 	settings Config     // cfg with the reloaded settings
+	awaits   bool       // await_entry_handlers has been on in this run
 }
 
 // New validates the settings and reads the invitation, keyring and tags files. Nothing runs yet. It completes

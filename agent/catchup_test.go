@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -237,6 +238,79 @@ func TestHandlersLearnOfRollouts(t *testing.T) {
 		defer f.mu.Unlock()
 		if got, want := strings.Join(f.runs, " "), "v1: v2:candidate bad:candidate v2:rollback v3:"; got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// TestNewInstanceWaitsForItsRelease adds a deployed service by a reload, as 'gossip service init' does.
+// Its check passes all the time, as that of an old release in the image of the host does.
+func TestNewInstanceWaitsForItsRelease(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		const key = "deploy/web/release"
+		cfg := DefaultConfig()
+		cfg.NodeName, cfg.DataDir, cfg.LogLevel = nthName(1), f.dir, "ERR"
+		cfg.RetryJoin, cfg.RetryInterval = []string{nthAddr(0).String()}, time.Second
+		start := func() {
+			passing := func(string) service.Status { return service.Passing }
+			f.Agents[cfg.NodeName] = startSimulated(t, f.Net, nthAddr(1), cfg, host.Host{Shell: f.handle, Check: passing})
+		}
+		reload := func(services ...string) {
+			cfg.Services = nil
+			for _, name := range services {
+				s, err := definition.ServiceFromObject(map[string]any{"name": name, "check": map[string]any{"tcp": "80", "interval": "2s"}}, true)
+				f.must(err)
+				cfg.Services = append(cfg.Services, s)
+			}
+			_, err := f.nth(1).Reload(cfg)
+			f.must(err)
+		}
+		expect := func(when string, wait time.Duration, want string) {
+			f.T.Helper()
+			for end := time.Now().Add(wait); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+				if got := f.nth(1).services.Status("api") + " " + f.nth(1).services.Status("web"); string(got) != want {
+					f.T.Fatalf("%s: got %q, want %q", when, got, want)
+				}
+			}
+		}
+		f.write(nthName(0), key, "bad")
+		start()
+		reload("api")
+		time.Sleep(time.Minute)
+
+		cfg.AwaitEntryHandlers, cfg.EventHandlers = true, []string{"entry:" + key + "=./install"}
+		reload("api", "web")
+		expect("with a release that fails", time.Minute, "passing maintenance")
+		reload("api", "web")
+		expect("after another reload", time.Minute, "passing maintenance")
+		f.Stop(cfg.NodeName)
+		start()
+		expect("after a restart", time.Minute, "passing maintenance")
+		f.write(nthName(0), key, "v1")
+		expect("during the install", 4*time.Second, "passing maintenance")
+		time.Sleep(8 * time.Second)
+		expect("after the install", time.Minute, "passing passing")
+
+		f.write(nthName(0), key, "bad")
+		reload("api", "web")
+		expect("an instance that has served", time.Minute, "passing passing")
+	})
+}
+
+// TestReloadTurnsAwaitEntryHandlersOn checks that the next start knows that the host was away.
+func TestReloadTurnsAwaitEntryHandlersOn(t *testing.T) {
+	withAwaiting(t, func(f *awaiting) {
+		cfg := DefaultConfig()
+		cfg.NodeName, cfg.DataDir, cfg.LogLevel = nthName(1), f.dir, "ERR"
+		cfg.RetryJoin, cfg.EventHandlers = []string{nthAddr(0).String()}, []string{"entry:release/=./deploy"}
+		f.Agents[cfg.NodeName] = startSimulated(t, f.Net, nthAddr(1), cfg, host.Host{Shell: f.handle})
+		f.must(f.register(1, `{"name": "web", "check": {"ttl": "1000h", "status": "passing"}}`))
+		cfg.AwaitEntryHandlers = true
+		_, err := f.nth(1).Reload(cfg)
+		f.must(err)
+		f.expect("after the reload", time.Minute, "passing")
+		f.restart(10*time.Second, func() { f.write(nthName(0), "release/web", "v2") })
+		if !f.nth(1).catchUp.HeldAtStart() {
+			t.Error("the host has started with its traffic")
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
+	"github.com/gossip/gossip/agent/service"
 )
 
 // Reloader is the program around an agent, which knows where the configuration comes from.
@@ -72,6 +73,11 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err := a.cluster.CheckTags(next.Tags); err != nil {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)
 	}
+	var before []service.Instance
+	for _, s := range a.services.Services() {
+		before = append(before, s.Instance)
+	}
+	defer a.holdUninstalled(next, before)()
 	// This is the last step that can refuse, and the first that changes something.
 	if err := a.services.Configure(next.Services, next.Checks); err != nil {
 		return a.settings, err
@@ -82,6 +88,10 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.logs.SetLevel(level)
 	a.handlers.Replace(specs)
 	a.kv.SetHandlers(entrySpecs)
+	if next.AwaitEntryHandlers && !a.awaits {
+		a.awaits = true
+		a.life.Go(func() { a.kv.MarkCaughtUp(a.life) })
+	}
 	reloadDNS()
 	a.gateway.Configure(next.Sites)
 	reloadAccess()

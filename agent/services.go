@@ -3,11 +3,15 @@ package agent
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/go-metrics"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
+	"github.com/gossip/gossip/agent/internal/entries"
+	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -29,7 +33,7 @@ func (a *Agent) startServices() {
 	cfg := registry.Config{
 		Path: a.servicesFile(), Admit: a.catalog.Admit, Publish: a.publisher(), Before: a.catalog.Own(), Log: a.logs.Logger("services"),
 		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.View()), TaggedAddresses: a.addrs.Tagged,
-		Boot: a.host.BootID(), Unusable: a.unusable,
+		Boot: a.host.BootID(), Unusable: a.unusable, Address: a.cluster.Address().String(),
 	}
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
@@ -46,7 +50,8 @@ func (a *Agent) startServices() {
 	a.life.OnStop("checks", checks.Stop)
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
-	if a.cfg.AwaitEntryHandlers {
+	defer a.holdUninstalled(a.cfg, cfg.Before)()
+	if a.awaits = a.cfg.AwaitEntryHandlers; a.awaits {
 		published := len(cfg.Before) > 0
 		a.catchUp = a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
@@ -58,6 +63,33 @@ func (a *Agent) startServices() {
 	})
 	a.life.Go(func() { a.services.Run(a.life) })
 	a.startUpdates()
+}
+
+// holdUninstalled keeps each new instance of a deployed service out of traffic until its release is
+// installed: the image of a new host may run an older one. await_entry_handlers does not cover a
+// reload, and would take the other services of the host out, too. before are the instances so far.
+// Call the result when the handlers of cfg run.
+func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
+	const reason = entries.HoldReason + ": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
+	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
+	var names []string
+	for _, s := range cfg.Services {
+		deployed := slices.ContainsFunc(specs, func(h handler.EntrySpec) bool { return slices.Contains(h.Prefixes, api.DeployKey(s.Name)) })
+		known := slices.ContainsFunc(before, func(i service.Instance) bool { return i.Name == s.Name && i.Output != reason })
+		if deployed && !known {
+			a.services.HoldService(s.Name, reason)
+			names = append(names, s.Name)
+		}
+	}
+	return func() {
+		for _, name := range names {
+			a.life.Go(func() {
+				if a.kv.AwaitCaughtUp(a.life, api.DeployKey(name)) {
+					a.services.EndHoldService(name)
+				}
+			})
+		}
+	}
 }
 
 // publisher returns registry.Config.Publish. It logs each new instance that only this host can use,

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"time"
@@ -209,6 +210,11 @@ func (c *Cluster) advertiseAddr() string {
 		return ""
 	}
 	return c.place.Addrs.Advertise.Addr().String()
+}
+
+// Address returns the address of this member. It is known after Open.
+func (c *Cluster) Address() netip.Addr {
+	return cmp.Or(c.place.Addrs.Advertise.Addr(), c.place.Addrs.Bind.Addr())
 }
 
 // quarantine is how long a member that left must be seen alive before it is accepted without a join

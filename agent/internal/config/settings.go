@@ -102,7 +102,7 @@ var settings = []setting{
 	{group: "Handlers, RPC and log", key: "handler_timeout", flag: "handler-timeout", arg: "TIME", zero: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
 		help:  "stop handlers that run longer, with their child processes; 0s: no limit"},
-	{key: "await_entry_handlers", flag: "await-entry-handlers", field: func(c *Config) any { return &c.AwaitEntryHandlers },
+	{key: "await_entry_handlers", flag: "await-entry-handlers", reload: true, field: func(c *Config) any { return &c.AwaitEntryHandlers },
 		help: "after a start, take no traffic until the entry handlers have caught up"},
 	{key: "handler_concurrency", flag: "handler-concurrency", arg: "N", field: func(c *Config) any { return &c.HandlerConcurrency },
 		help: "deprecated, use 'parallel' in a handler's filter: above 0, all event handlers are parallel, N at a time"},

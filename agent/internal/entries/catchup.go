@@ -93,6 +93,20 @@ func (c *CatchUp) Run(ctx context.Context) {
 		c.store.log.Info("the entry handlers have caught up; the services take traffic")
 		c.traffic.EndHold(c.store.handlers.Ran())
 	}
+	c.beat(ctx)
+}
+
+// MarkCaughtUp replaces a CatchUp if a reload turns it on, so that the next start knows how long the
+// agent was away. It returns when ctx ends.
+func (s *Store) MarkCaughtUp(ctx context.Context) {
+	if s.cfg.Dir != "" {
+		c := &CatchUp{store: s, path: filepath.Join(s.cfg.Dir, catchUpFile)}
+		c.save()
+		c.beat(ctx)
+	}
+}
+
+func (c *CatchUp) beat(ctx context.Context) {
 	for c.path != "" {
 		c.touch(time.Now())
 		if ctx.Err() != nil {
@@ -118,16 +132,35 @@ func (c *CatchUp) await(ctx context.Context) bool {
 		default:
 			c.touch(time.Now())
 		}
-		select {
-		case <-members:
-		case <-results:
-		case <-time.After(heartbeat):
-		case <-ctx.Done():
-		}
-		if life.Sleep(ctx, catchUpPause) != nil {
+		if !awaitChange(ctx, members, results) {
 			return false
 		}
 	}
+}
+
+// AwaitCaughtUp waits until the agent has the entries of its cluster, and the handlers of a key have
+// succeeded with it. It reports false if ctx ends before.
+func (s *Store) AwaitCaughtUp(ctx context.Context, key string) bool {
+	for {
+		_, members := s.cfg.View.Watch()
+		results := s.handlers.Changed()
+		if s.Ready() == nil && s.Handled(key) {
+			return true
+		}
+		if !awaitChange(ctx, members, results) {
+			return false
+		}
+	}
+}
+
+func awaitChange(ctx context.Context, members, results <-chan struct{}) bool {
+	select {
+	case <-members:
+	case <-results:
+	case <-time.After(heartbeat):
+	case <-ctx.Done():
+	}
+	return life.Sleep(ctx, catchUpPause) == nil
 }
 
 // awaited returns the entries that keep the host out of traffic.

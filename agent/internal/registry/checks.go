@@ -52,11 +52,11 @@ func healthy(s service.Status) bool { return s == service.Passing || s == servic
 
 // allNodeChecks returns the checks of the node: those of files, and those that were registered at run time. The caller holds mu.
 func (r *Registry) allNodeChecks() []definition.Check {
-	list := slices.Clone(r.nodeChecks)
+	node := definition.Service{Checks: slices.Clone(r.nodeChecks)}
 	for _, id := range slices.Sorted(maps.Keys(r.runtimeChecks)) {
-		list = append(list, r.runtimeChecks[id])
+		node.Checks = append(node.Checks, r.runtimeChecks[id])
 	}
-	return list
+	return r.appendChecks(nil, node)
 }
 
 // RegisterCheck adds a check, or replaces one with the same ID: of a service that was registered at run time, or without a

@@ -1,5 +1,7 @@
 package registry
 
+const afterHandlers = "no result since the entry handlers have run"
+
 // Hold puts the node into a maintenance that no operator has ordered, and that is not saved. It may
 // be called before Start.
 func (r *Registry) Hold(reason string) {
@@ -18,12 +20,41 @@ func (r *Registry) EndHold(recheck bool) {
 	if recheck {
 		for _, c := range r.Checks() {
 			if c.ServiceID != "" || !c.IsTTL() {
-				r.checks.Invalidate(c.ID, "no result since the entry handlers have run")
+				r.checks.Invalidate(c.ID, afterHandlers)
 			}
 		}
 		r.Refresh() // damping must see these failures while they are planned
 	}
 	r.Hold("")
+}
+
+// HoldService is Hold for the instances of one service, before Configure adds them.
+func (r *Registry) HoldService(name, reason string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.held[name] = state{Maintenance: true, Reason: reason}
+}
+
+// EndHoldService ends HoldService. The checks of the service are critical until they have new results.
+func (r *Registry) EndHoldService(name string) {
+	r.mu.Lock()
+	_, held := r.held[name]
+	r.mu.Unlock()
+	if !held {
+		return
+	}
+	for _, s := range r.Services() {
+		for _, c := range s.Service.Checks {
+			if s.Name == name {
+				r.checks.Invalidate(c.ID, afterHandlers)
+			}
+		}
+	}
+	r.Refresh() // damping must see these failures while they are planned
+	r.mu.Lock()
+	delete(r.held, name)
+	r.mu.Unlock()
+	r.Refresh()
 }
 
 // HasServices reports whether any service is defined. It may be called before Start.

@@ -85,7 +85,7 @@ func (r *Registry) Status(id string) service.Status {
 
 // checksOf returns the checks of a service and of the node, sorted by ID. The caller holds mu.
 func (r *Registry) checksOf(s definition.Service) (checks []Check) {
-	for _, c := range slices.Concat(s.Checks, r.allNodeChecks()) {
+	for _, c := range r.appendChecks(r.allNodeChecks(), s) {
 		checks = append(checks, withResult(c, r.checks.Result(c.ID)))
 	}
 	slices.SortFunc(checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
@@ -226,7 +226,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	if r.leases[s.ID].evict() && i.Status != service.Critical {
 		i.Status, i.Output = service.Critical, "the candidate of a rollout has failed"
 	}
-	for _, order := range []state{r.hold, r.states[""], r.states[s.ID]} {
+	for _, order := range []state{r.hold, r.held[s.Name], r.states[""], r.states[s.ID]} {
 		if order.Maintenance {
 			i.Status, i.Output = service.Maintenance, check.Shorten(order.Reason, maxOutput)
 		}

@@ -56,6 +56,8 @@ type Config struct {
 	// Before are the instances that this agent published in its last run. They keep their state until their checks have results, so
 	// that a quick restart of the agent does not take services out of traffic.
 	Before []service.Instance
+	// Address is that of the member, for checks that name no host.
+	Address string
 	// TaggedAddresses are those of the node. They are published with its checks.
 	TaggedAddresses map[string]service.TaggedAddress
 	// Boot identifies the present boot of the host; "" if that is unknown.
@@ -85,6 +87,7 @@ type Registry struct {
 	hosts   map[string][]string         // IP addresses by host name
 	leases  map[string]leases           // by ID of the service
 	hold    state                       // see Hold
+	held    map[string]state            // by name of the service; see HoldService
 	absent  bool                        // this run began after an absence; see absence.go
 
 	lastPause time.Time // when the agent last continued after more than maxAbsence
@@ -132,7 +135,7 @@ func New(cfg Config) *Registry {
 			registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
 			states: map[string]state{},
 		},
-		last: map[string]service.Instance{}, leases: map[string]leases{},
+		last: map[string]service.Instance{}, leases: map[string]leases{}, held: map[string]state{},
 		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
@@ -384,10 +387,18 @@ func (r *Registry) allChecks() []definition.Check {
 	}
 	checks := r.allNodeChecks()
 	for _, s := range r.all() {
-		checks = append(checks, s.Checks...)
+		checks = r.appendChecks(checks, s)
 	}
 	sort.Slice(checks, func(i, j int) bool { return checks[i].ID < checks[j].ID })
 	return checks
+}
+
+// appendChecks adds the checks of a service as they run.
+func (r *Registry) appendChecks(list []definition.Check, s definition.Service) []definition.Check {
+	for _, c := range s.Checks {
+		list = append(list, c.At(s, r.cfg.Address))
+	}
+	return list
 }
 
 // Expire deletes services whose check has been critical for longer than their definition allows. That

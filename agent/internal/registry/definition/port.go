@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 )
 
@@ -15,4 +16,22 @@ func (c Check) TCPPort() string {
 	grpc, _, _ := strings.Cut(c.GRPC, "/")
 	_, port, _ := net.SplitHostPort(cmp.Or(c.TCP, grpc, c.H2Ping)) // other checks have no address
 	return port
+}
+
+func (c Check) onlyPath() bool { return strings.HasPrefix(c.HTTP, "/") }
+
+func (c Check) onlyPort() bool { return c.TCP != "" && strings.Trim(c.TCP, "0123456789") == "" }
+
+// At completes a target without a host, such as http = "/health" or tcp = "8080", with the address
+// that the clients of a service use. member is the address of the agent. A check of localhost would
+// pass for a release that listens only on loopback.
+func (c Check) At(s Service, member string) Check {
+	switch host := cmp.Or(s.Address, member); {
+	case c.onlyPath():
+		origin := url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(int(s.Port)))}
+		c.HTTP = origin.String() + c.HTTP
+	case c.onlyPort():
+		c.TCP = net.JoinHostPort(host, c.TCP)
+	}
+	return c
 }

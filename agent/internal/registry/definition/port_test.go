@@ -1,6 +1,8 @@
 package definition_test
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/agent/internal/registry/definition"
@@ -21,5 +23,37 @@ func TestTCPPort(t *testing.T) {
 		if got := tt.check.TCPPort(); got != tt.want {
 			t.Errorf("%+v: got %q, want %q", tt.check, got, tt.want)
 		}
+	}
+}
+
+func TestChecksAtTheAddressOfTheService(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ fields, member, want string }{
+		{`"port": 80, "check": {"http": "/health?a=%20"`, "10.0.0.1", "http://10.0.0.1:80/health?a=%20"},
+		{`"port": 80, "check": {"http": "//other/"`, "fe80::1%eth0", "http://[fe80::1%25eth0]:80//other/"},
+		{`"port": 80, "address": "db.example", "check": {"http": "/"`, "10.0.0.1", "http://db.example:80/"},
+		{`"check": {"tcp": "5432"`, "fd00::1", "[fd00::1]:5432"},
+		{`"port": 80, "check": {"tcp": ":80"`, "10.0.0.1", ":80"},
+		{`"port": 80, "check": {"http": "http://localhost/"`, "10.0.0.1", "http://localhost/"},
+		{`"check": {"http": "/health"`, "", "needs a service with a port"},
+		{`"port": 80, "check": {"http": "health"`, "", "or a path such as /health"},
+		{`"port": 80, "check": {"http": "/%zz"`, "", "expected a URL"},
+		{`"check": {"tcp": "65536"`, "", "is not HOST:PORT"},
+	} {
+		var object map[string]any
+		if err := json.Unmarshal([]byte(`{"name": "web", `+tt.fields+`, "interval": "1s"}}`), &object); err != nil {
+			t.Fatal(err)
+		}
+		s, err := definition.ServiceFromObject(object, true)
+		if err != nil {
+			if tt.member != "" || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("%s: got %v, want %s", tt.fields, err, tt.want)
+			}
+		} else if c := s.Checks[0].At(s, tt.member); c.HTTP+c.TCP != tt.want {
+			t.Errorf("%s: got %s, want %s", tt.fields, c.HTTP+c.TCP, tt.want)
+		}
+	}
+	if _, err := definition.CheckFromObject(map[string]any{"name": "node", "http": "/health", "interval": "1s"}, true); err == nil {
+		t.Error("a check of the node has only a path")
 	}
 }

@@ -19,6 +19,8 @@ import (
 // ErrScripts rejects a definition that came over the network and contains a script check.
 var ErrScripts = errors.New("Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true") //nolint:staticcheck // clients know this text
 
+var errPathAlone = errors.New("a path needs a service with a port; otherwise write a URL such as http://localhost:8080/health")
+
 const (
 	maxID        = 200
 	maxMeta      = 64
@@ -86,6 +88,9 @@ func (s Service) Validate() error {
 		}
 		if c.ServiceID != s.ID {
 			return fault(join(at, "service_id"), fmt.Errorf("the check belongs to service %q; remove the field", s.ID))
+		}
+		if c.onlyPath() && s.Port == 0 {
+			return fault(join(at, "http"), errPathAlone)
 		}
 		if ids[c.ID] {
 			return fault(join(at, "id"), fmt.Errorf("two checks have the ID %q", c.ID))
@@ -175,11 +180,14 @@ func (c Check) validateSchedule() error {
 // validateTarget checks the fields of the type. Messages do not contain URLs, which may have a
 // password.
 func (c Check) validateTarget() error {
-	switch c.Type {
+	if c.onlyPath() && c.ServiceID == "" {
+		return &FieldError{"http", errPathAlone}
+	}
+	switch c = c.At(Service{}, "localhost"); c.Type {
 	case TypeHTTP:
 		u, err := url.Parse(c.HTTP)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return &FieldError{"http", errors.New("expected a URL such as http://localhost:8080/health")}
+			return &FieldError{"http", errors.New("expected a URL such as http://localhost:8080/health, or a path such as /health")}
 		}
 		if !isToken(c.Method) {
 			return &FieldError{"method", errors.New("expected an HTTP method such as GET")}
