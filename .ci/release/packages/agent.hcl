@@ -8,12 +8,12 @@
 # and its encryption key to this file:
 keyring_file = "/var/lib/gossip/keyring"
 
-# A service of this host, with a health check:
+# "gossip service init" sets up a service and its deploys. A service with further settings:
 # service {
 #   name = "web"
 #   port = 8080
 #   check {
-#     http     = "http://localhost:8080/health"
+#     http     = "/health"
 #     interval = "5s"
 #   }
 # }

@@ -30,11 +30,14 @@ func serviceCommand() *command {
 		help: `Register, list and control the services of an agent. The agent runs their health checks and publishes
 the results to all nodes. DNS, load balancers and Terraform use these results.
 
-Define services in configuration files, or register them with 'gossip service register'.`,
+Set a service up with 'gossip service init'. You can also define services in configuration files, or
+register them with 'gossip service register'.`,
 		subs: []*command{
 			serviceCheckCommand(),
 			serviceDrainCommand(),
 			serviceForgetBalancerCommand(),
+			serviceInitCommand(),
+			serviceInstallCommand(),
 			serviceListCommand(),
 			serviceMaintenanceCommand(),
 			serviceRegisterCommand(),
@@ -72,8 +75,8 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			var tags stringList
 			fs.Var(&tags, "tag", "`TAG`: tag of the instance; may be repeated")
-			checkHTTP := fs.String("check-http", "", "`URL`: check this URL; a status of 2xx is healthy")
-			checkTCP := fs.String("check-tcp", "", "`HOST:PORT`: check this port; an accepted connection is healthy")
+			checkHTTP := fs.String("check-http", "", "`URL`: check this URL, or this path at the address of the service; a status of 2xx is healthy")
+			checkTCP := fs.String("check-tcp", "", "`[HOST:]PORT`: check this port, by default at the address of the service; an accepted connection is healthy")
 			interval := fs.Duration("interval", 10*time.Second, "`TIME`: time between two checks (default 10s)")
 			return func(ctx context.Context, args []string) error {
 				described := false

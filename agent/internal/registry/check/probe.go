@@ -60,6 +60,14 @@ func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 	return outcome{service.Critical, fmt.Sprintf("checks of type %q are not supported", c.Type)}
 }
 
+// Once runs an HTTP or TCP check without an agent. The error has the output of a critical result.
+func Once(ctx context.Context, c definition.Check) error {
+	if o := new(Runner).run(ctx, c); o.status != service.Passing && o.status != service.Warning {
+		return errors.New(Shorten(o.output, maxPublished/4))
+	}
+	return nil
+}
+
 func (r *Runner) alias(id string) outcome {
 	status := service.Status("")
 	if r.cfg.Alias != nil {

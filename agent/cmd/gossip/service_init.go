@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/service"
+)
+
+func serviceInitCommand() *command {
+	return &command{
+		name:     "service init",
+		args:     "[options] NAME",
+		synopsis: "Set up a service on this host, with its check and its deploys",
+		help: `Set up a service with a health check at the address that clients use. With -compose or -run,
+'gossip deploy' can then install its releases on this host.
+
+    sudo gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml
+
+If the cluster has a release, the command installs it. An instance that gets traffic is drained for
+that, and hosts take turns. Running the command again changes nothing.
+
+To give the service tags or further checks, define it in a file, and use only -compose or -run.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			o, form := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}, formatFlag(fs)
+			port := fs.Uint("port", 0, "`PORT`: port of the service")
+			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health (default: only connect to the port)")
+			fs.StringVar(&o.Compose, "compose", "", "`FILE`: Compose file in which an image has the tag ${RELEASE}")
+			fs.StringVar(&o.Program, "run", "", "`PROGRAM`: run this as root to install a release, which is its argument")
+			fs.BoolVar(&o.Reinstall, "reinstall", false, "install the release again, as after a change of the Compose file or of a secret")
+			fs.BoolVar(&o.Remove, "remove", false, "remove the service and its handler; its programs keep running")
+			fs.IntVar(&o.MinHealthy, "min-healthy", 1, "`N`: number of other instances that must serve during an install (default 1)")
+			fs.DurationVar(&o.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: maximum time of an install, with the wait for other hosts (default 10m)")
+			fs.BoolVar(&o.DryRun, "dry-run", false, "print the files and change nothing")
+			fs.BoolVar(&o.NoStart, "no-start", false, "only write the files")
+			fs.BoolVar(&o.NoWait, "no-wait", false, "let the agent install the release of a new instance, and repeat that until it succeeds")
+			fs.StringVar(&o.ConfigDir, "config-dir", "", "`DIR`: directory for the settings (default /etc/gossip/agent.d)")
+			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
+			return func(ctx context.Context, args []string) error {
+				switch {
+				case len(args) != 1:
+					return usagef("give the service one name, such as web")
+				case *port > math.MaxUint16:
+					return usagef("-port must be from 1 to 65535")
+				case o.Compose != "" && o.Program != "":
+					return usagef("-compose and -run exclude each other")
+				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program != "" || o.Reinstall):
+					return usagef("-remove takes only the name of the service")
+				case o.Reinstall && o.NoStart:
+					return usagef("-reinstall needs a running agent, so it does not work with -no-start")
+				case o.Timeout <= 0 || o.MinHealthy < 0:
+					return usagef("-timeout must be positive, and -min-healthy must not be negative")
+				}
+				cfg, err := (&rpcOptions{cli: c}).config()
+				if err != nil {
+					return err
+				}
+				o.Name, o.Port, o.Token = args[0], uint16(*port), cfg.AuthKey
+				result, err := setup.Service(ctx, o)
+				if err != nil {
+					return failed("Error setting up the service", err)
+				}
+				return c.print(*form, map[string]any{
+					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs, "files": result.Files,
+					"release": result.Release, "installs": result.Installs,
+				}, serviceInitText(o, result))
+			}
+		},
+	}
+}
+
+func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
+	var b strings.Builder
+	switch {
+	case o.DryRun:
+		for _, path := range slices.Sorted(maps.Keys(r.Files)) {
+			if text := r.Files[path]; text == "" {
+				fmt.Fprintf(&b, "Would remove %s\n", path)
+			} else {
+				fmt.Fprintf(&b, "Would write %s:\n\n%s\n", path, text)
+			}
+		}
+		if r.Installs {
+			fmt.Fprintf(&b, "Would install %s\n", clean(r.Release))
+		}
+		return b.String() + "Dry run: nothing was changed\n"
+	case o.Remove && len(r.Files) == 0:
+		return fmt.Sprintf("This command has not set up %s on this host, so nothing was changed.\n", o.Name)
+	case o.Remove && o.NoStart:
+		return fmt.Sprintf("The files of %s are removed. The agent drops it when it reads its settings again.\n", o.Name)
+	case o.Remove:
+		return fmt.Sprintf("Removed %s from this host. Its programs keep running.\n", o.Name)
+	case r.Instance == nil && r.Deploys:
+		return fmt.Sprintf("%s is set up. When the agent has joined its cluster, it installs the release.\n", o.Name)
+	case r.Instance == nil:
+		return fmt.Sprintf("%s is set up. When the agent has joined its cluster, it gets traffic while its check passes.\n", o.Name)
+	}
+	name := o.Name
+	if r.Release != "" {
+		name += " " + clean(r.Release)
+	}
+	if state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance); state.Usable() {
+		fmt.Fprintf(&b, "%s is set up, and passes its check.\n", name)
+	} else {
+		fmt.Fprintf(&b, "%s is set up, but gets no traffic yet: %s\n", name, clean(why))
+	}
+	if r.Deploys && r.Release == "" {
+		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE\n", o.Name)
+	}
+	return b.String()
+}
+
+func serviceInstallCommand() *command {
+	return &command{
+		name:     "service install",
+		args:     "[options] NAME",
+		synopsis: "Install a release; only for the files of 'service init'",
+		help: `This is the entry handler that 'gossip service init' sets up. To install a release, use
+'gossip deploy'; to repeat an install, 'gossip service init NAME -reinstall'.
+
+Without options, it passes the release on standard input to the socket of the service. With them, it
+answers one request on that socket, as root.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			var spec install.Spec
+			port := fs.Uint("port", 0, "`PORT`: port of the service")
+			fs.StringVar(&spec.Compose, "compose", "", "`FILE`: Compose file of the service")
+			fs.StringVar(&spec.Program, "run", "", "`PROGRAM`: program that installs a release")
+			return func(ctx context.Context, args []string) error {
+				if len(args) != 1 || *port > math.MaxUint16 || spec.Compose != "" && spec.Program != "" {
+					return usagef("name one service, and at most one of -compose and -run")
+				}
+				if spec.Service, spec.Port = args[0], uint16(*port); spec.Source() != "" {
+					return install.New(spec).Serve(ctx, c.stdin, c.stdout)
+				}
+				return c.handleRelease(ctx, spec.Service)
+			}
+		},
+	}
+}
+
+// handleRelease ignores deletions, and longer keys that the prefix of the handler also matches.
+func (c *cli) handleRelease(ctx context.Context, name string) error {
+	key := c.getenv("GOSSIP_ENTRY_KEY")
+	if key == "" {
+		return usagef("only the agent runs this command; use 'gossip deploy'")
+	}
+	if key != api.DeployKey(name) || c.getenv("GOSSIP_ENTRY_DELETED") == "true" {
+		return nil
+	}
+	release, err := io.ReadAll(io.LimitReader(c.stdin, 1<<10))
+	if err != nil {
+		return err
+	}
+	return install.Request(ctx, install.SocketPath(name), string(release))
+}

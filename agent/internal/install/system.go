@@ -1,0 +1,132 @@
+package install
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/gossip/gossip/agent/internal/cluster/advertise"
+)
+
+// path is that of systemd's units. 'gossip service init' must find the same programs as an install.
+const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
+
+// systemd is the System of a real host.
+type systemd struct{ unit string }
+
+// Run leaves the unit active, so that the processes which the command leaves behind live until the
+// next install.
+func (s systemd) Run(ctx context.Context, c Command) error {
+	if err := s.stop(); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	began := time.Now()
+	start := exec.CommandContext(ctx, "systemd-run", append([]string{ //nolint:gosec // root has named the program
+		"--quiet", "--collect", "--unit", s.unit + ".service", "--description", "gossip, install of a release",
+		"--service-type", "oneshot", "--remain-after-exit", "--uid", "root",
+		"--property", "WorkingDirectory=" + c.Dir, "--property", "SyslogIdentifier=" + s.unit,
+		"--property", "TimeoutStopSec=10", "--property", "Before=gossip-pre-stop.service",
+		"--setenv", "PATH=" + path, "--setenv", "RELEASE=" + c.Release, "--", lookPath(c.Args[0]),
+	}, c.Args[1:]...)...)
+	out, err := start.CombinedOutput()
+	if ctx.Err() != nil {
+		return cmp.Or(s.stop(), ctx.Err())
+	}
+	if err == nil {
+		return nil
+	}
+	_ = exec.Command("journalctl", "--sync").Run()
+	log, _ := exec.Command("journalctl", "--quiet", "--output", "cat", "--all", "--lines", "20", "--identifier", s.unit, //nolint:gosec // a checked name
+		"--since", fmt.Sprintf("@%d.%06d", began.Unix(), began.Nanosecond()/1000)).Output()
+	if len(bytes.TrimSpace(log)) == 0 && !bytes.HasPrefix(out, []byte("Job ")) {
+		log = out // systemd has refused the unit
+	}
+	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(string(log)))
+}
+
+// stop has no context: it must finish before the lock of the service is released.
+func (s systemd) stop() error {
+	const notLoaded = 5
+	stop := exec.Command("systemctl", "stop", s.unit+".service") //nolint:gosec // a checked name
+	if out, err := stop.CombinedOutput(); err != nil && stop.ProcessState.ExitCode() != notLoaded {
+		return fmt.Errorf("cannot stop %s: %w: %s", s.unit, err, tail(string(out)))
+	}
+	return nil
+}
+
+func (systemd) Output(ctx context.Context, c Command) (string, error) {
+	cmd := exec.CommandContext(ctx, lookPath(c.Args[0]), c.Args[1:]...) //nolint:gosec // Docker or Compose
+	var out, errs bytes.Buffer
+	cmd.Dir, cmd.Env = c.Dir, []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
+	if cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Second; c.Stderr {
+		cmd.Stderr = &out
+	}
+	if err := cmd.Run(); err != nil {
+		return out.String(), fmt.Errorf("%s failed: %s", c.Args[0], tail(cmp.Or(errs.String(), err.Error())))
+	}
+	return out.String(), nil
+}
+
+// lookPath does not use the variable PATH, which sudo and shells set differently.
+func lookPath(program string) string {
+	for dir := range strings.SplitSeq(path, ":") {
+		if found, err := exec.LookPath(filepath.Join(dir, program)); err == nil && !filepath.IsAbs(program) {
+			return found
+		}
+	}
+	return program
+}
+
+func (systemd) Trust(file string) error { return Trust(file, User) }
+
+func (systemd) Listens(ctx context.Context, port uint16) bool {
+	addrs, _ := advertise.Candidates() // without one, the caller waits longer
+	return slices.ContainsFunc(addrs, func(addr netip.Addr) bool {
+		// Over IPv6, Docker's proxy accepts connections for a dead container.
+		conn, err := (&net.Dialer{Timeout: pollPause}).DialContext(ctx, "tcp4", netip.AddrPortFrom(addr, port).String())
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	})
+}
+
+// maxTail fits into what an agent reports of a handler.
+const maxTail = 200
+
+// tail returns the last lines of an output as one. Programs that fail usually print the cause last.
+func tail(output string) (text string) {
+	for _, line := range slices.Backward(strings.FieldsFunc(output, func(r rune) bool { return r == '\n' || r == '\r' })) {
+		switch line = strings.Join(strings.Fields(strings.ToValidUTF8(line, "?")), " "); {
+		case line == "" || strings.Contains(text, line): // each restart of a container repeats its log
+		case text == "":
+			text = line
+		case len(line)+len(text) < maxTail:
+			text = line + " | " + text
+		default:
+			return shorten(text)
+		}
+	}
+	return shorten(cmp.Or(text, "no output"))
+}
+
+// shorten keeps both ends of a long line: some programs begin with the cause, and others end with it.
+func shorten(line string) string {
+	if utf8.RuneCountInString(line) <= maxTail {
+		return line
+	}
+	runes := []rune(line)
+	return string(runes[:maxTail/2]) + " ... " + string(runes[len(runes)-maxTail/2:])
+}

@@ -1,0 +1,122 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	checks "github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	svc "github.com/gossip/gossip/agent/service"
+)
+
+// localAgent is the agent of this host. Its Client is nil if it does not run.
+type localAgent struct {
+	*client.Client
+	address   string
+	instances []api.LocalService // of the service, before the command
+}
+
+// connect waits for an agent that is starting, as in a boot script.
+func (s *serviceRun) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	for {
+		props, err := showUnit(ctx, agentUnit)
+		if err != nil || !props.service().active && props["ActiveState"] != "activating" {
+			return err
+		}
+		if s.agent.Client, err = client.Dial(ctx, s.host.agent); err == nil {
+			return s.agent.read(ctx, s.Name)
+		}
+		if errors.Is(err, client.ErrAuth) || !pause(ctx, askPause) {
+			return fmt.Errorf("the agent does not answer: %w; see 'journalctl -u gossip'", err)
+		}
+	}
+}
+
+func (s *serviceRun) disconnect() {
+	if s.agent.Client != nil {
+		_ = s.agent.Close()
+	}
+}
+
+func (a *localAgent) read(ctx context.Context, name string) error {
+	stats, err := a.Stats(ctx)
+	if err != nil {
+		return err
+	}
+	members, err := a.Members(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		if m.Name == stats["agent"]["name"] {
+			a.address = m.Addr.String()
+		}
+	}
+	a.instances, err = a.named(ctx, name)
+	return err
+}
+
+func (a *localAgent) named(ctx context.Context, name string) ([]api.LocalService, error) {
+	list, err := a.Services(ctx)
+	return slices.DeleteFunc(list, func(s api.LocalService) bool { return s.Name != name && s.ID != name }), err
+}
+
+func (a *localAgent) serves() bool {
+	return slices.ContainsFunc(a.instances, func(s api.LocalService) bool { return s.Available() })
+}
+
+// release returns that of the cluster, or "" if there is none. In a rollout, it is the one that this
+// host should run now.
+func (a *localAgent) release(ctx context.Context, name string) (string, error) {
+	if a.Client == nil {
+		return "", errors.New("the agent does not run")
+	}
+	e, _, err := a.KVGet(ctx, api.DeployKey(name))
+	return string(e.Value), err
+}
+
+func (a *localAgent) reload(ctx context.Context) error {
+	if a.Client == nil {
+		return nil
+	}
+	if _, err := a.Reload(ctx, api.ReloadRequest{}); err != nil {
+		return fmt.Errorf("the agent refuses its settings: %w", err)
+	}
+	return nil
+}
+
+// probe runs the check of a service that the agent need not have yet. s may be nil.
+func (a *localAgent) probe(ctx context.Context, s *definition.Service) error {
+	if s == nil || len(s.Checks) == 0 {
+		return nil
+	}
+	return checks.Once(ctx, s.Checks[0].At(*s, a.address))
+}
+
+// awaitResult returns the instance once the agent has checked it. It returns nil if the agent lacks
+// the entries of its cluster.
+func (a *localAgent) awaitResult(ctx context.Context, own *definition.Service, name string) (instance *api.LocalService) {
+	if _, err := a.release(ctx, name); err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for works := a.probe(ctx, own) == nil; ; {
+		if list, _ := a.named(ctx, name); len(list) > 0 {
+			instance = &list[0]
+			measured := !slices.ContainsFunc(instance.Checks, func(c api.CheckResult) bool { return c.Since.IsZero() })
+			if measured && instance.Status != svc.Maintenance && works == (instance.Status != svc.Critical) {
+				return instance
+			}
+		}
+		if !pause(ctx, askPause) {
+			return instance
+		}
+	}
+}

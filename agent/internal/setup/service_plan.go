@@ -1,0 +1,168 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
+	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+)
+
+const (
+	checkInterval = "2s"
+	// maxServiceName is the length of a DNS label. It also fits into the path of a socket.
+	maxServiceName = 63
+)
+
+// serviceFiles has a path or a text for each file of a service.
+type serviceFiles struct{ settings, socket, server string }
+
+func (o ServiceOptions) paths() serviceFiles {
+	return serviceFiles{
+		filepath.Join(o.ConfigDir, "service-"+o.Name+".hcl"),
+		filepath.Join(o.UnitDir, install.SocketUnit(o.Name)), filepath.Join(o.UnitDir, install.ServerUnit(o.Name)),
+	}
+}
+
+// serviceHost is what the plan of a service depends on.
+type serviceHost struct {
+	host
+	present serviceFiles   // texts; "" if there is no file
+	others  []install.Spec // of the other services
+	program string         // the path of gossip
+}
+
+// servicePlan is the files of a service after the command.
+type servicePlan struct {
+	texts serviceFiles
+	own   *definition.Service // nil if another file defines the service
+	spec  *install.Spec       // nil without a handler
+}
+
+// describes reports whether the options say what the service is. Otherwise it stays as it is.
+func (o ServiceOptions) describes() bool { return o.Port != 0 || o.Check+o.Compose+o.Program != "" }
+
+// planService returns an error if the options contradict the host.
+func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
+	paths := o.paths()
+	for path, text := range map[string]string{paths.settings: h.present.settings, paths.socket: h.present.socket, paths.server: h.present.server} {
+		if text != "" && !strings.HasPrefix(text, install.Head) {
+			return p, fmt.Errorf("%s was not written by this command; rename it", path)
+		}
+	}
+	if o.Remove {
+		return p, nil
+	}
+	defined := slices.DeleteFunc(slices.Clone(h.cfg.Services), func(s definition.Service) bool { return s.Name != o.Name && s.ID != o.Name })
+	own := slices.IndexFunc(defined, func(s definition.Service) bool {
+		return s.ID == o.Name && strings.Contains(h.present.settings, "\nservice {")
+	})
+	if !o.describes() && h.present.settings != "" {
+		if p.texts = h.present; own >= 0 {
+			p.own = &defined[own]
+		}
+		if spec, ok := install.ParseServer(h.present.server); ok {
+			p.spec = &spec
+		}
+		return p, nil
+	}
+	if own >= 0 {
+		defined = slices.Delete(defined, own, own+1)
+	}
+	p.texts.settings = install.Head
+	switch {
+	case len(defined) > 0 && (o.Port != 0 || o.Check != "" || !o.describes()):
+		return p, fmt.Errorf("another file in %s defines %s; remove it there, or use it with only -compose or -run", o.ConfigDir, o.Name)
+	case len(defined) == 0 && o.Port == 0:
+		return p, errors.New("name the port of the service with -port")
+	case len(defined) == 0:
+		var text string
+		if p.own, text, err = defineService(o); err != nil {
+			return p, err
+		}
+		p.texts.settings += text
+		defined = append(defined, *p.own)
+	}
+	if o.Compose+o.Program == "" {
+		return p, nil
+	}
+	p.spec = &install.Spec{Service: o.Name, Compose: o.Compose, Program: o.Program, Port: defined[0].Port}
+	p.texts.socket, p.texts.server = p.spec.SocketText(), p.spec.ServerText(h.program)
+	command := h.program
+	if strings.ContainsFunc(command, func(r rune) bool { return strings.ContainsRune(" &;|<>()*?[#~", r) }) {
+		command = `"` + command + `"`
+	}
+	p.texts.settings += fmt.Sprintf("event_handlers       = [%q]\nawait_entry_handlers = true\n",
+		"entry:"+api.DeployKey(o.Name)+"="+command+" service install "+o.Name)
+	return p, cmp.Or(install.CheckPath(p.spec.Source()), install.CheckPath(h.program), h.checkHandler(*p.spec))
+}
+
+// defineService returns the service of the options, and its block.
+func defineService(o ServiceOptions) (*definition.Service, string, error) {
+	kind, target := "tcp", strconv.Itoa(int(o.Port))
+	if o.Check != "" {
+		kind, target = "http", o.Check
+	}
+	s, err := definition.ServiceFromObject(map[string]any{
+		"name": o.Name, "port": int(o.Port), "check": map[string]any{kind: target, "interval": checkInterval},
+	}, true)
+	return &s, fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n    %-8s = %q\n    interval = %q\n  }\n}\n",
+		o.Name, o.Port, kind, target, checkInterval), err
+}
+
+// checkHandler returns an error if other settings would disturb the installs.
+func (h serviceHost) checkHandler(s install.Spec) error {
+	if origin := h.origins["await_entry_handlers"]; origin != "" && !h.cfg.AwaitEntryHandlers {
+		return fmt.Errorf("a host that has missed a deploy would serve its old release; remove await_entry_handlers from %s", origin)
+	}
+	specs, _, err := handler.SplitEntries(h.cfg.EventHandlers)
+	for _, other := range specs {
+		if key := api.DeployKey(s.Service); kvhandler.RunsFor(other.Prefixes, key) && !strings.Contains(h.present.settings, strconv.Quote(other.Text)) {
+			filter, _, _ := strings.Cut(other.Text, "=") // the command may have a secret
+			return fmt.Errorf("the handler with the filter %q also runs for %s; remove it, or give it a longer prefix", filter, key)
+		}
+	}
+	// Compose names a project after its folder, and takes all containers of that name for its own.
+	project := func(file string) string { return strings.ToLower(filepath.Base(filepath.Dir(file))) }
+	for _, other := range h.others {
+		if s.Compose != "" && other.Compose != "" && project(s.Compose) == project(other.Compose) {
+			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name", other.Service, filepath.Dir(other.Compose), s.Service)
+		}
+	}
+	return err
+}
+
+// changes returns the files that differ. The agent reads the settings, and systemd the units.
+func (p servicePlan) changes(present, paths serviceFiles) (settings, units []file) {
+	add := func(list []file, path, old, text string) []file {
+		switch text {
+		case old:
+			return list
+		case "":
+			return append(list, file{path: path})
+		}
+		return append(list, file{path: path, data: []byte(text)})
+	}
+	units = add(add(nil, paths.server, present.server, p.texts.server), paths.socket, present.socket, p.texts.socket)
+	return add(nil, paths.settings, present.settings, p.texts.settings), units
+}
+
+// checkRegistered returns an error if the definition of the command would replace more than a check,
+// or would stand beside an instance that the user takes for the same.
+func checkRegistered(name string, instances []api.LocalService) error {
+	for _, s := range instances {
+		checks := slices.DeleteFunc(slices.Clone(s.Checks), func(c api.CheckResult) bool { return c.Node })
+		if !s.Configured && (s.ID != name || s.Address != "" || len(s.Tags)+len(s.Meta) > 0 || s.Weights != nil || len(checks) > 1) {
+			return fmt.Errorf("%s is registered with more than a port and a check; define it in a file, and run this command with only -compose or -run", s.ID)
+		}
+	}
+	return nil
+}
