@@ -11,7 +11,7 @@ import (
 // testGuide follows the operations guide on fresh hosts, with the packages in dir. It fails if the
 // guide has a command that was not executed. The journeys mostly wait, so they run beside the rest.
 func testGuide(t *testing.T, dir string) {
-	var parts [3]*cluster
+	var parts [6]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
@@ -23,6 +23,10 @@ func testGuide(t *testing.T, dir string) {
 	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
+	journeys.Wait()
+	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
+		journeys.Go(func() { part(3+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
+	}
 	journeys.Wait()
 
 	var executed []string
@@ -48,7 +52,7 @@ func (c *cluster) operations() {
 		{"rejected settings", c.rejectedSettings}, {"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
 		{"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
-		{"deploy", c.deploy}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
+		{"rollouts", c.rollouts}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
 		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"move", c.move}, {"purge", c.purge},
 		{"restore", c.restore},
@@ -252,7 +256,7 @@ func (c *cluster) replace() {
 	c.follow("install", "apt install", web1)
 	c.rebuild()
 	c.follow("tutorial", "usermod", web1)
-	c.follow("tutorial", "service register", web1)
+	c.follow("tutorial", "service init", web1)
 	c.healthy()
 	c.follow("hosts", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")

@@ -38,11 +38,7 @@ type journey struct {
 func (c *cluster) journeys() {
 	j := &journey{cluster: c}
 	j.setUp()
-	parent := c.T
-	for _, step := range []struct {
-		name string
-		run  func()
-	}{
+	j.take([]step{
 		{"set-up", j.returned},
 		{"killed worker", j.killedWorker}, {"critical instance", j.criticalInstance},
 		{"power cut", j.powerCut}, {"frozen host", j.frozenHost}, {"upgrade", j.upgradeAll},
@@ -52,13 +48,24 @@ func (c *cluster) journeys() {
 		{"rejected files", j.rejectedFiles}, {"deploys", j.deploys}, {"closed port", j.closedPort},
 		{"warnings", j.warnings}, {"short tokens", j.shortTokens}, {"replaced seed", j.replacedSeed},
 		{"reboot of a web host", j.rebootWebHost}, {"rest", j.rest},
-	} {
+	})
+}
+
+type step struct {
+	name string
+	run  func()
+}
+
+// take runs each step as a test of its own.
+func (j *journey) take(steps []step) {
+	c, parent := j.cluster, j.T
+	for _, step := range steps {
 		complete := false
 		parent.Run(step.name, func(t *testing.T) {
 			c.T = t
 			t.Cleanup(func() {
 				if t.Failed() {
-					c.logs(edge, edge2)
+					c.logs(j.members...)
 					j.load.until(time.Now()) // the next step does not answer for these
 				}
 				c.T = parent
@@ -336,13 +343,15 @@ func (j *journey) warnings() {
 	j.run(edge, "sudo gossip-lbsync init haproxy -service web -listen :80")
 }
 
-// deploys ends with a release that is rolled back.
+// deploys ends with a release that is rolled back. Its program restarts the web server as it is.
 func (j *journey) deploys() {
-	j.prepareDeploys()
-	j.recovered() // the first run of the handler restarts the web server without a drain
-	j.run(edge, "gossip rollout start release/web v2 -service web -watch 1s")
+	for _, host := range []string{web1, web2} {
+		j.install(host, "/usr/local/bin/install-release", "#!/bin/sh -e\nsystemctl restart web\n[ $1 != bad ]")
+		j.follow("deploy", "-run /usr/local/bin/install-release", host)
+	}
+	j.run(edge, "gossip deploy web v1 -watch 1s")
 	j.green()
-	j.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "Rolled back")
+	j.await(edge, "! gossip deploy web bad", "web-1 failed")
 }
 
 func (j *journey) shortTokens() {
@@ -355,7 +364,8 @@ func (j *journey) replacedSeed() {
 	j.serve(web3)
 	j.follow("tutorial", "install ./gossip_", web3)
 	j.join(web3)
-	j.follow("tutorial", "service register", web3)
+	j.install(web3, "/usr/local/bin/install-release", "#!/bin/sh\nsystemctl restart web")
+	j.follow("deploy", "-run /usr/local/bin/install-release", web3)
 	j.returned()
 	j.run(web1, "gossip leave")
 	j.members = slices.DeleteFunc(j.members, func(host string) bool { return host == web1 })

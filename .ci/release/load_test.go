@@ -27,6 +27,7 @@ type request struct {
 	URL, Method   string
 	Start, End    time.Time
 	Server, Error string
+	Body          string
 	Closed        bool
 }
 

@@ -32,7 +32,7 @@ func (c *cluster) install(host, path, content string) {
 // restrict removes the handlers and permissions of earlier steps.
 func (c *cluster) restrict(host string) {
 	c.Helper()
-	c.run(host, `sudo find /etc/gossip/agent.d -type f ! -name agent.hcl ! -name 00-cluster.hcl ! -name invitation -delete
+	c.run(host, `sudo find /etc/gossip/agent.d -type f ! -name agent.hcl ! -name 00-cluster.hcl ! -name invitation ! -name service-web.hcl -delete
 		sudo rm -f /etc/systemd/system/gossip.service.d/* /etc/sudoers.d/gossip*
 		sudo systemctl daemon-reload; sudo systemctl restart gossip`)
 	c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")

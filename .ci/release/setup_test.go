@@ -40,7 +40,7 @@ func (c *cluster) tutorial() {
 	if out := enter("\nsudo gossip join", web2, edge); out != "Joined prod: 3 members." {
 		c.Errorf("join prints %q", out)
 	}
-	enter("service register", web1, web2)
+	enter("service init", web1, web2)
 	enter("web.service.gossip", edge)
 	if out := enter("gossip-lbsync init", edge); !regexp.MustCompile(`web-[12]$`).MatchString(out) {
 		c.Errorf("HAProxy does not serve:\n%s", out)

@@ -57,7 +57,7 @@ func (j *journey) setUp() {
 	j.members = []string{web1}
 	j.join(web2, edge, edge2)
 	j.follow(page, "usermod", web1)
-	j.follow(page, "service register", web1, web2)
+	j.follow(page, "service init", web1, web2)
 
 	commands := strings.Split(j.block("docs/load-balancers.md", "init nginx"), "\n")
 	for _, host := range []string{edge, edge2} {

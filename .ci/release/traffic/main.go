@@ -31,7 +31,7 @@ const (
 func main() {
 	switch {
 	case len(os.Args) == 3 && os.Args[1] == "serve":
-		log.Fatal(http.ListenAndServe(":8080", files(os.Args[2])))
+		log.Fatal(http.ListenAndServe(os.Getenv("ADDRESS")+":8080", files(os.Args[2])))
 	case len(os.Args) > 2 && os.Args[1] == "load":
 		load(os.Args[2:])
 	default:
@@ -39,10 +39,15 @@ func main() {
 	}
 }
 
-// files answers each method. /crash closes the connection, as a worker that dies does.
+// files answers each method. /crash closes the connection, as a worker that dies does. With the
+// variable FLAKY, so does each seventh POST.
 func files(dir string) http.HandlerFunc {
 	host, _ := os.Hostname()
+	var posts atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && os.Getenv("FLAKY") != "" && posts.Add(1)%7 == 0 {
+			panic(http.ErrAbortHandler)
+		}
 		w.Header().Set("X-Host", host)
 		name := "index.html"
 		switch r.URL.Path {
@@ -64,12 +69,14 @@ type result struct {
 	URL, Method   string
 	Start, End    time.Time
 	Server, Error string
+	Body          string
 	// Closed is set if a kept connection was closed without an answer.
 	Closed bool
 }
 
 // load keeps its connections, and sends each fifth request as POST, which no client or proxy may
-// repeat. A slow answer delays no other request. Results are printed in the order of their start.
+// repeat. A URL that ends in "?post" gets only POST. A slow answer delays no other request. Results
+// are printed in the order of their start.
 func load(urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
@@ -83,11 +90,11 @@ func load(urls []string) {
 		client := &http.Client{Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
 		for n, tick := 0, time.Tick(interval); ctx.Err() == nil; n++ {
 			<-tick
-			method := http.MethodGet
-			if n%5 == 0 {
-				method = http.MethodPost
-			}
 			for _, url := range urls {
+				method := http.MethodGet
+				if n%5 == 0 || strings.HasSuffix(url, "?post") {
+					method = http.MethodPost
+				}
 				r, done := result{URL: url, Method: method, Start: time.Now()}, make(chan result, 1)
 				pending <- done
 				go func() {
@@ -126,12 +133,13 @@ func (r *result) send(client *http.Client) error {
 		return err
 	}
 	defer response.Body.Close()
-	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
 		return err
 	}
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("status %d", response.StatusCode)
 	}
-	r.Server = response.Header.Get("X-Host")
+	r.Server, r.Body = response.Header.Get("X-Host"), strings.TrimSpace(string(text))
 	return nil
 }

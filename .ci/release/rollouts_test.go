@@ -1,8 +1,8 @@
 package main
 
-// prepareDeploys gives both web servers the handler of deploy.md, and the releases v1, v2 and v3. v3
+// prepareRollouts gives both web servers the handler of deploy.md, and the releases v1, v2 and v3. v3
 // fails its check.
-func (c *cluster) prepareDeploys() {
+func (c *cluster) prepareRollouts() {
 	const page = "deploy"
 	c.follow(page, "kv put", edge)
 	for _, host := range []string{web1, web2} {
@@ -17,10 +17,10 @@ func (c *cluster) prepareDeploys() {
 	}
 }
 
-// deploy follows the rollouts of deploy.md. No request through HAProxy may fail.
-func (c *cluster) deploy() {
+// rollouts follows the rollouts of deploy.md. No request through HAProxy may fail.
+func (c *cluster) rollouts() {
 	const page = "deploy"
-	c.prepareDeploys()
+	c.prepareRollouts()
 	c.healthy()
 	c.shows(page, "Dry run", edge)
 	c.await(edge, "for i in 1 2 3 4; do curl -fsS http://10.0.0.13/; done", "v1 v1 v1 v1")
@@ -33,6 +33,10 @@ func (c *cluster) deploy() {
 	c.shows(page, "no release v9", edge)
 	c.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "404")
 	c.follow(page, "service update", web1)
+	started := c.run(web1, "systemctl show -P InvocationID web")
+	c.run(web1, `sudo sed -i 's,/install-web,& -v,' /etc/gossip/agent.d/deploy.hcl; gossip reload`)
+	c.await(web1, "gossip kv status -format json release/web | grep -A1 'install-web -v'", `"state": "done"`)
+	c.await(web1, "systemctl show -P InvocationID web", started)
 	c.run(edge, `gossip rollout start release/web v1 -service web -watch 1h -detach
 		gossip rollout pause release/web; gossip rollout resume release/web -detach; gossip rollout status release/web
 		gossip rollout abort release/web; gossip rollout ls`)

@@ -1,0 +1,342 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// deploys is the tutorial's cluster, with "service init" and "deploy" in one of their ways.
+type deploys struct {
+	*journey
+	mode    string
+	release string // that the hosts must run
+}
+
+// deployJourneys follows deploy.md under load. No request may fail, unless a step takes it from the load.
+func (c *cluster) deployJourneys(mode string) {
+	if mode == withCompose2 && c.cached("docker-compose") == "" {
+		c.Skip("there is no Compose 2: .ci/deps installs it with micromamba")
+	}
+	d := &deploys{journey: &journey{cluster: c}, mode: mode, release: "v1"}
+	d.setUp()
+	var steps []step
+	for _, s := range []step{
+		{"first deploy", d.first}, {"good release", d.good}, {"bad releases", d.bad}, {"dropped requests", d.dropped},
+		{"slow download", d.slowDownload}, {"invalid releases", d.invalid}, {"jobs", d.jobs}, {"undo in an outage", d.undoOutage},
+		{"new host", d.newHost}, {"init again", d.initAgain}, {"host that is off", d.hostOff}, {"removal", d.removal},
+	} {
+		steps = append(steps, step{s.name, func() {
+			const database = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -qf name=db)"
+			before, _ := d.try(web1, database, "")
+			s.run()
+			d.serves()
+			if mode != withProgram {
+				d.await(web1, database, before)
+			}
+		}})
+	}
+	d.take(steps)
+}
+
+func (d *deploys) setUp() {
+	const page = "tutorial"
+	d.publish()
+	d.provide(web1)
+	d.provide(web2)
+	d.follow(page, "install ./gossip_", web1, web2)
+	d.follow(page, "install -y haproxy", edge)
+	d.secret = regexp.MustCompile(`gossip1-\w+`).FindString(d.run(web1, d.script(page, "gossip init")))
+	d.members = []string{web1}
+	d.join(web2, edge)
+	d.follow(page, "usermod", web1)
+	d.follow(page, "service init", web1, web2)
+	d.await(edge, d.script(page, "gossip-lbsync init"), "v1")
+	d.load = d.startLoad(viaHAProxy)
+}
+
+func (d *deploys) webHosts() []string {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(d.members)), func(host string) bool { return host == edge })
+}
+
+// serves checks that all answers from now on are from the release, until each web host has given one.
+func (d *deploys) serves() {
+	d.Helper()
+	since := time.Now()
+	poll(d.T, func() error {
+		list := d.load.until(time.Now().Add(time.Second))
+		d.noneFailed(list)
+		servers := map[string]bool{}
+		for _, r := range list.after(since) {
+			if servers[r.Server] = true; r.Error == "" && r.Body != d.release {
+				d.Fatalf("%s is from %s, want %s", r, r.Body, d.release)
+			}
+		}
+		if got := slices.Sorted(maps.Keys(servers)); !slices.Equal(got, d.webHosts()) {
+			return fmt.Errorf("HAProxy uses %q", got)
+		}
+		return nil
+	})
+}
+
+// exits runs a command on edge, and checks its exit code and its output.
+func (d *deploys) exits(code int, command, want string) string {
+	d.Helper()
+	out, err := d.try(edge, fmt.Sprintf("status=0; %s || status=$?; [ $status = %d ]", command, code), want)
+	check(d.T, err)
+	return out
+}
+
+// deploy has a short watch, which only saves time.
+func (d *deploys) deploy(release string) {
+	d.Helper()
+	d.exits(0, "gossip deploy web "+release+" -watch 1s", "Deployed")
+	d.release = release
+	d.serves()
+}
+
+func (d *deploys) first() {
+	before := d.process(web1, web2)
+	for _, host := range d.webHosts() {
+		d.await(host, d.initCommand(), "web is set up, and passes its check")
+		d.await(host, "systemd-analyze verify gossip-install-web.socket 2>&1 | wc -c", "0")
+		d.await(host, "sudo stat -c '%U %a' /run/gossip-install/web; systemctl show -P ProtectSystem gossip", "gossip 600 strict")
+	}
+	if after := d.process(web1, web2); !slices.Equal(after, before) {
+		d.Errorf("init has restarted the web servers: %q, then %q", before, after)
+	}
+	d.follow("deploy", "gossip deploy web v1", edge)
+	if d.mode != withProgram {
+		d.run(web1, "sudo sed -i 's/sleep 3600/sleep 3601/' /srv/web/compose.yaml") // Compose would recreate the database
+	}
+}
+
+func (d *deploys) good() {
+	out := d.exits(0, "gossip deploy web v2", d.guide.find(d.T, "deploy", "Deployed").output)
+	d.Log(out)
+	if d.release = "v2"; strings.Contains(out, "\x1b") {
+		d.Error("the output for a pipe has sequences for a terminal")
+	}
+	d.serves()
+	d.exits(0, "gossip deploy web", "web-1 v2")
+	d.exits(0, "gossip deploy web -undo", "v1")
+	d.release = "v1"
+	d.serves()
+
+	// What an install has started is independent of the agent.
+	before := d.process(web1)
+	d.run(web1, "sudo systemctl restart gossip")
+	if d.mode != withProgram {
+		d.run(web1, "cd /srv/web; sudo "+d.compose()+" up -d --no-deps web")
+		migration := d.script("deploy", "migrate")
+		d.executed = append(d.executed, migration)
+		d.await(web1, strings.Replace(migration, "docker compose", d.compose(), 1)+" 2>&1", "migrated")
+	}
+	if after := d.process(web1); !slices.Equal(after, before) {
+		d.Errorf("the web server has restarted: %q, then %q", before, after)
+	}
+}
+
+func (d *deploys) bad() {
+	missing := "not found"
+	if d.mode == withProgram {
+		missing = "404"
+	}
+	second := d.process(web2)
+	for _, bad := range [][2]string{
+		{"missing", missing}, {"exits", "cannot reach the database"},
+		{"loopback -timeout 30s", "connection refused"}, {"unhealthy -timeout 30s", "404 Not Found"},
+	} {
+		d.Log(d.exits(1, "gossip deploy web "+bad[0], bad[1]))
+		d.serves()
+	}
+	if !slices.Equal(d.process(web2), second) {
+		d.Error("a bad release has reached the second host")
+	}
+	d.await(web1, "sudo journalctl -u 'gossip-install-web*' -u web", "cannot reach the database")
+	d.executed = append(d.executed, "journalctl -u 'gossip-install-web*'")
+}
+
+// dropped adds clients that send only POST. More than 5 % of all requests to the host then fail.
+func (d *deploys) dropped() {
+	second := d.process(web2)
+	posts := d.startLoad(viaHAProxy + "?post")
+	d.Log(d.exits(1, "gossip deploy web flaky", "web-1"))
+	d.Logf("failed: %s", append(posts.stop(), d.load.until(time.Now())...).where(request.failed))
+	if !slices.Equal(d.process(web2), second) {
+		d.Error("the release has reached the second host")
+	}
+}
+
+// slowDownload lets the download continue after the rollback.
+func (d *deploys) slowDownload() {
+	d.registry("STOP")
+	out, err := d.try(edge, "! gossip deploy web large -timeout 10s", "in time")
+	d.registry("CONT")
+	check(d.T, err)
+	d.Log(out)
+	for range 5 {
+		d.serves()
+	}
+	d.exits(0, "gossip deploy web", "web-1 "+d.release)
+}
+
+func (d *deploys) invalid() {
+	const installs = "sudo journalctl -o cat -u gossip-install-web.service | wc -l"
+	before, ran := d.process(web1, web2), d.run(web1, installs)
+	for _, release := range []string{"'../x'", "'-rf'", "'a b'", "'$(id)'"} {
+		d.exits(1, "gossip deploy web -- "+release, "invalid release")
+		d.exits(1, "gossip kv put -force -wait -- deploy/web/release "+release, "invalid release")
+	}
+	d.exits(1, "gossip deploy web latest", "latest")
+	d.exits(0, "gossip kv put -force -wait deploy/web/release "+d.release, "")
+	d.exits(0, "gossip kv put -wait deploy/web/release-notes v2", "")
+	if after := d.process(web1, web2); !slices.Equal(after, before) || d.run(web1, installs) != ran {
+		d.Errorf("something has run: %q, then %q", before, after)
+	}
+}
+
+// jobs are those of a CI, whose user has no rights apart from its token.
+func (d *deploys) jobs() {
+	d.follow("deploy", "token new", edge)
+	d.run(edge, "chmod 755 .; chmod 644 ci-web.token")
+	const job = "sudo -u nobody gossip deploy web %s -token-file ci-web.token"
+	start := func(name, release string) {
+		d.run(edge, fmt.Sprintf("(set +e; "+job+" -watch 1m; echo exit $?) >%s 2>&1 </dev/null &", release, name))
+	}
+	d.exits(1, "sudo -u nobody gossip deploy web v3", "token")
+
+	start("cancelled", "v2")
+	d.await(edge, "cat cancelled", "web-1 updated")
+	d.run(edge, "sudo kill $(grep -ls 'ci-web.toke[n]' /proc/[0-9]*/cmdline | cut -d/ -f3 | xargs -n1 sh -c 'grep -qx gossip /proc/$0/comm && echo $0; true')")
+	d.await(edge, "cat cancelled", "exit 1")
+	start("repeated", "v2")
+	d.await(edge, "cat repeated", "web-1")
+	command := d.script("deploy", "-token-file")
+	d.executed = append(d.executed, command)
+	d.Log(d.exits(0, "sudo -u nobody "+command, "Deployed"))
+	d.release = "v3"
+	d.serves()
+	d.await(edge, "cat repeated", "exit 1")
+	d.exits(0, fmt.Sprintf(job, "v3"), "Nothing to deploy")
+}
+
+// undoOutage breaks the release on all hosts. The one before it needs 40 s to start.
+func (d *deploys) undoOutage() {
+	d.deploy("slow")
+	d.deploy("v4")
+	d.noneFailed(d.load.until(time.Now()))
+	d.run(outside, "touch flags/slow")
+	d.registry("STOP")
+	defer d.registry("CONT")
+	for _, host := range d.webHosts() {
+		if d.mode == withProgram {
+			d.run(host, "sudo rm /srv/web/current/{health,index.html}")
+		} else {
+			d.run(host, "docker exec $(docker ps -qf name=web.web) rm /app/health /app/index.html")
+		}
+	}
+	d.await(edge, "gossip service ls -all web | grep -c critical", "2")
+	d.run(edge, "(set +e; gossip deploy web -undo; echo exit $?) >undo 2>&1 </dev/null &")
+	pollUntil(d.T, time.Now().Add(4*time.Minute), func() error {
+		_, err := d.try(edge, "timeout 10 sh -c 'until grep -q ^exit undo; do sleep 0.2; done'", "")
+		return err
+	})
+	d.Log(d.run(edge, "cat undo; grep -qx 'exit 0' undo"))
+	d.run(outside, "rm flags/slow")
+	d.load.until(time.Now())
+	d.release = "slow"
+}
+
+// newHost has an outdated release that passes the check. Its boot script does not wait for anything.
+func (d *deploys) newHost() {
+	d.machine("start", web3)
+	d.provide(web3)
+	d.follow("tutorial", "install ./gossip_", web3)
+	since := time.Now()
+	d.run(web3, "echo "+d.secret+" | sudo gossip join -no-wait -; "+d.initCommand()+" -no-wait")
+	d.follow("tutorial", "usermod", web3)
+	d.members = append(d.members, web3)
+	d.onlyRelease(since)
+	d.serves()
+}
+
+// onlyRelease checks the answers from a time until now.
+func (d *deploys) onlyRelease(since time.Time) {
+	d.Helper()
+	list := d.load.until(time.Now())
+	d.noneFailed(list)
+	if outdated := list.after(since).where(func(r request) bool { return r.Error == "" && r.Body != d.release }); len(outdated) > 0 {
+		d.Errorf("these are not from %s: %s", d.release, outdated)
+	}
+}
+
+// atOnce runs a command on all web hosts.
+func (d *deploys) atOnce(command string) string {
+	d.Helper()
+	d.executed = append(d.executed, command)
+	return d.run(outside, "for host in "+strings.Join(d.webHosts(), " ")+"; do ssh $host "+command+` & jobs="$jobs $!"; done
+		for job in $jobs; do wait $job; done`)
+}
+
+func (d *deploys) initAgain() {
+	before := d.process(d.webHosts()...)
+	d.atOnce(d.initCommand())
+	d.run(web1, `sudo sed -i 's/service install web/& -- /' /etc/gossip/agent.d/service-web.hcl; gossip reload; `+d.initCommand())
+	if after := d.process(d.webHosts()...); !slices.Equal(after, before) {
+		d.Errorf("init has restarted the web servers: %q, then %q", before, after)
+	}
+	d.refuses(web1, strings.Replace(d.initCommand(), "/health", "/crash", 1), "would fail the new check")
+	d.run(web1, "sudo chown gossip /srv/web /usr/local/bin")
+	d.refuses(web1, d.initCommand(), "the user gossip can change")
+	d.run(web1, "sudo chown root /srv/web /usr/local/bin")
+
+	d.Log(d.atOnce("sudo gossip service init web -reinstall"))
+	for i, id := range d.process(d.webHosts()...) {
+		if id == before[i] {
+			d.Errorf("%s has not installed the release again", d.webHosts()[i])
+		}
+	}
+}
+
+// hostOff powers a host off during a deploy. It returns with the release before.
+func (d *deploys) hostOff() {
+	d.run(edge, "(set +e; gossip deploy web v5 -watch 5s; echo exit $?) >off 2>&1 </dev/null &")
+	d.await(edge, "cat off", "web-1 updated")
+	d.run(web3, "sudo systemd-run --on-active=0.1 --timer-property=AccuracySec=10ms systemctl poweroff")
+	d.members = d.members[:len(d.members)-1]
+	pollUntil(d.T, time.Now().Add(2*time.Minute), func() error {
+		_, err := d.try(edge, "timeout 10 sh -c 'until grep -q ^exit off; do sleep 0.2; done'", "")
+		return err
+	})
+	d.Log(d.run(edge, "cat off; grep -qx 'exit 0' off"))
+	d.release = "v5"
+	d.deploy("v2")
+
+	since := time.Now()
+	poll(d.T, func() error {
+		if _, err := d.try(web3, "true", ""); err == nil {
+			return fmt.Errorf("%s still runs", web3)
+		}
+		return nil
+	})
+	d.machine("start", web3)
+	d.members = append(d.members, web3)
+	d.onlyRelease(since)
+}
+
+func (d *deploys) removal() {
+	if d.mode != withProgram {
+		// v1 and v3 were pulled by hand.
+		d.await(web1, "docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "slow,v1,v2,v3,v5")
+	}
+	d.await(web3, "sudo gossip service init web -remove", "Removed web")
+	d.members = d.members[:len(d.members)-1]
+	if left := d.run(web3, "sudo find /etc /run/gossip-install -name '*install-web*' -o -name service-web.hcl -o -path '/run/gossip-install/*'"); left != "" {
+		d.Errorf("these files remain:\n%s", left)
+	}
+	d.await(edge, "gossip service ls -all web | wc -l", "2")
+}
