@@ -20,8 +20,9 @@ locals {
       [for option, value in var.join : "-${option}=${value}" if value != null],
       ["@${coalesce(var.invitation_file, "${local.dir}/invitation")}"],
     )],
+    # With -no-wait, the agent installs the release, and repeats that if the registry is down.
     [for name, options in var.services : concat(
-      ["gossip", "service", "init", name],
+      ["gossip", "service", "init", name, "-no-wait"],
       [for option, value in options : "-${option}=${value}" if value != null],
     )],
     # init needs a working instance, which a new cluster has only after its first deploy. A new

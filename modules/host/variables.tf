@@ -113,8 +113,8 @@ variable "services" {
   nullable    = false
 
   validation {
-    condition     = alltrue([for name in keys(var.services) : can(regex("^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$", name))])
-    error_message = "The name of a service must be a DNS label, such as web."
+    condition     = alltrue([for name in keys(var.services) : can(regex("^\\w[\\w.:-]{0,62}$", name))])
+    error_message = "Each key must be the name of a service, such as web."
   }
 
   validation {
@@ -142,7 +142,7 @@ variable "balancers" {
   nullable    = false
 
   validation {
-    condition     = alltrue([for name in keys(var.balancers) : can(regex("^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$", name))])
+    condition     = alltrue([for name in keys(var.balancers) : can(regex("^\\w[\\w.:-]{0,62}$", name))])
     error_message = "Each key must be the name of a service, such as web."
   }
 

@@ -41,7 +41,7 @@ func TestHostScript(t *testing.T) {
 		"dnf|-y|install|haproxy|DIR/1-a.rpm|",
 		"download|" + text + "\n||",
 		"gossip|join|-no-wait|-dns=true|-node=" + text + "|@DIR/invitation|",
-		"gossip|service|init|web|-port=80|-run=/" + text + "|",
+		"gossip|service|init|web|-no-wait|-port=80|-run=/" + text + "|",
 		"gossip-lbsync|init|nginx|-service=web|-listen=[::1]:81|",
 	}
 
