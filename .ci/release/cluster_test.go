@@ -21,6 +21,7 @@ func testGuide(t *testing.T, dir string) {
 	}
 	var journeys sync.WaitGroup
 	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
+	journeys.Go(func() { t.Run("terraform", func(t *testing.T) { testTerraform(t, dir) }) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
 	journeys.Wait()

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// firstBoot makes a host a new machine of a cloud: it boots with the user data on standard input.
+// The image has Docker already, which its package would have enabled.
+const firstBoot = `#!/bin/sh -e
+systemctl disable web 2>/dev/null || true
+case $(hostname) in web-*) systemctl enable docker ;; esac
+: >/etc/apt/sources.list
+mkdir -p /var/lib/cloud/seed/nocloud; cd /var/lib/cloud/seed/nocloud
+umask 077; cat >user-data; echo "instance-id: $(hostname)" >meta-data
+rm /etc/cloud/cloud-init.disabled
+systemd-run --on-active=1 --timer-property=AccuracySec=10ms systemctl reboot`
+
+// machines stands in for the resources of a cloud. edge-2 gets a wrong checksum.
+const machines = `
+module "wrong" {
+  source     = "./package/usr/share/doc/gossip/modules/host"
+  invitation = gossip_invitation.prod.invitation
+  downloads  = { "http://10.0.0.1:8000/gossip_VERSION_amd64.deb" = var.sha256.lbsync }
+}
+resource "terraform_data" "machine" {
+  for_each = { web-1 = module.web, web-2 = module.web, edge = module.edge, edge-2 = module.wrong }
+  provisioner "local-exec" {
+    environment = { DATA = each.value.cloud_init }
+    command     = "printenv DATA | ssh ${each.key} sudo first-boot"
+  }
+}
+output "invitation" {
+  value     = gossip_invitation.prod.invitation
+  sensitive = true
+}`
+
+// workstation serves the packages and two images, of which v43 exits. It also keeps a tunnel open.
+const workstation = `sudo systemctl start docker-registry docker
+sudo systemd-run busybox httpd -f -p 8000 -h ~
+sudo systemd-run --uid admin -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 TUNNEL
+dpkg-deb -x gossip_VERSION_amd64.deb package
+sum() { sha256sum $1_VERSION_amd64.deb | cut -c-64; }
+echo "sha256 = { gossip = \"$(sum gossip)\", lbsync = \"$(sum gossip-lbsync)\" }" >terraform.tfvars
+printf 'disable_checkpoint = true\nprovider_installation {\n filesystem_mirror {\n path = "/mirror"\n }\n}\n' >.terraformrc
+curl -fsS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1:5000/v2/
+mkdir image; cp /usr/local/bin/traffic image; echo v42 | tee image/health image/index.html
+push() { tar -C image -c . | docker import -c "CMD $2" - 10.0.0.1:5000/web:$1; docker push 10.0.0.1:5000/web:$1; }
+push v42 '["/traffic", "serve", "/"]'
+push v43 '["/traffic"]'
+CHECKPOINT_DISABLE=1 terraform init`
+
+// setUpFiles prints what the packages, join and "service init" leave on a host.
+const setUpFiles = `sudo find /etc /root /srv/web /usr/local /var/lib/gossip/keyring \( -path '*gossip*' -o -path '/srv/*' \) \
+	-printf '%p %u:%g %m %l\n' -type f -exec sha256sum {} + | sort
+systemctl list-unit-files 'gossip*'; getent group gossip | cut -d: -f4`
+
+// testTerraform applies "Create a cluster" of terraform.md on the host outside. cloud-init sets up
+// the other hosts.
+func testTerraform(t *testing.T, packages string) {
+	program, err := exec.Command("../terraform", "-no-build").Output()
+	if err != nil {
+		skip(t, "there is neither terraform nor tofu; .ci/terraform builds one")
+	}
+	c := boot(t, packages)
+	t.Cleanup(func() {
+		for _, host := range allHosts {
+			if t.Failed() {
+				log, _ := c.try(host, "sudo tail -n 40 /var/log/cloud-init-output.log", "")
+				t.Log(log)
+			}
+		}
+	})
+	c.machine("start", edge2)
+	c.machine("start", web3)
+	c.prepareTerraform(strings.TrimSpace(string(program)), packages)
+
+	if out, ok := c.apply("v42"); !ok {
+		t.Fatalf("the first apply has failed:\n%s", out)
+	}
+	for _, host := range []string{web1, web2} {
+		c.run(outside, "curl -fsS http://"+host+":8080/ | grep -x v42")
+	}
+	for _, host := range allHosts {
+		c.await(host, "cloud-init status", "status: done")
+		c.await(host, "gossip status", "prod, encrypted")
+	}
+	c.await(outside, "curl -fsS "+viaHAProxy, "v42")
+	c.run(outside, "CHECKPOINT_DISABLE=1 terraform plan -detailed-exitcode -var release=v42")
+
+	load := c.startLoad(viaHAProxy)
+	if out, ok := c.apply("v43"); ok || !strings.Contains(normalize(out), "usage: traffic") {
+		t.Errorf("a dead release should fail the apply, and show its log:\n%s", out)
+	}
+	c.noneFailed(load.stop())
+	c.await(outside, "curl -fsS http://web-1:8080/ http://web-2:8080/", "v42 v42")
+
+	c.secret = c.run(outside, "CHECKPOINT_DISABLE=1 terraform output -raw invitation")
+	c.equalsHostByHand()
+	c.await(edge2, "! cloud-init status", "status: error")
+	c.await(edge2, "! command -v gossip && sudo cat /var/log/cloud-init-output.log", "did NOT match")
+	for _, host := range []string{web1, edge, edge2} {
+		c.keepsInvitationSecret(host)
+	}
+	c.run(edge2, `sum=$(sha256sum gossip_`+packageVersions(t, "terraform")[0]+`_amd64.deb | cut -c-64)
+		sudo sed -i -E "s/[0-9a-f]{64}/$sum/" /root/gossip-host/setup; sudo sh /root/gossip-host/setup`)
+	c.await(web1, "gossip members -status alive", edge2)
+}
+
+// prepareTerraform takes the recipe from the manual, and the module from the package.
+func (c *cluster) prepareTerraform(program, packages string) {
+	version := packageVersions(c.T, "terraform")[0]
+	local := strings.NewReplacer(
+		"github.com/gossip/gossip//", "./package"+manualDir,
+		"https://files.example.com", "http://10.0.0.1:8000",
+		"registry.example.com", "10.0.0.1:5000",
+		"VERSION", version,
+	)
+	recipe := c.block("docs/terraform.md", `resource "gossip_deploy"`)
+	_, tunnel, _ := strings.Cut(recipe, "# ssh ")
+	tunnel, _, _ = strings.Cut(tunnel, "\n")
+	for _, host := range []string{web1, web2, edge, edge2} {
+		c.install(host, "/usr/local/bin/first-boot", firstBoot)
+	}
+	c.install(outside, "main.tf", local.Replace(recipe+machines))
+	c.upload(outside, program, "/usr/local/bin/terraform")
+	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
+	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", version, runtime.GOARCH)
+	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
+		c.upload(outside, filepath.Join(packages, "terraform-provider", archive), "/mirror/"+registry+"/gossip/gossip/"+archive)
+	}
+	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
+		skip(c.T, "no Docker on this machine: "+err.Error())
+	}
+	c.run(outside, strings.Replace(local.Replace(workstation), "TUNNEL", "ssh "+tunnel, 1))
+}
+
+// apply runs the command of the manual, which can take longer than one script may.
+func (c *cluster) apply(release string) (out string, ok bool) {
+	c.Helper()
+	start := time.Now()
+	c.run(outside, "rm -f status; (set +e; CHECKPOINT_DISABLE=1 terraform apply -auto-approve -no-color -var release="+release+
+		"; echo $? >status) >log 2>&1 </dev/null &")
+	pollUntil(c.T, start.Add(6*time.Minute), func() error {
+		_, err := c.try(outside, "timeout 30 sh -c 'until [ -s status ]; do sleep 0.2; done' || { cat log; false; }", "")
+		return err
+	})
+	out = c.run(outside, "cat log")
+	c.Logf("the apply of %s took %.0f s:\n%s", release, time.Since(start).Seconds(), out[max(0, len(out)-1200):])
+	return out, c.run(outside, "cat status") == "0"
+}
+
+// equalsHostByHand sets up web-3 with the commands, and compares web-1 with it.
+func (c *cluster) equalsHostByHand() {
+	c.run(web3, `sudo systemctl disable --now web; sudo systemctl enable --now docker
+		sudo mkdir /srv/web; ssh web-1 cat /srv/web/compose.yaml | sudo tee /srv/web/compose.yaml`)
+	c.follow("tutorial", "install ./gossip_", web3)
+	c.run(web3, "echo "+c.secret+` | sudo gossip join -
+		sudo gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml`)
+	c.await(outside, "curl -fsS http://web-3:8080/", "v42")
+	poll(c.T, func() error {
+		if got, want := c.run(web1, setUpFiles), c.run(web3, setUpFiles); got != want || !strings.Contains(got, "service-web.hcl") {
+			return fmt.Errorf("the host of the module has\n%s\nwant\n%s", got, want)
+		}
+		return nil
+	})
+	for _, host := range []string{web1, web3, edge} {
+		c.await(host, "sudo -u nobody gossip members", web2)
+		for _, change := range []string{"invite", "token new x", "kv put a b", "service maintenance on"} {
+			c.await(host, "! sudo -u nobody gossip "+change, "admin_group")
+		}
+	}
+}
+
+// keepsInvitationSecret looks for the invitation in the logs, and in all that other users can read.
+func (c *cluster) keepsInvitationSecret(host string) {
+	c.Helper()
+	if found := c.run(host, "secret="+c.secret[20:60]+`; set +e
+		sudo journalctl | grep $secret
+		echo $secret | sudo grep -rlf - /var/log
+		echo $secret | sudo -u nobody grep -D skip -rlsf - /etc /root /run /tmp /var/lib/cloud /var/lib/gossip; true`); found != "" {
+		c.Errorf("on %s, the invitation is in:\n%s", host, found)
+	}
+}
