@@ -229,7 +229,7 @@ func TestRollouts(t *testing.T) {
 	})
 }
 
-// A rollout that waits for its approval still does so, and its undo has the same options.
+// A rollout that waits for its approval still does so, and can be undone.
 func TestApprovalAndUndo(t *testing.T) {
 	bothWaysWith(t, "invite", func(t *testing.T, writer, reader *build) {
 		hosts := newCluster(t, nil, writer, writer)
@@ -250,8 +250,10 @@ func TestApprovalAndUndo(t *testing.T) {
 		hosts[1].await("kv get app/a", "v2")
 		change(writer)
 		h.cli("rollout", "undo", "-detach", "app/a").ok(t)
-		h.await("rollout status -format=json app/a", `"needs_approval": true`)
-		h.cli("rollout", "promote", "app/a").ok(t)
+		if undo := h.cli("rollout", "status", "-format=json", "app/a").ok(t); strings.Contains(undo, `"pause_after"`) { // up to 0.4.0
+			h.await("rollout status -format=json app/a", `"needs_approval": true`)
+			h.cli("rollout", "promote", "app/a").ok(t)
+		}
 		hosts[1].await("kv get app/a", "v1")
 	})
 }

@@ -55,10 +55,10 @@ type RolloutOptions struct {
 	IgnoreChecks []string `json:"ignore_checks,omitempty"`
 	// PauseAfter is the wave after whose watch the rollout waits for approval. Resuming gives it.
 	PauseAfter int `json:"pause_after,omitempty"`
-	// MaxErrors is the share of responses with 5xx, such as "5%", above which an updated member fails,
-	// if it also has twice the share of the others. It requires Service. HAProxy counts the responses.
+	// MaxErrors is the share of requests with 5xx or no answer, such as "5%", above which updated members
+	// fail, if they also have twice the share of the others. It requires Service. HAProxy counts them.
 	MaxErrors string `json:"max_errors,omitempty"`
-	// Force continues where the rollout would pause to protect traffic.
+	// Force continues where the rollout would refuse or pause to protect traffic.
 	Force bool `json:"force,omitempty"`
 	// Deploy applies the stricter rules of "gossip deploy". It requires Service.
 	Deploy bool `json:"deploy,omitempty"`
@@ -78,7 +78,7 @@ type RolloutStartRequest struct {
 }
 
 // RolloutUndoRequest rolls out the value that a key had before its latest promotion, with the options
-// of that rollout. The response is a Rollout.
+// of that rollout except PauseAfter and MaxErrors. The response is a Rollout.
 type RolloutUndoRequest struct {
 	Key string `json:"key"`
 	// ID names that rollout. It is required if a later one was rolled back, or if it is itself an undo.

@@ -218,7 +218,7 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 		}
 		title, remedy := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State), runAdvice("rollout status", r.Key, "KEY")
 		if r.State == api.RolloutPaused {
-			remedy += ", then `gossip rollout resume` or `abort` with that key"
+			remedy += ", then `gossip rollout resume` or `abort` with the ID " + r.ID
 		}
 		l.add(title, r.ID, finding(api.LevelWarn, checkRollouts, remedy, "%s: %s", title, r.Reason))
 	}
