@@ -270,7 +270,7 @@ func rolloutListCommand() *command {
 		name:     "rollout ls",
 		args:     "[options] [key]",
 		synopsis: "List running and past rollouts",
-		help:     `List the rollouts of a key, or all, newest first. Of those that have ended, the agents keep the
+		help: `List the rollouts of a key, or all, newest first. Of those that have ended, the agents keep the
 last 20, and the last 3 of each key.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)

@@ -186,7 +186,7 @@ func TestPreStopWithADeadLoadBalancer(t *testing.T) {
 
 func TestPreStopWaitsForTheUpdateOfTheOtherInstance(t *testing.T) {
 	withFleet(t, 2, "v1", func(t *testing.T, f *fleet) {
-		f.start(0, "v2", func(o *api.RolloutOptions) { o.Members = []string{"web0"} })
+		f.start(0, "v2", func(o *api.RolloutOptions) { o.Members, o.Force = []string{"web0"}, true })
 		f.await(0, inPhase(0, api.PhaseApplying))
 		if got := f.preStop(1, 6*time.Second); got != "" || !slices.Equal(f.drained(), []string{"web1"}) {
 			t.Errorf("drained: %v; warnings: %q", f.drained(), got)
