@@ -186,7 +186,7 @@ func (c *cluster) permissions() {
 	c.await(web1, "gossip query -node web-1 id", "no new privileges")
 	c.follow("hosts", "handlers.conf", web1)
 	c.await(web1, "gossip query -node web-1 id", "uid=0")
-	c.run(edge, "systemd-analyze verify gossip.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
+	c.run(edge, "systemd-analyze verify gossip.service gossip-pre-stop.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
 	c.run(edge, "sudo gossip-lbsync check -config /etc/gossip/lbsync.hcl")
 }
 

@@ -29,7 +29,8 @@ func (c *cluster) startDocker(host string) error {
 	return nil
 }
 
-// namesInContainers follows the recipe on a host that has a Compose network, and reboots it.
+// namesInContainers follows the recipe on a host that has a Compose network, and reboots it
+// while its web server runs in a container.
 func (j *journey) namesInContainers() {
 	if j.noDocker != nil {
 		skip(j.T, j.noDocker.Error())
@@ -47,8 +48,11 @@ func (j *journey) namesInContainers() {
 	}
 	resolves()
 	j.returned()
+	j.run(web2, `sudo gossip service update web -- sh -c 'systemctl disable --now web; docker run -d --name web --restart always \
+		--network host -v /srv:/srv -v /usr/local/bin/traffic:/bin/traffic busybox traffic serve /srv'`)
+	defer j.run(web2, "sudo gossip service update web -- sh -c 'docker rm -f web; systemctl add-wants multi-user.target web; systemctl start web'")
 	j.machine("reboot", web2)
-	j.recovered()
+	j.returned()
 	resolves()
 }
 

@@ -72,7 +72,7 @@ func (c *cluster) logs(hosts ...string) {
 	}
 }
 
-// machine does something to a host from outside: start, reboot, cut, freeze or thaw.
+// machine does something to a host from outside: start, reboot, poweroff, cut, freeze or thaw.
 func (c *cluster) machine(action, host string) {
 	c.Helper()
 	_, err := expect(exec.Command("../hosts", action, c.dir, host), "")

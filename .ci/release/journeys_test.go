@@ -47,7 +47,7 @@ func (c *cluster) journeys() {
 		{"stopped load balancers", j.stoppedBalancers}, {"names in containers", j.namesInContainers},
 		{"rejected files", j.rejectedFiles}, {"deploys", j.deploys}, {"closed port", j.closedPort},
 		{"warnings", j.warnings}, {"short tokens", j.shortTokens}, {"replaced seed", j.replacedSeed},
-		{"reboot of a web host", j.rebootWebHost}, {"rest", j.rest},
+		{"reboot of a web host", j.rebootWebHost}, {"poweroff of all hosts", j.powerOffAll}, {"rest", j.rest},
 	})
 }
 
@@ -371,12 +371,6 @@ func (j *journey) replacedSeed() {
 	j.members = slices.DeleteFunc(j.members, func(host string) bool { return host == web1 })
 	j.returned()
 	j.machine("cut", web1)
-}
-
-// rebootWebHost may fail the requests that the host has when its web server stops.
-func (j *journey) rebootWebHost() {
-	j.machine("reboot", web3)
-	j.recovered()
 }
 
 // rest checks that the ordinary work raises no alarm later.

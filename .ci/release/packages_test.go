@@ -25,15 +25,16 @@ func (c *cluster) reinstall() {
 	const (
 		remove = "sudo apt remove gossip gossip-lbsync"
 		units  = "gossip gossip-dns gossip-lbsync"
-		states = "systemctl show -p ActiveState -p UnitFileState " + units
+		states = "systemctl show -p ActiveState -p UnitFileState gossip-pre-stop " + units
 	)
 	before := c.run(edge, states)
 	c.run(edge, remove)
+	c.await(edge, "! systemctl is-active gossip-pre-stop", "inactive")
 	c.run(web1, "gossip service update web -- true") // does not wait for edge
 	c.run(edge, c.installBoth())
 	c.await(edge, states, before)
 
-	before = c.run(edge, "sudo systemctl stop gossip-lbsync gossip; sudo systemctl -q disable gossip; "+states)
+	before = c.run(edge, "sudo systemctl stop gossip-lbsync gossip; sudo systemctl stop gossip-pre-stop; sudo systemctl -q disable gossip; "+states)
 	c.run(edge, remove+"; "+c.installBoth())
 	c.await(edge, states, before)
 	c.eraseAsRPM()

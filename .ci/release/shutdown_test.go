@@ -1,0 +1,80 @@
+package main
+
+import (
+	"errors"
+	"os/exec"
+	"sync"
+	"time"
+)
+
+// stopTime limits the whole shutdown of a host, of which the drain may take 30 s.
+const stopTime = 30 * time.Second
+
+// lateWeb makes the web server one that systemd stops first of all, and that listens after the agent.
+const lateWeb = `sudo mkdir -p /etc/systemd/system/web.service.d
+printf '[Unit]\nAfter=multi-user.target\n[Service]\nExecStartPre=sleep 2\n' | sudo tee /etc/systemd/system/web.service.d/late.conf
+sudo systemctl daemon-reload`
+
+// machines is machine for several hosts at the same time.
+func (j *journey) machines(action string, hosts ...string) {
+	j.Helper()
+	errs := make([]error, len(hosts))
+	var running sync.WaitGroup
+	for i, host := range hosts {
+		running.Go(func() { _, errs[i] = expect(exec.Command("../hosts", action, j.dir, host), "") })
+	}
+	running.Wait()
+	check(j.T, errors.Join(errs...))
+}
+
+func (j *journey) powerOff(hosts ...string) {
+	j.Helper()
+	start := time.Now()
+	j.machines("poweroff", hosts...)
+	took := time.Since(start)
+	if j.Logf("%s: off after %.1f s", hosts, took.Seconds()); took > stopTime {
+		j.Errorf("the shutdown took more than %v", stopTime)
+	}
+}
+
+// rebootWebHost stops each web host in turn. No request may fail, or wait for a host that is gone.
+func (j *journey) rebootWebHost() {
+	unnoticed := func() {
+		j.Helper()
+		list := j.load.until(time.Now().Add(time.Second))
+		j.noneFailed(list)
+		if slow := list.where(func(r request) bool { return r.End.Sub(r.Start) >= connectTimeout }); len(slow) > 0 {
+			j.Errorf("these have waited: %s", slow)
+		}
+		j.returned()
+	}
+	j.run(web3, "gossip service pre-stop; sudo systemctl stop gossip-pre-stop; sudo systemctl restart gossip; sudo systemctl restart gossip-pre-stop gossip")
+	j.await(web3, "systemctl is-active gossip-pre-stop; sudo journalctl -u gossip-pre-stop | { ! grep draining; }", "active")
+	unnoticed()
+
+	j.run(web3, lateWeb)
+	defer j.run(web3, "sudo rm /etc/systemd/system/web.service.d/late.conf; sudo systemctl daemon-reload")
+	j.machine("reboot", web3)
+	unnoticed()
+
+	j.powerOff(web2)
+	j.machine("start", web2)
+	unnoticed()
+
+	j.run(web3, "gossip service drain on")
+	j.powerOff(web3)
+	j.machine("start", web3)
+	j.await(web3, "gossip service ls", "passing, draining")
+	j.run(web3, "gossip service drain off")
+	unnoticed()
+}
+
+// powerOffAll begins with a load balancer that has just died.
+func (j *journey) powerOffAll() {
+	j.machine("cut", edge2)
+	j.powerOff(web2, web3, edge)
+	j.machines("start", web2, web3)
+	j.await(web2, "gossip resolve web.service", "10.0.0.1") // the load balancers do not start without it
+	j.machines("start", edge, edge2)
+	j.recovered()
+}
