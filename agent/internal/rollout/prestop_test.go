@@ -243,3 +243,22 @@ func TestPowerOffOfTheDriverEndsNoPause(t *testing.T) {
 		f.result(2, api.RolloutPromoted, "")
 	})
 }
+
+func TestDeploySucceedsWithoutAHostThatPowersOff(t *testing.T) {
+	t.Parallel()
+	for _, phase := range []api.RolloutPhase{api.PhaseWaiting, api.PhaseApplying, api.PhaseUpdated} {
+		t.Run(string(phase), func(t *testing.T) {
+			withDeploys(t, 3, func(_ *testing.T, f *fleet) {
+				deploy := f.job(2, "v2")
+				cl := f.client(1)
+				f.awaitDeploy(1, func(d api.Deploy) bool {
+					r, err := cl.RolloutStatus(f.t.Context(), api.RolloutStatusRequest{ID: d.ID})
+					return err == nil && inPhase(1, phase)(r)
+				})
+				f.powerOff(1)
+				deploy.succeeds()
+				f.endsWith("v2")
+			})
+		})
+	}
+}
