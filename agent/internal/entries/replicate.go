@@ -116,7 +116,7 @@ func (rep *Replicator) merged(from string, m kv.Merged) []*kv.Entry {
 	}
 	if len(m.Future) > 0 {
 		e := m.Future[0]
-		rep.log.Error("rejected an entry from the future; set the clocks of this host and of the writer, then delete kv.db below the writer's data_dir",
+		rep.log.Error("rejected an entry from the future; set the clock of this host or of the writer; if the writer's was wrong, also delete kv.db below its data_dir",
 			"key", e.Key, "writer", e.Writer, "time", e.Version.Time(), "other entries", len(m.Future)-1)
 	}
 	count("merged", len(m.New))

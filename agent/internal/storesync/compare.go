@@ -68,6 +68,8 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	_, untried, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
 	switch {
+	case c.sync.clock().behind: // each comparison transfers the rejected entries again
+		return stormInterval
 	case (urgent || c.waiting) && c.leavesToOthers():
 		return massStartInterval
 	case untried && !c.waiting:
@@ -119,7 +121,7 @@ func (c *comparisons) Round() {
 		if c.silent {
 			member = cmp.Or(c.sync.firstToAnswer(), member)
 		}
-		if c.compare(member); c.leavesToOthers() {
+		if c.compare(member); c.leavesToOthers() || c.sync.clock().behind {
 			return
 		}
 	}
@@ -127,6 +129,9 @@ func (c *comparisons) Round() {
 
 func (c *comparisons) Repair(member string) {
 	s := c.sync
+	if s.clock().ahead[member] { // the difference stays, so both agents would ask each other without a pause
+		return
+	}
 	s.identity.changing.Lock()
 	defer s.identity.changing.Unlock()
 	if !c.begin() {

@@ -48,6 +48,7 @@ type readiness struct {
 	full      bool                 // entries of other members did not fit
 	// partialSource means that the entries are from a member that lacks some for want of space.
 	partialSource bool
+	clock         clock
 
 	failed  map[string]bool // the members that were tried since the last success
 	since   time.Time       // of the first of these failures
@@ -82,6 +83,8 @@ var errPartialSource = errors.New("this agent has its entries from a member whos
 // lack returns why entries are missing although the store is complete, or nil.
 func (r *readiness) lack() error {
 	switch {
+	case r.clock.behind:
+		return errClock
 	case r.full:
 		return entries.ErrNoSpace
 	case r.partialSource:
@@ -104,7 +107,8 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		clear(r.failed)
 		r.outdated = false
 		r.full = c.Rejected > 0 || r.full && c.Partial && crowded
-		if !c.Partial {
+		r.judgeClock(members, member, c)
+		if !c.Partial && len(c.Future) == 0 {
 			r.partialSource = false
 			r.finish()
 		}
@@ -167,6 +171,10 @@ func (r *readiness) review(now time.Time, members []*view.Member, joining, refus
 		c.Await(view.WaitComparison, slowEvidence)
 	} else if r.stalled {
 		c.Await(view.WaitComparison, stalledEvidence)
+	}
+	if r.clock.behind {
+		c.Await(view.WaitClock, errClock.Error())
+		return
 	}
 	if lack := r.lack(); lack != nil {
 		c.Await(view.WaitSpace, lack.Error())

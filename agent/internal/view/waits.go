@@ -13,6 +13,7 @@ const (
 	WaitAcceptance   Wait = iota // a seed that accepts its name and key
 	WaitSeeds                    // an answer of its seeds
 	WaitSavedMembers             // an answer of a member of its last run
+	WaitClock                    // a clock at which it accepts the entries of its cluster
 	WaitFounding                 // a member with a complete store, or an operator who founds the cluster
 	WaitEntries                  // the entries and services of its cluster
 	WaitMajority                 // the members that it has lost
@@ -38,6 +39,7 @@ var waitTable = [waitCount]struct {
 	WaitAcceptance:   {"acceptance", unsynced},
 	WaitSeeds:        {"seeds", unsynced},
 	WaitSavedMembers: {"saved-members", unsynced},
+	WaitClock:        {"clock", unsynced},
 	WaitFounding:     {"founding", unsynced},
 	WaitEntries:      {"entries", unsynced},
 	WaitMajority:     {"majority", isolated},

@@ -245,6 +245,8 @@ type Compared struct {
 	Equal bool
 	// Partial means that the other agent may lack entries itself.
 	Partial bool
+	// OwnFuture means that this store itself has versions that are too far ahead of the clock.
+	OwnFuture bool
 	// Dropped are entries that were deleted while this agent was away.
 	Dropped []*Entry
 	// Expired is the number of tombstones that were forgotten like the other agent.
@@ -274,6 +276,7 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	if w.Since = since; d.bad {
 		return c, ErrDamaged
 	}
+	c.OwnFuture = s.Stats().Newest > latest(now)
 	if scope == PublicEntries {
 		w = peerPresence{earlier: w.earlier}
 	}
