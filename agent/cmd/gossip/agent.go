@@ -124,6 +124,13 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	_ = os.Unsetenv(config.InvitationVariable) // handlers and checks inherit the environment
 	cfg, files, warnings, err := src.Load()
 	if check {
+		changed, denied := p.useServiceRights(ctx, files)
+		if denied != nil {
+			return fatal("", denied)
+		}
+		if changed {
+			cfg, files, warnings, err = src.Load()
+		}
 		p.listFiles(files)
 	}
 	for _, w := range warnings {
@@ -152,7 +159,6 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		if err := (config.Errors{measure.Validate(), p.agent.Check(ctx)}); cmp.Or(err...) != nil {
 			return p.refuse(err)
 		}
-		p.warnUnreadable(cfg, files)
 		p.say("The configuration is valid")
 		return nil
 	}
@@ -185,14 +191,18 @@ func (p *process) listFiles(files []config.File) {
 	}
 }
 
-func (p *process) warnUnreadable(cfg config.Config, files []config.File) {
-	paths := []string{cfg.InvitationFile, cfg.KeyringFile, cfg.TokensFile}
+// useServiceRights makes a check by root fail if the service cannot read a file. It reports whether the
+// rights have changed.
+func (p *process) useServiceRights(ctx context.Context, files []config.File) (bool, error) {
+	var paths []string
 	for _, f := range files {
-		if f.Skipped == "" {
-			paths = append(paths, f.Path)
-		}
+		paths = append(paths, f.Path)
 	}
-	p.warnAbout(setup.Unreadable(paths))
+	name, err := setup.BecomeServiceUser(ctx, paths)
+	if name != "" {
+		p.say("Checking as the user %s", name)
+	}
+	return name != "", err
 }
 
 // refuse reports each error of a configuration on its own line. It returns the last one.

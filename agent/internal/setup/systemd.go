@@ -38,7 +38,7 @@ type properties map[string]string
 
 func showUnit(ctx context.Context, unit string) (properties, error) {
 	out, err := exec.CommandContext(ctx, "systemctl", "show", unit,
-		"--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectSystem,ReadWritePaths,StateDirectory").Output()
+		"--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectSystem,ReadWritePaths,StateDirectory,User,Group,SupplementaryGroups").Output()
 	if err != nil {
 		return nil, fmt.Errorf("systemctl show %s: %w", unit, err)
 	}

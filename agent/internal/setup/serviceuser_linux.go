@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// BecomeServiceUser gives this process the rights of the service for good, if it runs as root and the
+// files of its settings are those of the service. Root can read what the service cannot. It returns the
+// name of the user, or "" if nothing has changed.
+func BecomeServiceUser(ctx context.Context, files []string) (string, error) {
+	foreign := func(path string) bool {
+		path, _ = filepath.Abs(path)
+		return !strings.HasPrefix(path, filepath.Dir(packageConfigDir)+"/")
+	}
+	if os.Geteuid() != 0 || len(files) == 0 || slices.ContainsFunc(files, foreign) {
+		return "", nil
+	}
+	unit := properties{"User": account}
+	if hasSystemd() {
+		if props, err := showUnit(ctx, agentUnit); err == nil && props["LoadState"] == "loaded" {
+			unit = props
+		}
+	}
+	u, err := user.Lookup(unit["User"])
+	if err != nil {
+		u, err = user.LookupId(unit["User"])
+	}
+	if err != nil || u.Uid == "0" {
+		return "", nil //nolint:nilerr // the service runs as root, or the package is not installed
+	}
+	uid, _ := strconv.Atoi(u.Uid)
+	names, _ := u.GroupIds()
+	var groups []int // the primary one first
+	for _, name := range slices.Concat(strings.Fields(unit["Group"]), []string{u.Gid}, names, strings.Fields(unit["SupplementaryGroups"])) {
+		if g, err := user.LookupGroup(name); err == nil {
+			name = g.Gid
+		}
+		if id, err := strconv.Atoi(name); err == nil {
+			groups = append(groups, id)
+		}
+	}
+	if err = syscall.Setgroups(groups); err == nil {
+		err = syscall.Setgid(groups[0])
+	}
+	if err == nil {
+		err = syscall.Setuid(uid)
+	}
+	if err != nil {
+		return "", fmt.Errorf("cannot check as the user %s: %w", u.Username, err)
+	}
+	return u.Username, nil
+}
