@@ -1,9 +1,12 @@
 package api
 
-// Commands for backups. Both need the level operate without a scope.
+import "time"
+
+// Commands for backups. All need the level operate without a scope.
 const (
 	CommandBackup    = "x-gossip-backup"     // read what a backup has besides entries and tokens
 	CommandKVReaders = "x-gossip-kv-readers" // list the entry handlers and templates of all members
+	CommandKVRestore = "x-gossip-kv-restore" // add the entries of a backup with their versions
 )
 
 // BackupRequest asks for the identity and the secrets of the cluster. The agent answers even if it is
@@ -32,6 +35,23 @@ type BackupResponse struct {
 	Waiting bool
 	// Volatile means that the agent has no data directory.
 	Volatile bool
+	// KeepsVersions means that the agent has CommandKVRestore.
+	KeepsVersions bool
+}
+
+// KVRestoreRequest adds entries as if a member had sent them, so a newer version of a key stays.
+type KVRestoreRequest struct {
+	// Entries need Key, Value, Flags, Version, Created, Previous and Writer. Protections and tokens are
+	// entries with their own keys. An entry without a version gets that of Complete.
+	Entries []Entry
+	// Complete is the time up to which the backup has all changes of its cluster; zero if unknown.
+	Complete time.Time
+}
+
+// KVRestoreResponse is the result of a KVRestoreRequest.
+type KVRestoreResponse struct {
+	// Newer has the keys that keep another value or a deletion, because that is newer.
+	Newer []string
 }
 
 // KVReadersRequest asks all live members what acts on changes of their entries.

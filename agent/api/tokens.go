@@ -20,6 +20,10 @@ type Token struct {
 	Level   string      `json:"level"`            // read, write or operate; none if it has a limit that the agent does not know
 	Scope   *TokenScope `json:"scope,omitempty"`  // nil: all names
 	Expires time.Time   `json:"expires,omitzero"` // zero: never
+	// Created and CreatedBy say when a token was added to the cluster, and through which member. They
+	// are empty for the tokens of a file, and in a request.
+	Created   time.Time `json:"created,omitzero"`
+	CreatedBy string    `json:"created_by,omitempty"`
 }
 
 // TokenScope has the names that a token is limited to; see 'gossip token new'.

@@ -17,3 +17,9 @@ func (c *Client) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 func (c *Client) KVReaders(ctx context.Context, req api.KVReadersRequest) (api.KVReadersResponse, error) {
 	return call[api.KVReadersResponse](ctx, c, api.CommandKVReaders, req)
 }
+
+// KVRestore adds the entries of a backup with their versions. Earlier agents return ErrUnsupported and
+// close the connection; see api.BackupResponse.KeepsVersions.
+func (c *Client) KVRestore(ctx context.Context, req api.KVRestoreRequest) (api.KVRestoreResponse, error) {
+	return call[api.KVRestoreResponse](ctx, c, api.CommandKVRestore, req)
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	versions "github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/safefile"
 	"github.com/gossip/gossip/agent/textfile"
@@ -100,6 +101,9 @@ func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wai
 	if err == nil {
 		f.Tokens, err = cl.TokenExport(ctx, api.TokenExportRequest{Stale: stale})
 	}
+	if err == nil {
+		err = readVersions(ctx, cl, f)
+	}
 	if err != nil && !stale {
 		err = fmt.Errorf("the agent may lack data: %w; -stale saves what it has in a new file", err)
 	}
@@ -112,6 +116,21 @@ func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wai
 	f.Store = agent.Stores[0]
 	f.Seeds, err = liveAddresses(ctx, cl)
 	return f, agent, err
+}
+
+// readVersions completes a backup that has its entries and tokens.
+func readVersions(ctx context.Context, cl *client.Client, f *backup.File) error {
+	var reserved []api.Entry
+	for _, prefix := range []string{kv.ProtectPrefix, kv.TokenPrefix} {
+		for page, err := range cl.KVExport(ctx, prefix, f.Stale) {
+			if err != nil {
+				return err
+			}
+			reserved = append(reserved, page...)
+		}
+	}
+	f.SetVersions(reserved)
+	return nil
 }
 
 // savedMembers is the number of addresses at which a rebuild looks for the cluster first.

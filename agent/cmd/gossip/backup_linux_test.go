@@ -177,7 +177,7 @@ func TestRestoreFoundsOnRequestAndShowsNoHalfStore(t *testing.T) {
 	wantRun(t, a, 1, "whole backup", "restore", "-found", "-key=k0", path)
 	wantRun(t, a, 0, "for k0, k1, k2  on a, b", "restore", "-check", path)
 	wantRun(t, a, 1, "accepts no writes", "kv", "put", "k", "v")
-	halfway := hookedOutput{at: "Wrote 1 of 3", f: func() {
+	halfway := hookedOutput{at: "Wrote 1 of 5", f: func() {
 		for _, member := range []*agent.Agent{a, b} {
 			wantRun(t, member, 1, "it was invited", "kv", "get", "k2")
 		}

@@ -82,10 +82,11 @@ const (
 	// endless, and fills the memory before that is known.
 	maxImport      = 1 << 30
 	maxPipedImport = 128 << 20
-	// Limits of one request. Agents accept 1 MiB, and each write has about 60 bytes of field names.
+	// Limits of one request. Agents accept 1 MiB, and each entry has up to 180 bytes of field names
+	// and numbers.
 	batchCount    = 2000
 	batchBytes    = 900 << 10
-	batchOverhead = 100
+	batchOverhead = 200
 )
 
 func (c *cli) readExport(arg string) ([]api.Entry, error) { return parseInput(c, arg, export.Parse) }
@@ -122,7 +123,7 @@ func batches(entries []api.Entry) iter.Seq[[]api.Entry] {
 	return func(yield func([]api.Entry) bool) {
 		start, size := 0, 0
 		for i, e := range entries {
-			need := batchOverhead + len(e.Key) + len(e.Value)
+			need := batchOverhead + len(e.Key) + len(e.Value) + len(e.Writer)
 			if i-start == batchCount || size+need > batchBytes {
 				if !yield(entries[start:i]) {
 					return

@@ -90,7 +90,7 @@ func forceLeaveCommand() *command {
 		synopsis: `Force a failed member into the state "left"`,
 		help: `Change the status of a failed member to left. Use this for members that will not come back: the
 other members then stop trying to reconnect. If the member is in fact alive, it rejoins within
-seconds.`,
+seconds, and the command warns. To keep a host out, see "Shut out a host" in docs/SECURITY.md.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			prune := fs.Bool("prune", false, "also remove the member from the list of members")
@@ -103,8 +103,9 @@ seconds.`,
 					if err != nil {
 						return nil, "", err
 					}
-					if m.Status == api.StatusAlive && c.terminal { // scripts get Serf's output
-						c.notef("%q is alive, and will rejoin; to remove it, run 'gossip leave' on its host", m.Name)
+					if m.Status == api.StatusAlive {
+						c.warnf("%q is alive, so it will rejoin, and get each new key; run 'gossip leave' on its host, "+
+							`or see "Shut out a host" in docs/SECURITY.md`, m.Name)
 					}
 					return map[string]any{"node": args[0], "pruned": *prune}, "", cl.ForceLeave(ctx, args[0], *prune)
 				})

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/entries/backup"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 const nothingRestored = "Nothing was restored"
@@ -46,7 +48,10 @@ interrupted, run it again. A token needs the level operate.
 
 On a host that has never had an agent, set it up as 'gossip init' does, found the cluster with the
 name, keys and store ID of the backup, and print the command with which other hosts join. If the new
-hosts have an invitation already and wait, run the command with -found on one of them.`,
+hosts have an invitation already and wait, run the command with -found on one of them. A rebuild keeps
+the versions of the backup.
+
+To test a backup, run 'gossip init test' on a spare host, and then this command with -other-cluster.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, rpc := &restore{cli: c}, c.rpcFlags(fs)
 			r.flags(fs)
@@ -82,7 +87,7 @@ func (r *restore) flags(fs *flag.FlagSet) {
 	}
 	fs.BoolVar(&r.yes, "yes", false, "restore without asking")
 	fs.BoolVar(&r.remove, "delete", false, "also delete the keys, external services and failover rules that are not in the backup")
-	fs.BoolVar(&r.otherCluster, "other-cluster", false, "accept a backup of another cluster")
+	fs.BoolVar(&r.otherCluster, "other-cluster", false, "accept a backup of another cluster, without its tokens unless you select them")
 	fs.BoolVar(&r.fileTokens, "file-tokens", false, "make tokens of the cluster from those that the agent's tokens_file no longer has")
 	fs.BoolVar(&r.found, "found", false, "if the agent is invited and waits for its cluster, found that with the backup")
 	fs.DurationVar(&r.wait, "wait", time.Minute, "`TIME`: maximum time to wait for the other members (default 1m)")
@@ -152,7 +157,12 @@ func (r *restore) beginFounding(ctx context.Context, cl *client.Client) error {
 
 // write returns when the plan is saved, and the live members have it.
 func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan) error {
-	if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
+	if plan.keepsVersions {
+		if err := r.writeVersions(ctx, cl, plan); err != nil {
+			return err
+		}
+		plan.writes = slices.DeleteFunc(slices.Clone(plan.writes), func(e api.Entry) bool { return !e.Deleted || e.Protected })
+	} else if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
 		return failed("Error restoring the tokens", err)
 	}
 	if plan.agent.Waiting {
@@ -168,13 +178,37 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *r.force}); err != nil {
 			return failed("Error founding the cluster", err)
 		}
-		r.notef("the backup lacks the services and tags that were set at run time; set them again on each host, and join the hosts of load balancers last")
+		r.notef("the backup lacks the services and tags that were set at run time; set them again on each host, and join the hosts of load balancers, and the agents that other sites connect to, last")
 	}
 	if plan.agent.Volatile {
 		r.warnAbout([]string{"this agent has no data_dir, so it has the entries only in memory"})
 	}
 	if err := r.awaitMembers(ctx, cl, r.wait); err != nil {
 		return failed("The entries are saved, but may not have reached all members", err)
+	}
+	return nil
+}
+
+// writeVersions writes all of a plan but its deletions, with the versions of the backup.
+func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan restorePlan) error {
+	entries, err := r.file.Stored(plan.writes, plan.tokens.records)
+	if err != nil {
+		return failed("Error restoring the tokens", err)
+	}
+	progress, done := progressLog{out: r.stderr}, 0
+	var newer []string
+	for batch := range batches(entries) {
+		resp, err := cl.KVRestore(ctx, api.KVRestoreRequest{Entries: batch, Complete: r.file.Complete()})
+		if err != nil {
+			return failed(fmt.Sprintf("Error after %d of %d entries", done, len(entries)), err)
+		}
+		newer = append(newer, resp.Newer...)
+		if done += len(batch); done < len(entries) {
+			progress.printf("Wrote %d of %d entries\n", done, len(entries))
+		}
+	}
+	if len(newer) > 0 {
+		r.warnAbout([]string{"the agent has newer versions of these keys, which stay: " + phrase.Quoted(newer)})
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type restorePlan struct {
 	kept     [][]string // rows for what is not in the backup
 	handlers [][]string // rows for what acts on the changes
 	unknown  []string   // members whose handlers are not known
+	// keepsVersions means that the restore rebuilds the cluster of the backup, which may still run elsewhere.
+	keepsVersions bool
 }
 
 func (p restorePlan) count() int { return len(p.writes) + p.tokens.changes }
@@ -75,15 +77,37 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	if err := r.file.CheckTarget(p.agent, len(others) == 0 && !replaces); err != nil && !r.otherCluster {
 		return p, fmt.Errorf("%w; to restore it here, add -other-cluster", err)
 	}
-	if p.tokens, err = r.planTokens(ctx, cl, p.agent); err != nil || len(p.changed) == 0 {
+	if p.tokens, err = r.planTokens(ctx, cl, p.agent); err != nil {
 		return p, err
+	}
+	if r.found && !isNew(p.agent) && p.count() > 0 {
+		return p, errClusterRuns
+	}
+	p.keepsVersions = r.rebuilds(p.agent) && p.agent.KeepsVersions
+	if len(p.changed) == 0 {
+		return p, nil
 	}
 	readers, err := cl.KVReaders(ctx, api.KVReadersRequest{})
 	p.handlers, p.unknown = handlerRows(readers.Readers, p.changed), readers.Unknown
 	return p, err
 }
 
-const foundingRisk = "If other hosts still run the cluster and are only unreachable, the backup overwrites their values and newer tokens when they meet.\n"
+// isNew reports whether the store of an agent has nothing but what an interrupted restore has left.
+func isNew(agent api.BackupResponse) bool { return agent.Blank || agent.Waiting }
+
+// isForeign reports whether the operator restores into another cluster than that of the backup.
+func (r *restore) isForeign(agent api.BackupResponse) bool {
+	return r.otherCluster && !slices.Contains(agent.Stores, r.file.Store)
+}
+
+func (r *restore) rebuilds(agent api.BackupResponse) bool { return isNew(agent) && !r.isForeign(agent) }
+
+const foundingRisk = "If other hosts still run the cluster and are only unreachable, this host joins them when they meet, and what you write here " +
+	"replaces their values.\nTo test a backup, use 'gossip init test' and 'gossip restore -other-cluster' instead.\n"
+
+// A cluster contacts the addresses of its former members, so it can reach a new agent before the restore.
+var errClusterRuns = errors.New("the cluster is not lost: this agent is its member, and has entries that differ from the backup; " +
+	"to replace them, run 'gossip restore' without -found")
 
 var errPartialFounding = errors.New("a cluster can only be founded with the whole backup; remove -key and -key-prefix")
 
@@ -162,6 +186,9 @@ func (r *restore) review(p restorePlan) error {
 		return err
 	}
 	r.warnAbout(p.tokens.warnings)
+	if r.rebuilds(p.agent) && !p.keepsVersions {
+		r.warnf("this agent is too old to keep the versions of the backup; if old hosts return, the backup overwrites their newer values")
+	}
 	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil || !*r.check {
 		return err
 	}

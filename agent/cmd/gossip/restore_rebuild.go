@@ -75,6 +75,8 @@ func (r *restore) rebuild(ctx context.Context) error {
 	switch {
 	case opts.DNS && opts.NoStart:
 		return usagef("-dns needs a running agent, so it does not work with -no-start")
+	case r.otherCluster:
+		return failed(nothingRestored, errors.New("-other-cluster needs a cluster, and this host has no agent; run 'gossip init NAME' first"))
 	case len(f.Keys) == 0:
 		return failed(nothingRestored, errors.New("no agent runs on this host, and only an encrypted cluster can be set up from its backup; "+
 			"start the new agents with their former settings, and run the command again"))
@@ -112,7 +114,10 @@ func (r *restore) rebuild(ctx context.Context) error {
 		}
 	}
 	r.yes, r.found, r.rebuilt = true, true, true
-	if err := withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) }); err != nil {
+	switch err := withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) }); {
+	case errors.Is(err, errClusterRuns):
+		return fmt.Errorf("%w; to remove this host, run 'gossip leave'", err)
+	case err != nil:
 		return fmt.Errorf("%w. This host is set up; to continue, run 'gossip restore -found FILE'", err)
 	}
 	if opts.DNS {

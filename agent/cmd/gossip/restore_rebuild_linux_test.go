@@ -68,10 +68,11 @@ func TestBackupAndRestore(t *testing.T) {
 	_, section, _ := strings.Cut(string(guide), "\n## Backup and restore\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?s)```sh\n *(?:sudo )?(.*?)\n? *```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 2 {
-		t.Fatalf("the section has %d blocks of commands, want: back up, restore", len(blocks))
+	if len(blocks) != 3 {
+		t.Fatalf("the section has %d blocks of commands, want: back up, test, restore", len(blocks))
 	}
-	save, restore, dir := blocks[0][1], blocks[1][1], t.TempDir()
+	save, restore, dir := blocks[0][1], blocks[2][1], t.TempDir()
+	initTest, restoreTest, _ := strings.Cut(blocks[1][1], "\nsudo ")
 	on := func(h *setUpHost, script string, code int, want string) string {
 		t.Helper()
 		r := runProgram(t, "sh", "-ec", `cd "$0"; export GOSSIP_RPC_ADDR="$1"`+"\n"+script, dir, h.rpc)
@@ -91,6 +92,14 @@ func TestBackupAndRestore(t *testing.T) {
 	want := randomEntries(t, cl, 1, 30<<20+200_000, anySize)
 	fillStore(t, cl, want)
 	on(old, "gossip backup full", 0, "") // reading it takes seconds, so the steps without entries use the first file
+
+	spare := newSetUpHost(t, "spare", loopback.Addr(t))
+	on(spare, restoreTest+" -yes"+spare.options(), 1, "run 'gossip init NAME' first")
+	on(spare, initTest+spare.options(), 0, "")
+	spare.boot(t, ready)
+	on(spare, "echo y | "+restoreTest, 0, "it is of another cluster")
+	on(spare, "gossip members -token-file token", 1, "token")
+	spare.stop(t, syscall.SIGKILL)
 
 	// Neither a cluster that runs nor an agent that is stopped leads to a second cluster.
 	first := newSetUpHost(t, "first", loopback.Addr(t))

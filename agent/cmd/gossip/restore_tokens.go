@@ -30,13 +30,18 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 	if !r.selection.Has(kv.TokenPrefix) {
 		return p, nil
 	}
+	if r.isForeign(agent) && r.selection.All() && !r.fileTokens { // the clients of production would get access
+		for _, name := range access.RecordNames(slices.Concat(r.file.Tokens, r.file.FileTokens)) {
+			p.rows = append(p.rows, []string{"skipped", clean(name), "it is of another cluster; -key-prefix " + kv.TokenPrefix + " restores the tokens"})
+		}
+		return p, nil
+	}
 	present, err := cl.TokenExport(ctx, api.TokenExportRequest{Stale: agent.Waiting})
 	if err != nil {
 		return p, err
 	}
-	isNew := agent.Blank || agent.Waiting
 	missing := without(r.file.FileTokens, agent.FileTokens, present)
-	if p.records = r.file.Tokens; r.fileTokens || isNew && agent.TokensFile == "" {
+	if p.records = r.file.Tokens; r.fileTokens || isNew(agent) && agent.TokensFile == "" {
 		p.records = slices.Concat(p.records, missing)
 	}
 	resp, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: p.records, DryRun: true})

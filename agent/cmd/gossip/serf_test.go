@@ -159,15 +159,15 @@ func stable(text string) []string {
 // place of text, and which key is the primary one.
 var intended = strings.NewReplacer(`: null`, `: []`, `"`, ``, `  primary`, ``)
 
-// keyringWarning is printed before the keys of Serf members are changed.
-var keyringWarning = regexp.MustCompile(`^Warning: Serf members do not report whether they have a keyring file\..*\n`)
+// warnings are printed before the keys of Serf members are changed, and by force-leave of a live member.
+var warnings = regexp.MustCompile(`^Warning: (Serf members do not report whether they have a keyring file\.|"\w+" is alive, so it will rejoin).*\n`)
 
 // additions are the version in 'members -detailed', and the reasons of 'query'.
 var additions = regexp.MustCompile(`(?m) +Agent: \S+$|^No response from .*\n`)
 
 // compare returns how the output of gossip differs from that of Serf; "" if it does not.
 func compare(theirs, ours ran) string {
-	ours.stderr = keyringWarning.ReplaceAllString(ours.stderr, "")
+	ours.stderr = warnings.ReplaceAllString(ours.stderr, "")
 	ours.stdout, ours.stderr = additions.ReplaceAllString(ours.stdout, ""), additions.ReplaceAllString(ours.stderr, "")
 	if ours.code != theirs.code {
 		return fmt.Sprintf("exit code %d, Serf %d\nours: %+v\nSerf: %+v", ours.code, theirs.code, ours, theirs)

@@ -30,7 +30,9 @@ With -tokens-file, they change that file instead, and need no agent.`,
 func tokenListCommand() *command {
 	return &command{
 		name: "token ls", args: onlyOptions, synopsis: "List tokens with their levels and limits",
-		help: "List the tokens of the cluster, and those in the tokens_file of the agent, with their levels, expiry and scope.",
+		help: `List the tokens of the cluster, and those in the tokens_file of the agent, with their levels, expiry
+and scope. On a terminal and in JSON, also show when a token of the cluster was created, and on which
+member.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			o := c.tokenFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -40,18 +42,26 @@ func tokenListCommand() *command {
 				}, func(cl *client.Client) (any, string, error) {
 					resp, err := cl.TokenList(ctx)
 					c.warnAbout(resp.Warnings)
-					rows := slices.Concat(tokenRows(resp.Cluster, "cluster"), tokenRows(resp.File, "file"))
-					return resp, c.tokenTable(rows, "NAME", "LEVEL", "SOURCE", "EXPIRES", "SCOPE"), err
+					rows := slices.Concat(c.tokenRows(resp.Cluster, "cluster"), c.tokenRows(resp.File, "file"))
+					return resp, c.tokenTable(rows, "NAME", "LEVEL", "SOURCE", "CREATED", "CREATED BY", "EXPIRES", "SCOPE"), err
 				})
 			}
 		},
 	}
 }
 
-func tokenRows(tokens []api.Token, source string) (rows [][]string) {
+func (c *cli) tokenRows(tokens []api.Token, source string) (rows [][]string) {
 	for _, described := range tokens {
 		t, _ := access.Described(described) // a level of a later release is shown as text
-		rows = append(rows, []string{clean(t.Name), clean(described.Level), source, expiryText(t), cmp.Or(t.Scope.String(), "all")})
+		row := []string{clean(t.Name), clean(described.Level), source}
+		switch {
+		case !c.terminal: // scripts count the columns
+		case described.Created.IsZero():
+			row = append(row, "-", "-")
+		default:
+			row = append(row, described.Created.UTC().Format(time.RFC3339), clean(described.CreatedBy))
+		}
+		rows = append(rows, append(row, expiryText(t), cmp.Or(t.Scope.String(), "all")))
 	}
 	return rows
 }

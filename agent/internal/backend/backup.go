@@ -22,7 +22,7 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	persistent, _ := cfg.Entries.Saved()
 	resp := api.BackupResponse{
 		Node: cfg.Self, Cluster: cfg.ClusterName, Keys: cfg.Cluster.Keys().Own(), Blank: store.Blank(), Volatile: !persistent,
-		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.Entries.Unfounded(),
+		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.Entries.Unfounded(), KeepsVersions: true,
 	}
 	for _, id := range store.IDs() {
 		resp.Stores = append(resp.Stores, id.Name)
@@ -32,4 +32,27 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 		resp.TokensFileError = err.Error()
 	}
 	return resp, s.changed("secrets-read", nil)
+}
+
+// KVRestore adds the entries, protections and tokens of a backup with their versions.
+func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp api.KVRestoreResponse, err error) {
+	for _, kind := range []access.Kind{access.Store, access.Tokens} {
+		if err := s.allow(access.Change, kind, ""); err != nil {
+			return resp, err
+		}
+	}
+	if len(req.Entries) == 0 {
+		return resp, nil
+	}
+	keys, writes := make([]string, len(req.Entries)), make([]api.KVWrite, len(req.Entries))
+	for i, e := range req.Entries {
+		keys[i], writes[i] = e.Key, api.KVWrite{Key: e.Key, Value: e.Value}
+		if err := s.askOwners(writes[i]); err != nil {
+			return resp, err
+		}
+	}
+	resp, err = s.b.cfg.Entries.Restore(ctx, req)
+	s.b.awaitOwners(writes)
+	s.b.tokens.catchUp()
+	return resp, s.changed("kv-restore", err, keys...)
 }

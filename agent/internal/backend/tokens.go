@@ -108,6 +108,11 @@ func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.Toke
 		resp.Warnings = append(resp.Warnings, err.Error())
 	}
 	resp.Cluster, resp.File = access.Describe(s.b.tokens.latest().List()), access.Describe(file)
+	for i, t := range resp.Cluster {
+		if e := s.b.cfg.Entries.Get(kv.TokenPrefix + t.Name); e != nil { // only a revocation replaces it
+			resp.Cluster[i].Created, resp.Cluster[i].CreatedBy = e.Version.Time().Truncate(time.Second), e.Writer
+		}
+	}
 	if len(resp.Cluster) > 0 && !s.b.credentials.Load().ClusterTokens {
 		resp.Warnings = append(resp.Warnings, ignoredTokensWarning([]string{s.b.cfg.Self}))
 	}

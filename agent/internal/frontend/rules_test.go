@@ -163,6 +163,7 @@ var rpcRules = map[string]rule{
 	api.CommandClusterMerge: {access: whole, request: always(api.ClusterRequest{Check: true})},
 	api.CommandKVFreeze:     {access: whole, request: always(api.KVFreezeRequest{Frozen: true})},
 	api.CommandKVReaders:    {access: whole, request: always(api.KVReadersRequest{})},
+	api.CommandKVRestore:    {access: whole, request: always(api.KVRestoreRequest{})},
 	api.CommandBackup:       {access: whole, request: always(api.BackupRequest{})},
 	api.CommandUndamp:       {access: whole, request: always(api.UndampRequest{})},
 

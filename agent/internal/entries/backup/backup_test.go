@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -68,10 +69,50 @@ func TestEveryCutAndEditIsRefused(t *testing.T) {
 		edited := bytes.Clone(text)
 		edited[i] ^= 1
 		for _, bad := range [][]byte{text[:i], edited, append(bytes.Clone(text), text[:i+1]...)} {
-			if _, err := Parse(bad); err == nil || strings.Contains(err.Error(), "AQEB") {
+			// The last character of base64 can have bits without a meaning.
+			if f, err := Parse(bad); err == nil && (len(bad) != len(text) || text[i+1] != '=' || !reflect.DeepEqual(f, sample())) ||
+				strings.Contains(fmt.Sprint(err), "AQEB") {
 				t.Fatalf("%v for:\n%s", err, bad)
 			}
 		}
+	}
+}
+
+// jq and editors change the white space, the order of fields and the escapes.
+func TestFormattedAgain(t *testing.T) {
+	t.Parallel()
+	later := sample()
+	later.Entries[1].Key, later.Versions = "a<&>ü", map[string]string{"a<&>ü": "9 7 8 web 1"}
+	for _, want := range []*File{sample(), later} {
+		text, err := want.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var content any
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		if err := decoder.Decode(&content); err != nil {
+			t.Fatal(err)
+		}
+		for _, indent := range []string{"", "\t"} {
+			var out bytes.Buffer
+			encoder := json.NewEncoder(&out)
+			encoder.SetEscapeHTML(false)
+			encoder.SetIndent("", indent)
+			if err := encoder.Encode(content); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := Parse(out.Bytes()); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v, %v for:\n%s", got, err, &out)
+			}
+			rounded := strings.Replace(out.String(), "18446744073709551615", "18446744073709550000", 1)
+			if _, err := Parse([]byte(rounded)); !strings.Contains(fmt.Sprint(err), "checksum") {
+				t.Errorf("with rounded flags: %v", err)
+			}
+		}
+	}
+	if _, err := Parse([]byte(`{"format":2,"type":"gossip backup"}`)); !errors.As(err, new(*format.NewerError)) {
+		t.Errorf("a later version: %v", err)
 	}
 }
 

@@ -35,19 +35,25 @@ type File struct {
 	// Tokens has api.TokenExportResponse.Records, and FileTokens the lines of the agent's tokens_file.
 	Tokens     []string `json:"tokens,omitempty"`
 	FileTokens []string `json:"tokens_file,omitempty"`
+	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Release 0.4.0 neither
+	// writes nor reads it.
+	Versions map[string]string `json:"versions,omitempty"`
 	// Entries are as in package export.
 	Entries []api.Entry `json:"-"`
 }
 
 // The first line has the version, and the last one the checksum of all lines before it. So the version
 // of a later file can be read whatever follows, and a file that was cut has no checksum.
+// A file that a program has formatted again is valid if its content gives the same lines.
 const (
 	version   = 1
 	firstLine = `{"type": "gossip backup", "format": %d,`
-	lastLine  = `"sha256": "%x"}`
+	lastLine  = `"sha256": "%s"}`
 )
 
 var versionLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\{"type": "gossip backup", "format": (\d{1,9})\b`) })
+
+func checksum(lines []byte) string { return fmt.Sprintf("%x", sha256.Sum256(lines)) }
 
 // Encode returns the text of the file, which is JSON.
 func (f *File) Encode() ([]byte, error) {
@@ -56,47 +62,74 @@ func (f *File) Encode() ([]byte, error) {
 		return nil, err
 	}
 	var text bytes.Buffer
-	fmt.Fprintf(&text, firstLine+"\n  %s,\n  \"entries\": ", version, bytes.Trim(fields, "{}\n "))
+	fmt.Fprintf(&text, firstLine+"\n  %s,\n  \"entries\": ", version, bytes.TrimSpace(fields[1:len(fields)-1]))
 	if err := export.Write(&text, slices.Values(f.Entries)); err != nil {
 		return nil, err
 	}
 	text.WriteString(",\n")
-	return fmt.Appendf(text.Bytes(), lastLine+"\n", sha256.Sum256(text.Bytes())), nil
+	return fmt.Appendf(text.Bytes(), lastLine+"\n", checksum(text.Bytes())), nil
 }
 
 // Parse reads a backup. The text comes from package textfile. Errors have no part of it but keys of
 // entries. That for a later version is a *format.NewerError.
 func Parse(text []byte) (*File, error) {
 	text = bytes.TrimSpace(text)
-	first := versionLine().FindSubmatch(text)
-	switch {
-	case len(text) == 0:
-		return nil, errors.New("the file is empty")
-	case text[0] == '[':
-		return nil, errors.New("the file is not from 'gossip backup'; for the output of 'kv export', use 'gossip kv import'")
-	case first == nil:
-		return nil, errors.New("the file is not from 'gossip backup', or its first line was changed")
+	found, err := versionOf(text)
+	if err == nil {
+		err = format.Check("the backup", found, version)
 	}
-	found, _ := strconv.Atoi(string(first[1])) // only digits
-	if err := format.Check("the backup", found, version); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	end := bytes.LastIndexByte(text, '\n') + 1
-	if string(text[end:]) != fmt.Sprintf(lastLine, sha256.Sum256(text[:end])) {
+	f, sum, err := decode(text)
+	if string(text[end:]) == fmt.Sprintf(lastLine, checksum(text[:end])) { // it may have fields of a later release
+		return f, err
+	}
+	if err != nil || found != version || !f.hasChecksum(sum) {
 		return nil, errors.New("the backup does not match its checksum: it was cut, edited or damaged; use another copy")
 	}
+	return f, nil
+}
+
+func versionOf(text []byte) (int, error) {
+	if first := versionLine().FindSubmatch(text); first != nil {
+		return strconv.Atoi(string(first[1]))
+	}
+	var head struct {
+		Type   string `json:"type"`
+		Format int    `json:"format"`
+	}
+	switch {
+	case len(text) == 0:
+		return 0, errors.New("the file is empty")
+	case text[0] == '[':
+		return 0, errors.New("the file is not from 'gossip backup'; for the output of 'kv export', use 'gossip kv import'")
+	case json.Unmarshal(text, &head) != nil || head.Type != "gossip backup":
+		return 0, errors.New("the file is not from 'gossip backup', or it was cut or edited")
+	}
+	return head.Format, nil
+}
+
+// decode returns the content of a file, and the checksum that it states.
+func decode(text []byte) (_ *File, sum string, err error) {
 	var whole struct {
 		File
 		Entries json.RawMessage `json:"entries"`
+		Sum     string          `json:"sha256"`
 	}
 	if json.Unmarshal(text, &whole) != nil { // its error can quote a secret
-		return nil, errors.New("the backup has a correct checksum, but invalid fields")
+		return nil, "", errors.New("the backup has a correct checksum, but invalid fields")
 	}
-	var err error
 	if whole.File.Entries, err = export.Parse(whole.Entries); err != nil {
-		return nil, fmt.Errorf("the entries of the backup: %w", err)
+		return nil, "", fmt.Errorf("the entries of the backup: %w", err)
 	}
-	return &whole.File, nil
+	return &whole.File, whole.Sum, nil
+}
+
+func (f *File) hasChecksum(sum string) bool {
+	text, err := f.Encode()
+	return err == nil && bytes.HasSuffix(text, fmt.Appendf(nil, lastLine+"\n", sum))
 }
 
 // Summary counts the content for messages.

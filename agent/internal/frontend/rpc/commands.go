@@ -67,6 +67,7 @@ type Backend interface {
 	KVHistory(context.Context, api.KVHistoryRequest) (api.KVHistoryResponse, error)
 	KVStatus(context.Context, api.KVStatusRequest) (api.KVStatusResponse, error)
 	KVReaders(context.Context, api.KVReadersRequest) (api.KVReadersResponse, error)
+	KVRestore(context.Context, api.KVRestoreRequest) (api.KVRestoreResponse, error)
 	Backup(context.Context, api.BackupRequest) (api.BackupResponse, error)
 	KVFreeze(context.Context, api.KVFreezeRequest) (api.Done, error)
 	Invite(context.Context, api.InviteRequest) (api.InviteResponse, error)
@@ -143,6 +144,7 @@ var commands = map[string]command{
 	api.CommandKVHistory:     call(Backend.KVHistory),
 	api.CommandKVStatus:      call(Backend.KVStatus),
 	api.CommandKVReaders:     call(Backend.KVReaders),
+	api.CommandKVRestore:     call(Backend.KVRestore),
 	api.CommandBackup:        call(Backend.Backup),
 	api.CommandKVFreeze:      call(Backend.KVFreeze),
 	api.CommandInvite:        call(Backend.Invite),
