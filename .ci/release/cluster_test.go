@@ -55,8 +55,8 @@ func (c *cluster) operations() {
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
 		{"rollouts", c.rollouts}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
-		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"move", c.move},
-		{"unreadable secrets", c.unreadableSecrets}, {"shut out", c.shutOut}, {"purge", c.purge}, {"restore", c.restore},
+		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"unreadable secrets", c.unreadableSecrets},
+		{"shut out", c.shutOut}, {"move", c.move}, {"purge", c.purge}, {"restore", c.restore},
 	} {
 		start := time.Now()
 		step.run()
