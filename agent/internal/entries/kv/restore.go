@@ -44,7 +44,7 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 
 func checkRestored(now time.Time, e *Entry) error {
 	switch {
-	case !Imported(e.Key) && KindOf(e.Key).Prefix != TokenPrefix:
+	case !Imported(e.Key) && !KindOf(e.Key).Secret: // a backup also has the tokens
 		return checkUserKey(e.Key)
 	case len(e.Value) > MaxValue:
 		return fmt.Errorf("%q: %w", e.Key, ErrValueSize)
