@@ -30,7 +30,9 @@ const (
 	breaksInUse flaw = "breaks at its first request"
 	breaksNext  flaw = "breaks on a host when the next one starts it"
 	failsHalf   flaw = "passes its checks and fails half of the requests"
-	outdated    flaw = "passes its checks and fails all requests"
+	dropsPosts  flaw = "passes its checks and closes the connection at each seventh request"
+	failsAll    flaw = "passes its checks and fails all requests"
+	outdated    flaw = "is outdated: it passes its checks and fails all requests"
 )
 
 // release is a version of the web server.
@@ -39,6 +41,7 @@ type release struct {
 	flaw     flaw
 	worksOn  *host // in spite of its flaw
 	download time.Duration
+	warmUp   time.Duration // after its start, it fails checks and requests for this time
 }
 
 // apps are the web servers of a fleet with deploys. They run in the process of the drill, which
@@ -61,6 +64,9 @@ type app struct {
 	release  *release
 	flaw     flaw // of the release on this host
 	broken   bool
+	warm     time.Time // the end of the warm-up
+	blip     bool      // the next run of the check of web fails
+	diskFull bool      // downloads fail
 	server   *http.Server
 	starts   int
 	requests int
@@ -150,10 +156,13 @@ func (d *drill) bootApp(h *host) {
 	})
 	for path, action := range map[string]func(*app, *release){"/download/": d.download, "/restart/": d.restartApp} {
 		mux.HandleFunc(path+"{release}", func(w http.ResponseWriter, req *http.Request) {
-			if r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] }); r != nil {
-				action(a, r)
-			} else {
+			switch r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] }); {
+			case r == nil:
 				http.NotFound(w, req)
+			case locked(d, func() bool { return a.diskFull }):
+				w.WriteHeader(http.StatusInsufficientStorage)
+			default:
+				action(a, r)
 			}
 		})
 	}
@@ -207,9 +216,9 @@ func (d *drill) startApp(a *app, r *release) {
 	defer d.apps.Unlock()
 	a.starts++
 	a.release, a.flaw = r, r.flawOn(a.host)
-	a.broken = a.flaw == dead
+	a.broken, a.warm = a.flaw == dead, time.Now().Add(r.warmUp)
 	// A check that only warns leaves the instance in traffic, unless the failure is undone.
-	if a.flaw == failsHalf || a.broken && d.fleet.checkWarns && !d.fleet.undoes() {
+	if a.flaw == failsHalf || a.flaw == dropsPosts || a.flaw == failsAll || a.broken && d.fleet.checkWarns && !d.fleet.undoes() {
 		d.oracle.ReleaseBroke(a.host.id, time.Now())
 	}
 	if start := a.starts; a.flaw == breaksLater {
@@ -223,7 +232,8 @@ func (d *drill) startApp(a *app, r *release) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/health", d.check(func() int {
-		healthy := !a.broken && !d.apps.dbDown
+		healthy := d.works(a) && !a.blip
+		a.blip = false
 		if !healthy && d.fleet.checkWarns {
 			return http.StatusTooManyRequests
 		}
@@ -234,6 +244,9 @@ func (d *drill) startApp(a *app, r *release) {
 		if !locked(d, func() bool { return d.accepts(a) }) {
 			http.Error(w, a.host.id, http.StatusInternalServerError)
 			return
+		}
+		if locked(d, func() bool { return a.flaw == dropsPosts && a.requests%7 == 0 }) {
+			panic(http.ErrAbortHandler)
 		}
 		seconds, _ := strconv.Atoi(req.PathValue("seconds"))
 		time.Sleep(time.Duration(seconds) * time.Second)
@@ -247,8 +260,11 @@ func (d *drill) accepts(a *app) bool {
 	if a.requests++; a.flaw == breaksInUse {
 		d.breakApp(a)
 	}
-	return !a.broken && !d.apps.dbDown && a.flaw != outdated && (a.flaw != failsHalf || a.requests%2 == 0)
+	return d.works(a) && a.flaw != outdated && a.flaw != failsAll && (a.flaw != failsHalf || a.requests%2 == 0)
 }
+
+// works reports whether a web server passes its check. The caller holds d.apps.
+func (d *drill) works(a *app) bool { return !a.broken && !d.apps.dbDown && time.Now().After(a.warm) }
 
 // breakApp lets a web server fail until it restarts. The caller holds d.apps.
 func (d *drill) breakApp(a *app) {

@@ -213,7 +213,11 @@ func (d *drill) startRequests(ns *namespace) {
 	case d.fleet.way == "":
 		user(requestInterval, ns.client(), http.MethodGet, "/")
 	case d.fleet.busy:
-		user(busyInterval, ns.client(), http.MethodPost, "/work/0")
+		client := ns.client()
+		client.Transport = &http.Transport{DialContext: ns.dial, DisableKeepAlives: !d.fleet.keepAlive}
+		user(busyInterval, client, http.MethodPost, "/work/0")
+	case d.fleet.quiet:
+		user(time.Second, ns.client(), http.MethodPost, "/work/0")
 	default:
 		user(requestInterval, ns.client(), http.MethodPost, "/work/2")
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -29,9 +30,11 @@ type deployer struct {
 	operator           *host    // runs the commands, and its agent drives the rollouts
 	original, outdated *release // what hosts boot with; and the release before it
 	options            []option
-	forced             bool   // service update gets -force
-	healthyFor         string // of rolling-deploy
-	reach              int    // for the oracle, if it is not the first wave of a bad release
+	forced             bool    // service update gets -force
+	healthyFor         string  // of rolling-deploy
+	reach              int     // for the oracle, if it is not the first wave of a bad release
+	unselected         []*host // for the oracle
+	printed            string  // by the last command
 
 	terraform *harness.Terraform
 	resource  string // the name of the gossip_entry
@@ -44,6 +47,8 @@ type deployer struct {
 func (d *drill) selection() []option {
 	options := []option{simpleOption("service", "web")}
 	switch {
+	case d.fleet.way == byDeploy:
+		options = nil
 	case d.fleet.green:
 		options = append(options, option{"-service-tag=blue", `service_tags = ["blue"]`})
 	case d.fleet.standby:
@@ -67,6 +72,10 @@ func (d *drill) announce(r *release) {
 	if d.fleet.staging {
 		deploy.Unselected = []string{d.hosts[2].id}
 	}
+	for _, h := range d.unselected {
+		deploy.Unselected = append(deploy.Unselected, h.id)
+	}
+	deploy.Complete = d.fleet.way == byDeploy
 	d.oracle.Deploying(deploy)
 }
 
@@ -85,7 +94,20 @@ func (d *drill) begin(r *release, flags ...string) *harness.Process {
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		flags = append(flags, o.flag)
 	}
-	return d.background(d.operator, append([]string{"rollout", "start", releaseKey, r.name}, flags...)...)
+	command := []string{"rollout", "start", d.fleet.key(), r.name}
+	if d.fleet.way == byDeploy {
+		command = []string{"deploy", "web", r.name}
+	}
+	return d.background(d.operator, append(command, flags...)...)
+}
+
+// undo returns to the release before the last deploy.
+func (d *drill) undo(r *release) {
+	command := []string{"rollout", "undo", d.fleet.key()}
+	if d.announce(r); d.fleet.way == byDeploy {
+		command = []string{"deploy", "web", "-undo"}
+	}
+	d.conclude(d.background(d.operator, command...))
 }
 
 // deploy deploys a release in the way of the fleet, and reports whether that has succeeded.
@@ -119,7 +141,26 @@ func (d *drill) wait(p *harness.Process) int {
 		return strings.TrimSpace(line) == "" || strings.Contains(line, ": Still ")
 	})
 	d.step(nil, "# exit code %d:\n%s", p.Code(), harness.LastLines(strings.Join(lines, "\n"), 14))
+	d.printed = p.Log()
 	return p.Code()
+}
+
+// requireFailure waits for a command that must not report success.
+func (d *drill) requireFailure(p *harness.Process, why string) {
+	if d.wait(p) == 0 {
+		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: "the command", Text: "reports success although " + why})
+	}
+}
+
+var resumeAdvice = regexp.MustCompile(`gossip (rollout resume [^'"\s]+)`)
+
+// approval returns the arguments that the last command has printed for an approval.
+func (d *drill) approval() []string {
+	advice := resumeAdvice.FindStringSubmatch(d.printed)
+	if advice == nil {
+		d.stuck(d.operator, "has a deploy that waits for approval, and names no command")
+	}
+	return strings.Fields(advice[1])
 }
 
 // conclude shows the oracle the result of a command, and reports whether it has succeeded.
@@ -137,7 +178,7 @@ type rolloutStatus struct {
 }
 
 func (d *drill) status() (s rolloutStatus) {
-	status, body, err := d.operator.ns.get(httpAddr, "/v1/gossip/rollouts/status?key="+releaseKey)
+	status, body, err := d.operator.ns.get(httpAddr, "/v1/gossip/rollouts/status?key="+d.fleet.key())
 	if err == nil && status == http.StatusOK {
 		d.must(json.Unmarshal([]byte(body), &s))
 	} else if status != http.StatusNotFound {
@@ -173,7 +214,7 @@ func (d *drill) withStatus(r oracle.Report) oracle.Report {
 // abort aborts the rollout. Exit code 0 means that all hosts have returned.
 func (d *drill) abort() {
 	d.oracle.Obstacle("")
-	p := d.background(d.operator, "rollout", "abort", releaseKey)
+	p := d.background(d.operator, "rollout", "abort", d.fleet.key())
 	code := d.wait(p)
 	report := d.withStatus(oracle.Report{Output: p.Log()})
 	if code == 0 {
@@ -190,10 +231,10 @@ func (d *drill) resume(r *release) bool {
 		return d.deploy(r)
 	}
 	d.announce(r)
-	if !d.conclude(d.background(d.operator, "rollout", "resume", releaseKey)) {
+	if !d.conclude(d.background(d.operator, "rollout", "resume", d.fleet.key())) {
 		return false
 	}
-	return d.fleet.way == byRollout || d.deploy(r) // Terraform accepts the result
+	return d.fleet.way != byEntry || d.deploy(r) // Terraform accepts the result
 }
 
 // until waits for a moment in a deploy.
@@ -247,13 +288,13 @@ func (d *drill) terraformConfig(r *release) string {
 		}
 		return config + "}\n"
 	}
-	config := fmt.Sprintf("resource \"gossip_entry\" %q {\n  key = %q\n  value = %q\n%s  rollout {\n", d.resource, releaseKey, r.name, d.arguments)
+	config := fmt.Sprintf("resource \"gossip_entry\" %q {\n  key = %q\n  value = %q\n%s  rollout {\n", d.resource, d.fleet.key(), r.name, d.arguments)
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		config += "    " + o.argument + "\n"
 	}
 	config += "  }\n}\n" + d.blocks
 	if !d.imported && !d.fleet.noKey {
-		config += fmt.Sprintf("import {\n  to = gossip_entry.%s\n  id = %q\n}\n", d.resource, releaseKey)
+		config += fmt.Sprintf("import {\n  to = gossip_entry.%s\n  id = %q\n}\n", d.resource, d.fleet.key())
 	}
 	return config
 }

@@ -1,30 +1,32 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gossip/gossip/examples/drill/oracle"
 )
 
-const releaseKey = "release/web"
-
 // way is a supported way to deploy.
 type way string
 
 const (
+	byDeploy  way = "gossip deploy"
 	byRollout way = "rollout"
 	byUpdate  way = "service update"
 	byEntry   way = "gossip_entry"
 	byModule  way = "rolling-deploy"
 )
 
-func (w way) usesKey() bool       { return w == byRollout || w == byEntry }
+func (w way) usesKey() bool       { return w == byDeploy || w == byRollout || w == byEntry }
 func (w way) usesTerraform() bool { return w == byEntry || w == byModule }
 
 // deployFleet is the untidiness that matters to deploys. It is empty in other drills.
@@ -50,6 +52,9 @@ type deployFleet struct {
 	sticky      bool
 	longRequest time.Duration
 	busy        bool // enough requests to judge the errors of one host
+	quiet       bool // enough only to judge all hosts together
+	keepAlive   bool // clients keep their connections
+	thresholds  bool // the check of web is critical only after three failures
 	failover    bool // to a second site
 }
 
@@ -66,6 +71,8 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 	}
 	if seed-1 < uint64(len(ways)) {
 		f.way = ways[seed-1]
+	} else if newRandom(spec{procedure: "way", seed: seed}).IntN(2) == 0 && slices.Contains(ways, byDeploy) { // the recommended way gets most seeds
+		f.way = byDeploy
 	}
 	f.webs = pick(r, 2, 3, 3, 4)
 	if f.way == byModule {
@@ -79,12 +86,24 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 
 // reconcile removes traits that contradict others.
 func (f *fleet) reconcile() {
+	if f.way == byDeploy { // as gossip service init leaves a host
+		invited(f)
+		f.autoscaling, f.noHandler, f.nested, f.green, f.newID = true, false, false, false, false
+	}
 	f.nginx = f.nginx && !f.sticky && !f.busy
 	f.green = f.green && !f.newID
 	f.nested = f.nested && f.way.usesKey() && !f.newID
 	f.noHandler = f.noHandler && f.way.usesKey()
 	f.protected = f.protected && f.way.usesKey() && !f.noKey
 	f.sudo = f.sudo && f.way != byUpdate
+}
+
+// key returns the key that has the release.
+func (f deployFleet) key() string {
+	if f.way == byDeploy {
+		return "deploy/web/release"
+	}
+	return "release/web"
 }
 
 // undoes reports whether a failed deploy is expected to roll back by itself.
@@ -98,6 +117,7 @@ func (f deployFleet) traits() []trait {
 		{f.checkWarns, "a check whose failure is a warning"}, {f.interval > 0, "checks every " + f.interval.String()},
 		{f.slowHandler, "slow handlers"}, {f.noHandler, "a host without a handler"}, {f.sudo, "sudo"},
 		{f.stubborn, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
+		{f.quiet, "one request a second"}, {f.keepAlive, "kept connections"}, {f.thresholds, "failures_before_critical = 3"},
 		{f.staging, "a host of another role"}, {f.sticky, "sticky sessions"},
 		{f.longRequest > 0, "requests of " + f.longRequest.String()}, {f.failover, "a failover rule"},
 	}
@@ -111,6 +131,13 @@ curl -sf http://` + managerAddr + `/restart/$1
 `
 	entryScript = `[ "$GOSSIP_ENTRY_DELETED" = false ] || exec curl -sf http://` + managerAddr + `/deleted
 INSTALL "$(cat)"
+`
+	// As the handler of gossip service init, this one skips the release that it has last installed.
+	deployScript = `[ "$GOSSIP_ENTRY_DELETED" = false ] || exit 0
+release=$(cat)
+[ "$release" != "$(cat DIR/RELEASE 2>/dev/null)" ] || exit 0
+rm -f DIR/RELEASE
+INSTALL "$release" && echo "$release" >DIR/RELEASE
 `
 	eventScript = `read -r release wave || [ -n "$release" ] || exit 1
 [ "$wave" = "wave=$SERF_TAG_WAVE" ] || exit 0
@@ -138,7 +165,7 @@ func (d *drill) prepareDeploys() {
 	d.apps.releases = map[string]*release{}
 	d.outdated = d.newRelease(outdated)
 	d.original = d.newRelease(sound)
-	d.oracle.Manages(oracle.Key{Name: releaseKey, Protected: d.fleet.protected, Missing: d.fleet.noKey}, d.original.name)
+	d.oracle.Manages(oracle.Key{Name: d.fleet.key(), Protected: d.fleet.protected, Missing: d.fleet.noKey}, d.original.name)
 	script := installScript
 	if d.fleet.stubborn {
 		script = "trap '' TERM\n" + script
@@ -188,6 +215,8 @@ func (d *drill) writeHandler(h *host) string {
 	}
 	if d.fleet.way == byModule {
 		script = eventScript
+	} else if d.fleet.way == byDeploy {
+		script = deployScript
 	}
 	// While the fleet is set up, there is no traffic to protect.
 	if d.fleet.way == byModule || d.fleet.nested && d.balancer.proxy != nil {
@@ -215,6 +244,9 @@ func (d *drill) webService(h *host) map[string]any {
 	if d.fleet.checkWarns && !d.fleet.newID { // the network cannot register a script
 		delete(health, "http")
 		health["args"] = []string{"sh", "-c", "curl -sf http://" + webAddr + "/health || exit 1"}
+	}
+	if d.fleet.thresholds {
+		health["failures_before_critical"] = 3
 	}
 	return map[string]any{
 		"id": d.instanceID(h), "name": "web", "port": 8080, "tags": []string{"blue"},
@@ -262,7 +294,7 @@ func (d *drill) configureDeploys(h *host, config map[string]any) {
 	switch {
 	case !d.hasHandler(h):
 	case f.way.usesKey():
-		config["event_handlers"] = []string{handler, "entry:" + releaseKey + "=" + d.writeHandler(h)}
+		config["event_handlers"] = []string{handler, "entry:" + d.fleet.key() + "=" + d.writeHandler(h)}
 	case f.way == byModule:
 		config["event_handlers"] = []string{
 			handler, "user:deploy=" + d.writeHandler(h), "query:release=cat " + d.write(h.id+"/RELEASE", d.original.name),
@@ -286,7 +318,7 @@ func (d *drill) storeRelease() {
 		if d.fleet.protected && d.offers("-protect", "kv", "put") {
 			args = append(args, "-protect")
 		}
-		d.gossip(d.edge, append(args, releaseKey, d.original.name)...)
+		d.gossip(d.edge, append(args, d.fleet.key(), d.original.name)...)
 	}
 	if d.fleet.failover {
 		d.linkSite()
@@ -314,10 +346,31 @@ func (d *drill) goLive() {
 	}
 }
 
+// followRelease reads the key of the release with blocking queries, as consul-template does. They
+// wait for longer than a drill lasts, so a value that does not raise the index is missed.
+func (d *drill) followRelease(h *host) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	client, index := h.ns.client(), ""
+	client.Timeout = 0
+	stopAsking := every(requestInterval, func() {
+		url := "http://" + httpAddr + "/v1/kv/" + d.fleet.key() + "?raw&wait=10m&index=" + cmp.Or(index, "0")
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		d.must(err)
+		if resp, err := client.Do(req); err == nil {
+			defer resp.Body.Close()
+			if value, err := io.ReadAll(resp.Body); err == nil {
+				index = resp.Header.Get("X-Consul-Index")
+				d.oracle.Followed(h.id, string(value))
+			}
+		}
+	})
+	return func() { cancel(); stopAsking() }
+}
+
 // checkStored shows the oracle the key of the release on all hosts.
 func (d *drill) checkStored() {
 	for _, h := range d.members(d.prod) {
-		status, value, err := h.ns.get(httpAddr, "/v1/kv/"+releaseKey+"?raw")
+		status, value, err := h.ns.get(httpAddr, "/v1/kv/"+d.fleet.key()+"?raw")
 		if err != nil || status != http.StatusOK {
 			value = oracle.Deleted
 		}

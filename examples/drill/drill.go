@@ -62,6 +62,9 @@ func runInside(stage *harness.Stage, o options, s spec) {
 	d.resource, d.long = "release", s.watch >= longWatch
 	d.fleet = chooseFleet(d.random, p, s.seed)
 	d.fleet.invited = d.fleet.invited && d.offers("invite")
+	if d.fleet.way == byDeploy && !d.offers("-undo", "deploy") {
+		d.fleet.way = byRollout
+	}
 	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
 	var err error
 	d.network, err = newNetwork(stage)

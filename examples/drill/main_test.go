@@ -45,11 +45,14 @@ func TestPrintedSeedRepeatsTheFleet(t *testing.T) {
 }
 
 func TestMostFleetsAreInvited(t *testing.T) {
-	const seeds = 400
 	for _, p := range procedures {
-		invited := 0
-		for s := range (options{procedure: p.name, count: seeds, seed: 1}).specs() {
-			if chooseFleet(newRandom(s), p, s.seed).invited {
+		invited, seeds := 0, 0
+		for s := range (options{procedure: p.name, count: 1600, seed: 1}).specs() {
+			f := chooseFleet(newRandom(s), p, s.seed)
+			if f.way == byDeploy { // it always has an invitation
+				continue
+			}
+			if seeds++; f.invited {
 				invited++
 			}
 		}

@@ -18,8 +18,11 @@ type procedure struct {
 }
 
 var (
-	allWays     = []way{byRollout, byUpdate, byEntry, byModule}
-	byKey       = []way{byRollout, byEntry}
+	allWays     = []way{byRollout, byUpdate, byEntry, byModule, byDeploy}
+	byKey       = []way{byRollout, byEntry, byDeploy}
+	byStart     = []way{byRollout, byEntry} // with all options of a rollout
+	byCommands  = []way{byDeploy, byRollout}
+	onlyDeploy  = []way{byDeploy}
 	onlyRollout = []way{byRollout}
 )
 
@@ -55,10 +58,14 @@ var procedures = []procedure{
 
 	{"deploy-good", "deploy a good release", nil, deployGood, allWays},
 	{"deploy-sticky", "deploy a good release to hosts with sticky sessions", sticky, deployGood, allWays},
-	{"deploy-standby", "deploy to a primary and its standbys", withStandbys, deployStandby, byKey},
+	{"deploy-standby", "deploy to a primary and its standbys", withStandbys, deployStandby, byStart},
 	{"deploy-staging", "deploy beside a host of another role", both(threeWebs, withStaging), deployGood, []way{byModule}},
-	{"deploy-scale-out", "add a host with an old image during a deploy", forScalingOut, deployScaleOut, byKey},
+	{"deploy-scale-out", "add a host with an old image during a deploy", forScalingOut, deployScaleOut, []way{byDeploy, byRollout, byEntry}},
 	{"deploy-scale-in", "remove a host during a deploy", threeWebs, deployScaleIn, byKey},
+	{"deploy-maintenance", "deploy while a host with a full disk is in maintenance", threeWebs, deployInMaintenance, onlyDeploy},
+	{"deploy-absent", "deploy while a host is off", threeWebs, deployWhileOff, onlyDeploy},
+	{"deploy-blip", "fail one run of a check during a watch", forBlip, deployBlip, byCommands},
+	{"deploy-one-host", "try a release on one of the hosts", threeWebs, deployOneHost, byStart},
 	{"deploy-last-host", "drain the canary of two hosts", twoWebs, deployLastHost, byKey},
 	{"deploy-failover", "deploy with a failover rule", withFailover, deployFailover, allWays},
 	{"deploy-fix", "deploy a fix during a failover", forFix, deployFix, allWays},
@@ -66,19 +73,24 @@ var procedures = []procedure{
 	{"deploy-no-balancer", "deploy while the load balancer is dead", twoWebs, deployWithoutEdge, allWays},
 
 	{"deploy-bad", "deploy a release that makes a check worse", nil, deployBad, allWays},
-	{"deploy-late", "deploy a release that breaks during the watch", quickDrains, deployLate, []way{byRollout, byModule, byEntry}},
+	{"deploy-late", "deploy a release that breaks during the watch", quickDrains, deployLate, []way{byRollout, byModule, byEntry, byDeploy}},
 	{"deploy-lagging", "deploy a release that breaks during the next wave", threeWebs, deployLagging, []way{byModule}},
 	{"deploy-errors", "deploy a release that fails half of the requests", forErrors, deployErrors, byKey},
+	{"deploy-dropped", "deploy a release that drops requests on kept connections", keepingConnections, deployErrors, byCommands},
+	{"deploy-quiet", "deploy a release that fails all of the few requests", forFewRequests, deployQuiet, byCommands},
 	{"deploy-database", "lose the database of all hosts during a watch", forDatabase, deployDatabase, byKey},
 	{"deploy-timeout", "deploy with a handler under sudo that exceeds its time", forTimeout, deployTimeout, byKey},
 
-	{"deploy-interrupt", "interrupt a deploy, and repeat or revert it", twoWebs, deployInterrupt, []way{byEntry, byRollout, byModule}},
+	{"deploy-interrupt", "interrupt a deploy, and repeat or revert it", twoWebs, deployInterrupt, []way{byEntry, byRollout, byModule, byDeploy}},
 	{"deploy-revert", "revert a bad release that is paused", both(twoWebs, pausing), deployRevert, []way{byEntry}},
 	{"deploy-rename", "rename the resource of the release", twoWebs, deployRename, []way{byEntry}},
 	{"deploy-abort", "abort a rollout", twoWebs, deployAbort, byKey},
 	{"deploy-abort-first", "abort the first rollout of a key", both(twoWebs, withoutKey), deployAbort, onlyRollout},
 	{"deploy-freeze", "freeze the entries during a rollout", twoWebs, deployFreeze, onlyRollout},
-	{"deploy-approve", "approve the first wave, and undo the release", twoWebs, deployApprove, byKey},
+	{"deploy-overtake", "deploy a newer release during a deploy", twoWebs, deployOvertake, onlyDeploy},
+	{"deploy-approve", "approve the first wave, also too late", twoWebs, deployApprove, []way{byDeploy, byRollout, byEntry}},
+	{"deploy-undo", "undo a release after an approval, or after many other rollouts", twoWebs, deployUndo, byCommands},
+	{"deploy-outage", "undo a release that has broken on all hosts", forOutage, deployOutage, byCommands},
 	{"deploy-protected", "write a protected key without a rollout", both(twoWebs, protecting), deployProtected, onlyRollout},
 	{"deploy-restore", "restore a backup beside a deployed key", twoWebs, deployRestore, onlyRollout},
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/drill/oracle"
-	"github.com/gossip/gossip/examples/internal/harness"
 )
 
 // quickDrains is for procedures that need many drains, or a certain number of hosts.
@@ -73,11 +72,44 @@ func forErrors(f *fleet) {
 }
 
 func deployErrors(d *drill) {
-	d.options = []option{simpleOption("max-errors", "5%")}
-	d.deploy(d.newRelease(failsHalf))
+	if d.fleet.way != byDeploy || d.sometimes(2) { // it is the default of gossip deploy
+		d.options = []option{simpleOption("max-errors", "5%")}
+	}
+	flaw := failsHalf
+	if d.fleet.keepAlive {
+		flaw = dropsPosts
+	}
+	d.deploy(d.newRelease(flaw))
 	if d.sometimes(3) {
 		d.deploy(d.newRelease(sound))
 	}
+}
+
+// keepingConnections makes HAProxy pass a closed connection on to the client, without an answer.
+func keepingConnections(f *fleet) { forErrors(f); f.keepAlive = true }
+
+func forFewRequests(f *fleet) {
+	allHandlers(f)
+	f.webs, f.quiet, f.standby, f.sticky, f.longRequest = 4, true, false, false, 0
+}
+
+// deployQuiet has no member with the 20 requests that -max-errors needs, but all together have them.
+// nginx counts none, and the operator must learn that before the start.
+func deployQuiet(d *drill) {
+	r := d.newRelease(failsAll)
+	d.options = []option{simpleOption("watch", "15s")}
+	if d.fleet.way != byDeploy || d.fleet.nginx || d.chance(2) {
+		d.options = append(d.options, simpleOption("max-errors", "5%"))
+	}
+	if !d.fleet.nginx {
+		d.reach = d.fleet.webs
+		d.deploy(r)
+		return
+	}
+	if d.wait(d.begin(r, "-dry-run")); !strings.Contains(d.printed, "max-errors") {
+		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: "the plan", Text: "does not say that no load balancer counts errors"})
+	}
+	d.oracle.Aborted()
 }
 
 func forDatabase(f *fleet) {
@@ -192,8 +224,13 @@ func forScalingOut(f *fleet) {
 	f.autoscaling, f.slowHandler, f.nested, f.storage = true, true, false, persistent
 }
 
+// deployScaleOut adds a host, whose first install can take longer than the rollout allows a member.
 func deployScaleOut(d *drill) {
 	r := d.newRelease(sound)
+	if !d.sometimes(2) {
+		d.original.download, d.options = 55*time.Second, []option{simpleOption("timeout", "20s")}
+		d.step(nil, "# a new host needs %s to download %s", d.original.download, d.original.name)
+	}
 	p := d.begin(r)
 	if d.chance(2) {
 		d.untilHandler(p, r)
@@ -230,6 +267,77 @@ func deployScaleIn(d *drill) {
 	}
 	d.retire(true, h)
 	d.conclude(p)
+}
+
+func forBlip(f *fleet) { twoWebs(f); f.thresholds = true }
+
+// deployBlip lets one run of a check fail on the first updated host.
+func deployBlip(d *drill) {
+	r := d.newRelease(sound)
+	p := d.begin(r)
+	h := d.untilWatch(p, r)
+	d.step(h, "# the next run of the check of web fails")
+	d.change(func() { h.app.blip = true })
+	d.conclude(p)
+}
+
+// deployOneHost tries a release on one host. The others would get it all at once, without a drain.
+func deployOneHost(d *drill) {
+	r, h := d.newRelease(sound), d.pick(d.webs())
+	d.options, d.unselected = []option{{"-node=" + h.name, "names = " + toJSON([]string{h.name})}}, without(d.webs(), h)
+	d.oracle.Obstacle("force")
+	if !d.deploy(r) {
+		d.oracle.Aborted()
+		d.pause(oracle.Change)
+		d.repaired("select all hosts")
+		d.options, d.unselected = nil, nil
+		d.deploy(r)
+	}
+}
+
+// deployInMaintenance leaves out a host whose disk is full. It gets no traffic until it has the release.
+func deployInMaintenance(d *drill) {
+	h := d.pick(d.webs())
+	d.oracle.Drains(h.id, true, time.Now())
+	d.gossip(h, "service", "maintenance", "web", "on")
+	d.pause(oracle.Change)
+	d.step(h, "# the disk is full")
+	d.change(func() { h.app.diskFull = true })
+	d.deployWithout(h)
+	end := []string{"service", "maintenance", "web", "off"}
+	d.requireFailure(d.background(h, end...), h.id+" lacks the release")
+	d.step(h, "# the disk has space again")
+	d.change(func() { h.app.diskFull = false })
+	for due := time.Now().Add(commandLimit); d.try(h, end...).Code != 0; time.Sleep(patience) {
+		if time.Now().After(due) {
+			d.stuck(h, "cannot end its maintenance")
+		}
+	}
+	d.oracle.Drains(h.id, false, time.Now())
+	d.oracle.Acted(time.Now())
+}
+
+// deployWhileOff starts a host with the old release after a deploy.
+func deployWhileOff(d *drill) {
+	d.operator = d.edge
+	h := d.pick(d.webs())
+	d.retire(d.chance(2), h)
+	d.awaitLoss(d.edge, h.name)
+	d.pause(oracle.Change)
+	d.deploy(d.newRelease(sound))
+	d.boot(h)
+	d.await(h)
+}
+
+// deployWithout deploys a good release, and requires that the output names a host that is left out.
+func (d *drill) deployWithout(h *host) {
+	r := d.newRelease(sound)
+	d.unselected = []*host{h}
+	if d.deploy(r); !strings.Contains(d.printed, h.name) {
+		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: h.id, Text: "is left out, and the output does not name it"})
+	}
+	d.unselected = nil
+	d.announce(r) // the host must end with it, too
 }
 
 // deployLastHost takes the canary out of traffic, so that only the next host serves.
@@ -304,7 +412,7 @@ func deployRename(d *drill) {
 	if d.chance(2) {
 		r = d.newRelease(sound)
 	}
-	d.oracle.Obstacle(releaseKey)
+	d.oracle.Obstacle(d.fleet.key())
 	if !d.conclude(d.begin(r, pick(d.random, "-parallelism=1", "-parallelism=10"))) {
 		d.repaired("overwrite = true")
 		d.arguments += "  overwrite = true\n"
@@ -326,9 +434,7 @@ func deployAbort(d *drill) {
 		d.untilWatch(p, r)
 	}
 	d.abort()
-	if d.wait(p) == 0 {
-		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: "the deploy", Text: "was aborted, and reports success"})
-	}
+	d.requireFailure(p, "its deploy was aborted")
 	if d.fleet.noKey {
 		d.repaired("roll the old release out")
 		d.deploy(d.original)
@@ -351,43 +457,13 @@ func deployFreeze(d *drill) {
 	d.resume(r)
 }
 
-// deployApprove approves the first wave, and undoes the release afterwards.
-func deployApprove(d *drill) {
-	r := d.newRelease(sound)
-	d.options = []option{simpleOption("pause-after", "1")}
-	d.reach = 1
-	d.approve(r, d.begin(r))
-	if d.fleet.way == byRollout {
-		d.reach = 1 // an undo has the options of the last rollout
-		d.announce(d.original)
-		d.approve(d.original, d.background(d.operator, "rollout", "undo", releaseKey))
-	}
-}
-
-// approve resumes a rollout some time after its first wave. The command exits then; Terraform waits.
-func (d *drill) approve(r *release, p *harness.Process) {
-	if d.fleet.way == byRollout {
-		d.oracle.Obstacle("approv")
-		d.conclude(p)
-	} else {
-		d.until(p, "the rollout is paused", func() bool { return d.status().State == "paused" })
-	}
-	d.pause(5 * time.Second)
-	d.reach = 0
-	d.announce(r)
-	d.conclude(d.background(d.operator, "rollout", "resume", releaseKey))
-	if d.fleet.way == byEntry {
-		d.conclude(p)
-	}
-}
-
 // deployProtected tries all ways around the gate, after a deploy or during one.
 func deployProtected(d *drill) {
 	old, backup := d.original.name, d.backUp(d.edge).path
 	d.deploy(d.newRelease(sound))
 	attempts := []func(*host){}
 	for _, args := range [][]string{
-		{"put", releaseKey, old}, {"import", backup}, {"rollback", releaseKey}, {"rm", releaseKey}, {"rm", "-recursive", "release/"},
+		{"put", d.fleet.key(), old}, {"import", backup}, {"rollback", d.fleet.key()}, {"rm", d.fleet.key()}, {"rm", "-recursive", "release/"},
 	} {
 		attempts = append(attempts, func(h *host) {
 			r := d.try(h, append([]string{"kv"}, args...)...)
@@ -395,9 +471,9 @@ func deployProtected(d *drill) {
 		})
 	}
 	for _, request := range [][2]string{
-		{http.MethodPut, "/v1/kv/" + releaseKey}, {http.MethodDelete, "/v1/kv/" + releaseKey},
-		{http.MethodPost, "/v1/gossip/entries/put?key=" + releaseKey}, // Save on the web page
-		{http.MethodPost, "/v1/gossip/entries/delete?key=" + releaseKey},
+		{http.MethodPut, "/v1/kv/" + d.fleet.key()}, {http.MethodDelete, "/v1/kv/" + d.fleet.key()},
+		{http.MethodPost, "/v1/gossip/entries/put?key=" + d.fleet.key()}, // Save on the web page
+		{http.MethodPost, "/v1/gossip/entries/delete?key=" + d.fleet.key()},
 	} {
 		attempts = append(attempts, func(h *host) {
 			status, body, err := h.ns.send(request[0], httpAddr, request[1], old)
@@ -446,7 +522,7 @@ func deployRestore(d *drill) {
 		},
 	}
 	if d.fleet.protected {
-		steps = append(steps, func() { d.gossip(d.operator, "kv", "put", releaseKey, current.name) })
+		steps = append(steps, func() { d.gossip(d.operator, "kv", "put", d.fleet.key(), current.name) })
 	}
 	for _, i := range d.random.Perm(len(steps)) {
 		steps[i]()

@@ -170,6 +170,10 @@ func (d *drill) watch(h *host) {
 		}
 	})
 	h.stopWatching = stopLooking
+	if d.fleet.way.usesKey() {
+		stopFollowing := d.followRelease(h)
+		h.stopWatching = func() { stopLooking(); stopFollowing() }
+	}
 	if !d.fleet.losses {
 		return
 	}

@@ -26,6 +26,8 @@ type Deploy struct {
 	Unavailable int
 	Undoes      bool     // the operator expects a failure to be undone
 	Unselected  []string // hosts that it leaves out
+	// Complete means that after its success, no host answers with an earlier release.
+	Complete bool
 }
 
 // Key is the entry that has the release.
@@ -50,6 +52,7 @@ type program struct {
 	restarting bool
 	broken     time.Time // since when the release fails requests, if it does
 	joined     int       // deploys before the host started
+	followed   string    // the last answer to a blocking query for the key
 }
 
 // deploys is the state of all deploys of a drill.
@@ -57,6 +60,7 @@ type deploys struct {
 	key      Key
 	stable   string          // the release on which the hosts must end
 	open     map[string]bool // releases whose deploys have neither succeeded nor been undone
+	complete time.Time       // when a complete deploy has made it stable
 	present  Deploy
 	count    int
 	reached  map[string]bool // hosts that count against present.Reach
@@ -216,7 +220,9 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	f := o.judgeFailure(r)
 	if r.Succeeded {
 		f = o.judgeSuccess(r)
-		s.stable = s.present.Release
+		if s.stable = s.present.Release; s.present.Complete {
+			s.complete = now
+		}
 	}
 	if f == nil {
 		f = o.judgeClaim(r.Returned, "returned", s.stable)
@@ -279,11 +285,30 @@ func (o *Oracle) Bypassed(attempt string, succeeded bool, output string) *Findin
 	return nil
 }
 
+// judgeAnswer judges the release of a host that has served a request.
+func (o *Oracle) judgeAnswer(id string, start time.Time) *Finding {
+	s, h := &o.deploys, o.host(id)
+	if s.complete.IsZero() || start.Before(s.complete) || h.Cluster != o.balanced {
+		return nil
+	}
+	return s.judgeWanted(id, "answers with", h.program.release)
+}
+
+// Followed records an answer to a blocking query for the key.
+func (o *Oracle) Followed(id, value string) {
+	defer o.lock()()
+	o.host(id).program.followed = value
+}
+
 // Stored judges the value of the key on a host after all deploys have ended.
 func (o *Oracle) Stored(id, value string) *Finding {
 	defer o.lock()()
-	if s := &o.deploys; value != s.stable {
+	s := &o.deploys
+	if value != s.stable {
 		return found(LostEntry, id, "has %s, not %s", describe(s.key.Name, value), s.stable)
+	}
+	if followed := o.host(id).program.followed; followed != value {
+		return found(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key.Name, value), followed)
 	}
 	return nil
 }

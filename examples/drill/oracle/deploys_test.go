@@ -44,6 +44,11 @@ func TestDeploys(t *testing.T) {
 	bypass := func(succeeded bool, output string) step {
 		return func(o *Oracle) *Finding { return o.Bypassed("put", succeeded, output) }
 	}
+	answers := func(o *Oracle) *Finding { return o.Request(at(20), at(20), "b", nil) }
+	complete := ask(Deploy{Release: "v2", Complete: true, Unselected: []string{"b"}})
+	follows := func(value string) step {
+		return func(o *Oracle) *Finding { o.Followed("a", value); return o.Stored("a", "v1") }
+	}
 	partial := ask(Deploy{Release: "v2", Unselected: []string{"b"}})
 	for name, tt := range map[string]struct {
 		steps     []step
@@ -68,6 +73,11 @@ func TestDeploys(t *testing.T) {
 		"a restart after the rollback":   {steps: []step{bad, badA, backA, undone, stop("a")}, want: WrongRelease},
 		"a handler for the same release": {steps: []step{backA}, want: NeedlessRun},
 		"a release without a deploy":     {steps: []step{a}, want: WrongRelease},
+
+		"an old answer during a deploy":   {steps: []step{complete, a, answers}},
+		"an old answer after a deploy":    {steps: []step{complete, a, success, answers}, want: WrongRelease},
+		"a blocking query has the value":  {steps: []step{follows("v1")}},
+		"a blocking query misses a value": {steps: []step{follows("v0")}, want: LostEntry},
 
 		"a deletion without a deploy":   {steps: []step{deletion}, want: LostEntry},
 		"a deletion without a warning":  {steps: []step{good, deletion, a, b, success}, want: LostEntry},

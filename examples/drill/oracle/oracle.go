@@ -10,6 +10,7 @@
 package oracle
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -219,7 +220,7 @@ func (o *Oracle) Request(start, end time.Time, id string, err error) *Finding {
 	if h.Cluster != o.balanced && h.Cluster != o.backup && start.Sub(h.left[o.balanced]) > Rejoin && o.ledger(o.balanced).mixed == nil {
 		return found(MixedClusters, id, "of %s served a request for %s", h.Cluster, o.balanced)
 	}
-	return o.judgeShare(id)
+	return cmp.Or(o.judgeAnswer(id, start), o.judgeShare(id))
 }
 
 // Saw judges the answers of an agent. It returns only harm that no bound excuses.
