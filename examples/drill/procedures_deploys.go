@@ -281,6 +281,37 @@ func deployBlip(d *drill) {
 	d.conclude(p)
 }
 
+// deployShutdown powers a host off in the order of the package: pre-stop, the services, the agent.
+func deployShutdown(d *drill) {
+	r := d.newRelease(sound)
+	if d.operator = d.edge; d.chance(2) { // this host drives the rollout, and is the first in it
+		d.operator = d.hosts[0]
+	}
+	p := d.begin(r)
+	h := d.untilWatch(p, r)
+	if d.sometimes(3) {
+		h = d.pick(without(d.webs(), h))
+	}
+	if d.offers("pre-stop", "service") {
+		d.gossip(h, "service", "pre-stop")
+	} else {
+		d.oracle.Broke(h.id, time.Now())
+	}
+	d.step(h, "stop the web server")
+	d.change(func() { _ = h.app.server.Close() })
+	d.pause(6 * time.Second)
+	if h == d.operator { // the command ends with its host, and CI repeats it
+		p.Kill()
+		d.operator = d.edge
+		p = d.begin(r)
+	}
+	d.stop(h)
+	d.powerOff(h)
+	d.conclude(p)
+}
+
+func forShutdown(f *fleet) { threeWebs(f); f.interval = 5 * time.Second }
+
 // deployOneHost tries a release on one host. The others would get it all at once, without a drain.
 func deployOneHost(d *drill) {
 	r, h := d.newRelease(sound), d.pick(d.webs())

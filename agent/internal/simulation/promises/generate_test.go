@@ -17,6 +17,7 @@ type generator struct {
 	maxSize    int
 	second     bool     // there is a second cluster
 	untidy     bool     // hosts have several checks
+	deploys    bool     // rollouts have the rules of gossip deploy
 	instances  []string // HOST ID
 	focus      int      // the host of the latest fault
 	pinned     bool     // all operations use that host

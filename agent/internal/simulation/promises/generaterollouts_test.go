@@ -36,10 +36,15 @@ var interruptions = []func(*generator){
 	},
 	func(g *generator) {
 		h := hostName(1 + g.IntN(g.size-1))
-		g.add(g.pick("", "retire "+h+" drain stop\nwait for=1s"))
-		g.add("leave", h)
+		g.add(g.pick("leave", "retire "+h+" drain stop\nwait for=1s\nleave", "shutdown", "shutdown"), h)
 		g.pass()
 		g.add(g.pick("", "start "+h))
+	},
+	func(g *generator) { g.add("blip", g.group(g.size)) },
+	func(g *generator) { g.add("start", hostName(g.size)) },
+	func(g *generator) {
+		g.add("control", g.host(), "abort\nsettle")
+		g.add("rollout", g.host(), "good waves=1,100% approve=1\nsettle\napprove", g.host())
 	},
 }
 
@@ -48,11 +53,17 @@ var interruptions = []func(*generator){
 func generateRollouts(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 2)), maxSize: 5}
 	g.size = []int{3, 3, 3, 3, 4, 4, 5}[g.IntN(7)]
-	ordinary := g.IntN(5) < 3
-	g.untidy = ordinary || g.IntN(2) == 0
+	kind := g.IntN(10)
+	if g.deploys = g.IntN(3) == 0; kind == 0 {
+		return g.emergency()
+	}
+	ordinary, stable, cold := kind < 6, g.pick("", "release n0", "release n0", "release n0"), ""
+	if g.untidy = ordinary || g.IntN(2) == 0; ordinary && stable != "" {
+		cold = "cold=" + hostName(g.size)
+	}
 	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("unavailable=1", "unavailable=1", "unavailable=2"),
-		g.pick("", "", "reconnect_timeout=20s"), g.servers())
-	g.add("wait for=1s\n", g.pick("", "release n0", "release n0", "release n0"))
+		g.pick("", "", "reconnect_timeout=20s"), cold, g.servers())
+	g.add("wait for=1s\n", stable)
 	g.add(g.pick("", "", "protect n0"))
 	if ordinary {
 		return g.ordinaryRollouts()
@@ -80,18 +91,48 @@ func (g *generator) ordinaryRollouts() scenario {
 			interruptions[g.IntN(len(interruptions))](g)
 		}
 		g.add("settle\nwait for=3s\n", g.pick("", "control n0 resume\nsettle"))
-		g.add(g.rarely("undo " + g.host() + "\nsettle"))
+		g.add(g.rarely(g.rarely("others "+g.host()) + "\nundo " + g.host() + "\nsettle"))
 	}
 	return must(parse(g.text.String()))
 }
 
-// servers returns the options of a cluster that make its hosts untidy.
-func (g *generator) servers() string {
-	if !g.untidy {
+// emergency lets a release break on all hosts after its promotion. The release before it starts slowly.
+// The operator undoes it, or tries a fix.
+func (g *generator) emergency() scenario {
+	g.size = 3
+	g.add("cluster size=3 slow=35s", g.pick("unavailable=1", "unavailable=2"), g.servers())
+	g.add("wait for=1s\nrelease n0 good slow\nwait for=40s")
+	g.add("rollout", g.host(), "late after=25s waves=1,100%", g.pick("", "approve=1"), g.errorLimit())
+	g.add("settle\ncontrol n0 resume\nsettle\n", g.pick("", "others "+g.host()), "\nwait for=20s")
+	if g.IntN(2) == 0 {
+		g.add("undo", g.host())
+	} else {
+		g.add("rollout", g.host(), g.pick("good slow", "handler on=n2", "handler on=n1", "check on="+g.victim()), "waves=1,100%")
+	}
+	g.add("settle")
+	return must(parse(g.text.String()))
+}
+
+// errorLimit is not for deploys, which refuse it without a load balancer.
+func (g *generator) errorLimit() string {
+	if g.deploys {
 		return ""
 	}
-	words := []string{g.pick("poll=1m", "poll=1m", "poll=1s"), g.rarely("patient"), g.rarely("bare=" + g.victim())}
-	for _, option := range []string{"http", "role", "disk", "queue", "green", "newid"} {
+	return g.pick("", "errors")
+}
+
+// servers returns the options of a cluster that set up its hosts.
+func (g *generator) servers() string {
+	words, options := []string{g.rarely("bare=" + g.victim())}, []string{"http", "disk", "queue", "newid", "role", "green"}
+	if !g.untidy {
+		words, options = nil, nil
+	} else {
+		words = append(words, g.pick("poll=1m", "poll=1m", "poll=1s"), g.pick("", "patient"))
+	}
+	if g.deploys { // which fail on an instance that stays critical
+		words, options = append(words, "deploy"), options[:min(len(options), 4)]
+	}
+	for _, option := range options {
 		words = append(words, g.pick("", "", option+"="+g.list()))
 	}
 	return strings.Join(words, " ")
@@ -110,14 +151,17 @@ func (g *generator) harm() string {
 }
 
 func (g *generator) rollOut() {
-	selection := g.pick("", "", fmt.Sprint("force only=", 1+g.IntN(g.size-1)))
+	selection := g.pick("", "", fmt.Sprint("only=", 1+g.IntN(g.size-1), g.pick("", " force")))
 	if g.untidy {
 		selection = g.pick(selection, selection+" blue", fmt.Sprint("all only=", g.size)) + " " + g.rarely("ignore=role")
+	}
+	if selection += " " + g.rarely("nodrain"); g.deploys {
+		selection = ""
 	}
 	g.add("rollout", g.host(), g.pick("", "", "", g.host()),
 		g.pick("good", "good", "good", "check "+g.harm(), "check "+g.harm(), "late "+g.harm(), "late "+g.harm(), "handler "+g.rarely("on="+g.list())),
 		g.pick("waves=1,100%", "waves=1,100%", "waves=1,2,100%", "waves=2,100%", "waves=100%"), selection,
-		g.rarely("failure=pause"), g.rarely("nodrain"), g.rarely("approve=1"), g.rarely("force"))
+		g.rarely("failure=pause"), g.errorLimit(), g.rarely("approve=1"), g.rarely("force"))
 }
 
 func (g *generator) putRelease() {

@@ -17,14 +17,19 @@ import (
 //
 //	waves=W, failure=pause, nodrain, force, ignore=CHECK
 //	approve=N: -pause-after
+//	errors: -max-errors, for which no load balancer counts
 //	only=N: select the first hosts by name
 //	blue: select only the instance with this tag
 //	all: select all services; it needs only
 func (m *model) rolloutOptions(s step) api.RolloutOptions {
+	setup := m.members[0].server.setup
 	o := api.RolloutOptions{
 		Service: "site", Waves: s.option("waves"), MaxUnavailable: strconv.Itoa(m.unavailable), NoDrain: s.has("nodrain"),
-		Watch: new(api.Duration(rolloutWatch)), Timeout: api.Duration(rolloutTimeout), OnFailure: s.option("failure"),
-		PauseAfter: s.number("approve"), Force: s.has("force"),
+		Watch: new(api.Duration(rolloutWatch)), Timeout: api.Duration(rolloutTimeout + setup.duration("slow")), OnFailure: s.option("failure"),
+		PauseAfter: s.number("approve"), Force: s.has("force"), Deploy: setup.has("deploy"),
+	}
+	if s.has("errors") {
+		o.MaxErrors = "5%"
 	}
 	for h := range s.number("only") {
 		o.Members = append(o.Members, hostName(h))
@@ -61,6 +66,7 @@ func (w *world) rollOut(s step) {
 			continue
 		}
 		r := w.model.newRollout(w.model.newValue(s), w.releases[h].stable, s)
+		valid = valid && !w.model.mayRefuse(r)
 		req := api.RolloutStartRequest{Key: releaseKey, Value: []byte(r.value), Options: w.model.rolloutOptions(s)}
 		isolated := w.model.isolated(w.machines[h].member)
 		var plan api.Rollout
@@ -136,18 +142,49 @@ func (w *world) undo(m *machine, _ step) {
 	if !w.idle() || last == nil || last.previous == "" || last.overwritten {
 		return
 	}
-	options := last.options.without("approve=1")
-	if only := options.number("only"); only == 0 || options.has("all") { // otherwise it leaves serving hosts out again
+	options := last.options.without("approve=" + last.options.option("approve"))
+	if options.option("only") == "" {
 		options = options.without("force")
 	}
 	r := w.model.newRollout(last.previous, last.value, options)
+	r.undo = true
 	var plan api.Rollout
 	err := w.call(func(ctx context.Context) (err error) {
 		plan, err = m.process.rpc.RolloutUndo(ctx, api.RolloutUndoRequest{Key: releaseKey, ID: last.id, Force: options.has("force")})
 		return err
 	})
-	if w.planned(m, r, plan, err); err != nil {
+	if w.planned(m, r, plan, err); err != nil && !w.model.mayRefuse(r) {
 		w.report(violation{"rollouts: refused without a reason", fmt.Sprint("undo of ", last.value, ": ", err)})
+	}
+}
+
+// rollOutOthers rolls out more keys than the agents keep rollouts. No handler has them.
+func (w *world) rollOutOthers(m *machine, _ step) {
+	const kept = 20
+	w.wait(spreadBound)
+	options := api.RolloutOptions{Members: []string{hostName(m.index)}, NoDrain: true, Watch: new(api.Duration), Timeout: api.Duration(time.Second)}
+	for i := 0; i <= kept && m.process != nil && w.idle(); i++ {
+		if err := w.call(func(ctx context.Context) error {
+			r, err := m.process.rpc.RolloutStart(ctx, api.RolloutStartRequest{Key: fmt.Sprint("other/", i), Value: []byte("on"), Options: options})
+			for err == nil && !r.State.Ended() {
+				r, err = m.process.rpc.RolloutStatus(ctx, api.RolloutStatusRequest{ID: r.ID, After: r.Revision})
+			}
+			return err
+		}); err != nil {
+			w.report(violation{"rollouts: that of another key does not end", err.Error()})
+		}
+	}
+}
+
+// approveLate resumes the rollouts that have ended, by their IDs. That must not concern the present one.
+func (w *world) approveLate(m *machine, _ step) {
+	for _, old := range w.releases[m.index].rollouts {
+		if old.State.Ended() && w.call(func(ctx context.Context) error {
+			_, err := m.process.rpc.RolloutControl(ctx, api.RolloutControlRequest{ID: old.ID, Action: api.RolloutResume})
+			return err
+		}) == nil {
+			w.report(violation{"rollouts: a late approval succeeds", fmt.Sprint("of ", old.ID, ", which is ", old.State)})
+		}
 	}
 }
 

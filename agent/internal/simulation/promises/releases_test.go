@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ type deployer struct {
 	changed atomic.Bool                 // since the last reading
 	active  atomic.Bool                 // the same since the last report to the ttl check
 	status  atomic.Pointer[api.Rollout] // of the latest rollout, unless it has been checked
+	indexed releaseReading              // the last one with an index
 }
 
 func (p *process) releaseChanged() {
@@ -52,6 +54,7 @@ func (p *process) serveSite(ctx context.Context, cfg client.Config) {
 type releaseReading struct {
 	ready             bool
 	value, http       string // as handlers and templates must see it
+	index             uint64 // X-Consul-Index of http
 	stable, installed string
 	drained           bool
 	rollouts          []api.Rollout
@@ -75,8 +78,8 @@ func (p *process) readRelease() (r releaseReading) {
 	stable, _, err2 := p.reader.KVGetStable(ctx, releaseKey)
 	list, err3 := p.reader.RolloutList(ctx, releaseKey)
 	r.ready, r.value, r.stable, r.rollouts = p.last.ready && errors.Join(err, err2, err3) == nil, string(value.Value), string(stable.Value), list
-	if status, body := p.get("/v1/kv/" + releaseKey + "?raw"); status == http.StatusOK {
-		r.http = string(body)
+	if resp, body := p.request("/v1/kv/" + releaseKey + "?raw"); resp.StatusCode == http.StatusOK {
+		r.http, r.index = string(body), must(strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64))
 	}
 	view, _ := p.watcher.Watch()
 	for _, m := range view.Members {
@@ -90,6 +93,19 @@ func (p *process) readRelease() (r releaseReading) {
 	return r
 }
 
+// checkIndex requires that a blocking query, which has the last reading, notices a new value.
+func (p *process) checkIndex(r releaseReading) (found []violation) {
+	if r.http == "" {
+		return nil
+	}
+	if last := p.indexed; r.http != last.http && r.index <= last.index {
+		found = append(found, violation{"rollouts: a new value does not raise the index",
+			fmt.Sprintf("%s has %q at %d, and had %q at %d", p.settings.NodeName, r.http, r.index, last.http, last.index)})
+	}
+	p.indexed = r
+	return found
+}
+
 // observeReleases checks the releases on all hosts. revised has those with a new view.
 func (w *world) observeReleases(revised [maxHosts]bool) {
 	var runs [maxHosts][]installation
@@ -100,6 +116,7 @@ func (w *world) observeReleases(revised [maxHosts]bool) {
 			*r = releaseReading{}
 		} else if m.process.changed.Swap(false) || revised[m.index] {
 			*r = m.process.readRelease()
+			w.report(m.process.checkIndex(*r)...)
 		}
 		m.server = m.site.state()
 		if r.installed = m.server.installed; !m.leaving { // it may have promoted, which shows on others later
@@ -108,6 +125,7 @@ func (w *world) observeReleases(revised [maxHosts]bool) {
 	}
 	w.model.trackFaults()
 	w.model.trackServers()
+	w.model.trackUndos()
 	for _, check := range []func(*verdict, releaseReading){ // a promotion on any host explains the values on all
 		func(v *verdict, r releaseReading) { v.checkPromotion(r.stable) },
 		func(v *verdict, r releaseReading) {

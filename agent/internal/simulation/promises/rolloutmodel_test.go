@@ -26,6 +26,12 @@ type release struct {
 	options  step
 	at       time.Time
 	several  bool // hosts served at the start
+	deploy   bool // it has the rules of gossip deploy
+	undo     bool
+	watch    time.Duration  // 0 once it may be an undo in an outage
+	down     [maxHosts]bool // at the start, the stable value had made its check critical
+	// unselected is whether it leaves out a host that has the handler, and serves.
+	unselected truth
 
 	// From the response to the start.
 	id      string
@@ -50,15 +56,17 @@ type release struct {
 	rolledBack bool                // an agent has reported that state
 	got        [maxHosts]time.Time // when each host first read or ran it
 	ran        [maxHosts]bool      // the handler has begun with it
+	passed     [maxHosts]bool      // an agent has reported it as updated before any failure
 	before     [maxHosts]levels    // the worst since just before the start, while the host did not run it
 }
 
 // deployment is what the model knows about the release on one host.
 type deployment struct {
-	server    server
-	retired   bool // by an operator
-	retiredAt time.Time
-	cause     *release // of the latest run of the handler; nil if that was not part of a rollout
+	server     server
+	retired    bool // by an operator
+	retiredAt  time.Time
+	maintained time.Time // since when it is in maintenance; zero if it may not be
+	cause      *release  // of the latest run of the handler; nil if that was not part of a rollout
 
 	// When each of these was last true.
 	lost    time.Time // others may have missed the host
@@ -95,18 +103,19 @@ func (m *model) newValue(s step) string {
 		switch name, _, _ := strings.Cut(word, "="); name {
 		case "good", "handler", "check", "late":
 			words[0] = word
-		case "breaks", "warning", "on", "after":
+		case "breaks", "warning", "on", "after", "slow":
 			words = append(words, word)
 		}
 	}
 	words[0] += fmt.Sprint("-", m.values)
 	m.values++
-	return strings.Join(words, " ")
+	return toRelease.Replace(strings.Join(words, " "))
 }
 
 func (m *model) newRollout(value, previous string, options step) *release {
 	r := &release{effect: effectOf(value), value: value, previous: previous, options: options, at: time.Now()}
 	r.halted, r.overwritten = !passed(m.thawed), time.Since(m.put) < noticeBound
+	r.deploy, r.watch, r.unselected = m.members[0].server.setup.has("deploy"), rolloutWatch, no
 	servers := 0
 	for _, h := range m.runningIn(0) {
 		for c := range siteChecks {
@@ -116,9 +125,20 @@ func (m *model) newRollout(value, previous string, options step) *release {
 				}
 			}
 		}
-		if time.Since(h.idled) > 3*time.Second && time.Since(h.ailing) > h.server.checkLag() {
+		s := h.server
+		serves := time.Since(h.idled) > 3*time.Second && time.Since(h.ailing) > s.checkLag()
+		if serves {
 			servers++
 		}
+		switch {
+		case r.selects(h) || s.bare() || options.has("force"):
+		case serves:
+			r.unselected = yes
+		case r.unselected == no && (options.has("all") || time.Since(h.served) < s.checkLag()):
+			r.unselected = maybe
+		}
+		r.down[h.index] = s.running == previous && s.effect.level(h.index, siteChecks[0]) == critical &&
+			passed(s.since.Add(s.effect.delay()+2*reportLag))
 	}
 	r.several = servers > 1
 	m.releases = append(m.releases, r)
@@ -221,6 +241,27 @@ func (m *model) trackServers() {
 	}
 }
 
+// trackUndos lets an undo skip its watches if no host may serve without it.
+func (m *model) trackUndos() {
+	for _, r := range m.releases {
+		if r.undo && !m.anyHost(func(h *member) bool { return r.selects(h) && m.reliable(h, r) && r.before[h.index].allow("site") }) {
+			r.watch = 0
+		}
+	}
+}
+
+// urgent reports whether an undo has begun in an outage of all hosts.
+func (m *model) urgent(r *release) bool {
+	return r.undo && !r.options.has("all") && !m.anyHost(func(h *member) bool { return !m.reliable(h, r) || !r.down[h.index] })
+}
+
+// mayRefuse reports whether an operator can expect that a start is refused in a healthy cluster.
+func (m *model) mayRefuse(r *release) bool {
+	bare := m.anyHost(func(h *member) bool { return h.server.bare() })
+	included := m.anyHost(func(h *member) bool { return h.running && h.out.Before(r.at.Add(-noticeBound)) })
+	return r.unselected != no || r.deploy && (bare && !r.undo || !included)
+}
+
 // trackFaults records which hosts a rollout can rely on.
 func (m *model) trackFaults() {
 	if !m.connected() || !passed(m.calm) {
@@ -281,9 +322,11 @@ func (r *release) judged(l levels) levels {
 }
 
 // worsens reports whether the handler of a host fails, or a check in question gets worse than before.
+// In a deploy, the host also fails if it stays critical.
 func (r *release) worsens(h *member, before levels) bool {
-	for c, l := range r.judged(h.server.with(r.effect)) {
-		if l > before[c] {
+	judged := r.judged(h.server.with(r.effect))
+	for c, l := range judged {
+		if l > before[c] || r.deploy && !judged.allow("site") {
 			return !h.server.bare()
 		}
 	}
@@ -292,8 +335,11 @@ func (r *release) worsens(h *member, before levels) bool {
 
 // fails reports whether a host cannot pass its first watch with the candidate.
 func (r *release) fails(h *member) bool {
-	return r.delay() < rolloutWatch && r.worsens(h, r.before[h.index])
+	return !r.outlasts() && r.worsens(h, r.before[h.index])
 }
+
+// outlasts reports whether the effect of the candidate can begin after the first watch.
+func (r *release) outlasts() bool { return r.delay() > 0 && r.delay() >= r.watch }
 
 // proves returns whether a host that has passed shows that the candidate is good.
 func (m *model) proves(h *member, r *release) truth {
@@ -311,7 +357,7 @@ func (m *model) proves(h *member, r *release) truth {
 		return maybe
 	case l.allow("site"):
 		return yes
-	case judged.allow("site") || r.options.has("all") && judged.allow("worker") || r.delay() >= rolloutWatch:
+	case judged.allow("site") || r.options.has("all") && judged.allow("worker") || r.outlasts():
 		return maybe
 	}
 	return no
@@ -320,7 +366,7 @@ func (m *model) proves(h *member, r *release) truth {
 // unwatched returns a reliable host of the first waves that cannot have passed its watch, or nil.
 func (m *model) unwatched(r *release, waves int) *member {
 	for _, h := range m.members {
-		if wave := r.waves[h.index]; wave > 0 && wave <= waves && m.reliable(h, r) && (!r.reached(h) || time.Since(r.got[h.index]) < rolloutWatch) {
+		if wave := r.waves[h.index]; wave > 0 && wave <= waves && m.reliable(h, r) && (!r.reached(h) || time.Since(r.got[h.index]) < r.watch) {
 			return h
 		}
 	}

@@ -23,8 +23,22 @@ func (v *verdict) checkPlan(r *release) {
 	if first > r.firstWave() {
 		v.add("rollouts: the first wave is too large", "plans %v for %s", r.waves, r.value)
 	}
-	if v.undisturbed(r) && !v.faulted && v.anyHost(func(h *member) bool { return r.selects(h) && r.waves[h.index] == 0 }) {
+	if !v.undisturbed(r) || v.faulted {
+		return
+	}
+	missing := func(h *member) bool {
+		return r.selects(h) && r.waves[h.index] == 0 && (!r.deploy || h.out.Before(r.at.Add(-noticeBound)))
+	}
+	maintained := func(h *member) bool {
+		return r.waves[h.index] > 0 && !h.maintained.IsZero() && r.at.Sub(h.maintained) > noticeBound
+	}
+	switch {
+	case v.anyHost(missing):
 		v.add("rollouts: a selected member is left out", "plans %v for %s", r.waves, r.value)
+	case r.unselected == yes:
+		v.add("rollouts: a member that serves is not selected", "plans %v for %s", r.waves, r.value)
+	case r.deploy && v.anyHost(maintained):
+		v.add("rollouts: a deploy includes a member in maintenance", "plans %v for %s", r.waves, r.value)
 	}
 }
 
@@ -67,7 +81,7 @@ func (v *verdict) checkOrder(r *release) {
 			continue
 		}
 		proves := v.proves(h, r)
-		proven = proven || proves != no && time.Since(r.got[h.index]) >= rolloutWatch
+		proven = proven || proves != no && time.Since(r.got[h.index]) >= r.watch
 		if !v.reliable(h, r) {
 			continue
 		}
@@ -111,7 +125,13 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 	if len(names) > v.unavailable {
 		v.add("rollouts: too many handlers run at once", "installs %q; %v restart, but the limit is %d", run.value, names, v.unavailable)
 	}
-	if !own.drained && !r.options.has("nodrain") && v.o.serves() {
+	repaired := r.down[v.o.index] && r.passed[v.o.index] && v.reliable(v.o, r) && v.o.server.outage.Before(r.at) &&
+		v.o.server.with(r.effect).allow("site") && !r.worsens(v.o, v.o.server.usual())
+	if stable && repaired && !r.aborted {
+		v.add("rollouts: a rollback breaks a member that serves", "installs %q, which was critical there", run.value)
+	}
+	single := r.deploy && len(r.waves) == 1 && !r.several
+	if !own.drained && !r.options.has("nodrain") && !single && v.o.serves() {
 		v.add("rollouts: a handler runs without a drain", "installs %q", run.value)
 	}
 }
@@ -185,6 +205,9 @@ func (v *verdict) checkStates(all *[maxHosts]releaseReading) {
 				}
 			}
 		}
+		if r.undo && (s.NeedsApproval || s.Options.MaxErrors != "" || !s.WatchEnds.IsZero() && v.urgent(r) && !v.faulted) {
+			v.add("rollouts: an undo waits", "reports for %s: %s, with %+v", r.value, s.Reason, s.Options)
+		}
 		if !v.faulted && s.State != api.RolloutRunning && s.State != api.RolloutPromoted {
 			v.checkReason(r, s)
 		}
@@ -221,6 +244,7 @@ func (v *verdict) checkPhases(s *api.Rollout) {
 		ran, wrong := r.ran[h.index], false
 		switch m.Phase {
 		case api.PhaseUpdated:
+			r.passed[h.index] = r.passed[h.index] || s.State == api.RolloutRunning && h.serves()
 			wrong = !ran && v.anyHost(func(o *member) bool { return r.selects(o) && !o.server.bare() && v.steady(o, r) }) ||
 				r.delay() == 0 && r.fails(h) && v.reliable(h, r)
 		case api.PhaseUnchanged:

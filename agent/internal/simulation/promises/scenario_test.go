@@ -63,16 +63,20 @@ var actions = map[string]func(*world, step){
 	"event":  eachHost((*world).fire),    // HOST deploy|job
 
 	// These need a cluster with unavailable=N. See server for its other options, and effect for RELEASE.
-	"rollout": (*world).rollOut,              // HOSTS RELEASE OPTIONS, which rolloutOptions reads
-	"again":   eachHost((*world).startAgain), // HOST: repeat the latest start
-	"undo":    eachHost((*world).undo),       // HOST: after the end of the latest rollout
-	"control": eachHost((*world).control),    // HOST pause|resume|abort
-	"release": eachHost((*world).putRelease), // HOST [RELEASE] [same|delete] [http|force]
-	"protect": eachHost((*world).protect),    // HOST
-	"freeze":  eachHost((*world).freeze),     // HOST on|off
-	"retire":  eachHost((*world).retire),     // HOSTS drain|maintenance|off [stop]: stop also ends the server
-	"outage":  (*world).outage,               // for=D: of the database, which the check http needs
-	"settle":  (*world).settle,               // until no rollout runs or rolls back
+	"rollout":  (*world).rollOut,                 // HOSTS RELEASE OPTIONS, which rolloutOptions reads
+	"again":    eachHost((*world).startAgain),    // HOST: repeat the latest start
+	"undo":     eachHost((*world).undo),          // HOST: after the end of the latest rollout
+	"others":   eachHost((*world).rollOutOthers), // HOST: after the end of the latest rollout
+	"approve":  eachHost((*world).approveLate),   // HOST: the rollouts that have ended
+	"blip":     eachHost((*world).blip),          // HOSTS
+	"shutdown": eachHost((*world).shutDown),      // HOST
+	"control":  eachHost((*world).control),       // HOST pause|resume|abort
+	"release":  eachHost((*world).putRelease),    // HOST [RELEASE] [same|delete] [http|force]
+	"protect":  eachHost((*world).protect),       // HOST
+	"freeze":   eachHost((*world).freeze),        // HOST on|off
+	"retire":   eachHost((*world).retire),        // HOSTS drain|maintenance|off [stop]: stop also ends the server
+	"outage":   (*world).outage,                  // for=D: of the database, which the check http needs
+	"settle":   (*world).settle,                  // until no rollout runs or rolls back
 
 	// These need a cluster with sites. The last three replace each other.
 	"failover": eachHost((*world).setRule), // HOST [min=N] [after=D] [all]
@@ -161,7 +165,8 @@ func (s step) String() string {
 
 // isFault reports whether an action is more than the ordinary work of an operator.
 func (s step) isFault() bool {
-	ordinary := strings.Fields("cluster wait leave terminate heal rollout again undo control release protect freeze retire outage settle")
+	ordinary := strings.Fields("cluster wait leave terminate shutdown heal rollout again undo others approve control " +
+		"release protect freeze retire outage blip settle")
 	return !slices.Contains(ordinary, s.verb) && (s.verb != "start" || len(s.words) > 0)
 }
 

@@ -18,10 +18,11 @@ import (
 
 // In a scenario with rollouts, each host has the service site. The handler of releaseKey restarts it.
 const (
-	releaseKey = "release"
+	releaseKey = "deploy/site/release"
 	patience   = 3 // failures_before_critical
 
 	installTime = 500 * time.Millisecond
+	coldInstall = 30 * time.Second        // more than rolloutTimeout, and the waves before a new host
 	lateFailure = 2 * time.Second         // less than rolloutWatch
 	reportLag   = 1500 * time.Millisecond // until a server has reported a change to its ttl check
 )
@@ -62,10 +63,18 @@ type levels [len(siteChecks)]level
 //	handler [on=HOSTS]: the handler fails
 //	check [breaks=CHECK] [warning] [on=HOSTS]: the check is critical or warns, by default ttl
 //	late [after=D] ...: the same, some time after the handler
+//
+// With the word slow, the check ttl is critical while the server starts.
 type effect struct{ step }
 
+// A deploy allows only some characters in a release.
+var (
+	toRelease   = strings.NewReplacer(" ", "_", "=", ":", ",", "+")
+	fromRelease = strings.NewReplacer("_", " ", ":", "=", "+", ",")
+)
+
 func effectOf(value string) effect {
-	name, rest, _ := strings.Cut(value, " ")
+	name, rest, _ := strings.Cut(fromRelease.Replace(value), " ")
 	kind, _, _ := strings.Cut(name, "-")
 	return effect{step{verb: kind, words: strings.Fields(rest)}}
 }
@@ -98,6 +107,9 @@ func (e effect) level(host int, c siteCheck) level {
 //	patient: the check http is critical only after three failures
 //	bare=HOSTS have no handler
 //	newid=HOSTS register with a new ID after each run of the handler
+//	cold=HOSTS need coldInstall for their first run of the handler
+//	slow=D: the start of a slow release, which rollouts add to their timeout
+//	deploy: rollouts have the rules of gossip deploy
 type server struct {
 	host  int
 	setup step
@@ -110,6 +122,7 @@ type server struct {
 	restarts  int
 	stopped   bool      // by an operator, until the next run of the handler
 	outage    time.Time // until then, the database is down
+	blip      bool      // the next run of the check http fails, although the server works
 }
 
 func (s server) bare() bool { return s.setup.names("bare", s.host) }
@@ -154,8 +167,9 @@ func (s server) levels() levels {
 	if passed(s.since.Add(s.effect.delay())) {
 		l = s.with(s.effect)
 	}
+	starting := s.effect.has("slow") && !passed(s.since.Add(s.setup.duration("slow")))
 	for i, c := range siteChecks {
-		if s.has(c) && (s.stopped && c.instance == "site" || c.name == "http" && !passed(s.outage)) {
+		if s.has(c) && (s.stopped && c.instance == "site" || c.name == "http" && !passed(s.outage) || c.name == "ttl" && starting) {
 			l[i] = critical
 		}
 	}
@@ -239,7 +253,13 @@ func (s *site) takeRuns() (runs []installation) {
 // probe is a run of a check.
 func (s *site) probe(name string) service.Status {
 	at := slices.IndexFunc(siteChecks[:], func(c siteCheck) bool { return c.name == name })
-	return service.Status(levelNames[s.state().levels()[at]])
+	l := s.state().levels()[at]
+	s.change(func(s *server) {
+		if name == "http" && s.blip {
+			l, s.blip = critical, false
+		}
+	})
+	return service.Status(levelNames[l])
 }
 
 // equip gives a host its server, its handler and the checks of its node.
@@ -258,12 +278,16 @@ func (m *machine) equip(setup step) {
 
 // install is the handler. The old release answers the checks until the handler ends.
 func (p *process) install(value string) error {
+	takes := installTime
 	p.site.change(func(s *server) {
+		if s.installed == "" && s.setup.names("cold", s.host) {
+			takes = coldInstall
+		}
 		p.site.runs = append(p.site.runs, installation{value, s.installed})
-		s.installed, s.busy = value, after(installTime)
+		s.installed, s.busy = value, after(takes)
 	})
 	p.releaseChanged()
-	time.Sleep(installTime)
+	time.Sleep(takes)
 	p.site.change(func(s *server) {
 		s.running, s.effect, s.since, s.stopped = value, effectOf(value), time.Now(), false
 		s.restarts++
@@ -322,6 +346,27 @@ func (w *world) outage(s step) {
 	}
 }
 
+// blip lets one run of a check fail, if the operator has allowed for that.
+func (w *world) blip(m *machine, _ step) {
+	m.site.change(func(s *server) { s.blip = s.setup.has("patient") })
+}
+
+// shutDown stops a host in the order of the package: pre-stop, the services, and then the agent.
+func (w *world) shutDown(m *machine, _ step) {
+	if m.process == nil || m.retired {
+		return
+	}
+	m.retired, m.out = true, time.Now()
+	_ = w.call(func(ctx context.Context) error { // the host stops in any case
+		return m.process.rpc.ServiceUpdate(ctx, api.ServiceUpdateRequest{Action: "pre-stop"}, nil, func(api.ServiceUpdateRecord) {})
+	})
+	m.site.change(func(s *server) { s.stopped = true })
+	w.wait(2 * reportLag)
+	w.stop(m, step{verb: "stop"})
+	m.site.change(func(s *server) { s.stopped = false })
+	m.retired = false
+}
+
 // retire takes a host out of traffic as an operator does, or back.
 func (w *world) retire(m *machine, s step) {
 	if m.process == nil {
@@ -335,6 +380,9 @@ func (w *world) retire(m *machine, s step) {
 	if m.retired, m.out = true, time.Now(); s.has("off") && m.server.stopped {
 		m.rushed = time.Now()
 	}
+	if s.has("off") {
+		m.maintained = time.Time{}
+	}
 	for _, drain := range []bool{true, false} {
 		if on := !s.has("off"); !on || drain == s.has("drain") {
 			_ = w.call(func(ctx context.Context) error { // the scenarios about services check the result
@@ -343,5 +391,9 @@ func (w *world) retire(m *machine, s step) {
 		}
 	}
 	m.site.change(func(server *server) { server.stopped = s.has("stop") })
-	m.retired = !s.has("off")
+	if m.retired = !s.has("off"); s.has("maintenance") {
+		m.maintained = cmp.Or(m.maintained, time.Now())
+	} else if s.has("drain") { // which of both counts is not promised
+		m.maintained = time.Time{}
+	}
 }
