@@ -20,7 +20,8 @@
 //   - 20 %, entries and events: addresses are reused, stores are full, and hosts are away for weeks.
 //   - 20 %, good and bad rollouts of one key: hosts have up to six checks, with standbys, warnings,
 //     long intervals, new IDs and missing handlers. Operators pause, approve, abort, repeat, undo,
-//     freeze, protect, overwrite, drain and scale in, and a shared database fails.
+//     freeze, protect, overwrite, drain, scale and shut hosts down. A shared database fails, or a
+//     release on all hosts. A third of these seeds has the rules of gossip deploy.
 //   - 10 %, two sites of three agents with failover rules: gateways, links, racks and sites fail.
 //   - 1 %, a large cluster: 20 hosts with services and entries restart, or have one of the faults.
 //
@@ -30,8 +31,9 @@
 //     While agents run, it simulates days by advancing only their wall clocks.
 //   - It kills an agent only while that waits, not in the middle of a save. It sends no events to
 //     Serf agents.
-//   - Rollouts have no load balancers. The gate and the order of waves are checked for members that no
-//     fault has concerned, and the reasons for a pause or rollback in seeds without faults.
+//   - Rollouts have no load balancers and no commands; the drills in examples/drill have. The gate
+//     and the order of waves are checked for members that no fault has concerned, and the reasons for
+//     a pause or rollback in seeds without faults.
 //   - Sites have no TLS.
 //   - Invited hosts are set up as with -no-start, and their clients may do everything.
 //   - Procedures have no new host names, cloned images or earlier releases. Their model does not read

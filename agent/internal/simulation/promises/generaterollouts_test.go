@@ -118,7 +118,7 @@ func (g *generator) errorLimit() string {
 	if g.deploys {
 		return ""
 	}
-	return g.pick("", "errors")
+	return g.pick("", "", "errors")
 }
 
 // servers returns the options of a cluster that set up its hosts.
@@ -155,13 +155,16 @@ func (g *generator) rollOut() {
 	if g.untidy {
 		selection = g.pick(selection, selection+" blue", fmt.Sprint("all only=", g.size)) + " " + g.rarely("ignore=role")
 	}
+	if !strings.Contains(selection, "all") {
+		selection += " " + g.errorLimit()
+	}
 	if selection += " " + g.rarely("nodrain"); g.deploys {
 		selection = ""
 	}
 	g.add("rollout", g.host(), g.pick("", "", "", g.host()),
 		g.pick("good", "good", "good", "check "+g.harm(), "check "+g.harm(), "late "+g.harm(), "late "+g.harm(), "handler "+g.rarely("on="+g.list())),
 		g.pick("waves=1,100%", "waves=1,100%", "waves=1,2,100%", "waves=2,100%", "waves=100%"), selection,
-		g.rarely("failure=pause"), g.errorLimit(), g.rarely("approve=1"), g.rarely("force"))
+		g.rarely("failure=pause"), g.rarely("approve=1"), g.rarely("force"))
 }
 
 func (g *generator) putRelease() {

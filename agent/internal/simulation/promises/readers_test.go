@@ -235,14 +235,9 @@ func (p *process) readMetrics() map[string]int {
 
 // get uses one connection without an http.Client, because it runs at each revision.
 func (p *process) get(path string) (status int, body []byte) {
-	resp, body := p.request(path)
-	return resp.StatusCode, body
-}
-
-func (p *process) request(path string) (resp *http.Response, body []byte) {
 	must(fmt.Fprintf(p.http, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, httpAddr))
-	resp = must(http.ReadResponse(p.responses, nil))
-	return resp, must(io.ReadAll(resp.Body))
+	resp := must(http.ReadResponse(p.responses, nil))
+	return resp.StatusCode, must(io.ReadAll(resp.Body))
 }
 
 func (p *process) put(ctx context.Context, path string, body []byte) error {

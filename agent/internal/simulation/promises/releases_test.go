@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,7 +21,7 @@ type deployer struct {
 	changed atomic.Bool                 // since the last reading
 	active  atomic.Bool                 // the same since the last report to the ttl check
 	status  atomic.Pointer[api.Rollout] // of the latest rollout, unless it has been checked
-	indexed releaseReading              // the last one with an index
+	blocked atomic.Pointer[string]      // the value that a blocking query waits with; nil after an error
 }
 
 func (p *process) releaseChanged() {
@@ -48,13 +48,36 @@ func (p *process) serveSite(ctx context.Context, cfg client.Config) {
 		}
 	}()
 	go p.runServer(ctx)
+	go p.blockOnRelease(ctx)
+}
+
+// blockOnRelease reads the release with the blocking queries of Consul's API.
+func (p *process) blockOnRelease(ctx context.Context) {
+	transport := &http.Transport{DialContext: p.sockets.Dial}
+	defer transport.CloseIdleConnections()
+	for index := "0"; ctx.Err() == nil; {
+		url := "http://" + httpAddr + "/v1/kv/" + releaseKey + "?raw&index=" + index
+		resp, err := transport.RoundTrip(must(http.NewRequestWithContext(ctx, http.MethodGet, url, nil)))
+		var value []byte
+		if err == nil {
+			value, err = io.ReadAll(resp.Body)
+			resp.Body.Close()
+		}
+		if err == nil && (resp.StatusCode == http.StatusOK || resp.StatusCode == http.StatusNotFound) {
+			index = resp.Header.Get("X-Consul-Index")
+			p.blocked.Store(new(string(value)))
+		} else {
+			index = "0"
+			p.blocked.Store(nil)
+			time.Sleep(time.Second)
+		}
+	}
 }
 
 // releaseReading has the answers of one agent about releases. It is zero if no agent runs.
 type releaseReading struct {
 	ready             bool
 	value, http       string // as handlers and templates must see it
-	index             uint64 // X-Consul-Index of http
 	stable, installed string
 	drained           bool
 	rollouts          []api.Rollout
@@ -78,8 +101,8 @@ func (p *process) readRelease() (r releaseReading) {
 	stable, _, err2 := p.reader.KVGetStable(ctx, releaseKey)
 	list, err3 := p.reader.RolloutList(ctx, releaseKey)
 	r.ready, r.value, r.stable, r.rollouts = p.last.ready && errors.Join(err, err2, err3) == nil, string(value.Value), string(stable.Value), list
-	if resp, body := p.request("/v1/kv/" + releaseKey + "?raw"); resp.StatusCode == http.StatusOK {
-		r.http, r.index = string(body), must(strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64))
+	if status, body := p.get("/v1/kv/" + releaseKey + "?raw"); status == http.StatusOK {
+		r.http = string(body)
 	}
 	view, _ := p.watcher.Watch()
 	for _, m := range view.Members {
@@ -93,19 +116,6 @@ func (p *process) readRelease() (r releaseReading) {
 	return r
 }
 
-// checkIndex requires that a blocking query, which has the last reading, notices a new value.
-func (p *process) checkIndex(r releaseReading) (found []violation) {
-	if r.http == "" {
-		return nil
-	}
-	if last := p.indexed; r.http != last.http && r.index <= last.index {
-		found = append(found, violation{"rollouts: a new value does not raise the index",
-			fmt.Sprintf("%s has %q at %d, and had %q at %d", p.settings.NodeName, r.http, r.index, last.http, last.index)})
-	}
-	p.indexed = r
-	return found
-}
-
 // observeReleases checks the releases on all hosts. revised has those with a new view.
 func (w *world) observeReleases(revised [maxHosts]bool) {
 	var runs [maxHosts][]installation
@@ -116,7 +126,9 @@ func (w *world) observeReleases(revised [maxHosts]bool) {
 			*r = releaseReading{}
 		} else if m.process.changed.Swap(false) || revised[m.index] {
 			*r = m.process.readRelease()
-			w.report(m.process.checkIndex(*r)...)
+			if known := m.process.blocked.Load(); known != nil && r.ready && *known != r.http {
+				w.report(violation{"rollouts: a blocking query misses a value", fmt.Sprintf("%s has %q, not %q", hostName(m.index), r.http, *known)})
+			}
 		}
 		m.server = m.site.state()
 		if r.installed = m.server.installed; !m.leaving { // it may have promoted, which shows on others later
