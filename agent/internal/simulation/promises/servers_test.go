@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -358,7 +359,7 @@ func (w *world) shutDown(m *machine, _ step) {
 	}
 	m.retired, m.out = true, time.Now()
 	_ = w.call(func(ctx context.Context) error { // the host stops in any case
-		return m.process.rpc.ServiceUpdate(ctx, api.ServiceUpdateRequest{Action: "pre-stop"}, nil, func(api.ServiceUpdateRecord) {})
+		return m.process.rpc.ServiceUpdate(ctx, api.ServiceUpdateRequest{Action: update.ActionPreStop}, nil, func(api.ServiceUpdateRecord) {})
 	})
 	m.site.change(func(s *server) { s.stopped = true })
 	w.wait(2 * reportLag)
@@ -386,7 +387,7 @@ func (w *world) retire(m *machine, s step) {
 	for _, drain := range []bool{true, false} {
 		if on := !s.has("off"); !on || drain == s.has("drain") {
 			_ = w.call(func(ctx context.Context) error { // the scenarios about services check the result
-				return m.process.rpc.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: on, Drain: drain})
+				return m.process.rpc.ServiceMaintenance(ctx, api.ServiceMaintenanceRequest{On: on, Drain: drain, Force: true})
 			})
 		}
 	}
