@@ -21,6 +21,7 @@ var (
 	allWays     = []way{byRollout, byUpdate, byEntry, byModule, byDeploy}
 	byKey       = []way{byRollout, byEntry, byDeploy}
 	byStart     = []way{byRollout, byEntry} // with all options of a rollout
+	deployFirst = []way{byDeploy, byRollout, byEntry}
 	byCommands  = []way{byDeploy, byRollout}
 	onlyDeploy  = []way{byDeploy}
 	onlyRollout = []way{byRollout}
@@ -60,7 +61,7 @@ var procedures = []procedure{
 	{"deploy-sticky", "deploy a good release to hosts with sticky sessions", sticky, deployGood, allWays},
 	{"deploy-standby", "deploy to a primary and its standbys", withStandbys, deployStandby, byStart},
 	{"deploy-staging", "deploy beside a host of another role", both(threeWebs, withStaging), deployGood, []way{byModule}},
-	{"deploy-scale-out", "add a host with an old image during a deploy", forScalingOut, deployScaleOut, []way{byDeploy, byRollout, byEntry}},
+	{"deploy-scale-out", "add a host with an old image during a deploy", forScalingOut, deployScaleOut, deployFirst},
 	{"deploy-scale-in", "remove a host during a deploy", threeWebs, deployScaleIn, byKey},
 	{"deploy-maintenance", "deploy while a host with a full disk is in maintenance", threeWebs, deployInMaintenance, onlyDeploy},
 	{"deploy-absent", "deploy while a host is off", threeWebs, deployWhileOff, onlyDeploy},
@@ -76,8 +77,7 @@ var procedures = []procedure{
 	{"deploy-bad", "deploy a release that makes a check worse", nil, deployBad, allWays},
 	{"deploy-late", "deploy a release that breaks during the watch", quickDrains, deployLate, []way{byRollout, byModule, byEntry, byDeploy}},
 	{"deploy-lagging", "deploy a release that breaks during the next wave", threeWebs, deployLagging, []way{byModule}},
-	{"deploy-errors", "deploy a release that fails half of the requests", forErrors, deployErrors, byKey},
-	{"deploy-dropped", "deploy a release that drops requests on kept connections", keepingConnections, deployErrors, byCommands},
+	{"deploy-errors", "deploy a release that fails or drops some requests", forErrors, deployErrors, deployFirst},
 	{"deploy-quiet", "deploy a release that fails all of the few requests", forFewRequests, deployQuiet, byCommands},
 	{"deploy-database", "lose the database of all hosts during a watch", forDatabase, deployDatabase, byKey},
 	{"deploy-timeout", "deploy with a handler under sudo that exceeds its time", forTimeout, deployTimeout, byKey},
@@ -89,7 +89,7 @@ var procedures = []procedure{
 	{"deploy-abort-first", "abort the first rollout of a key", both(twoWebs, withoutKey), deployAbort, onlyRollout},
 	{"deploy-freeze", "freeze the entries during a rollout", twoWebs, deployFreeze, onlyRollout},
 	{"deploy-overtake", "deploy a newer release during a deploy", twoWebs, deployOvertake, onlyDeploy},
-	{"deploy-approve", "approve the first wave, also too late", twoWebs, deployApprove, []way{byDeploy, byRollout, byEntry}},
+	{"deploy-approve", "approve the first wave, also too late", twoWebs, deployApprove, deployFirst},
 	{"deploy-undo", "undo a release after an approval, or after many other rollouts", twoWebs, deployUndo, byCommands},
 	{"deploy-outage", "undo a release that has broken on all hosts", forOutage, deployOutage, byCommands},
 	{"deploy-protected", "write a protected key without a rollout", both(twoWebs, protecting), deployProtected, onlyRollout},

@@ -76,7 +76,7 @@ func deployErrors(d *drill) {
 		d.options = []option{simpleOption("max-errors", "5%")}
 	}
 	flaw := failsHalf
-	if d.fleet.keepAlive {
+	if d.fleet.keepAlive { // HAProxy then passes a closed connection on to the client, without an answer
 		flaw = dropsPosts
 	}
 	d.deploy(d.newRelease(flaw))
@@ -84,9 +84,6 @@ func deployErrors(d *drill) {
 		d.deploy(d.newRelease(sound))
 	}
 }
-
-// keepingConnections makes HAProxy pass a closed connection on to the client, without an answer.
-func keepingConnections(f *fleet) { forErrors(f); f.keepAlive = true }
 
 func forFewRequests(f *fleet) {
 	allHandlers(f)
