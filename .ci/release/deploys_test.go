@@ -160,10 +160,11 @@ func (d *deploys) bad() {
 	d.executed = append(d.executed, "journalctl -u 'gossip-install-web*'")
 }
 
-// dropped adds clients that send only POST. More than 5 % of all requests to the host then fail.
+// dropped adds two clients that send only POST, so that over 5 % of all requests to the host fail.
+// With one, round robin could give each client a host of its own.
 func (d *deploys) dropped() {
 	second := d.process(web2)
-	posts := d.startLoad(viaHAProxy + "?post")
+	posts := d.startLoad(viaHAProxy+"?post", viaHAProxy+"?post")
 	d.Log(d.exits(1, "gossip deploy web flaky", "web-1"))
 	d.Logf("failed: %s", append(posts.stop(), d.load.until(time.Now())...).where(request.failed))
 	if !slices.Equal(d.process(web2), second) {
