@@ -26,8 +26,9 @@ func (c *cluster) deployJourneys(mode string) {
 	var steps []step
 	for _, s := range []step{
 		{"first deploy", d.first}, {"good release", d.good}, {"bad releases", d.bad}, {"dropped requests", d.dropped},
-		{"slow download", d.slowDownload}, {"invalid releases", d.invalid}, {"jobs", d.jobs}, {"undo in an outage", d.undoOutage},
-		{"new host", d.newHost}, {"init again", d.initAgain}, {"host that is off", d.hostOff}, {"removal", d.removal},
+		{"slow download", d.slowDownload}, {"invalid releases", d.invalid}, {"jobs", d.jobs}, {"terraform", d.terraform},
+		{"undo in an outage", d.undoOutage}, {"new host", d.newHost}, {"init again", d.initAgain},
+		{"host that is off", d.hostOff}, {"removal", d.removal},
 	} {
 		steps = append(steps, step{s.name, func() {
 			const database = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -qf name=db)"
@@ -88,6 +89,22 @@ func (d *deploys) exits(code int, command, want string) string {
 	out, err := d.try(edge, fmt.Sprintf("status=0; %s || status=$?; [ $status = %d ]", command, code), want)
 	check(d.T, err)
 	return out
+}
+
+// start runs a command on edge in the background. A file gets its output and its exit code.
+func (d *deploys) start(file, command string) {
+	d.Helper()
+	d.run(edge, "(set +e; "+command+"; echo exit $?) >"+file+" 2>&1 </dev/null &")
+}
+
+// succeeds waits for a command of start, which can take longer than one script may.
+func (d *deploys) succeeds(file string) {
+	d.Helper()
+	pollUntil(d.T, time.Now().Add(4*time.Minute), func() error {
+		_, err := d.try(edge, "timeout 10 sh -c 'until grep -q ^exit "+file+"; do sleep 0.2; done'", "")
+		return err
+	})
+	d.Log(d.run(edge, "cat "+file+"; grep -qx 'exit 0' "+file))
 }
 
 // deploy has a short watch, which only saves time.
@@ -205,16 +222,13 @@ func (d *deploys) jobs() {
 	d.follow("deploy", "token new", edge)
 	d.run(edge, "chmod 755 .; chmod 644 ci-web.token")
 	const job = "sudo -u nobody gossip deploy web %s -token-file ci-web.token"
-	start := func(name, release string) {
-		d.run(edge, fmt.Sprintf("(set +e; "+job+" -watch 1m; echo exit $?) >%s 2>&1 </dev/null &", release, name))
-	}
 	d.exits(1, "sudo -u nobody gossip deploy web v3", "token")
 
-	start("cancelled", "v2")
+	d.start("cancelled", fmt.Sprintf(job, "v2 -watch 1m"))
 	d.await(edge, "cat cancelled", "web-1 updated")
 	d.run(edge, "sudo kill $(grep -ls 'ci-web.toke[n]' /proc/[0-9]*/cmdline | cut -d/ -f3 | xargs -n1 sh -c 'grep -qx gossip /proc/$0/comm && echo $0; true')")
 	d.await(edge, "cat cancelled", "exit 1")
-	start("repeated", "v2")
+	d.start("repeated", fmt.Sprintf(job, "v2 -watch 1m"))
 	d.await(edge, "cat repeated", "web-1")
 	command := d.script("deploy", "-token-file")
 	d.executed = append(d.executed, command)
@@ -223,6 +237,50 @@ func (d *deploys) jobs() {
 	d.serves()
 	d.await(edge, "cat repeated", "exit 1")
 	d.exits(0, fmt.Sprintf(job, "v3"), "Nothing to deploy")
+}
+
+const deployResource = `terraform {
+  required_providers {
+    gossip = { source = "gossip/gossip" }
+  }
+}
+variable "release" {}
+resource "gossip_deploy" "web" {
+  service = "web"
+  release = var.release
+  watch   = "3s"
+}`
+
+func (d *deploys) terraform() {
+	const terraform, apply = "CHECKPOINT_DISABLE=1 terraform ", "apply -auto-approve -no-color -var release="
+	d.installTerraform(edge)
+	d.install(edge, "main.tf", deployResource)
+	d.exits(0, terraform+"init", "")
+	d.exits(0, terraform+apply+"v1", "1 added")
+	d.release = "v1"
+	d.serves()
+	d.exits(1, terraform+apply+"exits", "cannot reach the database")
+	d.serves()
+
+	// The deploy of an interrupted apply continues. The apply of the earlier release must end it.
+	d.run(edge, "set -m; "+terraform+apply+"v3 >interrupted 2>&1 </dev/null & echo $! >pid")
+	d.await(edge, "gossip deploy web", "web-1 v3")
+	d.run(edge, "kill -INT $(cat pid)")
+	d.await(edge, "! kill -0 $(cat pid) && cat interrupted", "Error")
+	d.exits(0, terraform+apply+"v1", "1 changed")
+	d.serves()
+
+	before := d.process(web1, web2)
+	d.exits(0, terraform+"state rm gossip_deploy.web", "")
+	d.exits(0, terraform+"import -var release=v1 gossip_deploy.web web", "")
+	d.exits(0, terraform+apply+"v1", "0 added")
+	if after := d.process(web1, web2); !slices.Equal(after, before) {
+		d.Errorf("the import has restarted the web servers: %q, then %q", before, after)
+	}
+	d.exits(0, terraform+apply+"v3", "1 changed")
+	d.release = "v3"
+	d.exits(0, terraform+"destroy -auto-approve -no-color -var release=v3", "1 destroyed")
+	d.exits(0, "gossip deploy web", "The release of web is v3")
 }
 
 // undoOutage breaks the release on all hosts. The one before it needs 40 s to start.
@@ -241,12 +299,8 @@ func (d *deploys) undoOutage() {
 		}
 	}
 	d.await(edge, "gossip service ls -all web | grep -c critical", "2")
-	d.run(edge, "(set +e; gossip deploy web -undo; echo exit $?) >undo 2>&1 </dev/null &")
-	pollUntil(d.T, time.Now().Add(4*time.Minute), func() error {
-		_, err := d.try(edge, "timeout 10 sh -c 'until grep -q ^exit undo; do sleep 0.2; done'", "")
-		return err
-	})
-	d.Log(d.run(edge, "cat undo; grep -qx 'exit 0' undo"))
+	d.start("undo", "gossip deploy web -undo")
+	d.succeeds("undo")
 	d.run(outside, "rm flags/slow")
 	d.load.until(time.Now())
 	d.release = "slow"
@@ -305,25 +359,15 @@ func (d *deploys) initAgain() {
 
 // hostOff powers a host off during a deploy. It returns with the release before.
 func (d *deploys) hostOff() {
-	d.run(edge, "(set +e; gossip deploy web v5 -watch 5s; echo exit $?) >off 2>&1 </dev/null &")
+	d.start("off", "gossip deploy web v5 -watch 5s")
 	d.await(edge, "cat off", "web-1 updated")
-	d.run(web3, "sudo systemd-run --on-active=0.1 --timer-property=AccuracySec=10ms systemctl poweroff")
+	d.powerOff(web3)
 	d.members = d.members[:len(d.members)-1]
-	pollUntil(d.T, time.Now().Add(2*time.Minute), func() error {
-		_, err := d.try(edge, "timeout 10 sh -c 'until grep -q ^exit off; do sleep 0.2; done'", "")
-		return err
-	})
-	d.Log(d.run(edge, "cat off; grep -qx 'exit 0' off"))
+	d.succeeds("off")
 	d.release = "v5"
 	d.deploy("v2")
 
 	since := time.Now()
-	poll(d.T, func() error {
-		if _, err := d.try(web3, "true", ""); err == nil {
-			return fmt.Errorf("%s still runs", web3)
-		}
-		return nil
-	})
 	d.machine("start", web3)
 	d.members = append(d.members, web3)
 	d.onlyRelease(since)

@@ -24,6 +24,7 @@ var allHosts = []string{web1, web2, edge}
 type cluster struct {
 	*testing.T
 	dir      string
+	packages string // the folder of the release
 	guide    guide
 	executed []string
 	secret   string // the invitation of the tutorial
@@ -34,7 +35,7 @@ type cluster struct {
 // boot starts fresh hosts, which have the packages of a folder.
 func boot(t *testing.T, packages string) *cluster {
 	needRoot(t, "mmdebstrap", "unshare", "ip")
-	c := &cluster{T: t, dir: t.TempDir(), guide: readGuide(t)}
+	c := &cluster{T: t, dir: t.TempDir(), packages: packages, guide: readGuide(t)}
 	files, err := filepath.Glob(filepath.Join(packages, "*.deb"))
 	check(t, err)
 	for _, file := range files {

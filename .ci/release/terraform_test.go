@@ -47,7 +47,6 @@ sudo systemd-run --uid admin -p Restart=always -p RestartSec=1 -p StartLimitInte
 dpkg-deb -x gossip_VERSION_amd64.deb package
 sum() { sha256sum $1_VERSION_amd64.deb | cut -c-64; }
 echo "sha256 = { gossip = \"$(sum gossip)\", lbsync = \"$(sum gossip-lbsync)\" }" >terraform.tfvars
-printf 'disable_checkpoint = true\nprovider_installation {\n filesystem_mirror {\n path = "/mirror"\n }\n}\n' >.terraformrc
 curl -fsS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1:5000/v2/
 mkdir image; cp /usr/local/bin/traffic image; echo v42 | tee image/health image/index.html
 push() { tar -C image -c . | docker import -c "CMD $2" - 10.0.0.1:5000/web:$1; docker push 10.0.0.1:5000/web:$1; }
@@ -63,10 +62,6 @@ systemctl list-unit-files 'gossip*'; getent group gossip | cut -d: -f4`
 // testTerraform applies "Create a cluster" of terraform.md on the host outside. cloud-init sets up
 // the other hosts.
 func testTerraform(t *testing.T, packages string) {
-	program, err := exec.Command("../terraform", "-no-build").Output()
-	if err != nil {
-		skip(t, "there is neither terraform nor tofu; .ci/terraform builds one")
-	}
 	c := boot(t, packages)
 	t.Cleanup(func() {
 		for _, host := range allHosts {
@@ -78,7 +73,7 @@ func testTerraform(t *testing.T, packages string) {
 	})
 	c.machine("start", edge2)
 	c.machine("start", web3)
-	c.prepareTerraform(strings.TrimSpace(string(program)), packages)
+	c.prepareTerraform()
 
 	if out, ok := c.apply("v42"); !ok {
 		t.Fatalf("the first apply has failed:\n%s", out)
@@ -112,8 +107,22 @@ func testTerraform(t *testing.T, packages string) {
 	c.await(web1, "gossip members -status alive", edge2)
 }
 
+// installTerraform gives a host the program, and a mirror with the provider of the packages.
+func (c *cluster) installTerraform(host string) {
+	program, err := exec.Command("../terraform", "-no-build").Output()
+	if err != nil {
+		skip(c.T, "there is neither terraform nor tofu; .ci/terraform builds one")
+	}
+	c.upload(host, strings.TrimSpace(string(program)), "/usr/local/bin/terraform")
+	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", packageVersions(c.T, "terraform")[0], runtime.GOARCH)
+	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
+		c.upload(host, filepath.Join(c.packages, "terraform-provider", archive), "/mirror/"+registry+"/gossip/gossip/"+archive)
+	}
+	c.run(host, `printf 'disable_checkpoint = true\nprovider_installation {\n filesystem_mirror {\n path = "/mirror"\n }\n}\n' >.terraformrc`)
+}
+
 // prepareTerraform takes the recipe from the manual, and the module from the package.
-func (c *cluster) prepareTerraform(program, packages string) {
+func (c *cluster) prepareTerraform() {
 	version := packageVersions(c.T, "terraform")[0]
 	local := strings.NewReplacer(
 		"github.com/gossip/gossip//", "./package"+manualDir,
@@ -128,12 +137,8 @@ func (c *cluster) prepareTerraform(program, packages string) {
 		c.install(host, "/usr/local/bin/first-boot", firstBoot)
 	}
 	c.install(outside, "main.tf", local.Replace(recipe+machines))
-	c.upload(outside, program, "/usr/local/bin/terraform")
+	c.installTerraform(outside)
 	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
-	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", version, runtime.GOARCH)
-	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
-		c.upload(outside, filepath.Join(packages, "terraform-provider", archive), "/mirror/"+registry+"/gossip/gossip/"+archive)
-	}
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
 		skip(c.T, "no Docker on this machine: "+err.Error())
 	}
