@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,6 +91,8 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
 	if r.Rollout == nil {
 		text = fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
+	} else if slices.ContainsFunc(r.Rollout.Warnings, func(w string) bool { return strings.HasPrefix(w, "max-errors ") }) {
+		text = "Too few requests were counted to test the error rate of each wave.\n" + text
 	}
 	if len(leftOut) > 0 {
 		text += "; left out: " + phrase.Some(leftOut)

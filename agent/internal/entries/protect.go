@@ -3,6 +3,7 @@ package entries
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
@@ -40,7 +41,11 @@ func (s *Store) ProtectedKeys(req api.KVProtectedRequest) ([]string, error) {
 
 // explainProtection returns the error for clients, with the command to use.
 func explainProtection(err *kv.ProtectedError) error {
-	return fmt.Errorf("%w: %s; nothing was changed; use 'gossip rollout start %s VALUE -service NAME'; "+
+	command := "rollout start " + phrase.Argument(err.Keys[0], "KEY") + " VALUE -service NAME"
+	if parts := strings.Split(err.Keys[0], "/"); len(parts) == 3 && api.DeployKey(parts[1]) == err.Keys[0] {
+		command = "deploy " + phrase.Argument(parts[1], "NAME") + " RELEASE"
+	}
+	return fmt.Errorf("%w: %s; nothing was changed; use 'gossip %s'; "+
 		"an operator can change all members at once with the option -force of 'gossip kv'",
-		api.ErrProtected, phrase.Quoted(err.Keys), phrase.Argument(err.Keys[0], "KEY"))
+		api.ErrProtected, phrase.Quoted(err.Keys), command)
 }

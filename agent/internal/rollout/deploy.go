@@ -26,14 +26,9 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 		return decide.Arrange(o, selected)
 	}
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
-	warnings := m.cfg.FailoverWarnings(o.Service)
-	if req.Undoes == "" { // an undo is for emergencies
-		if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts)); err != nil {
-			return nil, err
-		}
-		if len(warnings) > 0 && !req.drainStated && !o.Force {
-			return nil, errors.New(warnings[0])
-		}
+	emergency := req.Undoes != ""
+	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts)); err != nil && !emergency {
+		return nil, err
 	}
 	included := 0
 	for i, s := range selected {
@@ -45,6 +40,10 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	}
 	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
 		o.NoDrain, o.Drain = true, nil
+	}
+	// Only the user knows how long the requests from another site take.
+	if warnings := m.cfg.FailoverWarnings(o.Service); len(warnings) > 0 && !o.NoDrain && !req.drainStated && !o.Force && !emergency {
+		return nil, errors.New(warnings[0])
 	}
 	plan, err := decide.Arrange(o, selected)
 	if err != nil {

@@ -109,12 +109,6 @@ func (f *fleet) maintain(i int, on, force bool) error {
 	return err
 }
 
-func (f *fleet) alter(i int, do func(*server)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	do(f.hosts[i])
-}
-
 func TestDeployRepeatAndUndo(t *testing.T) {
 	withDeploys(t, 3, func(t *testing.T, f *fleet) {
 		f.job(1, "", undoing).fails("had no value before")
@@ -267,21 +261,21 @@ func TestDeployNeedsCleanRollback(t *testing.T) {
 		f.job(0, "v2").succeeds()
 		older := f.job(0, "v3")
 		f.awaitDeploy(1, hasUpdated)
-		f.alter(0, func(s *server) { s.broken = true })
+		f.change(0, func(s *server) { s.broken = true })
 		f.job(1, "v4").fails("the rollback of v3 has failed on web0")
 		older.fails("replaced")
 
 		// With the release that is stable, there is no rollout, but the hosts count.
 		f.job(1, "v2").fails("is not ready on web0 (failed: ")
 		time.Sleep(10 * time.Minute)
-		f.alter(0, func(s *server) { s.broken = false })
+		f.change(0, func(s *server) { s.broken = false })
 		f.job(1, "v2").succeeds()
 	})
 }
 
 func TestDeployLeavesMaintenanceOut(t *testing.T) {
 	withDeploys(t, 3, func(t *testing.T, f *fleet) {
-		f.alter(0, func(s *server) { s.broken = true })
+		f.change(0, func(s *server) { s.broken = true })
 		f.must(f.maintain(0, true, false))
 		r := f.job(1, "v2").succeeds()
 		if m := member(*r.Rollout, 0); m.Note != "is in maintenance" || r.Hosts[0].State != api.HostMaintenance {
@@ -293,7 +287,7 @@ func TestDeployLeavesMaintenanceOut(t *testing.T) {
 		}
 		f.must(f.maintain(0, false, true))
 		f.must(f.maintain(0, true, false))
-		f.alter(0, func(s *server) { s.broken = false })
+		f.change(0, func(s *server) { s.broken = false })
 		_ = f.maintain(0, false, false) // repeats the handler
 		f.must(f.maintain(0, false, false))
 
@@ -319,6 +313,22 @@ func TestDeployDrainsNoSingleInstance(t *testing.T) {
 		f.forget()
 		f.job(0, "", undoing).succeeds()
 		f.ran("v1", "v1")
+	})
+}
+
+func TestDeployNeedsStatedDrainAfterFailover(t *testing.T) {
+	withDeploys(t, 2, func(t *testing.T, f *fleet) {
+		_, err := f.client(0).SiteReport(t.Context(), api.SiteIdentityRequest{Datacenter: "eu", Failovers: api.ListOf("web")})
+		f.must(err)
+		time.Sleep(time.Second)
+		f.job(1, "v2").fails("set -drain")
+		start := time.Now()
+		f.job(1, "v2", func(r *client.DeployRequest) { r.Options.Drain = seconds(30) }).succeeds()
+		if took := time.Since(start); took < time.Minute {
+			t.Errorf("two drains took %v", took)
+		}
+		f.job(1, "", undoing).succeeds()
+		f.ran("v2,v1", "v2,v1")
 	})
 }
 

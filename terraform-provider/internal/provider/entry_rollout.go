@@ -209,7 +209,7 @@ func rolloutFailure(r api.Rollout) (summary, advice string) {
 		return "The rollout was ended by another write", "All members get the value of that write. Plan again and check the difference."
 	case r.State == api.RolloutPaused:
 		return "The rollout is paused", stable + ", and some members may run the new one. " +
-			"Run `gossip rollout resume` or `gossip rollout abort` with the key, and apply again."
+			"Run `gossip rollout resume " + r.ID + "` or `gossip rollout abort " + r.ID + "`, and apply again."
 	case r.StableVersion == 0:
 		return "The rollout was withdrawn", stable + ", so members may still run the new one. Apply a value that works."
 	}
