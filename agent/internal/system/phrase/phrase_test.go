@@ -22,3 +22,14 @@ func TestPhrases(t *testing.T) {
 		}
 	}
 }
+
+func TestRelease(t *testing.T) {
+	digest := "sha256:" + strings.Repeat("0123456789abcdef", 4)
+	for release, want := range map[string]string{
+		"v2": "v2", "v2@" + digest: "v2@sha256:0123456789ab", strings.Repeat("a", 200): strings.Repeat("a", 61) + "...",
+	} {
+		if got := Release(release); got != want {
+			t.Errorf("%q: got %q, want %q", release, got, want)
+		}
+	}
+}
