@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/terraform-provider/internal/membership"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
 // defaultHostsWait is enough for new hosts to install their packages.
@@ -88,14 +88,14 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 }
 
 // request returns the deploy of a model. Unknown values count as not set.
-func (m deployModel) request() client.DeployRequest {
+func (m deployModel) request() session.DeployRequest {
 	var waves []string
 	for _, element := range m.Waves.Elements() {
 		if wave, ok := element.(types.String); ok && known(wave) {
 			waves = append(waves, wave.ValueString())
 		}
 	}
-	return client.DeployRequest{
+	return session.DeployRequest{
 		Service: m.Service.ValueString(), Release: m.Release.ValueString(),
 		Options: api.RolloutOptions{
 			Waves: strings.Join(waves, ","), Watch: optionalTime(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)),
@@ -147,7 +147,7 @@ func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest,
 }
 
 // deploy reports whether the hosts run the release.
-func (r *deployResource) deploy(run context.Context, req client.DeployRequest, timeout time.Duration, diags *diag.Diagnostics) bool {
+func (r *deployResource) deploy(run context.Context, req session.DeployRequest, timeout time.Duration, diags *diag.Diagnostics) bool {
 	ctx, cancel := operation(run, timeout)
 	defer cancel()
 	result, err := r.agent.Deploy(ctx, req)

@@ -19,8 +19,11 @@ func (a *Agent) DeployStatus(ctx context.Context, service string) (status api.De
 	return status, err
 }
 
+// DeployRequest describes a deploy.
+type DeployRequest = client.DeployRequest
+
 // Deploy is client.Deploy. It first waits for the agent, whose host may still be booting.
-func (a *Agent) Deploy(ctx context.Context, req client.DeployRequest) (client.DeployResult, error) {
+func (a *Agent) Deploy(ctx context.Context, req DeployRequest) (client.DeployResult, error) {
 	if err := a.read(ctx, fmt.Sprintf("deploy %q", req.Service), func(context.Context, *client.Client) error { return nil }); err != nil {
 		return client.DeployResult{}, err
 	}
