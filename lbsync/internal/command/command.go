@@ -56,6 +56,10 @@ func (e Environment) hide(out string) string {
 
 // Run is like the function Run, but the program gets only the variables and secrets of e.
 func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string) (string, error) {
+	named := limit
+	if deadline, ok := ctx.Deadline(); ok { // the time of the caller may end first
+		named = min(limit, max(0, time.Until(deadline)).Round(100*time.Millisecond))
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	p, err := subprocess.Start(ctx, argv, slices.Concat(e.Variables, e.Secrets), nil, MaxOutput)
@@ -71,7 +75,7 @@ func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string
 	}
 	if ctxErr := ctx.Err(); ctxErr != nil && err != nil {
 		if errors.Is(ctxErr, context.DeadlineExceeded) {
-			return out, fmt.Errorf("%s: took longer than %v: %w", argv[0], limit, ctxErr)
+			return out, fmt.Errorf("%s: took longer than %v: %w", argv[0], named, ctxErr)
 		}
 		return out, fmt.Errorf("%s: %w", argv[0], ctxErr)
 	}

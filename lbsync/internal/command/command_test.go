@@ -33,6 +33,11 @@ func TestRun(t *testing.T) {
 	if _, err := command.Run(ctx, 50*time.Millisecond, []string{"sh", "-c", "sleep 3600 & sleep 3600"}); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
+	early, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	if _, err := command.Run(early, time.Hour, []string{"sleep", "3600"}); !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), "1h") {
+		t.Errorf("with an earlier deadline: got %v", err)
+	}
 	// A program that leaves a child process running, such as one that starts a daemon, has
 	// succeeded.
 	if out, err := command.Run(ctx, time.Minute, []string{"sh", "-c", "echo started; sleep 5 &"}); err != nil || out != "started\n" {

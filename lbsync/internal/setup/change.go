@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/gossip/gossip/agent/safefile"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 // change is the old and the new content of a file. old is nil if the file does not exist.
@@ -30,6 +31,8 @@ func edit(files fs.FS, path string) (change, error) {
 		return change{path: path}, nil
 	case err != nil:
 		return change{}, fmt.Errorf("cannot read %s: %w", path, errors.Unwrap(err))
+	case len(data) > textfile.MaxSize: // the daemon would not read it
+		return change{}, fmt.Errorf("%s is larger than %d MiB; move a part of it into another file", path, textfile.MaxSize>>20)
 	case bytes.IndexByte(data, 0) >= 0:
 		return change{}, fmt.Errorf("%s is not in UTF-8; save it in that encoding", path)
 	}

@@ -164,6 +164,7 @@ func TestPlanHAProxy(t *testing.T) {
 	for _, c := range []planCase{
 		{name: "Debian", restart: true, want: usual.with(files{ownFile: `reload { master = "/run/haproxy-master.sock" }`})},
 		{name: "-unit", request: Request{Unit: "lb"}, restart: true, want: usual.with(files{ownFile: `unit   = "lb"`})},
+		{name: "too large", files: files{mainFile: debianMain + strings.Repeat("# comment\n", 1<<21)}, refusal: "haproxy.cfg is larger than 16 MiB"},
 		{name: "with clients", files: busy, refusal: "closes the connections of listen old; when that is acceptable, add -restart"},
 		{name: "with clients and -restart", files: busy, request: Request{Restart: true}, restart: true, want: usual},
 		{name: "stopped", files: busy, stopped: true, want: usual},
