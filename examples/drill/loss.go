@@ -197,7 +197,7 @@ func (d *drill) meanwhile(hosts []*host) {
 
 // seedless reports whether the agent of a host has no way to find its cluster after a restart.
 func (d *drill) seedless(h *host) bool {
-	forgets := h.storage != persistent || d.fleet.leaveOnTerminate
+	forgets := h.storage != persistent || d.fleet.leaveOnTerminate && !d.fleet.invited
 	return d.fleet.losses && forgets && !slices.ContainsFunc(h.cluster.seeds, func(seed *host) bool { return seed.on && seed != h })
 }
 

@@ -60,7 +60,7 @@ func TestMostFleetsAreInvited(t *testing.T) {
 		switch p.name {
 		case "name", "encrypt", "part", "invited-upgrade":
 			least, most = 0, 0
-		case "invited-new", "invited-seeds", "invited-founder", "restore", "revoke-token", "restart-at-once":
+		case "invited-new", "invited-seeds", "invited-founder", "invited-outlive", "restore", "revoke-token", "restart-at-once":
 			least, most = seeds, seeds
 		}
 		if invited < least || invited > most {

@@ -53,6 +53,7 @@ var procedures = []procedure{
 	{"invited-new", "start new hosts that reach only each other", both(small, forCuts), startApart, nil},
 	{"invited-seeds", "rebuild all seeds, which then reach only each other", both(large, forCuts), rebuildApart, nil},
 	{"invited-founder", "rebuild the founder, the only seed, which then reaches no host", forFounder, rebuildApart, nil},
+	{"invited-outlive", "replace all seeds, and let each host restart, or leave and return", forOutliving, outliveSeeds, nil},
 	{"invited-upgrade", "upgrade an encrypted cluster, and invite a host", forUpgrade, upgradeAndInvite, nil},
 	{"restore", "restore a backup into the running cluster, and after the loss of all hosts", forTokens, restoreAll, nil},
 	{"revoke-token", "revoke a token of the cluster", forTokens, revokeToken, nil},

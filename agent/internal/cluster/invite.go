@@ -15,6 +15,9 @@ import (
 // invitedSeeds is the number of addresses in an invitation, so that it outlives a host or two.
 const invitedSeeds = 3
 
+// Invited reports whether this agent has an invitation.
+func (c *Cluster) Invited() bool { return config.Invited(c.cfg) }
+
 // Invite returns an invitation to a store with the present key. Without seeds, it chooses them.
 func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, error) {
 	if c.keyring == nil {

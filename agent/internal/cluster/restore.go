@@ -167,6 +167,9 @@ func (c *Cluster) openSnapshot(path string) error {
 	w, last, err := snapshot.Open(snapshot.Config{
 		Path:   path,
 		Rejoin: c.cfg.RejoinAfterLeave,
+		// A host outlives the seeds of its invitation, whose name and key keep other clusters out.
+		KeepMembers: c.Invited(),
+
 		Clock:  c.core.MemberTime,
 		Logger: c.logs.Logger("serf"),
 		Observe: func(operation string, took time.Duration) {

@@ -8,6 +8,7 @@ import "github.com/gossip/gossip/agent/api"
 func (d *Identity) MoveIn() error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
+	d.cfg.Cluster.Moved()
 	if d.kv.Blank() || !d.incomplete.Load() || d.admission.HasID(d.cfg.Invited) {
 		return nil
 	}
@@ -15,7 +16,6 @@ func (d *Identity) MoveIn() error {
 	if _, err := d.admission.SetAside(); err != nil {
 		return err
 	}
-	d.cfg.Cluster.Moved()
 	unsaved := d.admission.Resolve(func() {
 		d.kv.Replace(d.kv.Scratch(d.cfg.Now()), d.blankID())
 		d.atHome()

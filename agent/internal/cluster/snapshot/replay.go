@@ -69,7 +69,13 @@ const maxLine = 64 << 10
 // After a power failure, a file may contain zero bytes where data was not yet on the disk. They are
 // reported like an unrecognized line, and the rest is read.
 func Read(r io.Reader, rejoin bool, unrecognized func(line string)) (prev Previous, complete int64, err error) {
-	st := newState()
+	st, complete, err := read(r, rejoin, unrecognized)
+	return st.previous(), complete, err
+}
+
+// read returns an empty state with an error.
+func read(r io.Reader, rejoin bool, unrecognized func(line string)) (st *state, complete int64, err error) {
+	st = newState()
 	odd := func(text string) {
 		st.unrecognized++
 		if unrecognized != nil {
@@ -81,9 +87,9 @@ func Read(r io.Reader, rejoin bool, unrecognized func(line string)) (prev Previo
 		l, err := lines.next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return st.previous(), complete, nil
+			return st, complete, nil
 		case err != nil:
-			return Previous{}, 0, fmt.Errorf("read snapshot: %w", err)
+			return newState(), 0, fmt.Errorf("read snapshot: %w", err)
 		}
 		complete += l.size
 		if l.damaged > 0 {
@@ -149,24 +155,24 @@ func (lr *lineReader) next() (line, error) {
 
 // Replay reads the snapshot at path. A missing file is an empty snapshot.
 func Replay(path string, rejoin bool, unrecognized func(line string)) (Previous, error) {
-	prev, _, err := replayFile(osFS{}, path, rejoin, unrecognized)
-	return prev, err
+	st, _, err := replayFile(osFS{}, path, rejoin, unrecognized)
+	return st.previous(), err
 }
 
-func replayFile(files FS, path string, rejoin bool, unrecognized func(line string)) (Previous, int64, error) {
+func replayFile(files FS, path string, rejoin bool, unrecognized func(line string)) (*state, int64, error) {
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Previous{}, 0, nil
+		return newState(), 0, nil
 	}
 	if err != nil {
-		return Previous{}, 0, fmt.Errorf("failed to open snapshot: %w", err)
+		return newState(), 0, fmt.Errorf("failed to open snapshot: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	prev, complete, err := Read(f, rejoin, unrecognized)
+	st, complete, err := read(f, rejoin, unrecognized)
 	if err != nil {
-		return Previous{}, 0, fmt.Errorf("%s: %w", path, err)
+		return newState(), 0, fmt.Errorf("%s: %w", path, err)
 	}
-	return prev, complete, nil
+	return st, complete, nil
 }
 
 // state is the content of a snapshot.
@@ -179,6 +185,7 @@ type state struct {
 	joined, left, ignoredLeave    bool
 	unrecognized                  int
 	isolated                      time.Time
+	beforeLeave                   *state // the members that the last leave has cleared
 }
 
 func newState() *state {
@@ -300,14 +307,19 @@ func replayClock(clock *lamport.Time, value string) bool {
 
 // forget clears the state, as a leave does.
 func (s *state) forget() {
-	clear(s.alive)
-	clear(s.gone)
-	s.isolated = time.Time{}
-	clear(s.tags)
+	s.beforeLeave = newState()
+	s.swapMembers(s.beforeLeave)
 	if s.eventClock > 0 {
 		s.eventClockBeforeLeave = s.eventClock
 	}
 	s.clock, s.eventClock, s.queryClock, s.joined = 0, 0, 0, false
+}
+
+func (s *state) swapMembers(o *state) {
+	s.alive, o.alive = o.alive, s.alive
+	s.gone, o.gone = o.gone, s.gone
+	s.tags, o.tags = o.tags, s.tags
+	s.isolated, o.isolated = o.isolated, s.isolated
 }
 
 func (s *state) previous() Previous {

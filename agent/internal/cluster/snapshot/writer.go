@@ -31,6 +31,9 @@ type Config struct {
 	Path string
 	// Rejoin keeps the state when the agent leaves the cluster (rejoin_after_leave).
 	Rejoin bool
+	// KeepMembers keeps the members if the last run ended with a leave. Unlike Rejoin, it does not keep
+	// the clocks, so the events from the time of the absence do not run.
+	KeepMembers bool
 	// Clock returns the member clock. It is called from the Writer's goroutine.
 	Clock  func() lamport.Time
 	Logger hclog.Logger // nil disables logging
@@ -66,12 +69,17 @@ func Open(cfg Config) (*Writer, Previous, error) {
 	if cfg.Observe == nil {
 		cfg.Observe = func(string, time.Duration) {}
 	}
-	prev, complete, err := replayFile(cfg.Files, cfg.Path, cfg.Rejoin, func(line string) {
+	st, complete, err := replayFile(cfg.Files, cfg.Path, cfg.Rejoin, func(line string) {
 		cfg.Logger.Warn("Unrecognized snapshot line: " + line)
 	})
 	if err != nil {
 		return nil, Previous{}, err
 	}
+	kept := cfg.KeepMembers && st.left
+	if kept {
+		st.swapMembers(st.beforeLeave)
+	}
+	prev := st.previous()
 	if prev.IgnoredLeave {
 		cfg.Logger.Info("Ignoring previous leave in snapshot")
 	}
@@ -87,6 +95,11 @@ func Open(cfg Config) (*Writer, Previous, error) {
 	w.journal.restore(prev)
 	if err := w.journal.open(complete); err != nil {
 		return nil, Previous{}, err
+	}
+	if kept { // in the file, these members precede the leave
+		if err := w.journal.compact(); err != nil {
+			w.journal.fail(time.Now(), err)
+		}
 	}
 	go w.run()
 	return w, prev, nil

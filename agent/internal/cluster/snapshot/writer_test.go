@@ -205,6 +205,28 @@ func TestLeaveAndRejoin(t *testing.T) {
 	}
 }
 
+// An earlier leave, after which the agent has run without its members, may have been a move.
+func TestKeepMembersOfTheLastLeave(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "snapshot")
+	text := "alive: old 10.0.0.1:7946\nleave\nalive: a 10.0.0.2:7946\nclock: 7\nevent-clock: 3\n" + joinedLine + leaveLine
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, left := range []bool{true, false} { // the second run follows one that has met no member
+		w, prev, err := Open(Config{Path: path, KeepMembers: true, Clock: func() lamport.Time { return 0 }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := (Previous{Alive: []Node{{"a", "10.0.0.2:7946"}}, EventClockBeforeLeave: 3, Left: left}); !reflect.DeepEqual(prev, want) {
+			t.Errorf("got %+v, want %+v", prev, want)
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestLeaveGivesUpWithItsContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -252,7 +274,7 @@ var seenLines = regexp.MustCompile("(?m)^# gossip:seen .*\n")
 
 func replayDisk(d *disk) (Previous, error) {
 	prev, _, err := replayFile(d, path, false, nil)
-	return prev, err
+	return prev.previous(), err
 }
 
 // TestGone: members that failed or left are kept until they return or are removed.

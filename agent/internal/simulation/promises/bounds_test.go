@@ -201,7 +201,7 @@ func (m *model) started(h *member, wiped, moved bool) {
 	h.runsSerf = false
 	h.copy = copyModel{flips: map[port]int{}}
 	h.running, h.wasReady, h.changed, h.settled = true, false, time.Now(), after(spreadBound)
-	if wiped || h.left {
+	if wiped || h.left && !m.invited {
 		h.forgetOthers()
 	}
 	if moved {

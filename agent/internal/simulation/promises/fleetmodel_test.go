@@ -299,8 +299,10 @@ func (f *fleet) untie(h *fleetHost) {
 func (f *fleet) stopping(h *fleetHost, verb string) {
 	h.ending, h.ready, h.running = true, false, false
 	leaves := verb == "leave" || verb == "terminate"
-	if leaves {
-		f.untie(h)
+	if saved := h.saved; leaves {
+		if f.untie(h); f.model.invited { // it keeps its members
+			h.saved = saved
+		}
 	}
 	for _, g := range f.hosts {
 		if g.tied &^= h.bit(); g.mergesWith == h {

@@ -70,13 +70,12 @@ func (w *world) invite(cluster int) invitation.Invitation {
 	return w.invitations[id]
 }
 
-// enrol prepares a host for a start. The first one founds its cluster. A new or rebuilt host joins, and so
-// does one that has left.
+// enrol prepares a host for a start. The first one founds its cluster. A new or rebuilt host joins.
 func (w *world) enrol(m *machine, wiped bool) {
 	id := w.identities[m.cluster]
 	if _, ok := w.invitations[id]; !ok {
 		w.initHost(m, id)
-	} else if wiped || m.starts == 0 || m.left {
+	} else if wiped || m.starts == 0 {
 		w.joinHost(m, w.invite(m.cluster), false)
 	}
 }

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/examples/drill/oracle"
+)
+
+// forOutliving has hosts with disks. No host comes later, because the invitation then has no live seed.
+func forOutliving(f *fleet) {
+	invited(f)
+	f.webs, f.storage, f.newHosts = 2, persistent, 0
+	f.oneSeed = f.seeds == byAddress // the invitation that init prints
+}
+
+// outliveSeeds replaces all seeds, and gives no host a new invitation. Then each host goes away and
+// returns: first one at a time, and then after all were away.
+func outliveSeeds(d *drill) {
+	added := d.newHosts(d.prod, 2)
+	d.boot(added...)
+	d.await(added...)
+	d.settle()
+	leave := d.chance(2)
+	for _, seed := range d.shuffled(d.prod.seeds) {
+		if d.retire(leave, seed); !leave {
+			d.forget(d.edge, seed.name)
+		}
+	}
+	hosts := d.members(d.prod)
+	for _, h := range hosts {
+		d.gossip(h, "service", "register", "-name=on-"+h.id, "-port=5432")
+	}
+	d.pause(oracle.Change)
+
+	for _, h := range d.shuffled(hosts) {
+		d.goAway(h)
+		d.comeBack(h, without(hosts, h))
+		d.worstMoment(h)
+		d.verify(h)
+		d.settle()
+		d.pause(oracle.Change)
+	}
+
+	// While its agent is away, the load balancer keeps the servers that leave.
+	for _, h := range append([]*host{d.edge}, d.shuffled(d.webs())...) {
+		d.goAway(h)
+	}
+	hosts = d.shuffled(hosts)
+	for i, h := range hosts {
+		d.comeBack(h, hosts[:i])
+		d.pause(oracle.Change)
+	}
+	d.await(hosts...)
+}
+
+// goAway ends an agent with a leave, or as systemd does. In the first fixed drill, all leave.
+func (d *drill) goAway(h *host) {
+	if d.sometimes(2) {
+		d.stop(h)
+	} else {
+		d.leave(h)
+	}
+}
+
+// comeBack starts an agent. From before its start, it asks for the services of hosts that have run for
+// longer than the bound, until the agent has all.
+func (d *drill) comeBack(h *host, others []*host) {
+	found := make(chan struct{})
+	go func() {
+		defer close(found)
+		for ; ; time.Sleep(requestInterval) {
+			var lookups []oracle.Lookup
+			for _, other := range others {
+				lookups = append(lookups, h.ns.lookUpService("on-"+other.id)...)
+			}
+			for _, l := range lookups {
+				d.judge(d.oracle.LookedUp(h.id, l))
+			}
+			if !slices.ContainsFunc(lookups, func(l oracle.Lookup) bool { return !l.Found }) {
+				return
+			}
+		}
+	}()
+	d.start(h)
+	select {
+	case <-found:
+	case <-time.After(oracle.Rejoin):
+		d.showDoctor(h)
+		d.judge(&oracle.Finding{Kind: oracle.SplitCluster, Host: h.id, Text: "lacks the services of the hosts that run"})
+	}
+}
