@@ -11,7 +11,7 @@ import (
 // testGuide follows the operations guide on fresh hosts, with the packages in dir. It fails if the
 // guide has a command that was not executed. The journeys mostly wait, so they run beside the rest.
 func testGuide(t *testing.T, dir string) {
-	var parts [6]*cluster
+	var parts [7]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
@@ -24,9 +24,10 @@ func testGuide(t *testing.T, dir string) {
 	journeys.Go(func() { t.Run("terraform", func(t *testing.T) { testTerraform(t, dir) }) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
+	part(3, "invitations", (*cluster).invitations)
 	journeys.Wait()
 	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
-		journeys.Go(func() { part(3+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
+		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
 	}
 	journeys.Wait()
 

@@ -18,6 +18,8 @@ func joinCommand() *command {
 		synopsis: "Join a cluster with an invitation, or by addresses",
 		help: `With an invitation, make this host a member of its cluster. 'gossip init' and 'gossip invite' print
 invitations. sudo and the shell log arguments, so - reads it from standard input, and @FILE from a file.
+The command succeeds only if another member is alive. A host that is a member already keeps its seeds
+and keys, so an old invitation does no harm there.
 
 ` + setupHelp + `
 

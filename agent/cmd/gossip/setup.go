@@ -169,6 +169,7 @@ func (r request) joinInvited(ctx context.Context, args []string, opts *setup.Opt
 	if err != nil {
 		return failed(fault, err)
 	}
+	opts.NeedPeer = true
 	result, err := setup.Run(ctx, inv, *opts)
 	if err != nil {
 		return failed(fault, err)

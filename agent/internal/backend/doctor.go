@@ -57,7 +57,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		l := b.examineSelf(ctx, snap)
 		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
 		l.Seeds, l.RefusedPeer = b.cfg.Cluster.ExamineSeeds(ctx), b.cfg.Cluster.RefusedPeer()
-		l.SeedsGone = b.cfg.Cluster.SeedsGone()
+		l.SeedsGone, l.Invited = b.cfg.Cluster.SeedsGone(), b.cfg.Cluster.Invited()
 		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Addresses = examineAddresses(snap, l.Addr.Addr())
 		l.Failover = b.cfg.Sites.Load().Check(func(string) bool { return true })

@@ -52,11 +52,11 @@ type host struct {
 	bind       netip.AddrPort // with the options
 	advertise  netip.AddrPort // with the options; invalid if the agent chooses
 	candidates []netip.Addr
-	interfaces map[netip.Addr]string // see advertise.Interfaces
+	templates  map[netip.Addr]string // see advertise.Templates
 	operators  string                // the value for admin_group; "" if the system does not support it
 
 	service service
-	ready   bool
+	status  status // of the agent, if the service runs
 	agent   client.Config
 	dnsUnit string // with Options.DNS
 }
@@ -125,8 +125,7 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 		return h, err
 	}
 	if h.service.active {
-		_, err := askAgent(ctx, h.agent)
-		h.ready = err == nil
+		h.status, _ = askAgent(ctx, h.agent) // an agent that does not answer is not ready
 	}
 	if opts.DNS {
 		h.dnsUnit, err = resolverUnit(ctx, h.cfg)
@@ -224,7 +223,7 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 			return fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
 		}
 	}
-	if h.interfaces, err = advertise.Interfaces(); err != nil {
+	if h.templates, err = advertise.Templates(); err != nil {
 		return err
 	}
 	h.candidates, err = advertise.Candidates()
@@ -232,8 +231,13 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 }
 
 // readKeyring compares the keyring with the key of an invitation.
-func (h *host) readKeyring(key []byte) error {
-	replace, err := keyfile.Check(h.paths.keyring, h.paths.dataDir, key)
+func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
+	replace, err := keyfile.Check(h.paths.keyring, h.paths.dataDir, inv.Key)
+	// Configuration management repeats an invitation whose key was replaced before this host was added.
+	// The store proves the cluster, and the peers prove the keys of this host.
+	if errors.Is(err, keyfile.ErrOtherCluster) && h.stored != nil && h.stored.Store == inv.Store && h.status.connected() && !opts.Move {
+		err = nil
+	}
 	switch {
 	case errors.Is(err, keyfile.ErrOtherCluster):
 		h.keyring = keyringForeign

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/keyfile"
 	"github.com/gossip/gossip/agent/invitation"
@@ -30,6 +29,7 @@ type decision struct {
 	move       bool                  // the host belongs to another cluster
 	invitation invitation.Invitation // to store
 	seeds      []string              // that the agent will use
+	otherKey   bool                  // the host keeps its keys, which lack that of the invitation
 }
 
 // decide returns an error if the host or its settings contradict the invitation.
@@ -45,16 +45,19 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	d := decision{invitation: inv}
 	d.move = h.keyring == keyringForeign || h.used && (name != inv.Cluster || h.keyring == keyringFree && !sameStore)
 	switch {
-	case d.move && !opts.Move:
+	// An agent that waits for its founding has only had an invitation, as in a clone of an image.
+	case d.move && !opts.Move && (!h.status.unfounded || name != inv.Cluster):
 		return d, otherCluster(name, inv, sameStore, opts)
 	case h.used && !d.move && h.keyring == keyringMatches && h.mark != inv.Store:
 		d.role = member
 	case opts.Found || h.mark == inv.Store:
 		d.role = founder
 	}
-	// A new invitation may have better seeds for an agent that waits. One with a retired key is older.
-	current := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
-	if h.stored != nil && opts.rebuild == nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (h.ready || !current) {
+	// A new invitation may have better seeds for an agent that waits. One with a retired key is older. A ready
+	// agent is not restarted for seeds that may be dead: if it is alone, the command contacts them.
+	d.otherKey = h.keyring == keyringMatches && !slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
+	settled := h.status.connected() || h.status.ready && !opts.NoWait
+	if h.stored != nil && opts.rebuild == nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (settled || d.otherKey) {
 		d.invitation = *h.stored
 	}
 	if len(opts.Seeds) > 0 {
@@ -118,6 +121,7 @@ type plan struct {
 	files      []file // in the order of writing
 	leave      bool
 	alone      bool                  // the host joins, but has no other seed than itself
+	contacts   []string              // for an agent that must find a peer, and may not have these seeds
 	invitation invitation.Invitation // with the key that encrypts
 	notes      []string
 }
@@ -151,6 +155,9 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 			}
 		}
 	}
+	if h.takesSite(d, found.site) {
+		settings = append(settings, setting{"datacenter", found.site})
+	}
 	text, err := p.invitation.Encode()
 	if err != nil {
 		return p, err
@@ -181,6 +188,13 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 		p.files = append(p.files, file{path: h.paths.settings, data: []byte(next)})
 	}
 	return p, nil
+}
+
+// takesSite reports whether the host gets the name of a seed's site. Only one that is new in the cluster
+// does: the clients of a member rely on the name that it has.
+func (h host) takesSite(d decision, site string) bool {
+	free := h.origins["datacenter"] == "" || h.ownSetting("datacenter")
+	return (!h.used || d.move) && free && config.CheckDatacenter(site) == nil && !strings.EqualFold(site, h.cfg.Datacenter)
 }
 
 // founderSeeds adds the address of the founder if it needs that: an agent with seeds is not ready
@@ -236,8 +250,8 @@ func (h host) address(sources []netip.Addr) (addr netip.AddrPort, implied bool, 
 // address changes, and in a clone.
 func (h host) advertiseSetting(addr netip.AddrPort) string {
 	text := addr.String()
-	if name, ok := h.interfaces[addr.Addr()]; ok {
-		text = fmt.Sprintf("%s:%d", advertise.Template(name), addr.Port())
+	if template, ok := h.templates[addr.Addr()]; ok {
+		text = fmt.Sprintf("%s:%d", template, addr.Port())
 	}
 	return strings.TrimSuffix(text, ":"+strconv.Itoa(config.DefaultBindPort))
 }
@@ -264,6 +278,10 @@ func respected(h host, d decision, opts Options) (notes []string) {
 	}
 	if err := h.checkCopiedAddress(opts); err != nil && d.role == member {
 		notes = append(notes, "Unless other hosts reach this one through NAT: "+err.Error()+".")
+	}
+	if d.otherKey && d.role == member && opts.NeedPeer {
+		notes = append(notes, "The invitation has another key than this host, which keeps its own. If the key was replaced, "+
+			"the invitation admits no new host; 'gossip invite' prints a new one.")
 	}
 	if h.cfg.AcceptsPlaintext() {
 		notes = append(notes, fmt.Sprintf("encrypt_mode in %s lets hosts without the key join.", h.origins["encrypt_mode"]))

@@ -40,7 +40,7 @@ func joined(h *host) {
 	for _, key := range []string{"invitation_file", "data_dir", "keyring_file"} {
 		h.origins[key] = "'settings' line 2"
 	}
-	h.stored, h.used, h.ready, h.keyring, h.keys = new(prod("10.0.0.11")), true, true, keyringMatches, [][]byte{key(1)}
+	h.stored, h.used, h.status, h.keyring, h.keys = new(prod("10.0.0.11")), true, status{ready: true, alive: 3}, keyringMatches, [][]byte{key(1)}
 }
 
 func TestPlan(t *testing.T) {
@@ -51,12 +51,25 @@ func TestPlan(t *testing.T) {
 	copied := func(h *host) {
 		h.cfg.Advertise, h.advertise, h.origins["advertise"] = "10.0.0.99", netip.MustParseAddrPort("10.0.0.99:7946"), "'settings' line 5"
 	}
+	alone := func(h *host) { joined(h); h.status.alive = 1 }
+	clone := func(h *host) {
+		joined(h)
+		h.status, h.keyring, h.keys = status{unfounded: true, alive: 1}, keyringForeign, nil
+	}
+	inSite := func(origin string) func(*host) {
+		return func(h *host) {
+			joined(h)
+			h.settings, h.cfg.Datacenter, h.origins["datacenter"], h.keyring = h.settings+`datacenter = "us"`, "us", origin, keyringForeign
+		}
+	}
+	const moved = "moved -keyring.history keyring invitation"
 	for _, tt := range []struct {
 		name    string
 		change  func(*host)
 		inv     invitation.Invitation
 		opts    Options
 		sources []netip.Addr
+		site    string
 
 		files, fault string
 		has, lacks   string // of the settings and the notes
@@ -72,8 +85,22 @@ func TestPlan(t *testing.T) {
 		{name: "a member founds nothing", change: joined, inv: prod("10.0.0.11"), opts: Options{Found: true}},
 		{name: "a ready member keeps its seeds", change: joined, inv: prod("10.0.0.13"), seed: "10.0.0.11"},
 		{name: "unless they are named", change: joined, inv: prod("10.0.0.13"), opts: Options{Seeds: []string{"10.0.0.13"}}, files: "invitation", seed: "10.0.0.13"},
-		{name: "a member that waits takes new seeds", change: func(h *host) { joined(h); h.ready = false }, inv: prod("10.0.0.13"), files: "invitation", seed: "10.0.0.13"},
-		{name: "but not with a retired key", change: func(h *host) { joined(h); h.ready, h.keys = false, [][]byte{key(3)} }, inv: prod("10.0.0.13")},
+		{name: "a member that waits takes new seeds", change: func(h *host) { joined(h); h.status.ready = false }, inv: prod("10.0.0.13"), files: "invitation", seed: "10.0.0.13"},
+		{name: "but not with a retired key", change: func(h *host) { joined(h); h.status.ready, h.keys = false, [][]byte{key(3)} }, inv: prod("10.0.0.13")},
+		{name: "a ready member that is alone is not restarted", change: alone, inv: prod("10.0.0.13"), seed: "10.0.0.11"},
+		{name: "unless the command cannot contact the seeds", change: alone, inv: prod("10.0.0.13"), opts: Options{NoWait: true}, files: "invitation", seed: "10.0.0.13"},
+		{name: "a boot script restarts no member with peers", change: joined, inv: prod("10.0.0.13"), opts: Options{NoWait: true}, seed: "10.0.0.11"},
+		{name: "a replaced key", change: func(h *host) { joined(h); h.keys = [][]byte{key(3)} }, inv: prod("10.0.0.13"), opts: Options{NeedPeer: true}, has: "admits no new host"},
+		{name: "a clone with a replaced key", change: clone, inv: invitation.Invitation{Cluster: "prod", Key: key(3), Store: "s1"}, files: moved},
+		{name: "a clone for another cluster", change: clone, inv: stage, fault: "-move"},
+
+		{name: "a new host gets the site", inv: stage, site: "eu", files: join, has: `datacenter = "eu"`},
+		{name: "the default site", inv: stage, site: "dc1", files: join, lacks: "datacenter"},
+		{name: "an invalid site", inv: stage, site: "e\"u", files: join, lacks: "datacenter"},
+		{name: "a member keeps its site", change: func(h *host) { joined(h); h.keyring = keyringFree }, inv: prod("10.0.0.11"), site: "eu", files: "-keyring.history keyring"},
+		{name: "a move replaces the site", change: inSite("'settings' line 9"), inv: stage, opts: Options{Move: true}, site: "dc1", files: moved + " settings", has: `datacenter = "dc1"`, lacks: `"us"`},
+		{name: "but not that of the operator", change: inSite("'a' line 1"), inv: stage, opts: Options{Move: true}, site: "eu", files: moved},
+
 		{name: "a lost keyring", change: func(h *host) { joined(h); h.keyring, h.keys = keyringFree, nil }, inv: prod("10.0.0.11"), files: "-keyring.history keyring"},
 		{name: "a killed init keeps its mark", inv: prod("10.0.0.12:7946"), files: "settings", change: func(h *host) {
 			h.mark, h.stored, h.keyring, h.keys = "s1", new(prod("10.0.0.12:7946")), keyringMatches, [][]byte{key(1)}
@@ -106,7 +133,7 @@ func TestPlan(t *testing.T) {
 		{name: "the route decides", change: several, inv: stage, sources: addrs("192.168.1.2"), files: join, has: `advertise = "192.168.1.2"`},
 		{name: "the interface follows its address", change: func(h *host) {
 			several(h)
-			h.interfaces = map[netip.Addr]string{h.candidates[1]: "eth1"}
+			h.templates = map[netip.Addr]string{h.candidates[1]: "{{ `^eth1$` }}"}
 		}, inv: stage, sources: addrs("192.168.1.2"), files: join, has: "`^eth1$`", lacks: "192.168.1.2"},
 		{name: "the address of another host", change: copied, inv: stage, fault: "10.0.0.99, which this host does not have"},
 		{name: "a forwarded address", change: copied, inv: stage, opts: Options{Advertise: "10.0.0.99"}, files: join},
@@ -126,7 +153,7 @@ func TestPlan(t *testing.T) {
 			var p plan
 			d, err := decide(h, tt.inv, tt.opts)
 			if err == nil {
-				p, err = makePlan(h, d, survey{sources: tt.sources}, tt.opts)
+				p, err = makePlan(h, d, survey{sources: tt.sources, site: tt.site}, tt.opts)
 			}
 			if err != nil || tt.fault != "" {
 				if err == nil || tt.fault == "" || !strings.Contains(err.Error(), tt.fault) {
@@ -144,7 +171,7 @@ func TestPlan(t *testing.T) {
 					text += string(f.data)
 				}
 			}
-			if got := strings.Join(names, " "); got != tt.files || p.leave != tt.opts.Move {
+			if got := strings.Join(names, " "); got != tt.files || p.leave != strings.HasPrefix(tt.files, "moved") {
 				t.Errorf("files %q, leave %v; want %q", got, p.leave, tt.files)
 			}
 			if !strings.Contains(text, tt.has) || tt.lacks != "" && strings.Contains(text, tt.lacks) {
@@ -184,10 +211,10 @@ func TestTemplateFindsTheAddressOfItsInterface(t *testing.T) {
 	t.Parallel()
 	h := freshHost()
 	var err error
-	if h.interfaces, err = advertise.Interfaces(); err != nil || len(h.interfaces) == 0 {
+	if h.templates, err = advertise.Templates(); err != nil || len(h.templates) == 0 {
 		t.Skip("this host has no network", err)
 	}
-	for addr := range h.interfaces {
+	for addr := range h.templates {
 		want, path := netip.AddrPortFrom(addr, 7000), filepath.Join(t.TempDir(), "a.hcl")
 		if err := os.WriteFile(path, []byte(h.settingsText([]setting{{"advertise", h.advertiseSetting(want)}})), 0o600); err != nil {
 			t.Fatal(err)

@@ -26,11 +26,13 @@ const (
 type survey struct {
 	// sources has the address from which this host reaches the seed that has answered, or else each seed.
 	sources  []netip.Addr
-	self     bool // a seed is this host
-	onlySelf bool // no seed is another host
+	self     bool   // a seed is this host
+	onlySelf bool   // no seed is another host
+	site     string // of the seed that has answered
 }
 
 // survey finds the routes to the seeds. A host that joins also waits until a seed accepts the invitation.
+// With NoWait, it asks once, and only for the name of the site.
 func (h host) survey(ctx context.Context, d decision, opts Options) (survey, error) {
 	if d.role == joiner && opts.NoStart {
 		return survey{}, nil
@@ -43,17 +45,20 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 	for {
 		found, others, failures := h.resolve(limited, d.seeds)
 		found.onlySelf = found.onlySelf && !commands
-		if d.role == founder || opts.NoWait || found.onlySelf {
+		if d.role == founder || found.onlySelf {
 			return found, nil
 		}
-		addr, members, refusals := askSeeds(limited, others, d)
+		addr, listing, refusals := askSeeds(limited, others, d)
+		if found.site = listing.Site; opts.NoWait {
+			return found, nil
+		}
 		failures = append(failures, refusals...)
 		err := h.seedError(failures)
-		switch other, listed := members[h.node]; {
+		switch other, listed := listing.Members[h.node]; {
 		case listed && !h.is(other):
 			err = fmt.Errorf("the live member at %s has the name %q; if that is another host, give this one a name with -node", other, h.node)
 		case addr.IsValid():
-			return survey{sources: []netip.Addr{advertise.Source(addr)}}, nil
+			return survey{sources: []netip.Addr{advertise.Source(addr)}, site: found.site}, nil
 		case errors.Is(err, gossip.ErrRefused):
 			return survey{}, err
 		case commands:
@@ -104,7 +109,7 @@ func (h host) is(addr netip.AddrPort) bool {
 }
 
 // askSeeds returns the first seed that accepts the name and the key with its members, or else all failures.
-func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted netip.AddrPort, members map[string]netip.AddrPort, failures []error) {
+func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted netip.AddrPort, listing gossip.Listing, failures []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var running sync.WaitGroup
@@ -117,15 +122,15 @@ func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted
 				failures[i] = fmt.Errorf("%s: %w", addr, err)
 				return
 			}
-			first.Do(func() { accepted, members = addr, list })
+			first.Do(func() { accepted, listing = addr, list })
 			cancel()
 		})
 	}
 	running.Wait()
 	if accepted.IsValid() {
-		return accepted, members, nil
+		return accepted, listing, nil
 	}
-	return accepted, nil, failures
+	return accepted, listing, failures
 }
 
 // seedError names the cause of failures. A refusal says more than a seed that is down.

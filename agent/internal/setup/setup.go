@@ -10,9 +10,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/invitation"
 )
 
@@ -33,6 +35,8 @@ type Options struct {
 	Move    bool // leave another cluster
 	NoStart bool // only write files
 	NoWait  bool // wait neither for a seed nor for the agent
+	// NeedPeer also waits for another live member. A ready agent may be alone, and so have joined nothing.
+	NeedPeer bool
 
 	Timeout time.Duration // for a seed, and again for the agent; 0 is DefaultTimeout
 	Token   string        // for an agent that requires one
@@ -53,15 +57,25 @@ type Result struct {
 }
 
 // Init founds a cluster with a new key. A host that has an invitation to a cluster of this name keeps
-// it, and does not found again.
+// it, and does not found again. If the command has waited for the agent, the result has its present seeds.
 func Init(ctx context.Context, name string, opts Options) (Result, error) {
-	return run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
+	result, err := run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
 		if h.stored != nil && h.stored.Cluster == name {
 			return *h.stored, false, nil
 		}
 		inv, err := invitation.New(name, nil)
 		return inv, true, err
 	})
+	if err != nil || result.Members == 0 {
+		return result, err
+	}
+	// The stored seeds may be addresses that no member has any more.
+	if inv, err := invite(ctx, result.Agent, opts.Seeds); err == nil {
+		result.Invitation = inv
+	} else if opts.Note != nil {
+		opts.Note(fmt.Sprintf("The seeds of this invitation may be outdated, because 'gossip invite' fails: %v.", err))
+	}
+	return result, nil
 }
 
 // Run founds or joins the cluster of an invitation, and returns when the agent is ready. If the agent
@@ -114,7 +128,7 @@ func run(ctx context.Context, opts Options, choose func(host) (inv invitation.In
 
 // prepare makes all checks, and returns the plan.
 func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Options) (plan, error) {
-	if err := h.readKeyring(inv.Key); err != nil {
+	if err := h.readKeyring(inv, opts); err != nil {
 		return plan{}, err
 	}
 	d, err := decide(h, inv, opts)
@@ -127,7 +141,11 @@ func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Option
 			return plan{}, err
 		}
 	}
-	return makePlan(h, d, found, opts)
+	p, err := makePlan(h, d, found, opts)
+	if d.role == member && opts.NeedPeer && !h.status.connected() {
+		p.contacts = slices.DeleteFunc(slices.Concat(opts.Seeds, inv.Seeds), config.IsSeedCommand)
+	}
+	return p, err
 }
 
 func unchanged(err error) error {

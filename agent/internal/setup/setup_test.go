@@ -94,6 +94,7 @@ func TestFailedWriteIsUndone(t *testing.T) {
 func TestSeedsAreAsked(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t, "seed", func(cfg *agent.Config) {
+		cfg.Datacenter = "eu"
 		cfg.Cluster, cfg.EncryptKey = "prod", agent.Secret(base64.StdEncoding.EncodeToString(key(1)))
 	})
 	plain := agenttest.Start(t, "plain", func(cfg *agent.Config) { cfg.Cluster = "prod" })
@@ -105,12 +106,16 @@ func TestSeedsAreAsked(t *testing.T) {
 		return invitation.Invitation{Cluster: cluster, Key: key, Seeds: seeds}
 	}
 	for _, tt := range []struct {
-		inv         invitation.Invitation
-		node, fault string
-		timeout     time.Duration
-		alone       bool
+		inv           invitation.Invitation
+		node, fault   string
+		timeout       time.Duration
+		alone, noWait bool
+		site          string
 	}{
-		{inv: prod(silent.Addr().String(), closed, self, a.GossipAddr())},
+		{inv: prod(silent.Addr().String(), closed, self, a.GossipAddr()), site: "eu"},
+		{inv: prod(a.GossipAddr()), noWait: true, site: "eu"},
+		{inv: prod(closed), noWait: true},
+		{inv: with("prod", key(2), a.GossipAddr()), noWait: true},
 		{inv: prod(self), alone: true},
 		{inv: prod("exec=exit 1", self)},
 		{inv: with("prod", key(2), closed, a.GossipAddr()), fault: "The key has been replaced"},
@@ -122,18 +127,49 @@ func TestSeedsAreAsked(t *testing.T) {
 	} {
 		t.Run(tt.fault, func(t *testing.T) {
 			t.Parallel()
-			opts := Options{Timeout: time.Minute, Note: func(string) {}}
+			opts := Options{Timeout: time.Minute, NoWait: tt.noWait, Note: func(string) {}}
 			if tt.timeout > 0 {
 				opts.Timeout = tt.timeout
 			}
 			h := host{node: tt.node, bind: netip.MustParseAddrPort(self)}
 			found, err := h.survey(t.Context(), decision{invitation: tt.inv, seeds: tt.inv.Seeds}, opts)
-			if (err == nil) != (tt.fault == "") || err != nil && !strings.Contains(err.Error(), tt.fault) || found.onlySelf != tt.alone {
+			if (err == nil) != (tt.fault == "") || err != nil && !strings.Contains(err.Error(), tt.fault) || found.onlySelf != tt.alone || found.site != tt.site {
 				t.Errorf("got %+v, %v", found, err)
 			}
 			if members := a.View().Load().Members; len(members) != 1 {
 				t.Errorf("the seed lists %d members", len(members))
 			}
 		})
+	}
+}
+
+// The host was added after a change of the key, so it has never had the key of the old invitation.
+func TestInvitationWithAKeyFromBeforeTheHost(t *testing.T) {
+	t.Parallel()
+	opts := inDir(t.TempDir())
+	today := prod("10.0.0.13")
+	today.Key = key(2)
+	_, err := Run(t.Context(), today, opts)
+	check(t, err)
+	check(t, keyfile.Remember(filepath.Join(opts.DataDir, "keyring"), today.Key))
+	other := prod("10.0.0.11")
+	other.Store = "s2"
+	for name, tt := range map[string]struct {
+		status status
+		inv    invitation.Invitation
+		fault  string
+	}{
+		"ready with peers":               {status{ready: true, alive: 2}, prod("10.0.0.11"), ""},
+		"alone":                          {status{ready: true, alive: 1}, prod("10.0.0.11"), "missed a change of the key"},
+		"isolated":                       {status{alive: 2}, prod("10.0.0.11"), "missed a change of the key"},
+		"another cluster with this name": {status{ready: true, alive: 2}, other, "-move"},
+	} {
+		h, err := inspect(t.Context(), opts)
+		check(t, err)
+		h.used, h.status = true, tt.status
+		p, err := prepare(t.Context(), h, tt.inv, opts)
+		if len(p.files) > 0 || (err == nil) != (tt.fault == "") || !strings.Contains(fmt.Sprint(err), tt.fault) {
+			t.Errorf("%s: %d files change, and the error is %v", name, len(p.files), err)
+		}
 	}
 }

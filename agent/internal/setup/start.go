@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
 
@@ -68,8 +64,12 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 	if p.alone {
 		opts.Note(fmt.Sprintf("This host is the only seed. Waiting up to %v until the other members contact it.", opts.Timeout))
 	}
-	members, err = h.awaitReady(ctx, opts.Timeout)
+	defer contact(ctx, h.agent, p.contacts)()
+	members, err = h.awaitReady(ctx, opts.Timeout, opts.NeedPeer)
 	switch {
+	case errors.Is(err, errAlone):
+		return 0, fmt.Errorf("the agent runs, but is alone: %w. If the cluster has other hosts, check port %d, UDP and TCP, "+
+			"and print a new invitation with 'gossip invite' on one of them", err, h.bind.Port())
 	case errors.Is(err, errEnded):
 		return fail(startError(steps, began))
 	case err != nil:
@@ -96,7 +96,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 		return nil // a killed move must be able to finish
 	}
 	if !h.service.active {
-		_, _ = h.awaitReady(ctx, askTimeout) // so that the members hear of the leave, if they still exist
+		_, _ = h.awaitReady(ctx, askTimeout, false) // so that the members hear of the leave, if they still exist
 	}
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -114,20 +114,27 @@ func (h host) leave(ctx context.Context, opts Options) error {
 	return nil
 }
 
-var errEnded = errors.New("the agent has ended")
+var (
+	errEnded = errors.New("the agent has ended")
+	errAlone = errors.New("no other member answers")
+)
 
-func (h host) awaitReady(ctx context.Context, timeout time.Duration) (members int, last error) {
+// awaitReady returns the number of live members when the agent is ready, and has a peer if it needs one.
+func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bool) (members int, last error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		members, err := askAgent(ctx, h.agent)
+		s, err := askAgent(ctx, h.agent)
+		if err == nil && needPeer && !s.connected() {
+			err = errAlone
+		}
 		switch {
 		case err == nil, errors.Is(err, client.ErrAuth):
-			return members, err
+			return s.alive, err
 		case last == nil || inTime(ctx):
 			last = err
 		}
-		if !errors.Is(err, errNotReady) {
+		if s.alive == 0 { // the agent has not answered
 			if props, err := showUnit(ctx, agentUnit); err == nil && !props.service().active {
 				return 0, errEnded
 			}
@@ -136,35 +143,4 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration) (members in
 			return 0, last
 		}
 	}
-}
-
-var errNotReady = errors.New("it is not ready")
-
-// askAgent returns the number of live members if the agent is ready.
-func askAgent(ctx context.Context, cfg client.Config) (alive int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var stats api.Stats
-	var members []api.Member
-	cl, err := client.Dial(ctx, cfg)
-	if err == nil {
-		defer func() { _ = cl.Close() }()
-		stats, err = cl.Stats(ctx)
-	}
-	if err == nil {
-		members, err = cl.Members(ctx)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("it does not answer at %s: %w", cfg.Addr, err)
-	}
-	if stats["view"][api.StatReady] == "false" {
-		reasons := slices.Compact(slices.Sorted(maps.Values(stats[api.StatsWaits])))
-		return 0, fmt.Errorf("%w: %s", errNotReady, strings.Join(reasons, "; "))
-	}
-	for _, m := range members {
-		if m.Status == api.StatusAlive {
-			alive++
-		}
-	}
-	return alive, nil
 }

@@ -58,6 +58,9 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	if !c.Writing() || len(m.Stores) > 0 {
 		msgpack.Field(c, "Stores", &m.Stores, texts)
 	}
+	if !c.Writing() || m.Site != "" {
+		msgpack.Field(c, "Site", &m.Site, msgpack.Text)
+	}
 }
 
 func (s *EventSlot) fields(c *msgpack.Codec) {

@@ -1,6 +1,7 @@
 package advertise
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -43,25 +44,36 @@ func LocalNetworks() (networks []netip.Prefix) {
 // Source returns the address from which this host sends to another one. It is invalid without a route.
 func Source(to netip.AddrPort) netip.Addr { return source(to) }
 
-// Interfaces returns the name of each interface by its first IPv4 address. Further ones may be virtual
-// addresses, which move between hosts.
-func Interfaces() (map[netip.Addr]string, error) {
+// Templates returns, by the own IPv4 address of each interface, a value for the setting advertise that
+// follows this address.
+func Templates() (map[netip.Addr]string, error) {
 	interfaces, err := net.Interfaces()
-	names := map[netip.Addr]string{}
+	templates := map[netip.Addr]string{}
 	for _, ifi := range interfaces {
 		addrs, _ := ifi.Addrs() // an interface may be gone by now
-		for _, addr := range addrs {
-			if prefix, _ := netip.ParsePrefix(addr.String()); prefix.Addr().Is4() && prefix.Addr().IsGlobalUnicast() {
-				names[prefix.Addr()] = ifi.Name
-				break
-			}
+		if addr, text := template(ifi.Name, addrs); addr.IsValid() {
+			templates[addr] = text
 		}
 	}
-	return names, err
+	return templates, err
 }
 
-// Template returns a value for the setting advertise that follows the address in Interfaces.
-func Template(name string) string {
-	return fmt.Sprintf("{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | include `flags` `global unicast` | attr `address` }}",
-		regexp.QuoteMeta(name))
+// template selects the first IPv4 address of an interface. Further ones may be floating addresses, which
+// move between hosts. So may a /32, unless the interface has no other: it comes first if it was added
+// before the lease of DHCP.
+func template(name string, addrs []net.Addr) (own netip.Addr, text string) {
+	filter := ""
+	for _, addr := range addrs {
+		prefix, _ := netip.ParsePrefix(addr.String())
+		if !prefix.Addr().Is4() || !prefix.Addr().IsGlobalUnicast() {
+			continue
+		}
+		if !prefix.IsSingleIP() {
+			own, filter = prefix.Addr(), " | exclude `size` `32`"
+			break
+		}
+		own = cmp.Or(own, prefix.Addr())
+	}
+	return own, fmt.Sprintf("{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | include `flags` `global unicast`%s | attr `address` }}",
+		regexp.QuoteMeta(name), filter)
 }

@@ -45,6 +45,8 @@ type Config struct {
 	Reconnect func(name string, addr netip.AddrPort)
 	// Stores returns wire.PushPull.Stores. It may be nil.
 	Stores func() []string
+	// Site is wire.PushPull.Site.
+	Site string
 	// Intent receives the join and leave intents that this agent sends or passes on. It may be nil.
 	Intent func(wire.Message)
 	// Exchanged is called after state was exchanged with another member. It may be nil.
@@ -157,6 +159,7 @@ func (c *Core) LocalState() []byte {
 	if c.cfg.Stores != nil {
 		msg.Stores = c.cfg.Stores()
 	}
+	msg.Site = c.cfg.Site
 	return wire.Encode(msg)
 }
 

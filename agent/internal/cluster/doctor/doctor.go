@@ -143,6 +143,7 @@ type Local struct {
 	Distrust  string // why the member list may be wrong
 	Unready   string // what the agent waits for
 	SeedsGone bool   // no seed is a live member, or answers
+	Invited   bool   // this agent has an invitation
 	// Unfounded is the reason of view.WaitFounding.
 	Unfounded string
 	Dropped   uint64 // events that were dropped since the start

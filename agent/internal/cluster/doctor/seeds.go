@@ -27,7 +27,7 @@ func (l *Local) seeds() (found []api.Finding) {
 		lost = api.LevelOK
 	}
 	for _, s := range l.Seeds {
-		found = append(found, s.finding())
+		found = append(found, s.finding(l))
 	}
 	switch {
 	case len(l.Seeds) > 0:
@@ -39,27 +39,30 @@ func (l *Local) seeds() (found []api.Finding) {
 			Check: checkSeeds, Level: lost,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
-			Remedy: "check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join",
+			Remedy: l.remedy("check those hosts and the firewall; if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
+				"check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join"),
 		})
 	case l.SeedsGone:
 		found = append(found, api.Finding{
 			Check: checkSeeds, Level: lost, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
-			Remedy: "give boot scripts a new invitation from `gossip invite`, and this host live members in retry_join",
+			Remedy: "give boot scripts a new invitation from `gossip invite`" + l.remedy("", ", and this host live members in retry_join"),
 		})
 	}
 	return found
 }
 
-func (s Seed) finding() api.Finding {
+func (s Seed) finding(l *Local) api.Finding {
 	f := api.Finding{Check: checkSeeds, Level: api.LevelFault}
 	switch {
 	case s.Refusal != "":
 		f.Text = fmt.Sprintf("the seed %s refuses this agent: %s", s.Addr, s.Refusal)
-		f.Remedy = "give both agents the same cluster name and key, and restart the one that you have changed; " +
-			"if the seed belongs to another cluster, remove it from -join and -retry-join"
+		f.Remedy = l.remedy(inviteAgain+"; if the seed belongs to another cluster, "+otherSeeds,
+			"give both agents the same cluster name and key, and restart the one that you have changed; "+
+				"if the seed belongs to another cluster, remove it from -join and -retry-join")
 	case s.OtherStore:
 		f.Text = fmt.Sprintf("the seed %s is not joined, because it now shares another store with other hosts", s.Addr)
-		f.Remedy = fmt.Sprintf("if it has moved to another cluster, remove it from -join and -retry-join; otherwise run `gossip join %s`", s.Addr)
+		f.Remedy = fmt.Sprintf("if it has moved to another cluster, %s; otherwise run `gossip join %s`",
+			l.remedy(otherSeeds, "remove it from -join and -retry-join"), s.Addr)
 	default:
 		f.Text = fmt.Sprintf("the seed %s answers, but is not a member yet, so the cluster is split", s.Addr)
 		f.Remedy = fmt.Sprintf("wait for retry_interval, or run `gossip join %s`", s.Addr)
@@ -71,6 +74,20 @@ func (l *Local) refusedPeer() api.Finding {
 	return api.Finding{
 		Check: checkSeeds, Level: api.LevelWarn,
 		Text:   fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ", l.RefusedPeer),
-		Remedy: "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed",
+		Remedy: l.remedy(inviteAgain, "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed"),
 	}
+}
+
+// Remedies for an invited agent.
+const (
+	inviteAgain = "if both belong to one cluster, run `gossip invite` on a ready member, and `gossip join` on the host that is outside"
+	otherSeeds  = "run `gossip join` on this host with an invitation, and name live members with -seed"
+)
+
+// remedy chooses a text by the source of the name, the key and the seeds of this agent.
+func (l *Local) remedy(byInvitation, bySettings string) string {
+	if l.Invited {
+		return byInvitation
+	}
+	return bySettings
 }

@@ -68,6 +68,8 @@ type Config struct {
 	// Cluster is a name that all members of the cluster share, at most 255 bytes. Members of other
 	// clusters are rejected. It may be empty.
 	Cluster string
+	// Invited means that the name and the key are from an invitation, so errors must not name settings.
+	Invited bool
 	// ReclaimTime is how long a member must have been failed before another address may take its
 	// name. 0 means until memberlist has forgotten the member.
 	ReclaimTime time.Duration

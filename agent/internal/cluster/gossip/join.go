@@ -235,13 +235,13 @@ func (g *Gossip) joinError(err error) error {
 		failures = slices.Clone(many.Errors)
 	}
 	for i, f := range failures {
-		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Cluster)
+		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Invited, g.cfg.Cluster)
 	}
 	return &JoinError{Failures: failures}
 }
 
 // explain adds advice to errors of memberlist.
-func explain(err error, encrypted bool, cluster string) error {
+func explain(err error, encrypted, invited bool, cluster string) error {
 	text := strings.TrimSpace(err.Error())
 	var hint string
 	hard := true
@@ -272,6 +272,9 @@ func explain(err error, encrypted bool, cluster string) error {
 		hint, hard = "no answer; check the address and the firewall", false
 	default:
 		return err
+	}
+	if hard && invited {
+		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a ready member, and 'gossip join' on the host that is outside"
 	}
 	err = fmt.Errorf("%w (%s)", err, hint)
 	if hard {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/gossip/gossip/agent/internal/system/errno"
+	"github.com/gossip/gossip/agent/internal/wire"
 )
 
 // Errors of ListMembers that prove that another cluster, or one with other keys, runs at the address.
@@ -22,12 +23,17 @@ var (
 	ErrOtherKey  error = refused{errors.New("it does not have the key")}
 )
 
-// ListMembers is ReadState for a program that is no agent. It returns the addresses of the live members
-// that an agent knows, by name. That agent learns of no new member.
-func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration) (map[string]netip.AddrPort, error) {
+// Listing is what an agent reports about its cluster.
+type Listing struct {
+	Members map[string]netip.AddrPort // those that are alive, by name
+	Site    string                    // "" from Serf, and from releases before 0.5.0
+}
+
+// ListMembers is ReadState for a program that is no agent. The agent that it asks learns of no new member.
+func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration) (Listing, error) {
 	ring, err := memberlist.NewKeyring(nil, key)
 	if err != nil {
-		return nil, err
+		return Listing{}, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -46,17 +52,20 @@ func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key [
 		QueueCheckInterval: time.Hour, Logger: log.New(io.Discard, "", 0),
 	})
 	if err != nil {
-		return nil, err
+		return Listing{}, err
 	}
 	defer func() { _ = list.Shutdown() }()
 	if _, err := list.Join([]string{addr.String()}); err != nil {
-		return nil, listError(err)
+		return Listing{}, listError(err)
 	}
-	members := map[string]netip.AddrPort{}
+	listing := Listing{Members: map[string]netip.AddrPort{}}
 	for _, n := range r.nodes {
-		members[n.Name] = netip.AddrPortFrom(n.Addr.Unmap(), n.Port)
+		listing.Members[n.Name] = netip.AddrPortFrom(n.Addr.Unmap(), n.Port)
 	}
-	return members, nil
+	if pp, err := wire.DecodePushPull(r.state); err == nil {
+		listing.Site = pp.Site
+	}
+	return listing, nil
 }
 
 // listError returns the cause of an error of memberlist, which keeps only its text.

@@ -90,7 +90,7 @@ func (c *check) agent(ctx context.Context) (code int) {
 			"nothing answers at %s: %v", c.cfg.Server, cause(err))
 		return CodeNoAgent
 	case a.Rcode == "SERVFAIL":
-		c.add(agentCheck, api.LevelFault, "join the cluster: 'gossip join', or -retry-join when the agent starts",
+		c.add(agentCheck, api.LevelFault, "run 'gossip doctor' for the cause; on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
 			"%s answers, but the agent has not joined its cluster yet%s", c.cfg.Server, because(a))
 		return CodeNotReady
 	case a.Rcode == "REFUSED":

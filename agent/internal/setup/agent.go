@@ -1,0 +1,94 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/invitation"
+)
+
+// status is what the agent of this host reports. It is zero if the agent does not answer.
+type status struct {
+	ready     bool
+	unfounded bool // it has never had the entries of its cluster
+	alive     int  // members, with itself
+}
+
+func (s status) connected() bool { return s.ready && s.alive > 1 }
+
+// withAgent makes requests to the agent, for at most askTimeout.
+func withAgent(ctx context.Context, cfg client.Config, ask func(context.Context, *client.Client) error) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	cl, err := client.Dial(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = cl.Close() }()
+	return ask(ctx, cl)
+}
+
+// askAgent returns an error unless the agent is ready.
+func askAgent(ctx context.Context, cfg client.Config) (s status, err error) {
+	var stats api.Stats
+	var members []api.Member
+	if err := withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) (err error) {
+		if stats, err = cl.Stats(ctx); err == nil {
+			members, err = cl.Members(ctx)
+		}
+		return err
+	}); err != nil {
+		return s, fmt.Errorf("it does not answer at %s: %w", cfg.Addr, err)
+	}
+	for _, m := range members {
+		if m.Status == api.StatusAlive {
+			s.alive++
+		}
+	}
+	waits := stats[api.StatsWaits]
+	s.ready, s.unfounded = stats["view"][api.StatReady] != "false", waits["founding"] != ""
+	if !s.ready {
+		return s, fmt.Errorf("it is not ready: %s", strings.Join(slices.Compact(slices.Sorted(maps.Values(waits))), "; "))
+	}
+	return s, nil
+}
+
+// contact lets the agent join each seed again and again while it is alone, until stop is called. The
+// agent then saves the members that it has found, so it needs no new seeds and no restart.
+func contact(ctx context.Context, cfg client.Config, seeds []string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	if len(seeds) > 0 {
+		running.Go(func() {
+			for pause(ctx, seedPause) { // first, the saved members can answer
+				if s, _ := askAgent(ctx, cfg); s.alive != 1 {
+					continue
+				}
+				_ = withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) error {
+					_, err := cl.JoinWith(ctx, api.JoinRequest{Existing: seeds})
+					return err
+				})
+			}
+		})
+	}
+	return func() { cancel(); running.Wait() }
+}
+
+// invite returns what 'gossip invite' prints, with further seeds before those that the agent chooses.
+func invite(ctx context.Context, cfg client.Config, seeds []string) (inv invitation.Invitation, err error) {
+	err = withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) error {
+		resp, err := cl.Invite(ctx, api.InviteRequest{})
+		if err == nil {
+			inv, err = invitation.Parse(resp.Invitation)
+		}
+		return err
+	})
+	inv.Seeds = slices.Concat(seeds, slices.DeleteFunc(inv.Seeds, func(seed string) bool { return slices.Contains(seeds, seed) }))
+	return inv, err
+}
