@@ -21,14 +21,13 @@ func testGuide(t *testing.T, dir string) {
 	}
 	var journeys sync.WaitGroup
 	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
+	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
+		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
+	}
 	journeys.Go(func() { t.Run("terraform", func(t *testing.T) { testTerraform(t, dir) }) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
 	part(3, "invitations", (*cluster).invitations)
-	journeys.Wait()
-	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
-		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
-	}
 	journeys.Wait()
 
 	var executed []string

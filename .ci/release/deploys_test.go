@@ -207,7 +207,8 @@ func (d *deploys) invalid() {
 	before, ran := d.process(web1, web2), d.run(web1, installs)
 	for _, release := range []string{"'../x'", "'-rf'", "'a b'", "'$(id)'"} {
 		d.exits(1, "gossip deploy web -- "+release, "invalid release")
-		d.exits(1, "gossip kv put -force -wait -- deploy/web/release "+release, "invalid release")
+		d.exits(0, "gossip kv put -force -- deploy/web/release "+release, "")
+		d.await(edge, "gossip deploy web | grep -cF \"invalid release \\\"\""+release, "2")
 	}
 	d.exits(1, "gossip deploy web latest", "latest")
 	d.exits(0, "gossip kv put -force -wait deploy/web/release "+d.release, "")
