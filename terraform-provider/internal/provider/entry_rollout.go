@@ -94,7 +94,7 @@ func rolloutAttributes() map[string]schema.Attribute {
 		},
 		"pause_after": optionalCount("Number of the wave after which the rollout waits for approval. The apply waits, up to "+
 			"its timeout, until `gossip rollout resume` gives it.", 1),
-		"max_errors": optionalString("Share of responses with 5xx, such as `5%`, above which an updated member fails, if it " +
+		"max_errors": optionalString("Share of requests with 5xx or no answer, such as `5%`, above which an updated member fails, if it " +
 			"also has twice the share of the others. Requires `service` and HAProxy."),
 		"force": optionalBool("Whether to continue where the rollout would pause to protect traffic. Defaults to `false`."),
 	}
