@@ -267,7 +267,7 @@ func (w *world) putRelease(m *machine, s step) {
 	if !guarded || !passed(w.model.thawed) { // the scenarios about entries check other results
 		return
 	}
-	refused := err != nil && strings.Contains(err.Error(), "rollout start")
+	refused := err != nil && strings.Contains(err.Error(), "gossip deploy site")
 	if same := stable != "" && s.has("same"); same && err != nil && !m.diskFull || !same && !refused {
 		w.report(violation{"rollouts: wrong result of a write to a protected key", fmt.Sprint(s, ": ", err)})
 	}
