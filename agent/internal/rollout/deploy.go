@@ -50,7 +50,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 		return nil, err
 	}
 	if e := m.store.Get(req.Key); e == nil || e.Deleted {
-		plan.Warnings = append(plan.Warnings, o.Service+" has no earlier release, so a failure cannot be undone")
+		plan.Warnings = append(plan.Warnings, "the service "+o.Service+" has no earlier release, so a failure cannot be undone")
 	}
 	return plan, nil
 }

@@ -335,7 +335,7 @@ func TestDeployNeedsStatedDrainAfterFailover(t *testing.T) {
 func TestFirstDeploy(t *testing.T) {
 	withFleet(t, 2, "", func(t *testing.T, f *fleet) {
 		r := f.job(0, "no-package").fails("without an earlier release, web0 may still run it")
-		if !slices.Contains(r.Rollout.Warnings, "web has no earlier release, so a failure cannot be undone") {
+		if !slices.Contains(r.Rollout.Warnings, "the service web has no earlier release, so a failure cannot be undone") {
 			t.Errorf("got %q", r.Rollout.Warnings)
 		}
 		f.job(0, "v1").succeeds()
