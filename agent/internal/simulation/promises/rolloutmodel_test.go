@@ -76,6 +76,7 @@ type deployment struct {
 	served  time.Time // it served
 	idled   time.Time // the opposite, or its handler ran
 	ailing  time.Time // a check was worse than usual
+	failing time.Time // the same, or its last run was
 	reached [len(siteChecks)][critical + 1]time.Time
 
 	drained time.Time // since when it drains; zero if it does not
@@ -231,7 +232,9 @@ func (m *model) trackServers() {
 			}
 		}
 		for c, l := range present {
-			h.reached[c][l] = now
+			if h.reached[c][l] = now; l != usual[c] || s.probed[c] > usual[c] {
+				h.failing = now
+			}
 			for _, r := range m.releases {
 				if s.running != r.value {
 					r.before[h.index][c] = max(r.before[h.index][c], l)
@@ -402,7 +405,10 @@ func (m *model) mayPause(r *release) bool {
 		!r.options.has("force") && (short || m.anyHost(r.breaksWorker))
 }
 
-// breaksWorker reports whether the candidate has made the service critical that is not selected.
+// breaksWorker reports whether the candidate has made the service critical that is not selected. Its
+// checks keep their interval, so they may also show only now that the stable value has done that.
 func (r *release) breaksWorker(h *member) bool {
-	return r.reached(h) && !r.options.has("all") && h.server.usual().allow("worker") && !h.server.with(r.effect).allow("worker")
+	s := h.server
+	return r.reached(h) && !r.options.has("all") && s.usual().allow("worker") &&
+		(!s.with(r.effect).allow("worker") || !s.with(effectOf(r.previous)).allow("worker"))
 }

@@ -110,7 +110,7 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 	}
 	if !stable {
 		r.ran[v.o.index] = true
-	} else if r = v.candidate(run.replaces); r != nil && (r.promoted || run.value != r.previous) {
+	} else if r = v.candidate(run.replaces); r != nil && (r.promoted || run.value != r.previous || !r.reached(v.o)) {
 		r = nil
 	}
 	if v.o.cause = r; r == nil || r.overwritten || !v.steady(v.o, r) {
@@ -276,7 +276,7 @@ func (m *model) checkDrains(all *[maxHosts]releaseReading) []violation {
 		if h.drained.IsZero() {
 			h.drained = time.Now()
 		}
-		if h.lost.Before(h.drained) && time.Since(h.out) > noticeBound && time.Since(h.ailing) > 2*reportLag {
+		if h.lost.Before(h.drained) && time.Since(h.out) > noticeBound && time.Since(h.failing) > 2*reportLag {
 			names = append(names, hostName(i))
 		}
 	}

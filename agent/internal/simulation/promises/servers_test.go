@@ -124,6 +124,7 @@ type server struct {
 	stopped   bool      // by an operator, until the next run of the handler
 	outage    time.Time // until then, the database is down
 	blip      bool      // the next run of the check http fails, although the server works
+	probed    levels    // by the last runs of the checks
 }
 
 func (s server) bare() bool { return s.setup.names("bare", s.host) }
@@ -259,6 +260,7 @@ func (s *site) probe(name string) service.Status {
 		if name == "http" && s.blip {
 			l, s.blip = critical, false
 		}
+		s.probed[at] = l
 	})
 	return service.Status(levelNames[l])
 }
