@@ -143,6 +143,9 @@ func (m *model) unsaved(h *member, since time.Time) {
 	for key, value := range h.handled {
 		h.unrecorded[key] = value != ""
 	}
+	if h.server.busy.After(since) {
+		h.forgotten = h.server.installed
+	}
 }
 
 // reopen applies a start of the agent to its entries.

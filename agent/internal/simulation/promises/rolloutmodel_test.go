@@ -66,6 +66,7 @@ type deployment struct {
 	retired    bool // by an operator
 	retiredAt  time.Time
 	maintained time.Time // since when it is in maintenance; zero if it may not be
+	forgotten  string    // the handler has run with it, and the agent stopped before its disk had room for that
 	cause      *release  // of the latest run of the handler; nil if that was not part of a rollout
 
 	// When each of these was last true.

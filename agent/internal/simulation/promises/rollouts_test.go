@@ -299,7 +299,7 @@ func (m *model) checkOutcome(all *[maxHosts]releaseReading) (found []violation, 
 		case held || !own.ready:
 		case own.inState("running") || own.inState("rolling-back"):
 			v.add("rollouts: no end", "has %v", own)
-		case own.value != own.stable || own.installed != own.stable && !o.server.bare():
+		case own.value != own.stable || own.installed != own.stable && !o.server.bare() && (o.forgotten == "" || own.installed != o.forgotten):
 			v.add("rollouts: a member keeps another value", "has %v", own)
 		case first == nil:
 			first = own
