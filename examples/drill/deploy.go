@@ -15,8 +15,9 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 )
 
-// deployLimit ends the command of a deploy that hangs.
-const deployLimit = 6 * time.Minute
+// deployLimit ends the command of a deploy that hangs. If a release breaks before the gate of
+// rolling-deploy has seen it pass, that alone waits for 5.5 minutes.
+const deployLimit = 8 * time.Minute
 
 // option is an option of a rollout, as a flag and as an argument in Terraform.
 type option struct{ flag, argument string }
