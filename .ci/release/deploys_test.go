@@ -28,7 +28,7 @@ func (c *cluster) deployJourneys(mode string) {
 		{"first deploy", d.first}, {"good release", d.good}, {"bad releases", d.bad}, {"dropped requests", d.dropped},
 		{"slow download", d.slowDownload}, {"invalid releases", d.invalid}, {"jobs", d.jobs}, {"terraform", d.terraform},
 		{"undo in an outage", d.undoOutage}, {"new host", d.newHost}, {"init again", d.initAgain},
-		{"host that is off", d.hostOff}, {"removal", d.removal},
+		{"host that is off", d.hostOff}, {"worker", d.worker}, {"removal", d.removal},
 	} {
 		steps = append(steps, step{s.name, func() {
 			const database = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -qf name=db)"
@@ -374,10 +374,32 @@ func (d *deploys) hostOff() {
 	d.onlyRelease(since)
 }
 
+// worker adds a container that the check does not cover, and a sidecar in the network of the web server.
+func (d *deploys) worker() {
+	if d.mode == withProgram {
+		d.run(web1, "sudo sed -i 's/^set -e/&; [ $1 != v3 ] || systemctl start no-such-unit/' /usr/local/bin/install-release")
+		d.exits(1, "gossip deploy web v3", "no-such-unit.service not found")
+		return
+	}
+	const more = `sudo tee -a /srv/web/compose.yaml <<'END'
+  worker:
+    image: registry.example.com/web:${RELEASE}
+    command: [sh, -c, "busybox grep -qv v4 /app/health || { echo no queue; exit 1; }; exec busybox sleep 3600"]
+    restart: always
+    stop_signal: SIGKILL
+  sidecar: {image: "registry.example.com/db:1", command: busybox sleep 3600, network_mode: "service:web", stop_signal: SIGKILL}
+END`
+	d.run(web1, more)
+	d.exits(1, "gossip deploy web v4", "the container of worker has exited: no queue")
+	d.await(web1, "docker exec $(docker ps -qf name=sidecar) busybox wget -qO- http://127.0.0.1:8080/", d.release)
+	d.run(web1, "sudo sed -i 's/^  worker:/  jobs:/' /srv/web/compose.yaml")
+	d.await(web1, "sudo gossip service init web -dry-run", "worker runs, but is not in")
+}
+
 func (d *deploys) removal() {
 	if d.mode != withProgram {
-		// v1 and v3 were pulled by hand.
-		d.await(web1, "docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "slow,v1,v2,v3,v5")
+		// The last three, and those that were pulled by hand.
+		d.await(web1, "docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "v1,v2,v3,v4,v5")
 	}
 	d.await(web3, "sudo gossip service init web -remove", "Removed web")
 	d.members = d.members[:len(d.members)-1]

@@ -30,7 +30,7 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 		}
 		for i, h := range status.Hosts {
 			if h.State == api.HostFailed && !s.sees(access.Handlers, api.DeployKey(status.Service)) {
-				status.Hosts[i].Detail = "the level write shows the output of its handler"
+				status.Hosts[i].Detail = "to see the output of its handler, use sudo, or a token with the level write"
 			}
 		}
 	}

@@ -22,9 +22,11 @@ const (
 	// but cannot show its log.
 	startWatch = 10 * time.Second
 
-	// containerState leaves out those of "compose run".
+	// containerState leaves out those of "compose run". One that cannot start, as with a port in use,
+	// stays "created", and has no log.
 	containerState = `{{if eq (index .Config.Labels "com.docker.compose.oneoff") "False"}}` +
-		`{{.Id}} {{.State.Running}} {{.RestartCount}} {{.State.ExitCode}}{{end}}`
+		`{{.Id}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.Running}} {{ne .State.Status "created"}} ` +
+		`{{.RestartCount}} {{.State.ExitCode}}{{end}}`
 )
 
 // images are those of a release that an install has pulled. Others belong to the user.
@@ -33,26 +35,21 @@ type images struct {
 	Pulled  []string `json:"pulled,omitempty"`
 }
 
-// replace recreates the containers that have the release, and starts the others if they do not run.
+// replace recreates the containers of a release, and starts the others if they do not run.
 func (p project) replace(ctx context.Context, release string, s *state) error {
 	if err := p.storeRelease(release); err != nil {
 		return err
 	}
-	var names []string
-	for _, service := range p.released {
-		names = append(names, service.name)
-	}
 	// Only an "up" of all services respects depends_on. Unlike "rm", a recreation keeps anonymous volumes.
 	for _, args := range [][]string{
 		{"up", "--no-start", "--no-recreate"},
-		append([]string{"up", "--no-start", "--no-deps", "--force-recreate"}, names...),
-		{"up", "--detach", "--no-recreate"},
+		append([]string{"up", "--no-start", "--no-deps", "--force-recreate"}, p.replaced()...),
 	} {
 		if err := p.System.Run(ctx, p.compose(release, args...)); err != nil {
 			return err
 		}
 	}
-	if err := p.watch(ctx, p.compose(release, append([]string{"ps", "--all", "--quiet"}, names...)...)); err != nil {
+	if err := p.start(ctx, release); err != nil {
 		return err
 	}
 	p.prune(ctx, s)
@@ -91,53 +88,55 @@ func (p project) storeRelease(release string) error {
 	return safefile.Write(p.envFile(), []byte(withRelease(string(old), release)), safefile.Options{NewMode: 0o644})
 }
 
-// watch returns an error with the log of a container if none runs, or if one keeps crashing. It ends
-// early when the port of the service accepts connections. list prints the IDs of the containers.
-func (p project) watch(ctx context.Context, list Command) error {
-	if p.System.Listens(ctx, p.Port) {
+// start returns an error with the log of a container of the release if none runs, or if one has crashed.
+// An open port ends the watch only for a single service: it says nothing about a worker.
+func (p project) start(ctx context.Context, release string) error {
+	failure := p.System.Run(ctx, p.compose(release, "up", "--detach", "--no-recreate"))
+	listens := func() bool { return failure == nil && len(p.released) == 1 && p.System.Listens(ctx, p.Port) }
+	if listens() {
 		return nil
 	}
-	ids, err := p.System.Output(ctx, list)
-	if err != nil {
-		return err
-	}
-	containers := strings.Fields(ids)
-	for end := time.Now().Add(startWatch); len(containers) > 0 && !p.System.Listens(ctx, p.Port); {
-		text, err := p.System.Output(ctx, docker(append([]string{"inspect", "--format", containerState}, containers...)...))
-		if err != nil {
-			return err
-		}
-		runs, crashed, last := false, "", ""
-		for line := range strings.Lines(text) {
-			var id string
-			var running bool
-			var restarts, code int
-			_, _ = fmt.Sscan(line, &id, &running, &restarts, &code)
-			if runs, last = runs || running, cmp.Or(id, last); restarts > 0 || code != 0 {
-				crashed = id
-			}
-		}
-		switch over := time.Now().After(end); {
-		case !runs, over && crashed != "":
-			return p.exited(ctx, cmp.Or(crashed, last))
+	ids, err := p.System.Output(ctx, p.compose(release, append([]string{"ps", "--all", "--quiet"}, namesOf(p.released)...)...))
+	for end := time.Now().Add(startWatch); err == nil && strings.TrimSpace(ids) != "" && !listens(); err = life.Sleep(ctx, 2*pollPause) {
+		runs, crashed, last, err := p.inspect(ctx, strings.Fields(ids))
+		switch over := failure != nil || time.Now().After(end); {
+		case err != nil:
+			return cmp.Or(failure, err)
+		case crashed.id != "" && (over || !runs): // also a migration on which the others depend
+			return p.exited(ctx, crashed)
 		case over:
-			return nil
-		}
-		if err := life.Sleep(ctx, 2*pollPause); err != nil {
-			return err
+			return failure
+		case !runs:
+			return p.exited(ctx, last)
 		}
 	}
-	return nil
+	return cmp.Or(failure, err)
+}
+
+type container struct{ id, service string }
+
+// inspect reports whether any of some containers runs, and returns one that has crashed, and the last.
+func (p project) inspect(ctx context.Context, ids []string) (runs bool, crashed, last container, err error) {
+	text, err := p.System.Output(ctx, docker(append([]string{"inspect", "--format", containerState}, ids...)...))
+	for line := range strings.Lines(text) {
+		var running, started bool
+		var restarts, code int
+		_, _ = fmt.Sscan(line, &last.id, &last.service, &running, &started, &restarts, &code)
+		if runs = runs || running; started && (restarts > 0 || code != 0) {
+			crashed = last
+		}
+	}
+	return runs, crashed, last, err
 }
 
 // exited describes a container that does not run. The rollback deletes its log, so the end of that
 // also goes to the journal.
-func (p project) exited(ctx context.Context, container string) error {
-	logs := docker("logs", "--tail", "50", container)
+func (p project) exited(ctx context.Context, c container) error {
+	logs := docker("logs", "--tail", "50", c.id)
 	logs.Stderr = true
 	text, _ := p.System.Output(ctx, logs) // without a log, the cause is still true
 	fmt.Fprint(p.Log, text)
-	return errors.New("the container has exited: " + tail(text))
+	return fmt.Errorf("the container of %s has exited: %s", c.service, tail(text))
 }
 
 // prune removes the images that installs have pulled, except the latest. One that Docker refuses to

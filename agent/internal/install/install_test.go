@@ -28,12 +28,28 @@ services:
       image: x
     image: registry.example.com/web:` + marker + `
     restart: unless-stopped
+    depends_on:
+      db:
+        condition: service_started
   db:
     image: postgres:17
+    environment:
+      app: x
+  edge:
+    links:
+    - proxy:alias
+  proxy:
+    depends_on:
+      app:
+        condition: service_started
+  sidecar:
+    network_mode: service:1
   '1':
     image: 'worker:` + marker + `'
   tools:
     image: tools:` + marker + `
+    depends_on:
+    - app
     profiles:
     - debug
 volumes:
@@ -46,7 +62,9 @@ type fakeHost struct {
 	config    string
 	onRun     func(context.Context, Command) error
 	untrusted string
-	state     string // of the container; "" listens
+	state     string // of the container of a worker
+	closed    bool   // the port of the service
+	running   string // services and their containers
 
 	mu     sync.Mutex
 	runs   []string
@@ -58,7 +76,7 @@ func newFakeHost(t *testing.T, compose bool) *fakeHost {
 		t.Skip("installs need systemd")
 	}
 	dir := t.TempDir()
-	h, spec := &fakeHost{config: configOutput}, Spec{Service: "web", Program: filepath.Join(dir, "install")}
+	h, spec := &fakeHost{config: configOutput, state: "true true 0 0"}, Spec{Service: "web", Program: filepath.Join(dir, "install")}
 	if compose {
 		spec = Spec{Service: "web", Compose: filepath.Join(dir, "compose.yaml")}
 	}
@@ -103,10 +121,12 @@ func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
 		return "", errors.New("no such image")
 	case strings.HasPrefix(line, "docker image rm"):
 		h.images = slices.DeleteFunc(h.images, func(image string) bool { return image == last })
+	case strings.HasPrefix(line, "docker ps"):
+		return h.running, nil
 	case strings.Contains(line, " ps "):
 		return "abc\n", nil
 	case strings.HasPrefix(line, "docker inspect"):
-		return "abc " + h.state + "\n", nil
+		return "abc worker " + h.state + "\n\n", nil
 	case strings.HasPrefix(line, "docker logs"):
 		return "starting\nno database\nstarting\nno database\n", nil
 	}
@@ -120,7 +140,7 @@ func (h *fakeHost) Trust(path string) error {
 	return nil
 }
 
-func (h *fakeHost) Listens(context.Context, uint16) bool { return h.state == "" }
+func (h *fakeHost) Listens(context.Context, uint16) bool { return !h.closed }
 
 // expect installs a release, and checks the error and the commands that have run.
 func (h *fakeHost) expect(t *testing.T, release, fault string, runs ...string) {
@@ -178,7 +198,7 @@ func TestRefusalsRunNothing(t *testing.T) {
 	h.expect(t, "v1", "only one file")
 }
 
-var replacement = []string{"up --no-start --no-recreate", "up --no-start --no-deps --force-recreate app 1", "up --detach --no-recreate"}
+var replacement = []string{"up --no-start --no-recreate", "up --no-start --no-deps --force-recreate app 1 proxy sidecar edge", "up --detach --no-recreate"}
 
 func pullsAndReplaces(release string) []string {
 	return append([]string{"pull --quiet -- registry.example.com/web:" + release, "pull --quiet -- worker:" + release}, replacement...)
@@ -186,6 +206,10 @@ func pullsAndReplaces(release string) []string {
 
 func TestCompose(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testCompose)
+}
+
+func testCompose(t *testing.T) {
 	h := newFakeHost(t, true)
 	h.images = []string{"registry.example.com/web:own", "worker:own"}
 	h.expect(t, "own", "", replacement...)
@@ -205,30 +229,51 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-func TestComposeWarnsOfReboots(t *testing.T) {
+func TestComposeWarnings(t *testing.T) {
 	t.Parallel()
-	h := newFakeHost(t, true)
-	for want, config := range []string{configOutput, strings.Replace(configOutput, "unless-stopped", "on-failure", 1)} {
-		h.config = config
-		if warnings, err := h.Check(t.Context()); err != nil || len(warnings) != want {
-			t.Errorf("got %q, %v; want %d warnings", warnings, err, want)
+	for _, tt := range []struct{ restart, running, want string }{
+		{"always", "app web-app-1\ntools web-tools-1\n", "[]"},
+		{"on-failure", "", "app stays down after a reboot"},
+		{"always", "app web-app-1\njobs web-jobs-1\n", "docker rm -f web-jobs-1"},
+	} {
+		h := newFakeHost(t, true)
+		h.config, h.running = strings.Replace(configOutput, "unless-stopped", tt.restart, 1), tt.running
+		if warnings, err := h.Check(t.Context()); err != nil || !strings.Contains(fmt.Sprint(warnings), tt.want) {
+			t.Errorf("got %q, %v; want %s", warnings, err, tt.want)
 		}
 	}
 }
 
 func TestContainersThatCrash(t *testing.T) {
 	t.Parallel()
-	const log = "exited: starting | no database"
-	for state, want := range map[string]struct {
-		fault string
-		took  time.Duration
-	}{"false 0 1": {log, 0}, "false 0 0": {log, 0}, "true 3 1": {log, startWatch}, "true 0 0": {"", startWatch}} {
+	const log, single = "worker has exited: starting | no database", "services:\n  app:\n    image: web:" + marker
+	for _, tt := range []struct {
+		name, config, state string
+		closed, upFails     bool
+		fault               string
+		took                time.Duration
+	}{
+		{name: "an exit", config: single, closed: true, state: "false true 0 1", fault: log},
+		{name: "an exit with 0", config: single, closed: true, state: "false true 0 0", fault: log},
+		{name: "restarts", config: single, closed: true, state: "true true 3 1", fault: log, took: startWatch},
+		{name: "a slow start", config: single, closed: true, state: "true true 0 0", took: startWatch},
+		{name: "an open port", config: single, state: "true true 0 0"},
+		{name: "a worker beside an open port", config: configOutput, state: "true true 3 1", fault: log, took: startWatch},
+		{name: "a migration", config: configOutput, upFails: true, state: "false true 0 1", fault: log},
+		{name: "a port in use", config: single, upFails: true, state: "false false 0 128", fault: "up has failed"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, start := newFakeHost(t, true), time.Now()
-			h.state = state
-			h.expect(t, "v1", want.fault, pullsAndReplaces("v1")...)
-			if took := time.Since(start).Truncate(time.Second); took != want.took {
-				t.Errorf("%s: took %v, want %v", state, took, want.took)
+			h.config, h.state, h.closed = tt.config, tt.state, tt.closed
+			h.onRun = func(_ context.Context, c Command) error {
+				if tt.upFails && slices.Contains(c.Args, "--detach") {
+					return errors.New("up has failed")
+				}
+				return nil
+			}
+			err := h.Install(t.Context(), "v1")
+			if took := time.Since(start).Truncate(time.Second); took != tt.took || (err == nil) != (tt.fault == "") || !strings.Contains(fmt.Sprint(err), tt.fault) {
+				t.Errorf("%s: got %v after %v, want %q after %v", tt.name, err, took, tt.fault, tt.took)
 			}
 		})
 	}

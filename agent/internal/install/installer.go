@@ -73,7 +73,10 @@ func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
 		return nil, in.checkProgram()
 	}
 	p, err := in.readProject(ctx)
-	return p.warnings(), err
+	if err != nil {
+		return nil, err
+	}
+	return p.warnings(ctx), nil
 }
 
 func (in Installer) checkProgram() error {

@@ -38,7 +38,9 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 		"--service-type", "oneshot", "--remain-after-exit", "--uid", "root",
 		"--property", "WorkingDirectory=" + c.Dir, "--property", "SyslogIdentifier=" + s.unit,
 		"--property", "TimeoutStopSec=10", "--property", "Before=gossip-pre-stop.service",
-		"--setenv", "PATH=" + path, "--setenv", "RELEASE=" + c.Release, "--", lookPath(c.Args[0]),
+		"--setenv", "PATH=" + path, "--setenv", "RELEASE=" + c.Release,
+		"--setenv", "SYSTEMD_LOG_TARGET=console", // or the errors of systemctl have another identifier in the journal
+		"--", lookPath(c.Args[0]),
 	}, c.Args[1:]...)...)
 	out, err := start.CombinedOutput()
 	if ctx.Err() != nil {
