@@ -311,6 +311,9 @@ func (d *deploys) undoOutage() {
 func (d *deploys) newHost() {
 	d.machine("start", web3)
 	d.provide(web3)
+	if d.mode == withCompose2 { // also try a host without containers
+		d.run(web3, "docker rm -f $(docker ps -aq)")
+	}
 	d.follow("tutorial", "install ./gossip_", web3)
 	since := time.Now()
 	d.run(web3, "echo "+d.secret+" | sudo gossip join -no-wait -; "+d.initCommand()+" -no-wait")
@@ -374,7 +377,8 @@ func (d *deploys) hostOff() {
 	d.onlyRelease(since)
 }
 
-// worker adds a container that the check does not cover, and a sidecar in the network of the web server.
+// worker adds a container that the check does not cover, its migration, and a sidecar in the network of
+// the web server. A program gets a failing systemctl, which writes to the journal by itself.
 func (d *deploys) worker() {
 	if d.mode == withProgram {
 		d.run(web1, "sudo sed -i 's/^set -e/&; [ $1 != v3 ] || systemctl start no-such-unit/' /usr/local/bin/install-release")
@@ -387,11 +391,15 @@ func (d *deploys) worker() {
     command: [sh, -c, "busybox grep -qv v4 /app/health || { echo no queue; exit 1; }; exec busybox sleep 3600"]
     restart: always
     stop_signal: SIGKILL
+    depends_on: {migration: {condition: service_completed_successfully}}
+  migration: {image: "registry.example.com/web:${RELEASE}", command: busybox sleep 2}
   sidecar: {image: "registry.example.com/db:1", command: busybox sleep 3600, network_mode: "service:web", stop_signal: SIGKILL}
 END`
 	d.run(web1, more)
 	d.exits(1, "gossip deploy web v4", "the container of worker has exited: no queue")
 	d.await(web1, "docker exec $(docker ps -qf name=sidecar) busybox wget -qO- http://127.0.0.1:8080/", d.release)
+	d.run(web1, `at() { docker inspect -f "{{.State.$2}}" $(docker ps -aqf name=$1); }
+		[[ $(at migration FinishedAt) < $(at worker StartedAt) ]]`)
 	d.run(web1, "sudo sed -i 's/^  worker:/  jobs:/' /srv/web/compose.yaml")
 	d.await(web1, "sudo gossip service init web -dry-run", "worker runs, but is not in")
 }

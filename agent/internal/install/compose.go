@@ -40,16 +40,25 @@ func (p project) replace(ctx context.Context, release string, s *state) error {
 	if err := p.storeRelease(release); err != nil {
 		return err
 	}
-	// Only an "up" of all services respects depends_on. Unlike "rm", a recreation keeps anonymous volumes.
-	for _, args := range [][]string{
-		{"up", "--no-start", "--no-recreate"},
-		append([]string{"up", "--no-start", "--no-deps", "--force-recreate"}, p.replaced()...),
-	} {
-		if err := p.System.Run(ctx, p.compose(release, args...)); err != nil {
+	up := func(services []string, options ...string) error {
+		return p.System.Run(ctx, p.compose(release, slices.Concat([]string{"up", "--detach"}, options, services)...))
+	}
+	var failure error
+	replaced := p.replaced()
+	others := namesOf(slices.DeleteFunc(slices.Clone(p.all), func(s service) bool { return s.optional || slices.Contains(replaced, s.name) }))
+	if len(others) > 0 {
+		// Only an "up" of all services waits until a new database is healthy. Later, it would also wait for
+		// the containers of the last release, which may be broken.
+		if ids, _ := p.containers(ctx, release); len(ids) == 0 {
+			failure = up(nil, "--no-recreate")
+		} else if err := up(others, "--no-recreate"); err != nil {
 			return err
 		}
 	}
-	if err := p.start(ctx, release); err != nil {
+	if failure == nil { // unlike "rm", a recreation keeps anonymous volumes
+		failure = up(replaced, "--no-deps", "--force-recreate")
+	}
+	if err := p.watch(ctx, release, failure); err != nil {
 		return err
 	}
 	p.prune(ctx, s)
@@ -88,17 +97,23 @@ func (p project) storeRelease(release string) error {
 	return safefile.Write(p.envFile(), []byte(withRelease(string(old), release)), safefile.Options{NewMode: 0o644})
 }
 
-// start returns an error with the log of a container of the release if none runs, or if one has crashed.
-// An open port ends the watch only for a single service: it says nothing about a worker.
-func (p project) start(ctx context.Context, release string) error {
-	failure := p.System.Run(ctx, p.compose(release, "up", "--detach", "--no-recreate"))
+// containers returns the IDs of those whose image has a release.
+func (p project) containers(ctx context.Context, release string) ([]string, error) {
+	ids, err := p.System.Output(ctx, p.compose(release, append([]string{"ps", "--all", "--quiet"}, namesOf(p.released)...)...))
+	return strings.Fields(ids), err
+}
+
+// watch returns an error with the log of a container of the release if none runs, or if one has crashed.
+// An open port ends the watch only for a single service: it says nothing about a worker. failure is
+// the result of their start.
+func (p project) watch(ctx context.Context, release string, failure error) error {
 	listens := func() bool { return failure == nil && len(p.released) == 1 && p.System.Listens(ctx, p.Port) }
 	if listens() {
 		return nil
 	}
-	ids, err := p.System.Output(ctx, p.compose(release, append([]string{"ps", "--all", "--quiet"}, namesOf(p.released)...)...))
-	for end := time.Now().Add(startWatch); err == nil && strings.TrimSpace(ids) != "" && !listens(); err = life.Sleep(ctx, 2*pollPause) {
-		runs, crashed, last, err := p.inspect(ctx, strings.Fields(ids))
+	ids, err := p.containers(ctx, release)
+	for end := time.Now().Add(startWatch); err == nil && len(ids) > 0 && !listens(); err = life.Sleep(ctx, 2*pollPause) {
+		runs, crashed, last, err := p.inspect(ctx, ids)
 		switch over := failure != nil || time.Now().After(end); {
 		case err != nil:
 			return cmp.Or(failure, err)

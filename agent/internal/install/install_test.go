@@ -63,6 +63,7 @@ type fakeHost struct {
 	onRun     func(context.Context, Command) error
 	untrusted string
 	state     string // of the container of a worker
+	fresh     bool   // there are no containers
 	closed    bool   // the port of the service
 	running   string // services and their containers
 
@@ -123,7 +124,7 @@ func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
 		h.images = slices.DeleteFunc(h.images, func(image string) bool { return image == last })
 	case strings.HasPrefix(line, "docker ps"):
 		return h.running, nil
-	case strings.Contains(line, " ps "):
+	case strings.Contains(line, " ps ") && !h.fresh:
 		return "abc\n", nil
 	case strings.HasPrefix(line, "docker inspect"):
 		return "abc worker " + h.state + "\n\n", nil
@@ -198,7 +199,7 @@ func TestRefusalsRunNothing(t *testing.T) {
 	h.expect(t, "v1", "only one file")
 }
 
-var replacement = []string{"up --no-start --no-recreate", "up --no-start --no-deps --force-recreate app 1 proxy sidecar edge", "up --detach --no-recreate"}
+var replacement = []string{"up --detach --no-recreate db", "up --detach --no-deps --force-recreate app 1 proxy sidecar edge"}
 
 func pullsAndReplaces(release string) []string {
 	return append([]string{"pull --quiet -- registry.example.com/web:" + release, "pull --quiet -- worker:" + release}, replacement...)
@@ -212,7 +213,9 @@ func TestCompose(t *testing.T) {
 func testCompose(t *testing.T) {
 	h := newFakeHost(t, true)
 	h.images = []string{"registry.example.com/web:own", "worker:own"}
-	h.expect(t, "own", "", replacement...)
+	h.fresh = true
+	h.expect(t, "own", "", "up --detach --no-recreate", replacement[1])
+	h.fresh = false
 	h.expect(t, "v1", "", pullsAndReplaces("v1")...)
 	h.expect(t, "none", "manifest unknown", "pull --quiet -- registry.example.com/web:none")
 	h.expect(t, "v1", "")
@@ -266,7 +269,7 @@ func TestContainersThatCrash(t *testing.T) {
 			h, start := newFakeHost(t, true), time.Now()
 			h.config, h.state, h.closed = tt.config, tt.state, tt.closed
 			h.onRun = func(_ context.Context, c Command) error {
-				if tt.upFails && slices.Contains(c.Args, "--detach") {
+				if tt.upFails && slices.Contains(c.Args, "--force-recreate") {
 					return errors.New("up has failed")
 				}
 				return nil
