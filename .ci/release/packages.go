@@ -59,7 +59,7 @@ func (r *release) pack(p platform, name, format string) error {
 func (r *release) fixAttributes(c *files.Content) {
 	c.FileInfo = &files.ContentFileInfo{MTime: r.time}
 	switch {
-	case c.Type == files.TypeDir || strings.HasPrefix(c.Destination, "/usr/bin/"):
+	case c.Type == files.TypeDir || strings.HasPrefix(c.Destination, "/usr/bin/") || strings.Contains(c.Destination, "/system-generators/"):
 		c.FileInfo.Mode = 0o755
 	default:
 		c.FileInfo.Mode = 0o644

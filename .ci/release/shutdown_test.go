@@ -56,6 +56,9 @@ func (j *journey) rebootWebHost() {
 	defer j.run(web3, "sudo rm /etc/systemd/system/web.service.d/late.conf; sudo systemctl daemon-reload")
 	j.machine("reboot", web3)
 	unnoticed()
+	// Load balancers repeat a refused request, so only a long one would show a wrong order.
+	j.await(web3, "sudo journalctl -o cat -u gossip-pre-stop -u web | grep -E '^(The host can shut down|Stopping web)' | tail -n 2",
+		"restart the agent. Stopping web")
 
 	j.powerOff(web2)
 	j.machine("start", web2)

@@ -21,7 +21,7 @@ contents:
   - {src: "${PROGRAMS}/gossip", dst: /usr/bin/gossip, expand: true}
   - {src: packages/gossip.service, dst: /usr/lib/systemd/system/gossip.service}
   - {src: packages/gossip-pre-stop.service, dst: /usr/lib/systemd/system/gossip-pre-stop.service}
-  - {src: packages/gossip-pre-stop.generator, dst: /usr/lib/systemd/system-generators/gossip-pre-stop, file_info: {mode: 0755}}
+  - {src: packages/gossip-pre-stop.generator, dst: /usr/lib/systemd/system-generators/gossip-pre-stop}
   - {src: packages/handlers.conf, dst: /usr/share/gossip/handlers.conf}
   - {dst: /etc/gossip/agent.d, type: dir}
   - {src: packages/agent.hcl, dst: /etc/gossip/agent.d/agent.hcl, type: config|noreplace}
