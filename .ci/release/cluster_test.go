@@ -297,7 +297,9 @@ func (c *cluster) purge() {
 	c.withoutPackage()
 
 	c.run(web2, "gossip leave; sudo systemctl disable gossip")
+	c.machine("reboot", web2)
 	c.await(web2, "! systemctl is-active gossip", "inactive")
+	c.await(web2, "systemctl show -P ExecStartPost gossip-dns", "status=0") // it has not waited for the agent
 	c.follow("troubleshooting", "-prune", web1)
 	c.await(web1, "! gossip members web-2", "")
 }

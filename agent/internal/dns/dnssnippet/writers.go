@@ -191,7 +191,7 @@ Before=nss-lookup.target haproxy.service
 // with a name of the zone stays down after each reboot. The limit lets a host boot without its
 // cluster. The command does not use gossip, so the unit works with every version of it.
 const bootWait = `# At boot, wait up to 30 s until the agent is ready.
-ExecStartPost=-timeout 30 sh -c 'systemctl -q is-active nss-lookup.target || until resolvectl query -p dns -t SOA %s. >/dev/null 2>&1; do sleep 0.2; done'
+ExecStartPost=-timeout 30 sh -c 'systemctl -q is-active nss-lookup.target || systemctl is-enabled gossip 2>&1 | grep -qx disabled || until resolvectl query -p dns -t SOA %s. >/dev/null 2>&1; do sleep 0.2; done'
 `
 
 // maxLinkName is the maximum length of an interface name on Linux.
