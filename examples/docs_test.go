@@ -14,7 +14,8 @@ var (
 	// documented finds calls of gossip and gossip-lbsync in a line of a code block.
 	documented = regexp.MustCompile(`(?:^|&& |\$ |\$\(|sudo )\s*(?:bin/)?(gossip|gossip-lbsync) ([^|&)>#]+)`)
 	makeTarget = regexp.MustCompile(`(?:^|&& |\$ )\s*make ([a-z-]+)`)
-	codeBlock  = regexp.MustCompile("(?ms)^ *```(?:sh|console)?\n(.*?)^ *```")
+	// codeBlock also matches blocks of other languages, so that their end does not count as a start.
+	codeBlock = regexp.MustCompile("(?ms)^ *```(?:(?:sh|console)?\n(.*?)|\\w+\n.*?)^ *```")
 )
 
 // TestDocumentedCommands checks the commands in the code blocks of the documentation: the
@@ -35,7 +36,7 @@ func TestDocumentedCommands(t *testing.T) {
 				for _, m := range documented.FindAllStringSubmatch(line, -1) {
 					args := strings.Fields(m[2])
 					command := []string{m[1], args[0]}
-					if len(args) > 1 && (slices.Contains([]string{"dns", "kv", "rollout", "service", "token"}, args[0]) || args[1] == "init") {
+					if len(args) > 1 && (slices.Contains([]string{"dns", "failover", "kv", "rollout", "service", "token"}, args[0]) || args[1] == "init") {
 						command = append(command, args[1])
 					}
 					name := strings.Join(command, " ")

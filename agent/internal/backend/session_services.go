@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/rollout"
 )
 
 // Scopes have the names of services, and requests have IDs. Operations hold Backend.registering from
@@ -165,7 +166,7 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 		operation += "-end"
 	}
 	if !req.On && !req.Drain && !req.Force {
-		if err := s.b.cfg.Rollouts.MayEndMaintenance(req.ID); err != nil {
+		if err := rollout.MayEndMaintenance(s.b.cfg.Entries, s.b.cfg.Registry.Services(), req.ID); err != nil {
 			return api.Done{}, s.changed(operation, err, req.ID)
 		}
 	}

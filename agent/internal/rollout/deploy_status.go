@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
@@ -157,15 +158,15 @@ func (m *Manager) ownState(name string) api.DeployHost {
 
 // MayEndMaintenance returns an error if the instance with an ID, or with "" any, would get traffic
 // without the release of its service. Deploys leave hosts in maintenance out.
-func (m *Manager) MayEndMaintenance(id string) error {
-	for _, s := range m.cfg.Updater.Services(update.Select("", nil)) {
+func MayEndMaintenance(store *entries.Store, services []registry.Service, id string) error {
+	for _, s := range services {
 		key := api.DeployKey(s.Name)
-		release := releaseIn(m.cfg.Entries.Get(key))
-		if id != "" && s.ID != id || !inMaintenance(s.Instance) || release == "" || m.cfg.Entries.Handled(key) {
+		release := releaseIn(store.Get(key))
+		if id != "" && s.ID != id || !inMaintenance(s.Instance) || release == "" || store.Handled(key) {
 			continue
 		}
-		cause := cmp.Or(m.cfg.Entries.HandlerFailure(key), "its handler has not finished")
-		m.cfg.Entries.RetryHandlers(key) // the operator may have just repaired the host
+		cause := cmp.Or(store.HandlerFailure(key), "its handler has not finished")
+		store.RetryHandlers(key) // the operator may have just repaired the host
 		return fmt.Errorf("%s stays in maintenance, because the release %s is not installed (repeat the command later, or use -force): %s",
 			s.ID, phrase.Release(release), cause)
 	}

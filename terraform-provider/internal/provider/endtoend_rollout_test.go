@@ -129,7 +129,7 @@ func TestEntryRolloutFails(t *testing.T) {
 	writeEntry(t, r.client, "release", "theirs")()
 	r.expect("apply plan", "Error: The rollout could not be started", "has changed since the plan")
 	_, err := r.client.RolloutStart(t.Context(), api.RolloutStartRequest{
-		Key: "release", Options: api.RolloutOptions{Members: []string{"web-1"}}, If: new(uint64),
+		Key: "release", Options: api.RolloutOptions{Members: []string{"web-1", "web-2"}}, If: new(uint64),
 	})
 	r.check(fmt.Sprint("Error: ", err), err, "Error", "not 0; nothing was changed")
 
@@ -161,6 +161,8 @@ func TestEntryRolloutWarnsOfUnselectedMembers(t *testing.T) {
 	t.Parallel()
 	r := newRelease(t)
 	r.configure("e", "v1", `names = ["web-1"]`)
+	r.expect(applyNow, "Error: The rollout could not be started", "web on web-2")
+	r.configure("e", "v1", "names = [\"web-1\"]\nforce = true")
 	r.expect(applyNow, "Warning: Warnings of the rollout", "without a drain: web-2")
 }
 

@@ -96,7 +96,7 @@ func rolloutAttributes() map[string]schema.Attribute {
 			"its timeout, until `gossip rollout resume` gives it.", 1),
 		"max_errors": optionalString("Share of requests with 5xx or no answer, such as `5%`, above which an updated member fails, if it " +
 			"also has twice the share of the others. Requires `service` and HAProxy."),
-		"force": optionalBool("Whether to continue where the rollout would pause to protect traffic. Defaults to `false`."),
+		"force": optionalBool("Whether to continue where the rollout would refuse or pause to protect traffic. Defaults to `false`."),
 	}
 }
 
