@@ -141,7 +141,7 @@ func (h *host) prepare(line string, peer *host) {
 	case strings.HasPrefix(line, "cluster merge"):
 		h.addConflict("n3")
 	case strings.Contains(line, "skip-watch"):
-		h.cli("rollout", "start", "app/watched", "v1", "-service=web", "-node=n1", "-no-drain", "-watch=1h", "-detach").ok(h.t)
+		h.cli("rollout", "start", "app/watched", "v1", "-service=web", "-node=n1", "-force", "-no-drain", "-watch=1h", "-detach").ok(h.t)
 		h.await("rollout status -format=json app/watched", "watch_ends")
 	}
 }

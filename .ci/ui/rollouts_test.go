@@ -191,7 +191,7 @@ func TestApproveAndUndo(t *testing.T) {
 	p.sees("app/conf v1 → v2 promoted")
 	p.do(`window.confirm = () => true`)
 	p.click("Undo")
-	p.sees("v2 → v1", "It undoes rollout", "continues when you approve it")
+	p.sees("v2 → v1 promoted", "It undoes rollout") // without an approval
 
 	agents[0].rollOut(t, "app/new", "v1", "1h")
 	p.click("Rollouts")
