@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261229114256-3144d91cffed
+	github.com/gossip/gossip/agent v0.0.0-20261229145544-cd09de3ca807
 	golang.org/x/sys v0.49.0
 )
 

@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261229114256-3144d91cffed
+	github.com/gossip/gossip/agent v0.0.0-20261229145544-cd09de3ca807
 )
 
 require (
