@@ -131,9 +131,11 @@ func (c *Cluster) advanceAfter(wait time.Duration) {
 	})
 }
 
-// exchanged is called after an exchange of state, when its members are in the view.
+// exchanged is called after an exchange of state, when its members are in the view. A peer that
+// has just returned from a leave is listed as leaving until it refutes that, and no exchange follows.
 func (c *Cluster) exchanged() {
-	if !c.progress().met() && c.seesOthers() {
+	peer := func(m *view.Member) bool { return isLive(m) && m.Name != c.cfg.NodeName }
+	if !c.progress().met() && slices.ContainsFunc(c.view.Load().Members, peer) {
 		c.advance(memberMet)
 	}
 }
