@@ -38,7 +38,8 @@ func (c *cluster) rollouts() {
 	c.await(web1, "gossip kv status -format json release/web | grep -A1 'install-web -v'", `"state": "done"`)
 	c.await(web1, "systemctl show -P InvocationID web", started)
 	c.run(edge, `gossip rollout start release/web v1 -service web -watch 1h -detach
-		gossip rollout pause release/web; gossip rollout resume release/web -detach; gossip rollout status release/web
+		id=$(gossip rollout status -format json release/web | sed -n 's/^  "id": "\(.*\)",$/\1/p')
+		gossip rollout pause release/web; gossip rollout resume $id -detach; gossip rollout status release/web
 		gossip rollout abort release/web; gossip rollout ls`)
 
 	c.noneFailed(load.stop())
