@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261229145544-cd09de3ca807
+	github.com/gossip/gossip/agent v0.0.0-20261229153703-9587fc38b1f3
 	golang.org/x/sys v0.49.0
 )
 
