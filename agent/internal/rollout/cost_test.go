@@ -80,6 +80,7 @@ func BenchmarkWave(b *testing.B) {
 		b.Run(fmt.Sprint("members=", members), func(b *testing.B) {
 			o := api.RolloutOptions{
 				Service: "web", Waves: "25%,50%,75%,100%", MaxUnavailable: fmt.Sprint(members), Watch: seconds(0), Drain: seconds(0),
+				Force: true, // the selection leaves out members that serve
 			}
 			for i := range members * waves {
 				o.Members = append(o.Members, name(i))
