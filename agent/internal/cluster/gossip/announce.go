@@ -20,11 +20,7 @@ func (g *Gossip) announce() {
 	if g.piggyback.fanout == 0 || others == 0 || others > directMembers {
 		return
 	}
-	packet, err := g.alivePacket()
-	if err != nil {
-		g.cfg.Log.Debug("cannot announce the tags; gossip spreads them", "err", err)
-	}
-	if packet != nil {
+	if packet := g.alivePacket(); packet != nil {
 		g.sendToAll(packet)
 	}
 }
@@ -37,7 +33,7 @@ func (g *Gossip) sendToAll(packet []byte) {
 }
 
 // alivePacket returns nil if this agent has left.
-func (g *Gossip) alivePacket() (packet []byte, err error) {
+func (g *Gossip) alivePacket() (packet []byte) {
 	self, versions := g.list.LocalNode(), g.ml.BuildVsnArray()
 	g.withNodes(func(nodes reflect.Value) { // the meta must be that of the incarnation
 		liveNodes(nodes, func(name string, number reflect.Value) {
@@ -54,11 +50,8 @@ func (g *Gossip) alivePacket() (packet []byte, err error) {
 				msgpack.Field(c, "Meta", &self.Meta, msgpack.Blob)
 				msgpack.Field(c, "Vsn", &versions, msgpack.Blob)
 			})
-			packet = c.Bytes()
+			packet = g.seal(c.Bytes())
 		})
 	})
-	if packet == nil {
-		return nil, nil
-	}
-	return g.seal(packet)
+	return packet
 }

@@ -5,6 +5,7 @@ import (
 	"compress/lzw"
 	"encoding/binary"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -12,22 +13,43 @@ import (
 const (
 	pushPullMessage = 6
 	compressMessage = 9
+	encryptMessage  = 10
 )
 
 // compressedConn compresses exchanges of state in memberlist's format. memberlist's own setting
 // applies to all messages, but packets seldom become shorter, and each attempt allocates 100 kB of
 // tables: half of the agent's processor time when many packets are sent.
-type compressedConn struct{ net.Conn }
+type compressedConn struct {
+	net.Conn
+	keyring *Keyring // may be nil
+	label   string
+}
 
 // Write sends one message of memberlist, or a label.
 func (s compressedConn) Write(p []byte) (int, error) {
-	if len(p) == 0 || p[0] != pushPullMessage {
-		return s.Conn.Write(p)
-	}
-	if _, err := s.Conn.Write(compress(p)); err != nil {
+	if _, err := s.Conn.Write(s.shorten(p)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// shorten compresses an exchange of state. If memberlist has encrypted it, it is decrypted first, and
+// encrypted again with a new nonce.
+func (s compressedConn) shorten(msg []byte) []byte {
+	const headSize = 5 // the type and the length, which are authenticated with the label
+	switch {
+	case len(msg) > 0 && msg[0] == pushPullMessage:
+		return compress(msg)
+	case len(msg) < headSize || msg[0] != encryptMessage:
+		return msg
+	}
+	plain, ok := s.keyring.decrypt(nil, msg[headSize:], slices.Concat(msg[:headSize], []byte(s.label)))
+	if !ok || plain[0] != pushPullMessage {
+		return msg
+	}
+	plain = compress(plain)
+	head := binary.BigEndian.AppendUint32([]byte{encryptMessage}, uint32(len(plain)+cryptOverhead)) //nolint:gosec // far below 4 GiB
+	return s.keyring.encrypt(head, plain, slices.Concat(head, []byte(s.label)))
 }
 
 var lzwWriters = sync.Pool{New: func() any { return lzw.NewWriter(nil, lzw.LSB, 8) }}

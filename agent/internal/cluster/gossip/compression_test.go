@@ -22,7 +22,7 @@ func TestSqueezed(t *testing.T) {
 			data, _ := io.ReadAll(there)
 			got <- data
 		}()
-		if n, err := (compressedConn{here}).Write(msg); n != len(msg) || err != nil {
+		if n, err := (compressedConn{Conn: here}).Write(msg); n != len(msg) || err != nil {
 			t.Fatal(n, err)
 		}
 		_ = here.Close()

@@ -124,6 +124,7 @@ type Gossip struct {
 	list         *memberlist.Memberlist
 	listening    atomic.Bool // list is set; memberlist delivers packets before it returns itself
 	ml           *memberlist.Config
+	labelHead    []byte // the start of each packet; empty without a label
 	filter       *labelFilter
 	packetFilter *packetFilter
 	pushPull     time.Duration                        // PushPullInterval of the profile
@@ -194,6 +195,9 @@ func New(cfg Config) (*Gossip, error) {
 	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
+	if g.labelHead, err = memberlist.AddLabelHeaderToPacket(nil, cfg.Cluster); err != nil {
+		return nil, fmt.Errorf("start gossip: %w", err)
+	}
 	g.joining, g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
 	g.suspicion.confirmed, g.suspicion.unconfirmed = ml.SuspicionMult, ml.SuspicionMaxTimeoutMult
@@ -218,9 +222,7 @@ func New(cfg Config) (*Gossip, error) {
 	ml.ProtocolVersion = memberlistProtocol
 	ml.DelegateProtocolMin, ml.DelegateProtocolMax = delegateMin, delegateMax
 	ml.DelegateProtocolVersion = cfg.Protocol
-	// Compression must come before encryption, so memberlist does both. Without encryption, see
-	// compression.go.
-	ml.EnableCompression = cfg.Compression && cfg.Keyring != nil
+	ml.EnableCompression = false // see compression.go
 	ml.LogOutput = nil
 	noteRefusal := func(text string) { g.filter.refusals.noteMessage(text) }
 	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected, noteRefusal}, "", 0)
@@ -239,19 +241,9 @@ func New(cfg Config) (*Gossip, error) {
 
 // Listen binds the gossip address and begins to listen. It contacts no member: see Join.
 func (g *Gossip) Listen() (err error) {
-	cfg, ml, d := g.cfg, g.ml, (*delegate)(g)
+	cfg, ml := g.cfg, g.ml
 	if ml.Transport = cfg.Transport; ml.Transport == nil {
-		var direct func(netip.AddrPort, []byte) bool
-		if !g.throughMemberlist() {
-			direct = func(from netip.AddrPort, msg []byte) bool {
-				passes := g.packetFilter.passesFrom(from)
-				if passes {
-					d.NotifyMsg(msg)
-				}
-				return passes
-			}
-		}
-		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, direct)
+		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, g.fastPath())
 		if err != nil {
 			return err
 		}

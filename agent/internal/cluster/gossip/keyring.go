@@ -2,10 +2,13 @@ package gossip
 
 import (
 	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 
@@ -21,24 +24,16 @@ type Keyring struct {
 	path string // "" keeps the keys in memory only
 	cut  bool   // the file was damaged, and some keys may be missing
 	key  []byte // of NewKeyring
+	// ciphers has one for each key of ring. Setting one up takes longer than encrypting a packet.
+	ciphers atomic.Pointer[[]cipher.AEAD]
 }
 
 // NewKeyring returns a keyring with one key of 16, 24 or 32 bytes, kept in memory only.
-func NewKeyring(key []byte) (*Keyring, error) {
-	ring, err := memberlist.NewKeyring(nil, key)
-	if err != nil {
-		return nil, err
-	}
-	return &Keyring{ring: ring, key: key}, nil
-}
+func NewKeyring(key []byte) (*Keyring, error) { return (&Keyring{key: key}).start(key) }
 
 // NewKeyringFile is NewKeyring for a file that does not have the key yet; see Save.
 func NewKeyringFile(path string, key []byte) (*Keyring, error) {
-	ring, err := memberlist.NewKeyring(nil, key)
-	if err != nil {
-		return nil, err
-	}
-	return &Keyring{ring: ring, path: path}, nil
+	return (&Keyring{path: path}).start(key)
 }
 
 // LoadKeyring reads a keyring file; see keyfile.Salvage.
@@ -47,11 +42,54 @@ func LoadKeyring(path string) (*Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
-	ring, err := memberlist.NewKeyring(keys, keys[0])
+	k, err := (&Keyring{path: path, cut: cut}).start(keys...)
 	if err != nil {
 		return nil, fmt.Errorf("keyring file %s: %w", path, err)
 	}
-	return &Keyring{ring: ring, path: path, cut: cut}, nil
+	return k, nil
+}
+
+// start sets the keys, the primary first.
+func (k *Keyring) start(keys ...[]byte) (_ *Keyring, err error) {
+	if k.ring, err = memberlist.NewKeyring(keys, keys[0]); err != nil {
+		return nil, err
+	}
+	return k, k.setCiphers()
+}
+
+func (k *Keyring) setCiphers() error {
+	ciphers := make([]cipher.AEAD, len(k.Keys()))
+	for i, key := range k.Keys() {
+		block, err := aes.NewCipher(key)
+		if err == nil {
+			ciphers[i], err = cipher.NewGCMWithRandomNonce(block)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	k.ciphers.Store(&ciphers)
+	return nil
+}
+
+// encryptionVersion is the first byte of encrypted data (Serf reference 1.3). Version 0 is left to memberlist.
+const encryptionVersion = 1
+
+// encrypt appends the version, a random nonce, the encrypted text and its tag, which also covers extra.
+func (k *Keyring) encrypt(dst, plain, extra []byte) []byte {
+	return (*k.ciphers.Load())[0].Seal(append(dst, encryptionVersion), nil, plain, extra)
+}
+
+// decrypt appends the plain text to dst, if one of the keys proves that data and extra are authentic.
+func (k *Keyring) decrypt(dst, data, extra []byte) ([]byte, bool) {
+	if len(data) > 0 && data[0] == encryptionVersion {
+		for _, c := range *k.ciphers.Load() {
+			if plain, err := c.Open(dst, nil, data[1:], extra); err == nil {
+				return plain, true
+			}
+		}
+	}
+	return nil, false
 }
 
 // Damaged reports whether the keyring file was cut off, so that keys may be missing.
@@ -102,7 +140,7 @@ func (k *Keyring) change(do func(*memberlist.Keyring, []byte) error, key []byte)
 	if err != nil {
 		return err
 	}
-	return do(k.ring, key)
+	return errors.Join(do(k.ring, key), k.setCiphers())
 }
 
 // Save writes the keys to the file.

@@ -24,6 +24,7 @@ type labelFilter struct {
 	memberlist.Transport
 	cluster         string
 	compressStreams bool
+	keyring         *Keyring                           // may be nil
 	dialed          func(to netip.AddrPort, err error) // may be nil
 	log             hclog.Logger
 	packets         chan *memberlist.Packet
@@ -60,11 +61,10 @@ const (
 // mismatch is the start of the reason that a peer of another cluster gets.
 const mismatch = "cluster mismatch: "
 
-// newLabelFilter returns a filter. Without encryption, it also compresses exchanges of state if the
-// settings ask for compression.
+// newLabelFilter returns a filter. It also compresses exchanges of state if the settings ask for that.
 func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter) *labelFilter {
 	b := &labelFilter{
-		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression && cfg.Keyring == nil, dialed: cfg.Dialed, log: cfg.Log,
+		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter,
 	}
 	b.alive, b.end = context.WithCancel(context.Background())
@@ -161,7 +161,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 // wrap adds compression, if it is on.
 func (b *labelFilter) wrap(conn net.Conn) net.Conn {
 	if b.compressStreams {
-		return compressedConn{conn}
+		return compressedConn{conn, b.keyring, b.cluster}
 	}
 	return conn
 }

@@ -123,11 +123,9 @@ func (g *Gossip) probeHost() {
 			if err != nil || !alive || g.ConnectAndReport(addr, strain.MaxSlowdown*g.ml.ProbeInterval) == nil || g.Ping(p.name, addr) {
 				return
 			}
-			if packet, err := g.accusation(suspectMessage, p.name, incarnation); err == nil {
-				g.observe(Evidence{Member: p.name, Kind: history.Suspect, Text: "its host accepts no connection; marked as suspect"})
-				g.starvation.massStart.noteChange(time.Now())
-				g.deliverOwn(packet)
-			}
+			g.observe(Evidence{Member: p.name, Kind: history.Suspect, Text: "its host accepts no connection; marked as suspect"})
+			g.starvation.massStart.noteChange(time.Now())
+			g.deliverOwn(g.accusation(suspectMessage, p.name, incarnation))
 		})
 	}
 }

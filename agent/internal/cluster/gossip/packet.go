@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 
@@ -19,16 +20,9 @@ const (
 	compoundOverhead = 2 + 1 // each of them
 )
 
-// throughMemberlist reports whether memberlist must read the packets, because they are encrypted
-// or have a label.
-func (g *Gossip) throughMemberlist() bool { return g.cfg.Keyring != nil || g.ml.Label != "" }
-
 // room returns how many bytes of a packet memberlist leaves for messages.
 func (g *Gossip) room() int {
-	n := g.ml.UDPBufferSize
-	if label := g.ml.Label; label != "" {
-		n -= 2 + len(label)
-	}
+	n := g.ml.UDPBufferSize - len(g.labelHead)
 	if g.cfg.Keyring != nil {
 		n -= cryptOverhead
 	}
@@ -46,40 +40,63 @@ func (g *Gossip) pushTo(to peer, msg []byte) {
 	if !g.listening.Load() {
 		return
 	}
-	if err := g.sendPacket(to.addr, to.name, msg); err != nil {
+	if err := g.sendPacket(to.addr, msg); err != nil {
 		g.cfg.Log.Debug("cannot push a message", "node", to.name, "addr", to.addr, "err", err)
 	}
 }
 
-// sendPacket sends a message by UDP. memberlist would try to compress it (compression.go), which is only
-// worth its cost for a message above the normal size.
-func (g *Gossip) sendPacket(addr, node string, msg []byte) error {
-	if g.throughMemberlist() && len(msg) > g.pushRoom() {
-		return g.list.SendToAddress(memberlist.Address{Addr: addr, Name: node}, msg)
+// sendPacket sends a message by UDP. Compression (compression.go) is only worth its cost above the normal
+// size, where it may avoid fragments.
+func (g *Gossip) sendPacket(addr string, msg []byte) error {
+	packet := slices.Concat([]byte{userMessage}, msg)
+	if g.cfg.Compression && len(msg) > g.pushRoom() {
+		if short := compress(packet); len(short) < len(packet) {
+			packet = short
+		}
 	}
-	packet := append(make([]byte, 0, 1+len(msg)), userMessage)
-	packet, err := g.seal(append(packet, msg...))
-	if err == nil {
-		_, err = g.filter.WriteTo(packet, addr)
-	}
+	_, err := g.filter.WriteTo(g.seal(packet), addr)
 	return err
 }
 
 // seal encrypts a packet and adds the label, as memberlist does.
-func (g *Gossip) seal(packet []byte) (_ []byte, err error) {
-	if g.ml.GossipVerifyOutgoing {
-		if packet, err = g.encrypt(packet); err != nil {
-			return nil, err
-		}
+func (g *Gossip) seal(packet []byte) []byte {
+	return g.encrypt(append(make([]byte, 0, len(g.labelHead)+cryptOverhead+len(packet)), g.labelHead...), packet)
+}
+
+// encrypt appends a packet to dst, encrypted if this agent encrypts what it sends.
+func (g *Gossip) encrypt(dst, packet []byte) []byte {
+	if g.cfg.Keyring == nil || g.cfg.SendPlaintext {
+		return append(dst, packet...)
 	}
-	return memberlist.AddLabelHeaderToPacket(packet, g.ml.Label)
+	return g.cfg.Keyring.encrypt(dst, packet, []byte(g.cfg.Cluster))
+}
+
+// fastPath returns transport.direct. It takes user messages that arrive in a packet of their own, as gossip
+// agents send them. memberlist would pass them through three goroutines and a stack that reverses their
+// order. It still gets all other packets, and reports the invalid ones.
+func (g *Gossip) fastPath() func(from netip.AddrPort, packet []byte) bool {
+	label := []byte(g.cfg.Cluster)
+	var buf []byte
+	return func(from netip.AddrPort, packet []byte) bool {
+		packet, ok := bytes.CutPrefix(packet, g.labelHead)
+		if ok && g.cfg.Keyring != nil {
+			if packet, ok = g.cfg.Keyring.decrypt(buf[:0], packet, label); ok {
+				buf = packet
+			}
+		}
+		if !ok || len(packet) < 2 || packet[0] != userMessage || !g.packetFilter.passesFrom(from) {
+			return false
+		}
+		(*delegate)(g).NotifyMsg(packet[1:])
+		return true
+	}
 }
 
 // Send sends one message to a member by UDP. It does not wait for the network, and the message may
 // be lost.
-func (g *Gossip) Send(to netip.AddrPort, node string, msg []byte) error {
+func (g *Gossip) Send(to netip.AddrPort, _ string, msg []byte) error {
 	metrics.AddSample([]string{"serf", "msgs", "sent"}, float32(len(msg)))
-	return g.sendPacket(to.String(), node, msg)
+	return g.sendPacket(to.String(), msg)
 }
 
 // SendEntries sends messages of PushEntry to an agent, which need not be a member yet. They may get lost.
@@ -132,9 +149,4 @@ func (g *Gossip) DirectPeers() int { return g.eagerPush.directPeers() }
 func (g *Gossip) EntryRoom() int { return g.pushRoom() - 1 }
 
 // PacketOverhead returns by how many bytes a UDP packet is longer than its message.
-func (g *Gossip) PacketOverhead() int {
-	if !g.throughMemberlist() {
-		return 1
-	}
-	return g.ml.UDPBufferSize - g.pushRoom()
-}
+func (g *Gossip) PacketOverhead() int { return len(g.seal([]byte{userMessage})) }

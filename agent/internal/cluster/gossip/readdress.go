@@ -56,20 +56,13 @@ func (g *Gossip) incarnationAt(member string, old netip.AddrPort) (incarnation u
 // replaceRun ends the earlier run on all members, and announces this one. Members that already have
 // the new address ignore the leave, because the refutation has a higher incarnation.
 func (g *Gossip) replaceRun(incarnation uint32) {
-	leave, err := g.deadPacket(g.cfg.Name, incarnation)
-	if err != nil {
-		g.cfg.Log.Error("cannot replace the old address of this agent", "err", err)
-		return
-	}
+	leave := g.deadPacket(g.cfg.Name, incarnation)
 	g.deliverOwn(leave)
-	if leave, err = memberlist.AddLabelHeaderToPacket(leave, g.ml.Label); err != nil {
-		return
-	}
-	g.sendToAll(leave)
+	g.sendToAll(slices.Concat(g.labelHead, leave))
 	if !sleep(g.ml.GossipInterval, g.stop) { // memberlist handles waiting alive messages before all others
 		return
 	}
-	if alive, _ := g.alivePacket(); alive != nil {
+	if alive := g.alivePacket(); alive != nil {
 		g.sendToAll(alive)
 	}
 }

@@ -45,11 +45,9 @@ type transport struct {
 	alive   context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	// direct, if not nil, receives user messages that arrive unencrypted in a packet of their own,
-	// as gossip agents send them. The slice is valid during the call only. memberlist would pass
-	// them through two goroutines and a stack that reverses their order.
-	// If it returns false, the packet goes to memberlist.
-	direct func(from netip.AddrPort, msg []byte) bool
+	// direct, if not nil, gets each packet first, always in the same goroutine. The slice is valid during
+	// the call only. If it returns false, the packet goes to memberlist.
+	direct func(from netip.AddrPort, packet []byte) bool
 	// sources are the addresses of received packets.
 	sources sources
 }
@@ -177,7 +175,7 @@ func (t *transport) receive() {
 		t.heard.Store(int64(now.Sub(t.born)))
 		count.add(n, now)
 		t.sources.saw(from, now)
-		if t.direct != nil && n > 1 && buf[0] == userMessage && t.direct(from, buf[1:n]) {
+		if t.direct != nil && t.direct(from, buf[:n]) {
 			continue
 		}
 		select {
