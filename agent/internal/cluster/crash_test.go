@@ -115,3 +115,25 @@ func TestCrashNeedsConfirmations(t *testing.T) {
 		}
 	})
 }
+
+// In a bad deploy, most agents answer late. That is no isolation, so a killed agent is not held.
+func TestSlowMembersDelayNoCrash(t *testing.T) {
+	withCluster(t, 10, nil, func(t *testing.T, b *bubble) {
+		for i := 1; i <= 5; i++ {
+			b.Net.Lag(nthAddr(i), 300*time.Millisecond)
+		}
+		killed := nthName(9)
+		b.Stop(killed)
+		time.Sleep(3 * time.Second)
+		for i := range 9 {
+			snap := b.Agents[nthName(i)].view.Load()
+			m, _ := snap.Member(killed)
+			if mark := snap.Marks.Of(killed); m.Status != view.StatusFailed || mark.Held || snap.Confidence.Isolated {
+				t.Errorf("agent %d: %v, %q; isolated: %t", i, m.Status, mark.Reason, snap.Confidence.Isolated)
+			}
+			if alive := snap.Count(view.StatusAlive); alive != 9 {
+				t.Errorf("agent %d lists %d as alive", i, alive)
+			}
+		}
+	})
+}

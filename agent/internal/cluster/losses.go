@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/cluster/reach"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/trust"
 )
@@ -101,12 +102,16 @@ func (c *Cluster) otherSites() (failover func(service string) bool, up bool) {
 	return c.hooks.Sites()
 }
 
-// answers reports whether a member answers. The attempt by TCP also shows whether its host refuses.
+// answers reports whether a member answers. Its host's answer to a connection tells a silent member
+// from a late one. After a failure, all agents ask at once. If late counted as silent, each would go on
+// to ask all others, and busy hosts would not recover from that (TestSlowMembersDelayNoCrash).
 func (c *Cluster) answers(m *view.Member) bool {
-	if c.gossip.InMassStart() { // many members cannot answer yet, because they do not know this agent
-		return c.gossip.Connect(m.AddrPort(), time.Duration(c.gossip.Slowdown())*c.gossip.ProbeTimeout()) == nil
+	g, addr := c.gossip, m.AddrPort()
+	if !g.InMassStart() && g.Ping(m.Name, addr) { // in a mass start, many members do not know this agent yet
+		return true
 	}
-	return c.gossip.Ping(m.Name, m.AddrPort()) || m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, c.gossip.ProbeTimeout())
+	return g.ConnectAndReport(addr, time.Duration(g.Slowdown())*g.ProbeTimeout()) == nil &&
+		(g.Slowdown() > 1 || m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, strain.MaxSlowdown*g.ProbeTimeout()))
 }
 
 // judgeLosses probes the service ports of lost members after a sudden loss, and decides about holds.

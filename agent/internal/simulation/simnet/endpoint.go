@@ -126,7 +126,7 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	n.mu.Lock()
 	n.counters.Dials++
-	peer, rejected := n.endpoints[to], n.rejects("tcp", e.addr, to)
+	peer, rejected, lag := n.endpoints[to], n.rejects("tcp", e.addr, to), n.lag[to]
 	n.mu.Unlock()
 	if peer == nil || rejected {
 		return nil, errno.ConnRefused
@@ -134,7 +134,10 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	near, here := net.Pipe()
 	far, there := net.Pipe()
 	local, remote := &conn{near, e, to}, &conn{far, peer, e.addr}
-	go n.carry(e.addr, to, here, there)
+	go func() {
+		time.Sleep(lag)
+		n.carry(e.addr, to, here, there)
+	}()
 	go n.carry(to, e.addr, there, here)
 	if !e.keep(local) {
 		_, _ = local.Close(), remote.Close()

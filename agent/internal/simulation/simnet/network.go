@@ -45,6 +45,7 @@ type Network struct {
 	rejects   func(network string, from, to netip.AddrPort) bool
 	drops     func(from, to netip.AddrPort) bool
 	delayAt   map[netip.AddrPort]time.Duration
+	lag       map[netip.AddrPort]time.Duration
 	loss      float64
 	lossAt    map[netip.AddrPort]float64
 	duplicate float64
@@ -68,6 +69,7 @@ func New(opts Options) *Network {
 		rejects:   func(string, netip.AddrPort, netip.AddrPort) bool { return false },
 		drops:     func(_, _ netip.AddrPort) bool { return false },
 		delayAt:   map[netip.AddrPort]time.Duration{},
+		lag:       map[netip.AddrPort]time.Duration{},
 		lossAt:    map[netip.AddrPort]float64{},
 		frozen:    map[netip.AddrPort]*freeze{},
 	}
@@ -106,6 +108,14 @@ func (n *Network) DelayAt(addr netip.AddrPort, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delayAt[addr] = d
+}
+
+// Lag makes the agent at an address read packets and connections late, as on a busy host. The host
+// still accepts connections at once.
+func (n *Network) Lag(addr netip.AddrPort, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.lag[addr] = d
 }
 
 // Loss sets the share of packets that are lost everywhere. Data of connections arrives later
@@ -225,9 +235,9 @@ func (n *Network) send(from, to netip.AddrPort, packet []byte) {
 		arrive := func() { n.unlessFrozen(to, func() { n.deliver(from, to, packet) }) }
 		if n.duplicate > 0 && n.rand.Float64() < n.duplicate {
 			n.counters.Duplicated++
-			time.AfterFunc(n.delay(from, to), arrive)
+			time.AfterFunc(n.delay(from, to)+n.lag[to], arrive)
 		}
-		time.AfterFunc(n.delay(from, to), arrive)
+		time.AfterFunc(n.delay(from, to)+n.lag[to], arrive)
 	})
 }
 
