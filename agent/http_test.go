@@ -45,6 +45,7 @@ func TestHTTP(t *testing.T) {
 	})
 	for path, want := range map[string]string{
 		"/readyz": "ok", "/v1/health/service/web?passing": `"Port":80`, "/v1/agent/self": `"NodeName":"n1"`, "/v1/gossip/view": `"node":"n1"`,
+		"/metrics": "gossip_mass_start 0",
 	} {
 		if got := get(t, a, path); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", path, got, want)

@@ -44,3 +44,19 @@ func TestMassStart(t *testing.T) {
 		}
 	})
 }
+
+// A seed that answers late puts the agent that joins into a mass start.
+func TestInfoShowsMassStart(t *testing.T) {
+	withCluster(t, 20, nil, func(t *testing.T, b *bubble) {
+		b.Net.DelayAt(nthAddr(20), 200*time.Millisecond)
+		b.StartNth(20, nil)
+		b.Sees(21, everyone, 10*time.Second)
+		b.Net.DelayAt(nthAddr(20), 0)
+		for _, want := range []string{"true", "false"} {
+			if got := b.Agents[nthName(20)].Stats()["gossip"]["mass_start"]; got != want {
+				t.Errorf("got %q, want %s", got, want)
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}

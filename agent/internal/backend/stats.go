@@ -35,6 +35,7 @@ func (b *Backend) stats() api.Stats {
 			api.StatWatch:      "1",
 			api.StatExternal:   "1",
 			api.StatSites:      b.cfg.Datacenter,
+			"mass_start":       strconv.FormatBool(b.cfg.Cluster.InMassStart()),
 			"handlers_run":     strconv.FormatUint(handled.Run, 10),
 			"handlers_failed":  strconv.FormatUint(handled.Failed, 10),
 			"handlers_dropped": strconv.FormatUint(handled.Dropped+handled.Lost, 10),

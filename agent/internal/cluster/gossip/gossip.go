@@ -213,7 +213,7 @@ func New(cfg Config) (*Gossip, error) {
 	g.failures = newFailureFilter(g.returns.post, g.reportRefuted)
 	g.starvation = starvation{
 		ml: ml, peers: &g.peerList, stop: g.stop,
-		slowed: g.slowProbes, changed: g.stretchSuspicions, paced: g.paceTickers, probe: g.probeHost, paused: g.reportPause,
+		slowed: g.slowProbes, changed: g.stretchSuspicions, paced: g.paceMassStart, probe: g.probeHost, paused: g.reportPause,
 	}
 
 	ml.Name = cfg.Name

@@ -33,7 +33,7 @@ const (
 	burstGap, burstLimit = 15 * time.Second, 5 * time.Minute
 	// massStartPace multiplies the intervals of probes and gossip.
 	massStartPace = 3
-	// seedLag is the time for a few attempts to join.
+	// seedLag is how long an agent may need to get the answer of a busy seed, with a few attempts.
 	seedLag = time.Minute
 	// repeatTime is how long messages are repeated as usual after a change that is no join.
 	repeatTime = 3 * time.Second
@@ -86,15 +86,16 @@ func (m *massStart) inBurst(now time.Time) bool {
 	return now.Sub(m.counted) <= burstGap && now.Sub(m.burst) < burstLimit
 }
 
-// seedsMayLag reports whether members of a burst may still wait for the answers of their seeds.
+// seedsMayLag reports whether there was a mass start within seedLag. A busy seed lists a joining agent
+// long before that agent has the answer, so the agent does not know its cluster yet, but is no stranger.
 func (m *massStart) seedsMayLag(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return now.Sub(m.burst) < seedLag && m.burst.Sub(m.late) < seedLag
 }
 
-// sendsOnce reports whether the load lasts, and only joins are queued. memberlist has one limit for all
-// messages of a queue.
+// sendsOnce reports whether gossip may send queued joins only once. memberlist has one limit for all
+// messages of a queue, so this is false after a failure or a change of tags, which must be repeated.
 func (m *massStart) sendsOnce(now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -111,8 +112,17 @@ func (g *Gossip) ExpectJoins(n int) (many bool) {
 	return many
 }
 
-// InMassStart reports whether gossip leaves joins to exchanges of state.
+// InMassStart reports whether many members are joining while this agent lacks processor time.
 func (g *Gossip) InMassStart() bool { return g.starvation.massStart.active(time.Now()) }
+
+// paceMassStart is called when a mass start begins, and with the factor 1 when it ends.
+func (g *Gossip) paceMassStart(factor int) {
+	if g.paceTickers(factor); factor > 1 {
+		g.cfg.Log.Info("mass start: many members join while this agent is late; silent members are detected later")
+	} else {
+		g.cfg.Log.Info("the mass start has ended")
+	}
+}
 
 // probeHost suspects a random member if its host accepts no connection. It does not block.
 func (g *Gossip) probeHost() {

@@ -2,12 +2,16 @@ package gossip_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -58,6 +62,26 @@ func TestMassStartBeginsAndEnds(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMassStartIsLogged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var out harness.Buffer
+		c := startCluster(t, 0, "lan")
+		defer c.stop()
+		c.change = func(cfg *gossip.Config) { cfg.Log = hclog.New(&hclog.LoggerOptions{Output: &out}) }
+		c.start(0, "lan")
+		c.nodes[0].gossip.ExpectJoins(200)
+		c.runLate(slightlyLate, 5*time.Second)
+		if text := out.String(); strings.Count(text, "mass start: ") != 1 || strings.Contains(text, "has ended") {
+			t.Errorf("during the mass start: %q", text)
+		}
+		c.runLate(0, 12*time.Second)
+		if text := out.String(); strings.Count(text, "the mass start has ended") != 1 {
+			t.Errorf("afterwards: %q", text)
+		}
+	})
 }
 
 // In a rolling restart, each agent learns all members at once, and then one after the other.
