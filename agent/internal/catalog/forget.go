@@ -11,7 +11,8 @@ import (
 const (
 	// SweepInterval is the time between two calls of Sweep.
 	SweepInterval = 10 * time.Second
-	// disputeTime is how long a live owner has to answer a burial. Earlier releases never confirm one.
+	// disputeTime is how long a live member has to publish an instance again that another agent has buried.
+	// Without a limit, a removed instance of an earlier release would stay: it never confirms a burial.
 	disputeTime = 20 * time.Second
 	// orphanMemory is how long entries are buried again that come back from other members.
 	orphanMemory = time.Hour
@@ -24,7 +25,9 @@ func (c *Catalog) Forget(node string) {
 	c.orphans[node] = time.Now()
 }
 
-// dispute reports whether an entry is the burial of an instance whose owner this agent still lists.
+// dispute reports whether another agent has deleted an instance of a member that it has forgotten, while
+// this agent still lists the member. The instance then stays for disputeTime, so that a partition does not
+// remove it from the side on which it runs.
 func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
 	if !e.Buried() || c.find(node, id) == nil {
 		return false

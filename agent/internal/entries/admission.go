@@ -227,8 +227,8 @@ func (a *Admission) readable(key string) error {
 const decisionWait = 2 * time.Second
 
 // awaitUsable is writable for writes that boot scripts send right after the start. A blank store waits
-// until it has the ID of its cluster: otherwise several hosts would each create a store. Another one waits
-// only just after its start, for a freeze or a protection that it has missed.
+// until it has the ID of its cluster: otherwise several hosts would each create a store. A store from kv.db
+// waits only just after its start, to learn of a freeze or a protection that was set while it was down.
 func (a *Admission) awaitUsable(ctx context.Context) error {
 	s := a.store
 	needsCluster := func() bool { return s.kv.Blank() || time.Since(a.opened) < decisionWait }

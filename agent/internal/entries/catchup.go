@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// The time of catchUpFile is when the host last took traffic. While it is behind, the content is the
-	// oldest version that it has missed.
+	// The modification time of catchUpFile is when the host last took traffic. While the host waits for its
+	// handlers, the file has the oldest version that it has missed, so that a restart does not end the wait.
 	catchUpFile = "catch-up"
 	heartbeat   = time.Second
 	// After restartTime without an agent, the other members have taken the host out of traffic.

@@ -193,7 +193,8 @@ func (c *collector) isBusy() bool {
 	return c.busy
 }
 
-// inRounds reports whether an entry may be collected. Others cause no rounds either.
+// inRounds reports whether an entry may wait for a round, as that of an instance may. Entries of users are
+// sent at once, and do not count towards busyRate.
 func inRounds(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.InRounds }
 
 // collect keeps new entries for the next round if the load is high. It returns those to send at once.
@@ -230,7 +231,7 @@ func (rep *Replicator) compared(gained []*kv.Entry) {
 	}
 	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
 	rep.noteUsers(gained)
-	if len(members) > roundSize || rep.strained() { // this agent was behind
+	if len(members) > roundSize || rep.strained() { // this agent has lagged, so the others probably have these entries
 		return
 	}
 	if rep.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all

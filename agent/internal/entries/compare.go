@@ -42,8 +42,9 @@ func (rep *Replicator) CompareAll(ctx context.Context, member, id string) (Compa
 	})
 }
 
-// behindTime is how long a founder stays ready while it fetches from a complete store. That of its own
-// first member differs little, and must not interrupt its answers.
+// An agent that started alone is ready without a comparison. If it then meets a member with a complete
+// store, it stays ready for behindTime while it fetches the entries. So a new member with a few services
+// does not interrupt its answers, but a long transfer does (TestFounderIsNotReadyDuringTransfer).
 const behindTime = time.Second
 
 func (rep *Replicator) fallBehind() {
@@ -99,7 +100,7 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	rep.patient.Store(errors.Is(err, ErrSlow) && (len(result.New) == 0 || result.Rejected > 0))
 	gained := rep.merged(c.member, result.Merged)
 	rep.compared(gained)
-	if blank && !rep.kv.Blank() && synced() { // the first write of a cluster, whose push was not taken
+	if blank && !rep.kv.Blank() && synced() { // a blank store drops pushed entries of operators, so it has not forwarded them
 		rep.Spread(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return kv.Public(e.Key) || kv.IsID(e.Key) })...)
 	}
 	rep.followers.catchUp()
@@ -201,7 +202,7 @@ func answerRoom(room int) int { return max(room, peer.MaxPacket) }
 
 // AnswerPublic is the peer.Handler for comparisons with members that have another store.
 func (rep *Replicator) AnswerPublic(_ string, question []byte, room int) ([]byte, error) {
-	if rep.admission.Phase() == kv.Starting && !rep.kv.Blank() { // the saved ones may be of another cluster
+	if rep.admission.Phase() == kv.Starting && !rep.kv.Blank() { // the entries in kv.db may be from another cluster
 		return nil, ErrStarting
 	}
 	answer, _, err := rep.kv.Answer(rep.cfg.Now(), kv.PublicEntries, question, answerRoom(room))

@@ -32,7 +32,7 @@ type Replicator struct {
 	complete atomic.Bool
 	lack     atomic.Pointer[error]
 	behind   atomic.Bool // see Behind
-	patient  atomic.Bool // the next comparison would get the same slow answer, so it must not end there
+	patient  atomic.Bool // the last comparison ended at a slow answer without progress, so the next one continues past it
 
 	mu       sync.Mutex
 	fetching map[string]kv.Version

@@ -162,8 +162,9 @@ func (r *Registry) unmeasured(checks []Check) bool {
 	})
 }
 
-// remembered returns what to keep of a service as its last instance. While a result is missing,
-// keep_critical needs the instance from before. The caller holds mu.
+// remembered returns the state of a service with which the next one is compared. After an absence, checks
+// are critical only for lack of a result. That state is skipped: keep_critical must still see that the
+// instance passed before. The caller holds mu.
 func (r *Registry) remembered(s Service) service.Instance {
 	if last, ok := r.last[s.ID]; ok && s.KeepCritical > 0 && r.unmeasured(s.Checks) {
 		return last

@@ -77,7 +77,8 @@ func (f *failureFilter) confirm(n *state.Node) {
 	}
 }
 
-// join reports a live node, unless its failure was held back.
+// join reports a live node. If its failure is still held back, the core has never seen the node fail, so
+// only a new address or new tags are reported.
 func (f *failureFilter) join(n state.Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

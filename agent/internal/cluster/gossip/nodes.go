@@ -49,8 +49,8 @@ func (g *Gossip) slowProbes(factor int) {
 	}
 }
 
-// maxStretch limits the factor for suspicions. Without confirmations, they then last eight times as long
-// as usual with them, instead of six.
+// maxStretch limits how much longer a starved agent waits for the refutation of a suspicion. A suspicion
+// that no other member confirms then lasts eight times the usual time of a confirmed one, instead of six.
 const maxStretch = 4
 
 // stretchSuspicions makes new suspicions last longer. memberlist reads these settings with its lock held.

@@ -48,7 +48,8 @@ type starvation struct {
 	until  time.Time // the end of the measurements; zero if there are none
 }
 
-// note records how late a timer was. With 0, it only applies a mass start that has just begun.
+// note records how late a timer was. Call it with 0 after a join: if that join has begun a mass start,
+// probes must wait longer at once, and not only after the next measurement.
 func (s *starvation) note(late time.Duration) {
 	now := time.Now()
 	if s.massStart.noteLateness(now, late); s.massStart.active(now) { // so that the slowdown ends gradually
@@ -97,7 +98,8 @@ func (s *starvation) watch() {
 	s.until = time.Now().Add(sampleTime)
 }
 
-// sample measures until the time has passed and the slowdown is 1. was is the last one.
+// sample measures one timer, and repeats that until s.until has passed, the slowdown is 1, and a mass
+// start has ended. was is the slowdown after the previous timer.
 func (s *starvation) sample(was int) {
 	pause := time.Duration(was) * samplePause
 	due := time.Now().Add(pause)

@@ -71,8 +71,8 @@ func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confir
 }
 
 // hostIsSilent reports whether two short attempts to connect have failed while this agent ran on time.
-// That confirms the report of another member. The slowdown lasts longer than its cause, so it would keep
-// a dead host for seconds.
+// Then an agent that was starved a moment ago accepts the failure that another member reports. Otherwise
+// it would send traffic to a dead host until its slowdown ends (TestMassStartFollowsReportsOfSilentHosts).
 func (g *Gossip) hostIsSilent(n state.Node) bool {
 	for range 2 {
 		due := time.Now().Add(g.ml.ProbeTimeout)
@@ -83,12 +83,13 @@ func (g *Gossip) hostIsSilent(n state.Node) bool {
 	return true
 }
 
-// outwaitStarvation returns when this agent runs on time or the failure is refuted, and at once unless
-// the member's host accepts connections. It sends little: a slow member has enough to do.
+// outwaitStarvation delays the failure of a member that may only be slow, because its host accepts
+// connections. It returns when this agent runs on time again, the member has refuted the failure, or
+// maxPatience has passed. It sends little: a slow member has enough to do.
 func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
 	end := time.Now().Add(maxPatience)
 	for tried := g.Slowdown(); g.Connect(nodeAddr(n), time.Duration(tried)*g.ml.ProbeInterval) != nil; tried = g.Slowdown() {
-		if g.Slowdown() <= tried { // else the attempt had too little time
+		if g.Slowdown() <= tried { // if the load has grown meanwhile, try again with a longer limit
 			return
 		}
 	}
@@ -106,7 +107,8 @@ func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
 	}
 }
 
-// fetchRefutations repairs what gossip has missed, or a paused virtual machine has lost.
+// fetchRefutations exchanges state with a few members, after a failed member has answered a ping. Its
+// refutation may have been gossiped while this agent was paused, and is not sent again.
 func (g *Gossip) fetchRefutations() {
 	for _, p := range g.peerList.choose(askedPeers, rand.IntN) {
 		g.askForRefutations(p.name, p.addr)
