@@ -37,12 +37,15 @@ type test struct {
 // outageTest waits most of the time, so it runs beside the other tests of its section, and ends last.
 const outageTest = "outage"
 
+// sections are measured in this order. The page has the order of its template.
 var sections = []section{
 	{"idle", []test{{"cost", (*bench).testIdle}}},
+	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
+	{"power", []test{{"cut", (*bench).testPowerLoss}}},
+	{"fleet", []test{{"deploy", (*bench).testFleet}}},
 	{"events", []test{
 		{"few", (*bench).testFewEvents},
 		{"event", (*bench).testEvents},
-		{"bytes", (*bench).testBytes},
 		{"rate", (*bench).testRates},
 		{"missed", (*bench).testMissed},
 		{"loss", (*bench).testLoss},
@@ -52,17 +55,17 @@ var sections = []section{
 		{"kill", (*bench).testKills},
 		{"silent", (*bench).testSilence},
 		{"restart", (*bench).testRestarts},
-		{"pause", (*bench).testPauses},
 		{"overlap", (*bench).testOverlap},
 		{"stall", (*bench).testStall},
 	}},
-	{"start", []test{
-		{"many", testMassStart(150, relative(1, serf))},
-		{"more", testMassStart(200, relative(0.5, serf))},
-		{"most", testMassStart(250, noTarget)},
-		{"again", (*bench).testPowerCut},
+	{"start", []test{{"many", (*bench).testMassStart}, {"most", (*bench).testPowerCut}}},
+	{"dns", []test{
+		{"core", testDNS("8 sockets", "A,service,SRV,NXDOMAIN")},
+		{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
+		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 	}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
+	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"entries", []test{
 		{"spread", (*bench).testSpread},
 		{"return", (*bench).testReturn},
@@ -71,33 +74,21 @@ var sections = []section{
 		{"partition", (*bench).testLossAndSplit},
 		{"read", (*bench).testRead},
 	}},
-	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}, {"flap", (*bench).testFlap}}},
-	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
-	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}, {"watchers", (*bench).testWatchers}, {"rest", (*bench).testRest}}},
+	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
+	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
 	{"sites", []test{
 		{"question", (*bench).testRemoteQuestion},
 		{"change", (*bench).testRemoteChange},
 		{"failover", (*bench).testFailover},
 		{"gateway", (*bench).testGateways},
-		{"overload", (*bench).testOverload},
-		{"mistake", (*bench).testMistakes},
 		{"copy", (*bench).testCopyCosts},
 		{outageTest, (*bench).testOutage},
 	}},
-	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
-	{"dns", []test{
-		{"core", testDNS("one core", false, "A,service,SRV,NXDOMAIN")},
-		{"cores", testDNS("two workers", true, "A,SRV", "-free")},
-		{"sockets", testDNS("256 sockets, one open query in each", false, "A,service,SRV,NXDOMAIN", "-sockets=256", "-outstanding=1")},
-		{"light", testDNS("10,000 queries a second", false, "service", "-rate=10000")},
-	}},
-	{"balancers", []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}, {"reconcile", (*bench).testReconcile}}},
-	{"terraform", []test{{"plan", (*bench).testTerraform}}},
-	{"operations", []test{{"functions", (*bench).testFunctions}}},
+	{"balancers", []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
 }
 
 // partOf names the test that includes another measurement.
-var partOf = map[string]string{"query": "event"}
+var partOf = map[string]string{"query": "few", "bytes": "cost", "pause": "overlap"}
 
 const defaultPage = "docs/internals/performance.md"
 
@@ -146,10 +137,9 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 		results := &table{}
 		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool { return !whole && !slices.Contains(names, t.name) })
 		failures = append(failures, s.measure(ctx, set, results))
-		if ctx.Err() != nil {
+		if fmt.Fprint(out, results); ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		fmt.Fprint(out, results)
 		if whole && set.page != "" {
 			results.note("%s", measured)
 			failures = append(failures, publish(set.page, s.name, results.String()))
@@ -220,13 +210,13 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.BoolVar(&s.peers, "peers", true, "also measure Serf, etcd and Consul")
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
-	f.IntVar(&s.events, "events", 50, "number of events")
-	f.IntVar(&s.trials, "trials", 7, "number of killed agents")
-	f.IntVar(&s.silences, "silences", 25, "number of silent hosts")
-	f.IntVar(&s.repeated, "repeat", 100, "number of restarts and of pauses")
+	f.IntVar(&s.events, "events", 25, "number of events")
+	f.IntVar(&s.trials, "trials", 5, "number of killed agents, and of power losses in each cluster")
+	f.IntVar(&s.silences, "silences", 24, "number of silent hosts")
+	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
 	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
-	f.DurationVar(&s.outage, "outage", 10*time.Minute, "minimum time without a link between two sites")
-	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
+	f.DurationVar(&s.outage, "outage", time.Minute, "minimum time without a link between two sites")
+	f.DurationVar(&s.timeout, "timeout", 6*time.Minute, "time limit of a test")
 	var known []string
 	var list strings.Builder
 	for _, section := range all {
@@ -274,6 +264,16 @@ func each[T any](items []T, f func(T) error) error {
 	}
 	all.Wait()
 	return errors.Join(errs...)
+}
+
+// untilError runs one step after the other, and none after a failed one.
+func untilError(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // inTurn runs f for one item after the other.

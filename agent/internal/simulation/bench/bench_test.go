@@ -53,7 +53,7 @@ func TestLossyNetwork(t *testing.T) {
 	} else {
 		net.Close()
 	}
-	b := &bench{ctx: t.Context(), set: settings{gossip: buildAgent(t)}}
+	b := &bench{ctx: t.Context(), dir: t.TempDir(), set: settings{gossip: buildAgent(t)}}
 	c, err := b.start(b.gossip(agentKind{hosts: true}), 8)
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +198,38 @@ func TestProbeState(t *testing.T) {
 }
 
 func TestQuerySelectsItsTest(t *testing.T) {
-	if _, names, err := parse(sections, []string{"query"}); err != nil || len(names) != 1 || names[0] != "event" {
+	if _, names, err := parse(sections, []string{"query"}); err != nil || len(names) != 1 || names[0] != "few" {
 		t.Errorf("got %v, %v", names, err)
+	}
+}
+
+func TestHarm(t *testing.T) {
+	t.Parallel()
+	at := func(ms int64) time.Time { return time.UnixMilli(ms) }
+	got := harmOf([]answer{
+		{at(0), at(900), "before the fault"},
+		{at(990), at(5990), noAnswer},
+		{at(1500), at(3600), "after a retry"},
+		{at(4000), at(4010), noAnswer},
+		{at(9000), at(9400), "in time"},
+	}, at(1000))
+	if want := (harm{slow: 1, failed: 2, lasts: 3 * time.Second, longest: 2100 * time.Millisecond}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// TestSteadyAnswer: only the instances on the last three of ten agents are right, in any order.
+func TestSteadyAnswer(t *testing.T) {
+	t.Parallel()
+	for nodes, right := range map[string]bool{
+		"n009 n007 n008": true, "n007 n008": false, "n006 n008 n009": false, "n007 n008 n008": false, "n006 n007 n008 n009": false, "": false,
+	} {
+		var instances []string
+		for node := range strings.FieldsSeq(nodes) {
+			instances = append(instances, `{"Node": {"Node": "`+node+`"}}`)
+		}
+		if err := checkSteady("["+strings.Join(instances, ",")+"]", 10); (err == nil) != right {
+			t.Errorf("%q: %v", nodes, err)
+		}
 	}
 }

@@ -36,10 +36,12 @@ type cluster struct {
 	id     int
 	kind   agentKind
 	agents []*agent
-	net    *netns.Net    // nil: all agents use the loopback interface
-	first  int           // the host of the first agent in net
-	cold   time.Duration // from the start of the second agent until all knew all
+	net    *netns.Net // nil: all agents use the loopback interface
+	first  int        // the host of the first agent in net
 
+	seeds int // the number of further seeds, after the first agent
+
+	invited int                  // the number of agents that have their settings
 	options func(i int) []string // further flags of an agent; optional
 
 	mu       sync.Mutex
@@ -72,16 +74,19 @@ func (b *bench) with(n int, f func(*cluster) error) func(agentKind) error {
 	}
 }
 
-// start is launch, and then waits until the messages about the joins are sent.
+// start is launch and settle.
 func (b *bench) start(kind agentKind, n int) (*cluster, error) {
 	c, err := b.launch(kind, n)
 	if err == nil {
-		b.sleep(time.Second + time.Duration(n)*50*time.Millisecond)
+		b.settle(n)
 	}
 	return c, err
 }
 
-// launch starts n agents, all but the first at the same time, and waits until they know each other.
+// settle waits until the messages about the joins of n agents are sent.
+func (b *bench) settle(n int) { b.sleep(time.Second + time.Duration(n)*50*time.Millisecond) }
+
+// launch starts n agents, and waits until they know each other.
 func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
 	defer func() {
@@ -97,21 +102,24 @@ func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 	return c, c.populate(n)
 }
 
-// populate starts the n agents of an empty cluster.
+// populate starts the n agents of an empty cluster in turn: testMassStart measures what happens
+// otherwise. It does not wait for Consul, which has no RPC.
 func (c *cluster) populate(n int) error {
-	var began time.Time
-	for i := range n {
+	if err := c.invite(n); err != nil {
+		return err
+	}
+	for range n {
 		a, err := c.grow()
-		if err == nil && i == 0 {
+		if err == nil && c.kind.label != consul {
 			err = c.connect(a)
-			began = time.Now()
 		}
 		if err != nil {
 			return err
 		}
+		c.sleep(50 * time.Millisecond)
 	}
-	if err := each(c.agents[1:], c.connect); err != nil {
-		return err
+	if c.kind.label == consul {
+		return nil
 	}
 	for _, a := range c.agents {
 		// One after the other, because polling all of them would use more CPU time than the agents.
@@ -119,7 +127,6 @@ func (c *cluster) populate(n int) error {
 			return err
 		}
 	}
-	c.cold = time.Since(began)
 	return nil
 }
 
@@ -130,7 +137,7 @@ func (c *cluster) add(what, unit string, goal target, values ...float64) {
 
 // grow starts another agent.
 func (c *cluster) grow() (*agent, error) {
-	a, err := c.spawn(len(c.agents), fmt.Sprintf("n%03d", len(c.agents)))
+	a, err := c.spawn(len(c.agents))
 	if err == nil {
 		c.agents = append(c.agents, a)
 	}
@@ -140,35 +147,54 @@ func (c *cluster) grow() (*agent, error) {
 // port returns the gossip port. Each cluster has its own, by which its traffic is counted.
 func (c *cluster) port() uint16 { return uint16(10_000 + 100*c.subnet + c.id) } //nolint:gosec // few clusters
 
-func (c *cluster) spawn(i int, name string) (*agent, error) {
+func agentName(i int) string { return fmt.Sprintf("n%03d", i) }
+
+// bind returns an agent's gossip address and port.
+func (c *cluster) bind(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
+
+// dataDir returns the data directory of an agent, or the snapshot of Serf.
+func (c *cluster) dataDir(i int) string { return filepath.Join(c.dir, fmt.Sprint(c.id, agentName(i))) }
+
+func (c *cluster) spawn(i int) (*agent, error) {
 	if c.kind.label == consul {
-		return c.spawnConsul(i, name)
+		return c.spawnConsul(i)
 	}
-	a := &agent{name: name, rpcAddr: c.clientAddr(i, rpcPort)}
+	if err := c.invite(i + 1); err != nil {
+		return nil, err
+	}
+	a := &agent{name: agentName(i), rpcAddr: c.clientAddr(i, rpcPort)}
 	if c.net != nil {
 		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.net.Dial(ctx, c.first+i, a.rpcAddr) }
 	}
-	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
-	args := append([]string{
-		"agent", "-node=" + a.name, "-bind=" + bind(i), "-rpc-addr=" + a.rpcAddr.String(), "-profile=lan", "-log-level=err",
-	}, c.kind.flags...)
-	option := func(on bool, name, value string) {
-		if !on {
-			value = ""
-		}
-		args = append(args, name+"="+value)
-	}
-	if c.kind.label == gossip {
-		option(c.kind.data, "-data-dir", filepath.Join(c.dir, fmt.Sprint(c.id, name)))
-		option(c.kind.dns, "-dns-addr", c.clientAddr(i, dnsPort).String())
-		option(c.kind.http, "-http-addr", c.clientAddr(i, httpPort).String())
-	}
-	if i > 0 {
-		args = append(args, "-join="+bind(0))
+	args := append(c.args(i), "-log-level=err")
+	if i > 0 && c.kind.label == serf {
+		args = append(args, "-join="+c.bind(0))
 	}
 	a.cmd = c.command(i, args)
 	a.cmd.Stderr = os.Stderr
 	return a, c.startOn(i, a.cmd)
+}
+
+// args returns the command line of a gossip or Serf agent, without Serf's seeds.
+func (c *cluster) args(i int) []string {
+	args := append([]string{"agent", "-node=" + agentName(i), "-bind=" + c.bind(i), "-rpc-addr=" + c.clientAddr(i, rpcPort).String()}, c.kind.flags...)
+	switch {
+	case c.kind.label == serf:
+		return append(args, "-encrypt="+peerKey)
+	case c.kind.plain:
+		args = append(args, "-data-dir="+c.dataDir(i))
+	default:
+		args = append(args, "-config-dir="+c.configDir(i))
+	}
+	option := func(on bool, name string, port uint16) {
+		if name += "="; on {
+			name += c.clientAddr(i, port).String()
+		}
+		args = append(args, name)
+	}
+	option(c.kind.dns, "-dns-addr", dnsPort)
+	option(c.kind.http, "-http-addr", httpPort)
+	return args
 }
 
 // command returns the command of an agent, with its options.
@@ -270,8 +296,8 @@ func (c *cluster) others(a *agent) []*agent {
 	return slices.DeleteFunc(slices.Clone(c.agents), func(b *agent) bool { return a == b })
 }
 
-// complete waits until an agent sees exactly n members, all alive. It polls the statistics, which
-// take less CPU time than the list.
+// complete waits until an agent is ready, and sees exactly n members, all alive. It polls the
+// statistics, which take less CPU time than the list.
 func (c *cluster) complete(a *agent, n int) error {
 	want := strconv.Itoa(n)
 	for began := time.Now(); ; time.Sleep(pollEvery) {
@@ -279,10 +305,12 @@ func (c *cluster) complete(a *agent, n int) error {
 		if err != nil {
 			return fmt.Errorf("statistics of %s: %w", a.name, err)
 		}
-		if s := stats["serf"]; s["members"] == want && s["failed"] == "0" && s["left"] == "0" {
+		ready := c.kind.label == serf || stats["view"][api.StatReady] == "true"
+		if s := stats["serf"]; ready && s["members"] == want && s["failed"] == "0" && s["left"] == "0" {
 			return nil
 		} else if time.Since(began) > limit {
-			return fmt.Errorf("%s sees %s members, %s failed and %s left, after %v; there are %d", a.name, s["members"], s["failed"], s["left"], limit, n)
+			return fmt.Errorf("%s sees %s members, %s failed and %s left, after %v; there are %d; ready: %t",
+				a.name, s["members"], s["failed"], s["left"], limit, n, ready)
 		}
 	}
 }

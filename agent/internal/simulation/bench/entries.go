@@ -17,7 +17,7 @@ import (
 
 // cluster starts agents that accept any rate of writes, with a new data directory for each.
 func (b *bench) cluster(n int, hosts bool) (*cluster, error) {
-	return b.start(b.gossip(agentKind{flags: []string{"-kv-write-rate=1000000"}, data: true, hosts: hosts}), n)
+	return b.start(b.gossip(agentKind{flags: []string{"-kv-write-rate=1000000"}, hosts: hosts}), n)
 }
 
 // write writes an entry through an agent.
@@ -173,11 +173,6 @@ func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- see
 		return err
 	}
 	defer func() { _ = cl.Close() }()
-	for began := time.Now(); time.Since(began) < limit; time.Sleep(pollEvery) { // an agent lists nothing until it is ready
-		if stats, err := cl.Stats(ctx); err != nil || stats["view"][api.StatReady] == "true" {
-			break
-		}
-	}
 	err = cl.KVWatch(ctx, prefix, func(entries []api.Entry, all bool) error {
 		if all {
 			listed()
@@ -220,7 +215,7 @@ func (b *bench) testReturn() error {
 		return err
 	}
 	b.sleep(10 * time.Second) // the others have marked it as failed
-	took, err := c.addEmpty(gone, c.agents[gone].name, 100+changes)
+	took, err := c.addEmpty(gone, 100+changes)
 	if err != nil {
 		return err
 	}
@@ -229,9 +224,12 @@ func (b *bench) testReturn() error {
 }
 
 // addEmpty starts an agent and returns how long it takes until it has the entries of the first agent.
-func (c *cluster) addEmpty(i int, name string, entries int) (time.Duration, error) {
+func (c *cluster) addEmpty(i, entries int) (time.Duration, error) {
+	if err := c.invite(i + 1); err != nil {
+		return 0, err
+	}
 	began := time.Now()
-	a, err := c.spawn(i, name)
+	a, err := c.spawn(i)
 	if err != nil {
 		return 0, err
 	}
@@ -287,7 +285,7 @@ func (b *bench) testNew() error {
 	if _, err := c.equal(c.agents, entries, time.Now()); err != nil {
 		return err
 	}
-	took, err := c.addEmpty(3, "new", entries)
+	took, err := c.addEmpty(3, entries)
 	if err != nil {
 		return err
 	}

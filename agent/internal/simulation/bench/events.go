@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,36 +13,34 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
 // patience is how long tests wait for an event or an answer. If Serf misses an event, it needs the
 // next exchange of state, up to minutes later.
 const patience = 5 * time.Second
 
+// testFewEvents also measures queries and joins.
 func (b *bench) testFewEvents() error {
 	return inTurn(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
-		took, _, err := c.fire(c.set.events, 200*time.Millisecond, patience)
-		if err == nil {
-			c.add(fmt.Sprintf("an event reaches all of %d agents", len(c.agents)), "ms", relative(0.02, serf), took...)
+		if err := c.events(relative(0.02, serf)); err != nil {
+			return err
 		}
-		return err
+		return c.queriesAndJoins()
 	}))
 }
 
-// testEvents also measures queries and joins, because a large cluster of Serf can need minutes to start.
+// testEvents leaves out Serf, because testFewEvents has the comparison.
 func (b *bench) testEvents() error {
-	return inTurn(b.both(agentKind{}), b.with(b.set.large, func(c *cluster) error {
-		c.add(fmt.Sprintf("%d agents start at once: all know all", len(c.agents)), "s", noTarget, c.cold.Seconds())
-		took, late, err := c.fire(c.set.events, 200*time.Millisecond, patience)
-		if err != nil {
-			return err
-		}
-		c.add(fmt.Sprintf("an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(15), took...)
-		c.add("the slowest of them, relative to the median", "", noTarget, slices.Max(took)/median(took))
-		c.add(fmt.Sprintf("those that had not reached all after %g s", patience.Seconds()), "", atMost(0), float64(late))
-		return c.queriesAndJoins()
-	}))
+	return b.with(b.set.large, func(c *cluster) error { return c.events(atMost(15)) })(b.gossip(agentKind{}))
+}
+
+func (c *cluster) events(goal target) error {
+	took, late, err := c.fire(c.set.events, 200*time.Millisecond, patience)
+	if err == nil {
+		c.add(fmt.Sprintf("an event reaches all of %d agents, %d times", len(c.agents), len(took)), "ms", goal, took...)
+		c.sum(fmt.Sprintf("events that had not reached all of %d after %g s", len(c.agents), patience.Seconds()), atMost(0), float64(late))
+	}
+	return err
 }
 
 func (c *cluster) random() *agent {
@@ -104,6 +101,9 @@ func (c *cluster) queriesAndJoins() error {
 		c.sleep(200 * time.Millisecond)
 	}
 	c.add(fmt.Sprintf("answers missing after %g s", patience.Seconds()), "", atMost(0), float64(missing))
+	if err := c.invite(n + joins); err != nil {
+		return err
+	}
 	for range joins {
 		began := time.Now()
 		a, err := c.grow()
@@ -117,33 +117,6 @@ func (c *cluster) queriesAndJoins() error {
 		c.sleep(time.Second)
 	}
 	return nil
-}
-
-// testBytes measures the traffic of idle agents, and what events add to it.
-func (b *bench) testBytes() error {
-	const events, period = 15, 30 * time.Second // Serf exchanges state once in this time
-	return each(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
-		c.sleep(period) // Serf's first exchange is delayed by up to this time
-		var sent [2]float64
-		for i, n := range []int{0, events} {
-			counter, err := netns.CountBytes(c.port())
-			if errors.Is(err, os.ErrPermission) {
-				return netns.ErrNotAllowed
-			} else if err != nil {
-				return err
-			}
-			began := time.Now()
-			_, _, err = c.fire(n, period/events, patience)
-			c.sleep(period - time.Since(began))
-			sent[i] = float64(counter.Stop()) / float64(len(c.agents))
-			if err != nil {
-				return err
-			}
-		}
-		c.add(fmt.Sprintf("each of %d idle agents sends, with IP headers", len(c.agents)), "B/s", noTarget, sent[0]/period.Seconds())
-		c.add("for an event of 16 bytes, each sends", "B", noTarget, (sent[1]-sent[0])/events)
-		return nil
-	}))
 }
 
 func (b *bench) testLoss() error {
@@ -215,30 +188,28 @@ func (b *bench) testRates() error {
 }
 
 // testMissed has a cluster for each agent that can be killed, because the effect depends on its
-// position relative to the sender.
+// position relative to the sender. Serf misses events at this rate without any fault, as testRates shows.
 func (b *bench) testMissed() error {
 	const size, rate, seconds = 6, 400, 6
 	what := fmt.Sprintf("%d events a second, one of %d agents is killed, another joins: missed of %d after 2 s, worst of %d clusters", rate, size, rate*seconds, size-1)
-	return inTurn(b.both(agentKind{}), func(k agentKind) error {
-		missed := make([]int, size)
-		err := inTurn([]int{1, 2, 3, 4, 5}, func(i int) error {
-			return b.with(size, func(c *cluster) (err error) {
-				others := c.others(c.agents[i])
-				joined := make(chan error)
-				go func() {
-					c.sleep(seconds * time.Second / 3)
-					c.agents[i].end()
-					c.sleep(seconds * time.Second / 3)
-					_, err := c.grow()
-					joined <- err
-				}()
-				missed[i], err = c.flood(others, rate, seconds)
-				return errors.Join(err, <-joined)
-			})(k)
-		})
-		if err == nil {
-			b.put(k.label, what, "", atMost(0), float64(slices.Max(missed)))
-		}
-		return err
+	missed := make([]int, size)
+	err := inTurn([]int{1, 2, 3, 4, 5}, func(i int) error {
+		return b.with(size, func(c *cluster) (err error) {
+			others := c.others(c.agents[i])
+			joined := make(chan error)
+			go func() {
+				c.sleep(seconds * time.Second / 3)
+				c.agents[i].end()
+				c.sleep(seconds * time.Second / 3)
+				_, err := c.grow()
+				joined <- err
+			}()
+			missed[i], err = c.flood(others, rate, seconds)
+			return errors.Join(err, <-joined)
+		})(b.gossip(agentKind{}))
 	})
+	if err == nil {
+		b.add(what, "", atMost(0), float64(slices.Max(missed)))
+	}
+	return err
 }

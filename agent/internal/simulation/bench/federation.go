@@ -3,16 +3,13 @@
 package bench
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -62,18 +59,17 @@ type site struct {
 // link is the block of another site in the configuration of gateways.
 type link struct {
 	to       *site
-	token    string // the file
 	settings string
 }
 
-var siteAgents = agentKind{data: true, dns: true, http: true}
+var siteAgents = agentKind{dns: true, http: true}
 
 // federated runs f with sites of gossip, and then with sites of Consul.
 func (b *bench) federated(f func(*federation) error, names ...string) error {
 	return inTurn(b.withConsul(siteAgents), func(kind agentKind) error { return b.federate(kind, f, names...) })
 }
 
-// federate runs f with sites. If a name occurs twice, only its first site is followed.
+// federate runs f with sites.
 func (b *bench) federate(kind agentKind, f func(*federation) error, names ...string) error {
 	network, err := netns.New(siteSize * len(names))
 	if err != nil {
@@ -97,28 +93,13 @@ func (b *bench) federate(kind agentKind, f func(*federation) error, names ...str
 
 func (f *federation) addSite(kind agentKind, name string) *site {
 	c := &cluster{bench: f.bench, kind: kind, id: int(f.clusters.Add(1)), net: f.net, first: siteSize * len(f.sites)}
-	s := &site{webCluster: &webCluster{cluster: c}, name: name, links: map[string]link{}}
-	hosts := map[string]int{}
-	for i := range siteSize {
-		s.all, hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = append(s.all, i), i
-	}
-	s.client = &http.Client{Timeout: limit, Transport: &http.Transport{
-		MaxIdleConnsPerHost: 8,
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return f.net.Dial(ctx, c.first+hosts[addr], c.clientAddr(hosts[addr], httpPort))
-		},
-	}}
-	key := make([]byte, 32)
-	_, _ = rand.Read(key)
+	s := &site{webCluster: c.web(siteSize), name: name, links: map[string]link{}}
 	c.options = func(i int) []string {
 		options := []string{"-datacenter=" + name}
 		switch {
 		case kind.label == gossip && slices.Contains(gateways, i):
 			options = append(options, "-config-file="+s.file("gateway.hcl"))
-			fallthrough
-		case kind.label == gossip:
-			options = append(options, "-encrypt="+base64.StdEncoding.EncodeToString(key))
-		case i < consulServers:
+		case kind.label == consul && i < consulServers:
 			options = append(options, "-retry-join-wan="+f.net.Addr(0).String(), "-retry-interval-wan=1s")
 		}
 		return options
@@ -131,10 +112,8 @@ func (f *federation) addSite(kind agentKind, name string) *site {
 func (f *federation) start() error {
 	home := f.sites[0]
 	var others []string
-	for _, s := range f.sites {
-		if s != home && !slices.Contains(others, s.name) {
-			others = append(others, s.name)
-		}
+	for _, s := range f.sites[1:] {
+		others = append(others, s.name)
 	}
 	if err := errors.Join(inTurn(f.sites, f.export), inTurn(f.sites, f.follow)); err != nil {
 		return err
@@ -176,13 +155,8 @@ func (s *site) start() error {
 		s.resolvers = append(s.resolvers, &resolver{conn: conn, server: s.clientAddr(i, dnsPort)})
 		go s.resolvers[i].read()
 	}
-	if s.kind.label == gossip {
-		return s.populate(siteSize)
-	}
-	for range siteSize {
-		if _, err := s.grow(); err != nil {
-			return err
-		}
+	if err := s.populate(siteSize); err != nil {
+		return err
 	}
 	return s.await("web0", 0)
 }
@@ -204,15 +178,16 @@ func (f *federation) export(s *site) error {
 	secret, err := access.AddToken(s.file("tokens"), access.Token{
 		Name: "sites", Level: access.Read, Scope: &access.Scope{Services: []string{"web0", "db", "app-*"}},
 	})
-	return errors.Join(err, os.WriteFile(s.file("token"), []byte(secret), 0o600), s.certify(time.Now().Add(24*time.Hour)))
+	return errors.Join(err, os.WriteFile(s.file("token"), []byte(secret), 0o600), s.certify())
 }
 
-// certify writes a certificate for the gateways. The authority of a site stays the same.
-func (s *site) certify(until time.Time) error {
+// certify writes a certificate for the gateways.
+func (s *site) certify() error {
+	until := time.Now().Add(24 * time.Hour)
 	seed := fmt.Appendf(nil, "%32d", s.id) // the network is not visible from outside
 	signer := ed25519.NewKeyFromSeed(seed)
 	authority := &x509.Certificate{
-		Subject: pkix.Name{CommonName: s.name}, NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: s.name}, NotAfter: until, IsCA: true, BasicConstraintsValid: true,
 	}
 	leaf := &x509.Certificate{Subject: pkix.Name{CommonName: "gateway"}, NotBefore: until.Add(-48 * time.Hour), NotAfter: until}
 	for _, i := range gateways {
@@ -233,16 +208,13 @@ func (s *site) certify(until time.Time) error {
 
 // follow links a site to all others.
 func (f *federation) follow(s *site) error {
-	for _, other := range slices.Backward(f.sites) {
+	for _, other := range f.sites {
 		if other.name != s.name {
-			s.links[other.name] = other.link("")
+			s.links[other.name] = link{to: other}
 		}
 	}
 	return s.configure()
 }
-
-// link returns a correct link to the site.
-func (s *site) link(settings string) link { return link{s, s.file("token"), settings} }
 
 // relink replaces a link.
 func (s *site) relink(l link) error {
@@ -257,7 +229,7 @@ func (s *site) configure() error {
 		tlsPort, s.file("cert.pem"), s.file("key.pem"), s.file("tokens"))
 	for name, l := range s.links {
 		fmt.Fprintf(&text, "site %q {\naddresses = [%q, %q]\nca_file = %q\ntoken_file = %q\n%s\n}\n",
-			name, l.to.tlsAddr(gateways[0]), l.to.tlsAddr(gateways[1]), l.to.file("ca.pem"), l.token, l.settings)
+			name, l.to.tlsAddr(gateways[0]), l.to.tlsAddr(gateways[1]), l.to.file("ca.pem"), l.to.file("token"), l.settings)
 	}
 	if err := os.WriteFile(s.file("gateway.hcl"), []byte(text.String()), 0o600); err != nil || len(s.agents) == 0 {
 		return err

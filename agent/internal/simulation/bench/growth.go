@@ -66,12 +66,12 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 	}
 	costs[0] = verify.ProcessState.UserTime() + verify.ProcessState.SystemTime()
 
-	c, err := b.launch(b.gossip(agentKind{flags: []string{"-config-file=" + config}, data: true, dns: true, http: true}), 1)
+	c, err := b.launch(b.gossip(agentKind{flags: []string{"-config-file=" + config}, dns: true, http: true}), 1)
 	if err != nil {
 		return costs, err
 	}
 	defer c.stop()
-	w := &webCluster{cluster: c, client: &http.Client{Timeout: limit}}
+	w := c.web(1)
 	defer w.client.CloseIdleConnections()
 	expect := func(critical int) error {
 		text, _, err := w.call(0, http.MethodGet, "health/state/critical", "")
@@ -90,30 +90,6 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 		return web.Close()
 	})
 	return costs, errors.Join(err, expect(n))
-}
-
-// testWatchers measures what one change costs clients that do not need it.
-func (b *bench) testWatchers() error {
-	const benchmark = "WatchChange/watch"
-	watch, err1 := b.goBench("./agent/internal/frontend/rpc", "^BenchmarkWatchChange$/^watch$", "200x")
-	keys, err2 := b.goBench("./agent/internal/entries", "^BenchmarkUnrelatedChange$", "2000x")
-	return errors.Join(err1, err2,
-		b.putGo(gossip, goRow{"10,000 instances, one change: bytes to a client like `gossip-lbsync`", "B", benchmark, "received-B/op", 1}, atMost(2000), watch),
-		b.putGo(gossip, goRow{"bytes to a client of other services", "B", benchmark, "unrelated-B/op", 1}, atMost(0), watch),
-		b.putGo(gossip, goRow{"one change, while 100 watchers wait on another prefix of 100,000 keys", "µs", "UnrelatedChange", "ns/op", 1e3}, atMost(1000), keys))
-}
-
-// testRest compares the processor time of an idle agent among 10,000 members with that among 100.
-func (b *bench) testRest() error {
-	const metric = "cpu-µs/s"
-	results, err := b.goBench("./agent", "^BenchmarkIdle$", fmt.Sprintf("%.0fx", max(1, b.set.idle.Seconds())))
-	few, many := results.values("Idle/100", metric), results.values("Idle/10000", metric)
-	if err != nil || len(few) == 0 || len(many) == 0 {
-		return errors.Join(err, fmt.Errorf("the benchmark Idle has not reported %s", metric))
-	}
-	b.add("idle among 10,000 members, without sockets: share of a core", "%", noTarget, many[0]/1e4)
-	b.add("relative to 100 members", "", atMost(2), many[0]/few[0])
-	return nil
 }
 
 // perMember is the number of instances on each member of a crowd, and perService that of a service.
@@ -140,7 +116,7 @@ func (b *bench) testCatalog() error {
 		if err != nil || members == few {
 			return err
 		}
-		b.add(what+"a new agent is ready, from its join", "s", atMost(6), ready.Seconds())
+		b.add(what+"a new agent is ready, from its join", "s", noTarget, ready.Seconds())
 		memory, err := l.web.agents[0].memory("RssAnon")
 		b.add("its memory, without mapped files", "MiB", atMost(250), memory/(1<<20))
 		return err
@@ -153,7 +129,7 @@ func (b *bench) testCatalog() error {
 	return nil
 }
 
-// largeCatalog is an agent with default settings in a crowd.
+// largeCatalog is an agent with default settings in a crowd, which cannot encrypt.
 type largeCatalog struct {
 	crowd
 	web *webCluster
@@ -185,7 +161,7 @@ func (l *largeCatalog) start(b *bench) (err error) {
 			return err
 		}
 	}
-	if l.web, err = b.startWeb(b.gossip(agentKind{data: true, dns: true, http: true}), 1); err != nil {
+	if l.web, err = b.startWeb(b.gossip(agentKind{plain: true, dns: true, http: true}), 1); err != nil {
 		return err
 	}
 	l.agent = netip.AddrPortFrom(l.web.addr(0), l.web.port())

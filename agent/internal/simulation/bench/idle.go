@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
 // settled is the time until the exchanges of state and the gossip after a change have ended.
@@ -17,7 +19,7 @@ const settled = 15 * time.Second
 
 // testIdle runs all clusters at the same time, so that other programs affect them equally.
 func (b *bench) testIdle() error {
-	kinds := append(b.both(agentKind{data: true, dns: true, http: true}), b.serf(staticSerf, agentKind{})...)
+	kinds := b.both(agentKind{dns: true, http: true})
 	// How much of a program is resident depends on how and when its file was written. So all are
 	// copied, as by an installation.
 	dir, err := os.MkdirTemp("", "gossip-bench")
@@ -86,13 +88,30 @@ func (b *bench) testIdle() error {
 	}
 	b.sleep(b.set.idle)
 	return errors.Join(
-		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", likeSerf),
-		memory("of that not from files", "RssAnon", func(*cluster) target { return noTarget }),
+		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", func(*cluster) target { return noTarget }),
+		memory("of that not from files", "RssAnon", likeSerf),
 		report("share of a core", "%", likeSerf, func(a *agent) (float64, error) {
 			after, err := a.cpu()
 			return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
 		}),
+		each(clusters[len(kinds):], (*cluster).idleBytes), // last, because counting costs the senders processor time
 	)
+}
+
+// idleBytes measures the traffic of idle agents.
+func (c *cluster) idleBytes() error {
+	const period = 30 * time.Second // Serf exchanges state once in this time
+	counter, err := netns.CountBytes(c.port())
+	if errors.Is(err, os.ErrPermission) {
+		c.note("**Not measured**: counting bytes needs root.")
+		return nil
+	} else if err != nil {
+		return err
+	}
+	c.sleep(period)
+	n := len(c.agents)
+	c.add(fmt.Sprint("traffic with IP headers, each of ", n), "B/s", noTarget, float64(counter.Stop())/float64(n)/period.Seconds())
+	return nil
 }
 
 // cpu returns the processor time that an agent has used. /proc/PID/stat is too coarse for an idle one.

@@ -4,10 +4,7 @@ package bench
 
 import (
 	"bytes"
-	"encoding/base64"
 	"fmt"
-	"net/netip"
-	"path/filepath"
 	"regexp"
 	"sync"
 	"time"
@@ -22,38 +19,35 @@ const (
 	maxMass = 250
 )
 
-// testMassStart returns a test that starts more agents at once than this host has processor time for: a
-// percentage of a large cluster. Without a target, it leaves out Serf.
-func testMassStart(percent int, goal target) func(*bench) error {
-	return func(b *bench) error {
-		kinds := b.both(agentKind{})
-		if goal == noTarget {
-			kinds = kinds[:1]
-		}
-		return inTurn(kinds, func(kind agentKind) error {
-			c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
-			return c.massStart("new agents", b.set.large*percent/100, goal)
-		})
-	}
+var massAgents = agentKind{dns: true, http: true}
+
+// testMassStart starts more agents at once than this host has processor time for.
+func (b *bench) testMassStart() error {
+	return inTurn(b.both(massAgents), func(kind agentKind) error {
+		c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1)), seeds: 1}
+		return c.massStart("new agents", b.set.large*3/2, relative(1, serf))
+	})
 }
 
-// testPowerCut kills all agents of an encrypted cluster, and starts them with their saved members.
+// testPowerCut starts even more, kills all, and starts them with their saved members.
 func (b *bench) testPowerCut() error {
-	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
-	c := &cluster{bench: b, kind: b.gossip(agentKind{flags: []string{"-cluster=bench", "-encrypt=" + key}}), id: int(b.clusters.Add(1))}
-	return inTurn([]string{"new agents with a name and a key", "such agents after a power cut"}, func(what string) error {
-		return c.massStart(what, 2*b.set.large, noTarget)
+	c := &cluster{bench: b, kind: b.gossip(massAgents), id: int(b.clusters.Add(1)), seeds: 1}
+	return inTurn([]string{"new agents", "agents after a power cut"}, func(what string) error {
+		return c.massStart(what, b.set.large*5/2, noTarget)
 	})
 }
 
 // massStart reads the logs of the agents. Connections to them would add load, and miss their start.
 func (c *cluster) massStart(agents string, n int, goal target) error {
 	n, c.agents = min(n, maxMass), nil
+	if err := c.invite(n); err != nil {
+		return err
+	}
 	defer c.stop()
 	logs, began := make([]memberLog, n), time.Now()
 	for i := range n {
-		a := &agent{name: fmt.Sprintf("n%03d", i)}
-		a.cmd = c.command(i, c.massArgs(i, a.name))
+		a := &agent{name: agentName(i)}
+		a.cmd = c.command(i, c.massArgs(i))
 		a.cmd.Stdout, a.cmd.Stderr = &logs[i], &logs[i]
 		if err := c.startOn(i, a.cmd); err != nil {
 			return err
@@ -82,18 +76,12 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 	return nil
 }
 
-func (c *cluster) massArgs(i int, name string) []string {
-	bind := func(i int) string { return netip.AddrPortFrom(c.addr(i), c.port()).String() }
-	args := []string{
-		"agent", "-node=" + name, "-bind=" + bind(i), "-rpc-addr=" + c.clientAddr(i, rpcPort).String(),
-		"-retry-join=" + bind(0), "-retry-join=" + bind(1), "-retry-interval=1s",
+func (c *cluster) massArgs(i int) []string {
+	if c.kind.label == gossip {
+		return c.args(i)
 	}
-	args = append(args, c.kind.flags...)
-	data := filepath.Join(c.dir, fmt.Sprint(c.id, name))
-	if c.kind.label != gossip {
-		return append(args, "-snapshot="+data)
-	}
-	return append(args, "-data-dir="+data, "-dns-addr="+c.clientAddr(i, dnsPort).String(), "-http-addr="+c.clientAddr(i, httpPort).String())
+	// By default, Serf waits 30 s if its seeds have not started yet.
+	return append(c.args(i), "-retry-join="+c.bind(0), "-retry-join="+c.bind(1), "-retry-interval=1s", "-snapshot="+c.dataDir(i))
 }
 
 var memberLine = regexp.MustCompile(`EventMember(Join|Failed): `)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
@@ -55,7 +54,7 @@ func (c *cluster) restart(i int, after time.Duration) error {
 	began := time.Now()
 	c.agents[i].end()
 	c.sleep(after - time.Since(began))
-	a, err := c.spawn(i, c.agents[i].name)
+	a, err := c.spawn(i)
 	if err != nil {
 		return err
 	}
@@ -96,20 +95,32 @@ func (b *bench) testLeaves() error {
 }
 
 func (b *bench) testKills() error {
+	what := fmt.Sprintf("one of %d agents is killed, its host is up, %d times", b.set.small, b.set.trials)
 	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect("agents is killed, its host is up", c.set.trials, relative(0.2, serf), func(i int) { c.agents[i].end() })
+		return c.detect(what, c.set.trials, relative(0.2, serf), func(i int) { c.agents[i].end() })
 	}))
 }
 
+// testSilence needs many trials, which mostly wait. So it has several clusters of each program.
 func (b *bench) testSilence() error {
-	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect("hosts drops all packets", c.set.silences, relative(0.65, serf), c.net.Isolate)
-	}))
+	const copies = 3
+	var clusters []*cluster
+	for _, kind := range slices.Repeat(b.both(agentKind{failures: true, hosts: true}), copies) {
+		c, err := b.launch(kind, b.set.small) // in turn, or they would overload this host
+		if err != nil {
+			return fmt.Errorf("%s: %w", kind.label, err)
+		}
+		defer c.stop()
+		clusters = append(clusters, c)
+	}
+	b.settle(b.set.small)
+	trials := (b.set.silences + copies - 1) / copies
+	what := fmt.Sprintf("one of %d hosts drops all packets, %d times", b.set.small, trials*copies)
+	return each(clusters, func(c *cluster) error { return c.detect(what, trials, relative(0.65, serf), c.net.Isolate) })
 }
 
 // detect measures the time from a fault until all other agents have marked the member as failed.
 func (c *cluster) detect(what string, trials int, goal target, fault func(i int)) error {
-	what = fmt.Sprintf("one of %d %s, %d times: marked as failed by all", len(c.agents), what, trials)
 	for k := range trials {
 		i := c.victim(k)
 		began := time.Now()
@@ -125,7 +136,7 @@ func (c *cluster) detect(what string, trials int, goal target, fault func(i int)
 				}
 			}
 		}
-		c.add(what, "s", goal, last.Sub(began).Seconds())
+		c.add(what+": marked as failed by all", "s", goal, last.Sub(began).Seconds())
 		if c.net != nil {
 			c.agents[i].end() // it suspects the others by now
 			c.net.Isolate(-1)
@@ -137,22 +148,19 @@ func (c *cluster) detect(what string, trials int, goal target, fault func(i int)
 	return nil
 }
 
-// harmless adds a row with the result of failedBy.
+// harmless adds a row with the number of members that any agent marks as failed because of what f does.
 func (c *cluster) harmless(what string, f func() error) error {
-	n, err := c.failedBy(f)
-	if err == nil {
-		c.add(what+": members marked as failed", "", atMost(0), float64(n))
-	}
-	return err
-}
-
-// failedBy counts the members that any agent marks as failed because of what f does.
-func (c *cluster) failedBy(f func() error) (int, error) {
 	began := time.Now()
 	if err := f(); err != nil {
-		return 0, err
+		return err
 	}
 	c.sleep(5 * time.Second) // until suspicions have ended
+	c.add(what+": members marked as failed", "", atMost(0), float64(c.failedSince(began)))
+	return nil
+}
+
+// failedSince counts the members that any agent has marked as failed, and prints the first time of each.
+func (c *cluster) failedSince(began time.Time) int {
 	members := map[string]bool{}
 	for _, f := range c.failuresSince(began) {
 		if !members[f.member] {
@@ -160,7 +168,7 @@ func (c *cluster) failedBy(f func() error) (int, error) {
 		}
 		members[f.member] = true
 	}
-	return len(members), nil
+	return len(members)
 }
 
 // repeat starts f for another agent at each of n intervals. It does not wait for the calls for
@@ -197,34 +205,17 @@ func (b *bench) testRestarts() error {
 		})
 		c.add("duration of these restarts", "s", noTarget, took...)
 		return err
-	})(b.gossip(agentKind{failures: true, data: true}))
+	})(b.gossip(agentKind{failures: true}))
 }
 
 const pause = 3 * time.Second
-
-// testPauses pauses one agent at a time. It uses several clusters to save time.
-func (b *bench) testPauses() error {
-	const clusters, interval = 5, 5 * time.Second
-	n := (b.set.repeated + clusters - 1) / clusters
-	var failed atomic.Int64
-	err := each(slices.Repeat([]agentKind{b.gossip(agentKind{failures: true})}, clusters), b.with(b.set.small, func(c *cluster) error {
-		members, err := c.failedBy(func() error { return c.repeat(n, interval, c.freeze) })
-		failed.Add(int64(members))
-		return err
-	}))
-	if err == nil {
-		what := fmt.Sprintf("one of %d agents pauses for %g s (SIGSTOP), %d times: members marked as failed", b.set.small, pause.Seconds(), n*clusters)
-		b.add(what, "", atMost(0), float64(failed.Load()))
-	}
-	return err
-}
 
 func (c *cluster) freeze(i int) error { return netns.Freeze(c.agents[i].cmd.Process, pause) }
 
 func (b *bench) testOverlap() error {
 	const n, interval = 7, 700 * time.Millisecond
 	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		what := fmt.Sprintf("%d such pauses overlap, one starts every %g s", n, interval.Seconds())
+		what := fmt.Sprintf("%d of %d agents pause for %g s (SIGSTOP), one every %g s", n, len(c.agents), pause.Seconds(), interval.Seconds())
 		return c.harmless(what, func() error { return c.repeat(n, interval, c.freeze) })
 	}))
 }

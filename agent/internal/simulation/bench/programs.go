@@ -11,7 +11,7 @@ import (
 )
 
 // Names of columns.
-const gossip, serf, staticSerf = "gossip", "Serf", "Serf, static"
+const gossip, serf = "gossip", "Serf"
 
 const serfVersion = "0.10.2"
 
@@ -19,7 +19,7 @@ const serfVersion = "0.10.2"
 type agentKind struct {
 	label, path string
 	flags       []string
-	data        bool // gossip agents have a data directory
+	plain       bool // gossip agents have no invitation, and so no name or key
 	dns         bool // gossip agents answer DNS on dnsPort
 	http        bool // gossip agents answer HTTP on httpPort
 	hosts       bool // each agent has its own network namespace
@@ -32,9 +32,14 @@ func (b *bench) gossip(k agentKind) agentKind {
 	return k
 }
 
+// lbsync returns the absolute path of gossip-lbsync, which is beside the agent.
+func (b *bench) lbsync() (string, error) {
+	return filepath.Abs(filepath.Join(filepath.Dir(b.set.gossip), "gossip-lbsync"))
+}
+
 // both returns k for gossip and for Serf.
 func (b *bench) both(k agentKind) []agentKind {
-	return append([]agentKind{b.gossip(k)}, b.serf(serf, k)...)
+	return append([]agentKind{b.gossip(k)}, b.serf(k)...)
 }
 
 // withConsul returns k for gossip, and Consul if it is installed.
@@ -42,7 +47,7 @@ func (b *bench) withConsul(k agentKind) []agentKind {
 	kinds := []agentKind{b.gossip(k)}
 	if b.set.peers {
 		if path := b.installed("consul", "version"); path != "" {
-			kinds = append(kinds, agentKind{label: consul, path: path})
+			kinds = append(kinds, agentKind{label: consul, path: path, hosts: k.hosts})
 		}
 	}
 	return kinds
@@ -50,7 +55,7 @@ func (b *bench) withConsul(k agentKind) []agentKind {
 
 // serf completes k with a build of Serf, which it keeps in the user's cache directory. The result
 // is empty if Serf cannot be built.
-func (b *bench) serf(label string, k agentKind) []agentKind {
+func (b *bench) serf(k agentKind) []agentKind {
 	if !b.set.peers {
 		return nil
 	}
@@ -58,19 +63,14 @@ func (b *bench) serf(label string, k agentKind) []agentKind {
 	dir := filepath.Join(cache, "gossip-bench", "serf-"+serfVersion+"-"+runtime.Version())
 	build := exec.CommandContext(b.ctx, "go", "install")
 	build.Env, build.Stderr = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED="), os.Stderr
-	if label == staticSerf {
-		dir += "-static"
-		build.Args = append(build.Args, "-trimpath", "-ldflags=-s -w")
-		build.Env = append(build.Env, "CGO_ENABLED=0")
-	}
 	build.Args = append(build.Args, "github.com/hashicorp/serf/cmd/serf@v"+serfVersion)
 	build.Env = append(build.Env, "GOBIN="+dir)
-	k.label, k.path = label, filepath.Join(dir, "serf")
+	k.label, k.path = serf, filepath.Join(dir, "serf")
 	if _, missing := os.Stat(k.path); err == nil && missing != nil {
 		err = build.Run()
 	}
 	if err != nil {
-		b.note("**Not measured**: %s could not be built (%v).", label, err)
+		b.note("**Not measured**: Serf could not be built (%v).", err)
 		return nil
 	}
 	b.note("Serf %s.", serfVersion)

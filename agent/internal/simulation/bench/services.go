@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -31,7 +30,7 @@ const crashes, instances = 5, 3
 
 // testCrash measures how long a service whose process has died stays in DNS on all agents, and in HAProxy.
 func (b *bench) testCrash() error {
-	c, err := b.services(b.set.large)
+	c, err := b.services(b.set.small)
 	if err != nil {
 		return err
 	}
@@ -100,7 +99,7 @@ func (c *cluster) register(k int, name string) (net.Listener, error) {
 
 // services starts agents that answer DNS.
 func (b *bench) services(n int, flags ...string) (*cluster, error) {
-	return b.start(b.gossip(agentKind{flags: flags, data: true, dns: true}), n)
+	return b.start(b.gossip(agentKind{flags: flags, dns: true}), n)
 }
 
 // resolved waits until the DNS of all agents has, or no longer has, the instance of a service on agent k. It asks one after the other,
@@ -139,7 +138,7 @@ type balancer struct {
 // web1 and so on. settings are those of each service. It returns nil without HAProxy.
 func (c *cluster) startBalancer(host, services int, settings string) (*balancer, error) {
 	b := c.bench
-	haproxy, lbsync := b.installed("haproxy", "-v"), "bin/gossip-lbsync"
+	haproxy := b.installed("haproxy", "-v")
 	if haproxy == "" {
 		return nil, nil //nolint:nilnil // documented
 	}
@@ -171,7 +170,8 @@ func (c *cluster) startBalancer(host, services int, settings string) (*balancer,
 		cmd.Dir = dir
 		return cmd
 	}
-	if lbsync, err = filepath.Abs(lbsync); err != nil {
+	lbsync, err := b.lbsync()
+	if err != nil {
 		return nil, err
 	}
 	if out, err := c.output(host, run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl")); err != nil {
@@ -304,82 +304,4 @@ func (b *bench) definitions(n int, check string) (path string, err error) {
 	}
 	path = filepath.Join(b.dir, "services.hcl")
 	return path, os.WriteFile(path, []byte(text.String()), 0o600)
-}
-
-// testFlap lets ten services of each agent fail and return together, as after a bad deploy. Another service and the members
-// must not be affected.
-func (b *bench) testFlap() error {
-	const perAgent, period, turn = 10, 24 * time.Second, 3 * time.Second
-	process, err := serveTCP("127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	addr := process.Addr().String()
-	config, err := b.definitions(perAgent, fmt.Sprintf("tcp = %q\n    interval = \"1s\"", addr))
-	if err != nil {
-		return err
-	}
-	c, err := b.services(b.set.large, "-config-file="+config)
-	if err != nil {
-		return err
-	}
-	defer c.stop()
-	if _, err := c.agents[0].rpc.ServiceRegister(b.ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name": "steady", "port": 1}`)}); err != nil {
-		return err
-	}
-	if err := errors.Join(c.resolved("steady", 0, true), c.resolved("s0", 0, true)); err != nil {
-		return err
-	}
-	before, err := c.agents[1].cpu()
-	if err != nil {
-		return err
-	}
-
-	var missing, failed atomic.Int64
-	done := make(chan struct{})
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-done:
-				return
-			case <-time.After(pollEvery):
-			}
-			k := i % len(c.agents)
-			if found, err := c.ask(k, "steady", 0); err != nil || !found {
-				missing.Add(1)
-			}
-			if stats, err := c.agents[k].rpc.Stats(b.ctx); err != nil || stats["serf"]["failed"] != "0" {
-				failed.Add(1)
-			}
-		}
-	})
-	for began := time.Now(); time.Since(began) < period && err == nil; {
-		err = process.Close()
-		b.sleep(turn)
-		if err == nil {
-			process, err = serveTCP(addr)
-		}
-		b.sleep(turn)
-	}
-	close(done)
-	watching.Wait()
-	after, err2 := c.agents[1].cpu()
-	if err := errors.Join(err, err2); err != nil {
-		return err
-	}
-	what := fmt.Sprintf("%d services on %d agents flap for %g s: ", perAgent*len(c.agents), len(c.agents), period.Seconds())
-	b.add(what+"DNS answers without another service", "", atMost(0), float64(missing.Load()))
-	b.add("samples in which an agent listed a failed member", "", atMost(0), float64(failed.Load()))
-	b.add("share of a core for an agent in the meantime", "%", noTarget, 100*(after-before).Seconds()/period.Seconds())
-	if err := process.Close(); err != nil {
-		return err
-	}
-	b.sleep(2 * time.Second)                      // the last checks
-	took, err := c.equal(c.agents, 0, time.Now()) // services count for the digest only
-	if err != nil {
-		return err
-	}
-	b.add("digests are equal after the last check", "ms", noTarget, ms(took))
-	return nil
 }

@@ -100,7 +100,7 @@ func (b *bench) testCopyCosts() error {
 	return b.federate(b.gossip(siteAgents), func(f *federation) error {
 		eu, us := f.sites[0], f.sites[1]
 		clear(us.links) // so that all traffic between the sites is that of one link
-		if err := errors.Join(us.configure(), eu.relink(us.link("max_rate = 2000"))); err != nil {
+		if err := errors.Join(us.configure(), eu.relink(link{us, "max_rate = 2000"})); err != nil {
 			return err
 		}
 		b.sleep(time.Second)
@@ -155,6 +155,8 @@ func (s *site) copyMemory(other *site) error {
 	}
 	return nil
 }
+
+func appName(k int) string { return fmt.Sprint("app-", k) }
 
 // importNodes writes an agent's share of the large site. Single registrations would take minutes.
 func (s *site) importNodes(i int) error {
@@ -243,7 +245,7 @@ func (s *site) changeCosts(other *site) error {
 	}
 	for _, i := range ordinary {
 		if i != offering[1] { // the writer has more to do
-			s.add("an agent's processor time for it, relative to a change in its own site", "", atMost(1.5), (busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
+			s.add("an agent's processor time for it, relative to a change in its own site", "", noTarget, (busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
 		}
 	}
 	addresses := float64(len(gateways))

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -183,17 +182,7 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 			return f.net.Dial(ctx, eu.first+host, netip.MustParseAddrPort(addr))
 		},
 	}}
-	p = startProbe(f.ctx, "HAProxy", pollEvery, func() string {
-		resp, err := client.Get("http://" + l.addr) //nolint:noctx // the client has a timeout
-		if err != nil {
-			return noAnswer
-		}
-		defer func() { _ = resp.Body.Close() }()
-		if text, err := io.ReadAll(resp.Body); err == nil && resp.StatusCode == http.StatusOK {
-			return string(text)
-		}
-		return noAnswer
-	})
+	p = startProbe(f.ctx, "HAProxy", pollEvery, func() string { return fetch(client, "http://"+l.addr) })
 	stops = append(stops, l.stop, p.stop)
 	return p, stop, nil
 }

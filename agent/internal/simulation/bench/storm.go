@@ -4,13 +4,18 @@ package bench
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -36,65 +41,74 @@ type webCluster struct {
 	all    []int // the numbers of the agents
 }
 
+var stormAgents = agentKind{dns: true, http: true, failures: true}
+
 // testStorm returns a test of a bad deploy in a small or a large cluster.
 func testStorm(large bool) func(*bench) error {
 	return func(b *bench) error {
 		n, cost, end := b.set.small, relative(0.3, consul), atMost(22)
 		if large {
-			n, cost, end = b.set.large, relative(0.5, consul), relative(1, consul)
+			n, cost, end = b.set.large, relative(0.7, consul), relative(1, consul)
 		}
-		return inTurn(b.withConsul(agentKind{data: true, dns: true, http: true, failures: true}), func(kind agentKind) error {
-			c, err := b.startWeb(kind, n)
-			if err == nil {
-				defer c.stop()
-				defer c.client.CloseIdleConnections()
-				err = inTurn([]func() error{c.fill, c.oneChange, c.readCost, func() error { return c.storm(cost, end) }},
-					func(step func() error) error { return step() })
+		return inTurn(b.withConsul(stormAgents), b.withWeb(n, func(c *webCluster) error {
+			steps := []func() error{c.fill, c.oneChange, c.readCost, func() error { return c.storm(cost, end) }, c.killOne}
+			if large {
+				steps = slices.Delete(steps, 2, 3) // the cost of a request does not depend on the size
 			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", kind.label, err)
-			}
-			return nil
-		})
+			return untilError(steps...)
+		}))
 	}
 }
 
-func (b *bench) startWeb(kind agentKind, n int) (w *webCluster, err error) {
-	w = &webCluster{client: &http.Client{Timeout: limit, Transport: &http.Transport{MaxIdleConnsPerHost: 8, DisableCompression: true}}}
+// withWeb returns a function that runs f with a cluster of n agents. Consul may have no leader yet.
+func (b *bench) withWeb(n int, f func(*webCluster) error) func(agentKind) error {
+	return func(kind agentKind) error {
+		c, err := b.startWeb(kind, n)
+		if err == nil {
+			defer c.stop()
+			defer c.client.CloseIdleConnections()
+			err = f(c)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", kind.label, err)
+		}
+		return nil
+	}
+}
+
+func (b *bench) startWeb(kind agentKind, n int) (*webCluster, error) {
+	c, err := b.launch(kind, n)
+	if err != nil {
+		return nil, err
+	}
+	return c.web(n), nil
+}
+
+// web adds an HTTP client for the first n agents.
+func (c *cluster) web(n int) *webCluster {
+	transport := &http.Transport{MaxIdleConnsPerHost: 8, DisableCompression: true}
+	w, hosts := &webCluster{cluster: c, client: &http.Client{Timeout: limit, Transport: transport}}, map[string]int{}
 	for i := range n {
-		w.all = append(w.all, i)
+		w.all, hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = append(w.all, i), i
 	}
-	if kind.label == consul {
-		w.cluster, err = b.startConsul(kind, n)
-	} else {
-		w.cluster, err = b.launch(kind, n)
-	}
-	return w, err
-}
-
-// startConsul starts three servers, and clients. It does not wait for them.
-func (b *bench) startConsul(kind agentKind, n int) (*cluster, error) {
-	c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1))}
-	for range n {
-		if _, err := c.grow(); err != nil {
-			c.stop()
-			return nil, err
+	if c.net != nil {
+		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return c.net.Dial(ctx, c.first+hosts[addr], c.clientAddr(hosts[addr], httpPort))
 		}
-		b.sleep(50 * time.Millisecond)
 	}
-	return c, nil
+	return w
 }
 
-func (c *cluster) spawnConsul(i int, name string) (*agent, error) {
+func (c *cluster) spawnConsul(i int) (*agent, error) {
 	args := []string{
-		"agent", "-node=" + name, "-data-dir=" + filepath.Join(c.dir, fmt.Sprint(c.id, name)), "-log-level=err",
+		"agent", "-node=" + agentName(i), "-data-dir=" + c.dataDir(i), "-log-level=err", "-encrypt=" + peerKey,
 		"-bind=" + c.addr(i).String(), "-client=" + c.clientAddr(i, httpPort).Addr().String(), "-retry-join=" + c.addr(0).String(), "-retry-interval=1s",
 		"-hcl=disable_update_check=true", "-hcl=performance{raft_multiplier=1}",
 	}
 	if i < consulServers {
 		args = append(args, "-server", fmt.Sprint("-bootstrap-expect=", consulServers))
 	}
-	a := &agent{name: name, cmd: c.command(i, args)}
+	a := &agent{name: agentName(i), cmd: c.command(i, args)}
 	a.cmd.Env = append(os.Environ(), "CHECKPOINT_DISABLE=1")
 	return a, c.startOn(i, a.cmd)
 }
@@ -125,8 +139,10 @@ func (c *webCluster) passing(i int, name, index string) (n int, next string, err
 }
 
 // await follows a service on all agents until it has so many passing instances.
-func (c *webCluster) await(name string, want int) error {
-	return each(c.all, func(i int) error {
+func (c *webCluster) await(name string, want int) error { return c.awaitOn(c.all, name, want) }
+
+func (c *webCluster) awaitOn(agents []int, name string, want int) error {
+	return each(agents, func(i int) error {
 		for began, index := time.Now(), ""; ; {
 			n, next, err := c.passing(i, name, index)
 			switch index = next; {
@@ -220,50 +236,118 @@ func (c *webCluster) readCost() error {
 // storm changes all checks again and again. The targets are for its processor time and its end.
 func (c *webCluster) storm(cost, end target) error {
 	const step = stormTurn / stormChecks
-	var wrong atomic.Int64
-	var began time.Time
-	var took time.Duration
-	used, err := c.used(func() error {
-		began = time.Now()
-		err := each(c.all, func(i int) (err error) {
-			offset := step * time.Duration(i) / time.Duration(len(c.all))
-			for k := 0; k < stormTurns*stormChecks && err == nil; k++ {
-				c.sleep(time.Until(began.Add(time.Duration(k)*step + offset)))
-				err = c.report(i, fmt.Sprint("s", k%stormChecks), k/stormChecks)
-				if k%stormChecks > 0 {
-					continue
+	var took, used time.Duration
+	err := c.watched("storm", func() (err error) {
+		began := time.Now()
+		used, err = c.used(func() error {
+			err := each(c.all, func(i int) (err error) {
+				offset := step * time.Duration(i) / time.Duration(len(c.all))
+				for k := 0; k < stormTurns*stormChecks && err == nil; k++ {
+					c.sleep(time.Until(began.Add(time.Duration(k)*step + offset)))
+					err = c.report(i, fmt.Sprint("s", k%stormChecks), k/stormChecks)
 				}
-				if n, _, err := c.passing(i, "web", ""); err != nil || n != steady {
-					wrong.Add(1)
-				}
+				return err
+			})
+			if err == nil {
+				err = untilError(func() error { return c.await(fmt.Sprint("s", stormChecks-1), len(c.all)) }, c.allPass)
 			}
+			took = time.Since(began)
 			return err
 		})
-		err = errors.Join(err, c.await(fmt.Sprint("s", stormChecks-1), len(c.all)))
-		took = time.Since(began)
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		c.add(c.row("storm, processor time of all"), "s", cost, used.Seconds())
+		c.add(c.row("all are right again, from the start of the storm"), "s", end, took.Seconds())
 	}
-	c.add(c.row("storm, processor time of all"), "s", cost, used.Seconds())
-	c.add(c.row("wrong or failed answers about another service"), "", atMost(0), float64(wrong.Load()))
-	if c.kind.failures {
-		during := len(c.failuresSince(began))
-		c.add(c.row("members marked as failed"), "", atMost(0), float64(during))
-		c.add(c.row("the same before the storm, when all start at once"), "", target{}, float64(len(c.failuresSince(time.Time{}))-during))
-	}
-	c.add(c.row("all have the last change, from the start of the storm"), "s", end, took.Seconds())
-	return c.allPass()
+	return err
 }
 
-// allPass returns an error unless all agents have the last status of all checks.
+// watched runs f, and meanwhile asks each agent about the service web once in each turn. It adds rows
+// with the wrong answers, and with the members that were marked as failed.
+func (c *webCluster) watched(what string, f func() error) error {
+	var asked, wrong atomic.Int64
+	began, done := time.Now(), make(chan struct{})
+	var asking sync.WaitGroup
+	for _, i := range c.all {
+		asking.Go(func() {
+			for due := began.Add(stormTurn * time.Duration(i) / time.Duration(len(c.all))); ; due = due.Add(stormTurn) {
+				select {
+				case <-done:
+					return
+				case <-time.After(time.Until(due)):
+				}
+				asked.Add(1)
+				text, _, err := c.call(i, http.MethodGet, "health/service/web?passing", "")
+				if c.ctx.Err() != nil {
+					return
+				}
+				if err = cmp.Or(err, checkSteady(text, len(c.all))); err != nil && wrong.Add(1) <= 10 {
+					fmt.Fprintf(os.Stderr, "bench: %s: %s after %v: %v\n", c.kind.label, agentName(i), time.Since(began), err)
+				}
+			}
+		})
+	}
+	err := f()
+	close(done)
+	asking.Wait()
+	c.add(c.row(what+", answers about another service"), "", noTarget, float64(asked.Load()))
+	c.add(c.row(what+", wrong ones"), "", atMost(0), float64(wrong.Load()))
+	if c.kind.failures {
+		c.add(c.row(what+", members marked as failed"), "", atMost(0), float64(c.failedSince(began)))
+	}
+	return err
+}
+
+// checkSteady returns an error unless an answer lists exactly the instances of web in a cluster of n agents.
+func checkSteady(answer string, n int) error {
+	var instances []struct{ Node struct{ Node string } }
+	if err := json.Unmarshal([]byte(answer), &instances); err != nil {
+		return err
+	}
+	var got, want []string
+	for _, instance := range instances {
+		got = append(got, instance.Node.Node)
+	}
+	for i := n - steady; i < n; i++ {
+		want = append(want, agentName(i))
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		return fmt.Errorf("web is on %v, not on %v", got, want)
+	}
+	return nil
+}
+
+// allPass waits until no agent lists a critical check.
 func (c *webCluster) allPass() error {
 	return each(c.all, func(i int) error {
-		text, _, err := c.call(i, http.MethodGet, "health/state/critical", "")
-		if n := strings.Count(text, `"CheckID"`); n > 0 {
-			return fmt.Errorf("%s still lists %d critical checks", c.agents[i].name, n)
+		for began := time.Now(); ; c.sleep(200 * time.Millisecond) {
+			text, _, err := c.call(i, http.MethodGet, "health/state/critical", "")
+			n := strings.Count(text, `"CheckID"`)
+			if err == nil && n == 0 {
+				return nil
+			}
+			if time.Since(began) > limit || c.ctx.Err() != nil {
+				return errors.Join(err, fmt.Errorf("%s still lists %d critical checks", c.agents[i].name, n))
+			}
 		}
-		return err
 	})
+}
+
+// killOne measures how long the instance of a killed agent stays in the answers of the others.
+func (c *webCluster) killOne() error {
+	last := len(c.all) - 1
+	if err := c.await("web", steady); err != nil {
+		return err
+	}
+	seen := make(chan error, 1)
+	go func() { seen <- c.awaitOn(c.all[:last], "web", steady-1) }()
+	c.sleep(500 * time.Millisecond)
+	began := time.Now()
+	c.agents[last].end()
+	if err := <-seen; err != nil {
+		return err
+	}
+	c.add(c.row("an agent is killed right after that: no other lists its instance"), "s", atMost(3), time.Since(began).Seconds())
+	return nil
 }

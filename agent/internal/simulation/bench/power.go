@@ -1,0 +1,245 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The first hosts are the servers of Consul. The next has HAProxy, and the others a web server.
+const edgeHost, webHosts = consulServers, 5
+
+const (
+	requestEvery = 10 * time.Millisecond
+	// slowRequest is far above the time of a normal request, and below all timeouts of HAProxy.
+	slowRequest = 500 * time.Millisecond
+	// clientTimeout is longer than a timeout of HAProxy for the connection, and a retry.
+	clientTimeout = 5 * time.Second
+)
+
+// edgeConfig has the timeouts of Debian's package.
+const edgeConfig = `global
+    stats socket %s level admin
+    maxconn 1000
+defaults
+    mode http
+    timeout connect 5s
+    timeout client 50s
+    timeout server 50s
+`
+
+// consulBackend has the resolver and the server-template of Consul's tutorial for HAProxy. Its other lines
+// are those that 'gossip-lbsync init' leads to.
+const consulBackend = `frontend web-80
+    bind :80
+    default_backend web
+resolvers consul
+    nameserver consul 127.0.0.1:8600
+    accepted_payload_size 8192
+    hold valid 5s
+backend web
+    balance roundrobin
+    option redispatch 1
+    timeout connect 2s
+    retries 3
+    retry-on conn-failure
+    option tcp-check
+    tcp-check connect default
+    server-template web 10 _web._tcp.service.consul resolvers consul resolve-opts allow-dup-ip resolve-prefer ipv4 check inter 2s
+`
+
+// edge is HAProxy in front of the web servers of a cluster.
+type edge struct {
+	*webCluster
+	balancer balancer
+	servers  map[int]*http.Server // by host
+}
+
+// testPowerLoss measures what the clients of HAProxy notice when a web host loses power. Trials mostly
+// wait, and differ by seconds. So each program has two clusters, and all run at the same time.
+func (b *bench) testPowerLoss() error {
+	haproxy := b.installed("haproxy", "-v")
+	if haproxy == "" {
+		return nil
+	}
+	kinds := slices.Repeat(b.withConsul(agentKind{dns: true, http: true, hosts: true}), 2)
+	return each(kinds, b.withWeb(edgeHost+1+webHosts, func(c *webCluster) error {
+		e := &edge{webCluster: c, servers: map[int]*http.Server{}}
+		defer e.end()
+		err := untilError(
+			func() error { return c.await("web", 0) },
+			func() error { return inTurn(c.all[edgeHost+1:], e.serve) },
+			func() error { return c.await("web", webHosts) },
+			func() error { return e.startHAProxy(haproxy) })
+		for trial := 0; trial < b.set.trials && err == nil; trial++ {
+			err = e.losePower(edgeHost + 1 + trial%webHosts)
+		}
+		return err
+	}))
+}
+
+// serve starts the web server of a host, and registers it with the check of 'gossip service init'.
+func (e *edge) serve(i int) error {
+	if err := e.listen(i); err != nil {
+		return err
+	}
+	_, _, err := e.call(i, http.MethodPut, "agent/service/register",
+		fmt.Sprintf(`{"Name": "web", "Port": 80, "Check": {"HTTP": "http://%s/health", "Interval": "2s"}}`, e.addr(i)))
+	return err
+}
+
+func (e *edge) listen(i int) error {
+	l, err := e.net.ListenTCP(i, 80)
+	if err == nil {
+		e.servers[i] = serveHTTP(l, agentName(i))
+	}
+	return err
+}
+
+func (e *edge) end() {
+	e.balancer.stop()
+	for _, s := range e.servers {
+		_ = s.Close()
+	}
+}
+
+// startHAProxy lets 'gossip-lbsync init' add the frontend and the backend, or writes those for Consul.
+func (e *edge) startHAProxy(haproxy string) error {
+	dir, err1 := os.MkdirTemp(e.dir, "lb")
+	lbsync, err2 := e.lbsync()
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	path := func(name string) string { return filepath.Join(dir, name) }
+	command := func(program string, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(e.ctx, program, args...) //nolint:gosec // the programs that the user named
+		cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(haproxy)+":"+os.Getenv("PATH"))
+		return cmd
+	}
+	start := func(program string, args ...string) error {
+		cmd := command(program, args...)
+		err := e.startOn(edgeHost, cmd)
+		if err == nil {
+			e.balancer.processes = append(e.balancer.processes, cmd)
+		}
+		return err
+	}
+	e.balancer.socket = path("admin")
+	config := fmt.Sprintf(edgeConfig, e.balancer.socket)
+	if e.kind.label == consul {
+		config += consulBackend
+	}
+	err := errors.Join(
+		os.Mkdir(path("conf.d"), 0o700),
+		os.WriteFile(path("haproxy.cfg"), []byte(config), 0o600),
+		os.WriteFile(path("lbsync.hcl"), fmt.Appendf(nil, "state_dir = %q\n", path("state")), 0o600),
+		start(haproxy, "-W", "-S", path("master"), "-p", path("pid"), "-f", path("haproxy.cfg"), "-f", path("conf.d")),
+		e.awaitServers(0, webHosts))
+	if err != nil || e.kind.label == consul {
+		return err
+	}
+	setUp := command(lbsync, "init", "haproxy", "-service=web", "-listen=:80", "-pid-file="+path("pid"), "-config="+path("lbsync.hcl"))
+	if out, err := e.output(edgeHost, setUp); err != nil {
+		return fmt.Errorf("gossip-lbsync init: %w: %s", err, out)
+	}
+	return start(lbsync, "run", "-config="+path("lbsync.hcl"))
+}
+
+// awaitServers waits until HAProxy answers, and the number of servers that get requests is as wanted.
+func (e *edge) awaitServers(least, most int) error {
+	for began := time.Now(); ; e.sleep(100 * time.Millisecond) {
+		text, err := e.balancer.ask(e.ctx, "show stat -1 4 -1") // 4: servers
+		if up := strings.Count(text, ",UP"); err == nil && up >= least && up <= most {
+			return nil
+		}
+		if time.Since(began) > limit || e.ctx.Err() != nil {
+			return errors.Join(err, fmt.Errorf("HAProxy does not have %d servers: %s", most, text))
+		}
+	}
+}
+
+// losePower is one trial. The host is back at its end.
+func (e *edge) losePower(i int) error {
+	if err := e.awaitServers(webHosts, webHosts); err != nil {
+		return err
+	}
+	client := &http.Client{Timeout: clientTimeout, Transport: &http.Transport{
+		MaxIdleConnsPerHost: 100,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return e.net.Dial(ctx, edgeHost, netip.MustParseAddrPort(addr))
+		},
+	}}
+	defer client.CloseIdleConnections()
+	p := startProbe(e.ctx, "HAProxy", requestEvery, func() string { return fetch(client, "http://127.0.0.1:80") })
+	defer p.stop()
+	e.sleep(4*time.Second + rand.N(2*time.Second)) //nolint:gosec // any moment between two checks
+	began := time.Now()
+	e.net.Isolate(i)
+	e.agents[i].end()
+	if err := errors.Join(e.servers[i].Close(), e.awaitServers(webHosts-1, webHosts-1)); err != nil {
+		return err
+	}
+	e.sleep(time.Second) // shows that no further request waits
+	p.stop()
+	if !slices.ContainsFunc(p.answers[0], func(a answer) bool { return a.text == agentName(i) }) {
+		return fmt.Errorf("%s got no request before its loss", agentName(i))
+	}
+	h := harmOf(p.answers[0], began)
+	e.add("requests that fail, or wait for over 0.5 s", "", relative(0.99, consul), float64(h.slow+h.failed))
+	e.add("of these, those that fail", "", noTarget, float64(h.failed))
+	e.add("from the loss until the last of them is sent", "s", relative(0.8, consul), h.lasts.Seconds())
+	e.add("longest wait for an answer", "s", noTarget, h.longest.Seconds())
+	e.net.Isolate(-1)
+	return errors.Join(e.listen(i), e.restart(i, 0))
+}
+
+// fetch returns the body of a successful answer, or noAnswer.
+func fetch(client *http.Client, url string) string {
+	resp, err := client.Get(url) //nolint:noctx // the client has a timeout
+	if err != nil {
+		return noAnswer
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if text, err := io.ReadAll(resp.Body); err == nil && resp.StatusCode == http.StatusOK {
+		return string(text)
+	}
+	return noAnswer
+}
+
+// harm is what clients have noticed of a fault.
+type harm struct {
+	slow, failed int
+	lasts        time.Duration // from the fault until the last slow or failed request was sent
+	longest      time.Duration // of the requests that have succeeded
+}
+
+// harmOf counts the requests that were open at a fault, or were sent after it.
+func harmOf(answers []answer, fault time.Time) (h harm) {
+	for _, a := range answers {
+		switch took := a.received.Sub(a.sent); {
+		case a.received.Before(fault):
+			continue
+		case a.text == noAnswer:
+			h.failed++
+		case took > slowRequest:
+			h.slow, h.longest = h.slow+1, max(h.longest, took)
+		default:
+			continue
+		}
+		h.lasts = max(h.lasts, a.sent.Sub(fault))
+	}
+	return h
+}
