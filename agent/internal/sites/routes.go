@@ -89,13 +89,18 @@ func newRouter(log hclog.Logger) router {
 
 // update sets the routes of next. It reports whether they differ from those of last, and when they expire.
 func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (changed bool, due time.Time) {
+	if len(r.rules) == 0 {
+		clear(r.trackers)
+	}
+	// An agent that was alone is not synced for a moment when its members return. Its trackers stay, or
+	// traffic would return at once (TestReturnWaitsAcrossUnreadiness).
 	if len(r.rules) == 0 || !next.Local.Confidence.Synced {
 		if r.counted.Rev > 0 {
 			r.counted, r.local = &view.Snapshot{}, tally{}
-			clear(r.trackers)
 		}
 		return len(last.Routes) > 0, due
 	}
+	changed = len(last.Routes) != len(r.trackers)
 	all := rulesChanged || r.counted.Rev == 0 || !slices.EqualFunc(next.Sites, last.Sites, sameRank)
 	before := r.local.update(r.counted, next.Local)
 	r.counted = next.Local

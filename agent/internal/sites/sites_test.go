@@ -22,6 +22,8 @@ type reader struct {
 	*kv.Store
 	t     *testing.T
 	local *view.Store
+
+	unsynced bool
 }
 
 func (r *reader) Follow(prefix string, apply func([]*kv.Entry, bool)) func() {
@@ -31,13 +33,13 @@ func (r *reader) Follow(prefix string, apply func([]*kv.Entry, bool)) func() {
 
 func (r *reader) Watch(prefix string) *kv.Watcher { return r.Store.Watch(prefix) }
 
-func (*reader) Assess([]*view.Member) view.Assessment {
-	return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: true}}}
+func (r *reader) Assess([]*view.Member) view.Assessment {
+	return view.Assessment{Confidence: view.Confidence{Confidence: api.Confidence{Synced: !r.unsynced}}}
 }
 
 func withReader(t *testing.T, test func(r *reader)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &reader{Store: kv.New(kv.Config{Writer: "g1", TombstoneTTL: time.Hour}), t: t, local: view.NewStore("me")}
+		r := &reader{Store: kv.New(kv.Config{Writer: "g1", TombstoneTTL: time.Hour, Limit: 1 << 20}), t: t, local: view.NewStore("me")}
 		r.local.SetAssessor(r)
 		r.gateways(view.StatusAlive, view.StatusAlive)
 		group := life.New(t.Context())
@@ -139,5 +141,31 @@ func TestLastCopyOutlastsItsGateway(t *testing.T) {
 		r.link("g1", record.Link{Since: 1, Complete: true, Confirmed: 1})
 		r.link("g1", record.Link{})
 		r.expect(api.SiteStale, "")
+	})
+}
+
+// An agent that was alone is not ready for a moment when its members return with their instances.
+func TestReturnWaitsAcrossUnreadiness(t *testing.T) {
+	t.Parallel()
+	withReader(t, func(r *reader) {
+		web := map[string]string{"svc:web": "80"}
+		r.put(record.NodeKey("us", "a"), record.Encode(record.Node{Addr: netip.MustParseAddr("10.0.0.1"), Status: "alive", Tags: web}))
+		r.link("g1", record.Link{Since: 1, Complete: true, Confirmed: time.Now().UnixMilli()})
+		r.put(kv.FailoverPrefix+"web", []byte(`{"service": "web", "return_after_seconds": 30}`))
+		for i, step := range []struct {
+			pause         time.Duration
+			synced, local bool
+			want          string
+		}{{0, true, false, "us"}, {0, false, true, ""}, {3 * time.Second, true, true, "us"}, {29 * time.Second, true, true, "us"}, {time.Second, true, true, ""}} {
+			time.Sleep(step.pause)
+			members := []*view.Member{{Name: "g1", Status: view.StatusAlive, DelegateMax: view.GossipVersion}}
+			if r.unsynced = !step.synced; step.local {
+				members[0].Tags = web
+			}
+			r.local.Publish(members)
+			if got := r.Directory.Load().Route("web").Site; got != step.want {
+				t.Errorf("step %d: web is in %q, want %q", i, got, step.want)
+			}
+		}
 	})
 }
