@@ -287,6 +287,30 @@ func TestFoundingNeedsForceAgainstEvidence(t *testing.T) {
 	})
 }
 
+// The seed and all other members were removed, so nothing can answer the last host after its restart.
+func TestForceMakesTheLastSurvivorReady(t *testing.T) {
+	withFleet(t, func(t *testing.T, f fleet) {
+		inv := f.invitation("prod", 0)
+		f.markFounder(inv, 0)
+		f.invite(inv, 0, 1)
+		f.put(0, "a=1")
+		f.down(0)
+		time.Sleep(time.Minute)
+		f.must(f.nth(1).ForceLeave(t.Context(), nthName(0), false))
+		f.down(1)
+		f.invite(inv, 1)
+		time.Sleep(6 * time.Minute)
+		if _, err := f.nth(1).session().ClusterFound(t.Context(), api.ClusterFoundRequest{}); !strings.Contains(fmt.Sprint(err), "use -force") {
+			t.Errorf("without -force: got %v", err)
+		}
+		f.found(1, api.ClusterFoundRequest{Force: true}, false)
+		f.want("a=1", 1)
+		inv.Seeds = []string{nthAddr(1).String()}
+		f.invite(inv, 2)
+		f.want("a=1", 1, 2)
+	})
+}
+
 func TestMembersOutliveTheirOnlySeed(t *testing.T) {
 	withFleet(t, func(t *testing.T, f fleet) {
 		warns := func() bool {

@@ -61,6 +61,7 @@ func clusterFoundCommand() *command {
 		help: `An agent with an invitation is not ready until it has reached a member with the entries of the cluster.
 If there is none, because the cluster is new or all its hosts are lost, run this command on one
 host. All agents that reach it become ready. If the cluster exists, nothing changes.
+On its last host, -force also ends the wait for seeds and members that are gone.
 
 Do not put it into a boot script: a host that is only cut off would give empty answers. If you have
 a backup, use 'gossip restore' instead.`,

@@ -63,6 +63,9 @@ func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api
 		select {
 		case <-changed:
 		case <-ctx.Done():
+			if s.awaitsSeeds() {
+				err = fmt.Errorf("%w\nif all other hosts are gone for good, use -force", err)
+			}
 			return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
 		}
 	}
@@ -92,6 +95,9 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	defer s.identity.changing.Unlock()
 	if s.admission.Phase() == kv.InConflict {
 		return false, s.admission.Conflict()
+	}
+	if !s.unfounded() && req.Force && !req.Restoring {
+		s.cfg.Cluster.Found() // the last host of a cluster would wait forever for seeds that are gone
 	}
 	if !s.unfounded() || s.completePeer() {
 		return false, nil
