@@ -142,6 +142,24 @@ func TestRestartAfterGradualLosses(t *testing.T) {
 	})
 }
 
+// TestRestartInPair: a restart does not make the survivor of two hosts isolated.
+func TestRestartInPair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newRejoinBubble(t)
+		defer b.End()
+		b.cluster("ab")
+		b.Net.Partition(func(a netip.AddrPort) int { return int(a.Addr().As4()[3]) })
+		time.Sleep(30 * time.Second)
+		b.check("alone", "a", true, false)
+		b.down("a")
+		b.Start("a", b.addr("a"), func(cfg *Config) { cfg.DataDir, cfg.RetryJoin = b.dir, []string{b.addr("b").String()} })
+		for range 30 {
+			time.Sleep(time.Second)
+			b.check("after the restart", "a", true, false)
+		}
+	})
+}
+
 // TestRestartAfterScaleDown: a restarted agent does not wait for members that left.
 func TestRestartAfterScaleDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

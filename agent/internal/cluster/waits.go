@@ -24,14 +24,14 @@ func (c *Cluster) addWaits(members []*view.Member, confidence *view.Confidence) 
 }
 
 // mayBeBack reports whether the last member that a survivor has lost may have returned while the survivor
-// was down. That ends rejoinLimit after the loss, or when the member is removed.
+// was down. That ends rejoinLimit after the loss, or when the member is removed. As in package trust,
+// one of two hosts is never isolated.
 func (l savedMembers) mayBeBack(now time.Time, members []*view.Member) bool {
-	var last savedMember
-	for _, m := range l {
-		if m.status != view.StatusLeft && m.lost.After(last.lost) {
-			last = m
-		}
+	l = slices.DeleteFunc(slices.Clone(l), func(m savedMember) bool { return m.status == view.StatusLeft })
+	if len(l) < 2 {
+		return false
 	}
+	last := slices.MaxFunc(l, func(a, b savedMember) int { return a.lost.Compare(b.lost) })
 	failed := slices.ContainsFunc(members, func(m *view.Member) bool { return m.Name == last.name && m.Status == view.StatusFailed })
 	return failed && now.Sub(last.lost) < rejoinLimit
 }
