@@ -119,8 +119,7 @@ func (c *Cluster) judgeLosses() {
 	j := c.trustTracker
 	ports := reach.Ports{Dial: c.serviceDialer(), Changed: func() { wake(j.judge) }}
 	defer ports.Wait()
-	alone := false
-	for pause := time.Duration(0); c.await(j.judge, pause) && life.Sleep(c.life, judgePause) == nil; ports.Probe(c.life, alone) {
+	for pause := time.Duration(0); c.await(j.judge, pause) && life.Sleep(c.life, judgePause) == nil; ports.Probe(c.life) {
 		var lost []string
 		var doubt trust.Doubt
 		j.with(func(t *trust.Tracker) { lost, doubt = t.Lost(), t.Doubt() })
@@ -130,7 +129,7 @@ func (c *Cluster) judgeLosses() {
 		pause = time.Second
 		c.listUnseen(lost)
 		failover, siteUp := c.otherSites()
-		alone = doubt.Unheard && !siteUp
+		alone := doubt.Unheard && !siteUp
 		verdicts := trust.Judge(trust.Evidence{View: c.view.Load(), Lost: lost, Port: ports.Result, Failover: failover, Alone: alone})
 		j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
 		c.view.Reassess()
@@ -162,7 +161,7 @@ func (c *Cluster) judgeLast() {
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
 		rest := min(lastRest*time.Since(began), judgePause)
 		c.view.Reassess()
-		ports.Probe(c.life, false)
+		ports.Probe(c.life)
 		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
 			questions <- survey{began, ask}
 		}

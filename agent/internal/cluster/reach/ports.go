@@ -62,8 +62,8 @@ func (p *Ports) Result(addr netip.AddrPort) trust.Port {
 }
 
 // Probe begins the connections that are due, those to new ports first. It forgets the ports whose
-// result has not been read since its last call. While the agent is alone, a failure says nothing about a port.
-func (p *Ports) Probe(ctx context.Context, alone bool) {
+// result has not been read since its last call.
+func (p *Ports) Probe(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
@@ -75,9 +75,7 @@ func (p *Ports) Probe(ctx context.Context, alone bool) {
 		case now.Sub(one.tested) >= interval && one.failures < maxFailures:
 			due = append(due, addr)
 		}
-		if one.needed = false; alone {
-			one.failures = 0
-		}
+		one.needed = false
 	}
 	slices.SortFunc(due, func(a, b netip.AddrPort) int { return p.ports[a].tested.Compare(p.ports[b].tested) })
 	p.budget.PerSecond, p.budget.Burst = perSecond, perSecond

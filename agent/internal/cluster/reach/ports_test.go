@@ -30,7 +30,6 @@ func TestPortsKeepTheirRate(t *testing.T) {
 			return nil, ctx.Err()
 		}}
 		defer p.Wait()
-		alone := false
 		results := map[trust.Port]int{}
 		run := func(seconds int) int64 {
 			for range seconds {
@@ -38,7 +37,7 @@ func TestPortsKeepTheirRate(t *testing.T) {
 				for port := range uint16(1000) {
 					results[p.Result(netip.AddrPortFrom(netip.MustParseAddr("10.0.0.1"), 1+port))]++
 				}
-				p.Probe(t.Context(), alone)
+				p.Probe(t.Context())
 				time.Sleep(time.Second)
 			}
 			return dials.Swap(0)
@@ -49,9 +48,6 @@ func TestPortsKeepTheirRate(t *testing.T) {
 		run(60)
 		if n := run(50); n != 10 {
 			t.Errorf("%d connections in 50 s, want 10 to the port that accepts", n)
-		}
-		if alone = true; run(10) < 8*perSecond {
-			t.Error("an agent that is alone does not try the ports again")
 		}
 	})
 }
