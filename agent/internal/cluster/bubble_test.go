@@ -51,6 +51,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	m.all = m.events.Subscribe()
 	hooks := Hooks{
 		Compared: func(string, bool) {},
+		Sites:    func() (func(string) bool, bool) { return func(string) bool { return false }, false },
 		Renamed:  func() { m.renamed.Store(true) },
 		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },

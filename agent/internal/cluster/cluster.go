@@ -59,7 +59,7 @@ type Hooks struct {
 	Compared func(member string, knowsDigests bool)
 	// Renamed is called when the members need no further notice of Place.FormerNames. It may block.
 	Renamed func()
-	// Sites reports which services can fail over, and whether another site is up. Optional.
+	// Sites reports which services can fail over, and whether another site is up.
 	Sites func() (failover func(service string) bool, up bool)
 	// Quit is called when the membership cannot continue.
 	Quit func(reason error)

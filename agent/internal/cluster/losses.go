@@ -28,7 +28,7 @@ const clearMajority = 3
 // judgePause merges the results of many ports, because each verdict reads all instances.
 const judgePause = 100 * time.Millisecond
 
-// lastRest, times the duration of a verdict of judgeLast, is the pause after it. A fixed one would delay
+// lastRest, times the duration of a verdict of trust.Last, is the pause after it. A fixed one would delay
 // the end of each failed instance.
 const lastRest = 4
 
@@ -85,7 +85,7 @@ func (c *Cluster) pollMembers() {
 		if doubt.Sudden || doubt.Lost == 0 {
 			pause = suddenPause * c.gossip.ProbeInterval()
 			wake(j.judge)
-			if _, siteUp := c.otherSites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
+			if _, siteUp := c.hooks.Sites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
 				c.detector.Sweep(c.life)
 			}
 		}
@@ -93,13 +93,6 @@ func (c *Cluster) pollMembers() {
 			return
 		}
 	}
-}
-
-func (c *Cluster) otherSites() (failover func(service string) bool, up bool) {
-	if c.hooks.Sites == nil {
-		return func(string) bool { return false }, false
-	}
-	return c.hooks.Sites()
 }
 
 // answers reports whether a member answers. Its host's answer to a connection tells a silent member
@@ -114,37 +107,16 @@ func (c *Cluster) answers(m *view.Member) bool {
 		(g.Slowdown() > 1 || m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, strain.MaxSlowdown*g.ProbeTimeout()))
 }
 
-// judgeLosses probes the service ports of lost members after a sudden loss, and decides about holds.
+// judgeLosses probes the service ports of failed members, and decides which of their instances are held:
+// after a sudden loss by trust.Judge, otherwise by trust.Last.
 func (c *Cluster) judgeLosses() {
 	j := c.trustTracker
-	ports := reach.Ports{Dial: c.serviceDialer(), Changed: func() { wake(j.judge) }}
-	defer ports.Wait()
-	for pause := time.Duration(0); c.await(j.judge, pause) && life.Sleep(c.life, judgePause) == nil; ports.Probe(c.life) {
-		var lost []string
-		var doubt trust.Doubt
-		j.with(func(t *trust.Tracker) { lost, doubt = t.Lost(), t.Doubt() })
-		if pause = 0; !doubt.Sudden {
-			continue
-		}
-		pause = time.Second
-		c.listUnseen(lost)
-		failover, siteUp := c.otherSites()
-		alone := doubt.Unheard && !siteUp
-		verdicts := trust.Judge(trust.Evidence{View: c.view.Load(), Lost: lost, Port: ports.Result, Failover: failover, Alone: alone})
-		j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
-		c.view.Reassess()
-	}
-}
-
-// judgeLast probes the ports of failed members whose services have no other instance, and decides about holds.
-func (c *Cluster) judgeLast() {
-	j := c.trustTracker
-	ports := reach.Ports{Dial: c.serviceDialer(), Changed: func() { wake(j.last) }}
+	ports := reach.Ports{Dial: serviceDialer(c.place), Changed: func() { wake(j.judge) }}
 	defer ports.Wait()
 	questions, answers := make(chan survey, 1), make(chan survey, 1)
 	c.life.Go(func() { c.askServers(questions, answers) })
 	var last trust.Last
-	for pause := time.Duration(0); c.await(j.last, pause); {
+	for pause := time.Duration(0); c.await(j.judge, pause); {
 		select {
 		case s := <-answers:
 			for _, m := range s.members {
@@ -153,19 +125,27 @@ func (c *Cluster) judgeLast() {
 		default:
 		}
 		var recent map[string]time.Time
-		j.with(func(t *trust.Tracker) { recent = t.Recent(time.Now()) })
+		var lost []string
+		var doubt trust.Doubt
+		j.with(func(t *trust.Tracker) { recent, lost, doubt = t.Recent(time.Now()), t.Lost(), t.Doubt() })
 		c.view.Reassess() // waits for the snapshot with these failures
 		began := time.Now()
-		failover, _ := c.otherSites()
-		verdicts, ask := last.Judge(began, recent, trust.Evidence{View: c.view.Load(), Port: ports.Result, Failover: failover})
+		failover, siteUp := c.hooks.Sites()
+		evidence := trust.Evidence{View: c.view.Load(), Lost: lost, Port: ports.Result, Failover: failover, Alone: doubt.Unheard && !siteUp}
+		verdicts, ask := last.Judge(began, recent, evidence)
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
 		rest := min(lastRest*time.Since(began), judgePause)
+		if doubt.Sudden {
+			c.listUnseen(lost)
+			verdicts, rest = trust.Judge(evidence), judgePause
+			j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
+		}
 		c.view.Reassess()
 		ports.Probe(c.life)
 		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
 			questions <- survey{began, ask}
 		}
-		if pause = 0; len(recent) > 0 { // the round after the last verdict forgets the ports
+		if pause = 0; len(recent) > 0 || doubt.Sudden { // the round after the last verdict forgets the ports
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {
@@ -180,7 +160,7 @@ type survey struct {
 	members []*view.Member
 }
 
-// askServers asks members for judgeLast, which must not wait for silent ones.
+// askServers asks members for judgeLosses, which must not wait for silent ones.
 func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
 	for {
 		var s survey
@@ -195,7 +175,7 @@ func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
 		}
 		select {
 		case answers <- s:
-			wake(c.trustTracker.last)
+			wake(c.trustTracker.judge)
 		case <-c.life.Done():
 			return
 		}
@@ -214,11 +194,11 @@ func (c *Cluster) listUnseen(lost []string) {
 	}))
 }
 
-func (c *Cluster) serviceDialer() func(ctx context.Context, network, addr string) (net.Conn, error) {
+func serviceDialer(place Place) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	switch {
-	case c.place.DialService != nil:
-		return c.place.DialService
-	case c.place.Transport != nil: // the addresses of a simulation are not those of the real network
+	case place.DialService != nil:
+		return place.DialService
+	case place.Transport != nil: // the addresses of a simulation are not those of the real network
 		return func(context.Context, string, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
 	}
 	return new(net.Dialer).DialContext

@@ -163,7 +163,6 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.judgeLosses)
-	c.life.Go(c.judgeLast)
 	c.sendPrelude(saved.Prelude, withheld)
 	c.life.Go(c.eventRepair.repairEvents)
 	if c.cfg.HealInterval > 0 {

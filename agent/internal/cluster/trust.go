@@ -33,8 +33,8 @@ const (
 type trustTracker struct {
 	synced   func() bool
 	addWaits func([]*view.Member, *view.Confidence)
-	// poll, judge and last wake pollMembers, judgeLosses and judgeLast after a new loss.
-	poll, judge, last chan struct{}
+	// poll and judge wake pollMembers and judgeLosses after a new loss.
+	poll, judge chan struct{}
 
 	mu      sync.Mutex
 	tracker *trust.Tracker
@@ -48,7 +48,7 @@ func newTrustTracker(cfg config.Config, synced func() bool, addWaits func([]*vie
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
-		synced: synced, addWaits: addWaits, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1), last: make(chan struct{}, 1),
+		synced: synced, addWaits: addWaits, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
 		tracker: trust.New(trust.Config{Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit}, cfg.NodeName),
 	}
 }
@@ -62,7 +62,6 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 	if j.tracker.Members(now, members) {
 		wake(j.poll)
 		wake(j.judge)
-		wake(j.last)
 	}
 	if j.heard != nil {
 		if at := j.heard(); !at.IsZero() {
