@@ -38,7 +38,7 @@ func (a *Agent) openKV() error {
 			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)
 		},
-		View: a.View(), Network: a.cluster, Repairs: a.cluster.EntryRepairs(), Now: a.host.Now, Log: log,
+		View: a.View(), Network: a.cluster.Gossip(), Call: a.cluster.Call, Repairs: a.cluster.EntryRepairs(), Now: a.host.Now, Log: log,
 	})
 	if err != nil {
 		return err
@@ -63,8 +63,7 @@ func (a *Agent) openKV() error {
 		}
 	}
 	replicator := a.kv.Replicator()
-	a.cluster.HandleEntries(replicator.Receive)
-	a.cluster.HandleDirectEntries(replicator.CollectDirect)
+	a.cluster.HandleEntries(replicator.Receive, replicator.CollectDirect)
 	a.cluster.Handle(peer.KindCompare, replicator.AnswerUnnamed)
 	a.cluster.Handle(peer.KindCompareIn, replicator.AnswerIn)
 	a.cluster.Handle(peer.KindComparePublic, replicator.AnswerPublic)

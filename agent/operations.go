@@ -44,7 +44,7 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, del []str
 
 // Tags returns the tags of this agent. They must not be modified.
 func (a *Agent) Tags() map[string]string {
-	return a.cluster.Tags()
+	return a.cluster.Tags().Current()
 }
 
 // Keys carries out a key command on every member: api.CommandInstallKey, CommandUseKey,

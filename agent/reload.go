@@ -70,7 +70,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err := gateway.CheckFiles(next.Sites); err != nil {
 		return a.settings, err
 	}
-	if err := a.cluster.CheckTags(next.Tags); err != nil {
+	if err := a.cluster.Tags().Check(next.Tags); err != nil {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)
 	}
 	var before []service.Instance
@@ -98,7 +98,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.backend.SetCredentials(credentialFiles(next))
 	a.backend.SetPending(a.settings.Kept(cfg))
 	a.settings = next
-	if err := a.cluster.ConfigureTags(next.Tags); err != nil {
+	if err := a.cluster.Tags().Configure(next.Tags); err != nil {
 		return next, fmt.Errorf("failed to update tags: %w (%w)", err, config.ErrOthersApplied)
 	}
 	a.log.Info("configuration reloaded")

@@ -57,8 +57,8 @@ func TestSeamOfClusterAndStore(t *testing.T) {
 	t.Parallel()
 	for dir, want := range map[string]string{
 		"../cluster": "Hooks.Compared Hooks.Emit Hooks.Forget Hooks.Quit Hooks.Renamed Hooks.Sites Place.DialService",
-		"../entries": "Config.Candidates Config.Direction Config.Now Config.Run " +
-			"Network.Call Network.DirectPeers Network.EntryRoom Network.Overloaded Network.PushEntries Network.PushEntry " +
+		"../entries": "Config.Call Config.Candidates Config.Direction Config.Now Config.Run " +
+			"Network.DirectPeers Network.EntryRoom Network.Overloaded Network.PushEntries Network.PushEntry " +
 			"Start.Record Traffic.EndHold Traffic.Hold",
 	} {
 		if got := strings.Join(callbacks(t, dir), " "); got != want {

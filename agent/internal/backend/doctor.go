@@ -55,9 +55,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 	}
 	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
 		l := b.examineSelf(ctx, snap)
-		l.SilentSeeds = b.cfg.Cluster.SilentSeeds(ctx)
-		l.Seeds, l.RefusedPeer = b.cfg.Cluster.ExamineSeeds(ctx), b.cfg.Cluster.RefusedPeer()
-		l.SeedsGone, l.Invited = b.cfg.Cluster.SeedsGone(), b.cfg.Cluster.Invited()
+		b.cfg.Cluster.ExamineSeeds(ctx, &l)
 		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
 		l.Addresses = examineAddresses(snap, l.Addr.Addr())
 		l.Failover = b.cfg.Sites.Load().Check(func(string) bool { return true })
@@ -120,7 +118,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		l.Unfounded = snap.Confidence.Reason(view.WaitFounding)
 	}
 	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
-	l.Host.LostAddress = b.cfg.Cluster.LostAddress()
+	l.Host.LostAddress = status.Lost
 	l.Host.SlowSave = b.cfg.Registry.SlowSave()
 	for _, c := range b.cfg.Registry.Checks() {
 		if c.Obstacle != "" {

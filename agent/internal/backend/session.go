@@ -154,11 +154,11 @@ func (s Session) ForceLeave(ctx context.Context, node string, prune bool) error 
 }
 
 // UpdateTags changes the tags of this agent.
-func (s Session) UpdateTags(ctx context.Context, set map[string]string, del []string) error {
+func (s Session) UpdateTags(_ context.Context, set map[string]string, del []string) error {
 	if err := s.allow(access.Change, access.Tags, ""); err != nil {
 		return err
 	}
-	return s.changed("tags", s.b.cfg.Cluster.UpdateTags(ctx, set, del), append(slices.Sorted(maps.Keys(set)), del...)...)
+	return s.changed("tags", s.b.cfg.Cluster.Tags().Update(set, del), append(slices.Sorted(maps.Keys(set)), del...)...)
 }
 
 // Keys carries out a key command on every member.

@@ -26,7 +26,7 @@ func (b *Backend) stats() api.Stats {
 			"cpu_count":  strconv.Itoa(runtime.NumCPU()),
 		},
 		"serf":           b.cfg.Cluster.SerfStats(),
-		"tags":           maps.Clone(b.cfg.Cluster.Tags()),
+		"tags":           maps.Clone(b.cfg.Cluster.Tags().Current()),
 		"event_handlers": handler.Describe(b.cfg.Handlers.Specs()),
 		"gossip": {
 			"version":          b.cfg.Version,

@@ -35,14 +35,17 @@ func (c *Cluster) watchAddresses() {
 			watches = append(watches, addressWatch{advertise.NewWatch(addr), late, choose})
 		}
 	}
-	add(c.place.Addrs.Bind.Addr(), c.nextBind)
+	add(c.place.Addrs.Bind.Addr(), func() netip.Addr {
+		addrs, _ := c.cfg.Addresses(c.life) // a restart would fail, too
+		return addrs.Bind.Addr()
+	})
 	add(c.place.Addrs.Advertise.Addr(), c.nextAdvertise)
 	if len(watches) == 0 {
 		return
 	}
 	var host advertise.Addresses
 	look := func(time.Time) {
-		joined := c.hasRemotePeer()
+		joined := hasRemotePeer(c.view.Roster())
 		now, err := advertise.HostAddresses(host)
 		if err != nil {
 			c.log.Debug("cannot read the addresses of this host", "err", err)
@@ -56,8 +59,7 @@ func (c *Cluster) watchAddresses() {
 }
 
 // hasRemotePeer reports whether a member with another IP address is alive.
-func (c *Cluster) hasRemotePeer() bool {
-	snap := c.view.Roster()
+func hasRemotePeer(snap *view.Snapshot) bool {
 	self, ok := snap.Member(snap.Local)
 	return ok && slices.ContainsFunc(snap.Members, func(m *view.Member) bool {
 		return m.Status == view.StatusAlive && m.Addr.Unmap() != self.Addr.Unmap()
@@ -79,24 +81,9 @@ func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses
 			lost = w.Addr()
 		}
 	}
-	if was := c.LostAddress(); lost.IsValid() && lost != was {
+	if was := c.lostAddress.Swap(&lost); lost.IsValid() && lost != *was {
 		c.log.Warn("this host no longer has the address of this agent", "addr", lost)
 	}
-	c.lostAddress.Store(&lost)
-}
-
-// LostAddress returns the bound or announced address if the host had it, and no longer has it.
-// Otherwise it returns the zero value.
-func (c *Cluster) LostAddress() netip.Addr {
-	if addr := c.lostAddress.Load(); addr != nil {
-		return *addr
-	}
-	return netip.Addr{}
-}
-
-func (c *Cluster) nextBind() netip.Addr {
-	addrs, _ := c.cfg.Addresses(c.life) // a restart would fail, too
-	return addrs.Bind.Addr()
 }
 
 // nextAdvertise returns the zero value for an address or a host name that the operator has set.

@@ -134,6 +134,7 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
 		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
+	c.lostAddress.Store(new(netip.Addr))
 	c.seeds = newSeeds(cfg)
 	c.seeds.place, c.seeds.view, c.seeds.life, c.seeds.log = &c.place, c.view, c.life, c.log
 	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
@@ -149,7 +150,9 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	if err := c.openKeyring(inv); err != nil {
 		return nil, err
 	}
-	if err := c.openTags(); err != nil {
+	var err error
+	c.tags, err = tags.New(tags.Config{Tags: cfg.Tags, File: cfg.TagsFile, Protocol: uint8(cfg.Protocol), Announce: c.announceTags, Log: c.log})
+	if err != nil {
 		return nil, err
 	}
 	return c, nil

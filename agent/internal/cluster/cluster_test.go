@@ -92,7 +92,7 @@ func TestDifferencesAreRepaired(t *testing.T) {
 func TestMissedIncarnationIsRepaired(t *testing.T) {
 	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {
 		from, to := b.Agents[nthName(0)], b.Agents[nthName(1)]
-		meta, err := wire.EncodeTags(from.Tags(), uint8(from.cfg.Protocol))
+		meta, err := wire.EncodeTags(from.tags.Current(), uint8(from.cfg.Protocol))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
@@ -27,11 +26,6 @@ func (c *Cluster) recordIntent(m wire.Message) {
 		}
 		c.history.Intent(time.Now(), m.Node, history.LeaveIntent, m.LTime, text)
 	}
-}
-
-// recordEvidence adds a message of memberlist to the history.
-func (c *Cluster) recordEvidence(e gossip.Evidence) {
-	c.history.Add(time.Now(), e.Member, e.Kind, e.Text)
 }
 
 func (c *Cluster) noteForceLeave(node string, prune bool) {

@@ -91,6 +91,3 @@ func (c *Cluster) peersWhere(accept func(*view.Member) bool) (names []string) {
 	}
 	return names
 }
-
-// SilentSeeds returns the configured seeds that have not answered since the start, and are no members.
-func (c *Cluster) SilentSeeds(ctx context.Context) []string { return c.seeds.stillSilent(ctx) }

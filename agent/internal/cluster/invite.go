@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/config"
@@ -14,9 +13,6 @@ import (
 
 // invitedSeeds is the number of addresses in an invitation, so that it outlives a host or two.
 const invitedSeeds = 3
-
-// Invited reports whether this agent has an invitation.
-func (c *Cluster) Invited() bool { return config.Invited(c.cfg) }
 
 // Invite returns an invitation to a store with the present key. Without seeds, it chooses them.
 func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, error) {
@@ -91,13 +87,3 @@ func (c *Cluster) Elsewhere() error {
 
 // Found makes the list of members complete, because the operator has declared that there are no others.
 func (c *Cluster) Found() { c.advance(founded) }
-
-// SeedsGone reports whether there are seeds, and none is a live member or has answered the last contact.
-func (c *Cluster) SeedsGone() bool {
-	live := liveAddrs(c.view.Roster())
-	return len(c.seeds.all) > 0 && !slices.ContainsFunc(c.seeds.all, func(text string) bool {
-		return slices.ContainsFunc(c.seeds.lastAddrs(text), func(addr netip.AddrPort) bool {
-			return live[addr] || c.seeds.isOwn(addr) || !c.seeds.result(addr).failed
-		})
-	})
-}

@@ -50,11 +50,13 @@ func (c *Cluster) findPeer(name string) (peer.Member, bool) {
 // Handle registers the handler for a kind of request. Call it before Listen.
 func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 
-// HandleEntries registers the handler for messages of PushEntry, which must not block. Call it before Listen.
-func (c *Cluster) HandleEntries(h func(raw []byte)) { c.entryMessage = h }
+// HandleEntries registers gossip.Config.Entry and DirectEntry, which must not block. Call it before Listen.
+func (c *Cluster) HandleEntries(receive func(raw []byte), direct func(raw []byte) bool) {
+	c.entryMessage, c.directEntry = receive, direct
+}
 
-// HandleDirectEntries registers gossip.Config.DirectEntry. Call it before Listen.
-func (c *Cluster) HandleDirectEntries(h func(raw []byte) bool) { c.directEntry = h }
+// Gossip returns the layer that pushes entries to other members. It exists after Open.
+func (c *Cluster) Gossip() *gossip.Gossip { return c.gossip }
 
 // EntryRepairs returns the queue of members whose entries differ. It also wakes its reader when changes
 // may be missing: members have joined, or no packets arrive.
@@ -76,18 +78,3 @@ func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
 	}
 	return c.core.Sync(ctx)
 }
-
-// PushEntry is gossip.Gossip.PushEntry.
-func (c *Cluster) PushEntry(msgs [][]byte, own bool) { c.gossip.PushEntry(msgs, own) }
-
-// PushEntries is PushEntry for many entries, which all go to the same members.
-func (c *Cluster) PushEntries(msgs [][]byte, own bool) { c.gossip.PushEntries(msgs, own) }
-
-// Overloaded is gossip.Gossip.Overloaded.
-func (c *Cluster) Overloaded() { c.gossip.Overloaded() }
-
-// DirectPeers is gossip.Gossip.DirectPeers.
-func (c *Cluster) DirectPeers() int { return c.gossip.DirectPeers() }
-
-// EntryRoom is the maximum size of a message for PushEntry, in bytes.
-func (c *Cluster) EntryRoom() int { return c.gossip.EntryRoom() }

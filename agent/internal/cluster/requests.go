@@ -7,12 +7,25 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/cluster/tags"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // View returns the store of the newest snapshot of the members.
 func (c *Cluster) View() *view.Store { return c.view }
+
+// Tags returns the tags of this agent.
+func (c *Cluster) Tags() *tags.Set { return c.tags }
+
+// announceTags waits until the change is being sent, at most the broadcast timeout.
+func (c *Cluster) announceTags(tags map[string]string, meta []byte) error {
+	// Not the context of the caller: once the file is written, the change must be completed.
+	if err := c.core.Do(context.Background(), state.LocalTags{Tags: tags}, 0); err != nil {
+		return err
+	}
+	return c.gossip.UpdateMeta(meta, c.cfg.BroadcastTimeout)
+}
 
 // UserEvent sends a user event to all members, this one included. With coalesce, receivers may
 // deliver only the newest of several events with the same name. Name and payload together are
@@ -47,15 +60,19 @@ func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.
 	started := c.life.Go(func() {
 		defer close(records)
 		defer q.Cancel()
-		for {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(c.life, cancel)()
+		for open := true; open; {
+			var answer core.Answer
 			select {
-			case answer, open := <-q.Answers:
-				if !c.pass(ctx, records, queryRecord(answer, open)) || !open {
-					return
-				}
+			case answer, open = <-q.Answers:
 			case <-ctx.Done():
 				return
-			case <-c.life.Done():
+			}
+			select {
+			case records <- queryRecord(answer, open):
+			case <-ctx.Done():
 				return
 			}
 		}
@@ -77,15 +94,4 @@ func queryRecord(answer core.Answer, open bool) api.QueryRecord {
 	default:
 		return api.QueryRecord{Type: api.QueryRecordResponse, From: answer.From, Payload: answer.Payload}
 	}
-}
-
-// pass delivers a record unless the receiver has gone.
-func (c *Cluster) pass(ctx context.Context, records chan<- api.QueryRecord, r api.QueryRecord) bool {
-	select {
-	case records <- r:
-		return true
-	case <-ctx.Done():
-	case <-c.life.Done():
-	}
-	return false
 }

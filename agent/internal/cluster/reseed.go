@@ -198,8 +198,9 @@ func (c *Cluster) Refused() bool {
 	return p.refused && p.waitUntil.IsZero()
 }
 
-// ExamineSeeds contacts the seeds that are no members, and returns those that answer.
-func (c *Cluster) ExamineSeeds(ctx context.Context) []doctor.Seed {
+// ExamineSeeds contacts the seeds that are no members, and notes the results for the doctor.
+func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
+	l.SilentSeeds = c.seeds.stillSilent(ctx)
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
 	var addrs []netip.AddrPort
@@ -221,22 +222,18 @@ func (c *Cluster) ExamineSeeds(ctx context.Context) []doctor.Seed {
 			found <- s
 		})
 	}
-	var seeds []doctor.Seed
 	for range addrs {
 		select {
 		case s := <-found:
 			if s.Apart || s.Refusal != "" {
-				seeds = append(seeds, s)
+				l.Seeds = append(l.Seeds, s)
 			}
 		case <-ctx.Done():
 		}
 	}
-	slices.SortFunc(seeds, func(a, b doctor.Seed) int { return a.Addr.Compare(b.Addr) })
-	return seeds
+	slices.SortFunc(l.Seeds, func(a, b doctor.Seed) int { return a.Addr.Compare(b.Addr) })
+	l.SeedsGone, l.RefusedPeer, l.Invited = c.seeds.gone(), c.gossip.RefusedPeer(), config.Invited(c.cfg)
 }
-
-// RefusedPeer returns the host of an agent that this one has recently refused for its name or key, or "".
-func (c *Cluster) RefusedPeer() string { return c.gossip.RefusedPeer() }
 
 // joinTried is gossip.Config.Tried.
 func (c *Cluster) joinTried(given, addr string, err error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/snapshot"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/trust"
@@ -168,7 +169,7 @@ func (c *Cluster) openSnapshot(path string) error {
 		Path:   path,
 		Rejoin: c.cfg.RejoinAfterLeave,
 		// A host outlives the seeds of its invitation, whose name and key keep other clusters out.
-		KeepMembers: c.Invited(),
+		KeepMembers: config.Invited(c.cfg),
 
 		Clock:  c.core.MemberTime,
 		Logger: c.logs.Logger("serf"),

@@ -362,3 +362,13 @@ func (s *seeds) refusal() error {
 	}
 	return nil
 }
+
+// gone reports whether there are seeds, and none is a live member or has answered the last contact.
+func (s *seeds) gone() bool {
+	live := liveAddrs(s.view.Roster())
+	return len(s.all) > 0 && !slices.ContainsFunc(s.all, func(text string) bool {
+		return slices.ContainsFunc(s.lastAddrs(text), func(addr netip.AddrPort) bool {
+			return live[addr] || s.isOwn(addr) || !s.result(addr).failed
+		})
+	})
+}

@@ -20,7 +20,7 @@ const eventTimes = event.Times
 
 // Check validates what Open and Listen would use, without writing or listening.
 func (c *Cluster) Check() error {
-	if _, err := wire.EncodeTags(c.Tags(), uint8(c.cfg.Protocol)); err != nil {
+	if _, err := wire.EncodeTags(c.tags.Current(), uint8(c.cfg.Protocol)); err != nil {
 		return err
 	}
 	if _, err := c.stateConfig(); err != nil {
@@ -33,7 +33,11 @@ func (c *Cluster) Check() error {
 // Open reads what the last run has saved, and constructs the rest. Nothing listens yet.
 func (c *Cluster) Open(place Place, hooks Hooks) error {
 	c.place, c.hooks = place, hooks
-	if err := c.restoreTags(); err != nil {
+	c.life.OnStop("tags", func(context.Context) error {
+		c.tags.Close()
+		return nil
+	})
+	if err := c.tags.Restore(place.Dir, place.Unusable); err != nil {
 		return err
 	}
 	if err := c.chooseAddress(); err != nil {
@@ -80,7 +84,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 }
 
 func (c *Cluster) newGossip() error {
-	meta, err := wire.EncodeTags(c.Tags(), uint8(c.cfg.Protocol))
+	meta, err := wire.EncodeTags(c.tags.Current(), uint8(c.cfg.Protocol))
 	if err != nil {
 		return err
 	}
@@ -100,16 +104,20 @@ func (c *Cluster) newGossip() error {
 	if c.cfg.Cluster == "" { // every agent with the name and the key belongs to the cluster
 		recognize = c.recognize
 	}
+	var advertised string // "" is the bind address
+	if addr := c.place.Addrs.Advertise; addr.IsValid() {
+		advertised = addr.Addr().String()
+	}
 	c.gossip, err = gossip.New(gossip.Config{
 		Name:          c.cfg.NodeName,
 		BindAddr:      c.place.Addrs.Bind.Addr().String(),
 		BindPort:      int(c.place.Addrs.Bind.Port()),
-		AdvertiseAddr: c.advertiseAddr(),
+		AdvertiseAddr: advertised,
 		AdvertisePort: int(c.place.Addrs.Advertise.Port()),
 		Profile:       c.cfg.Profile,
 		Protocol:      uint8(c.cfg.Protocol),
 		Cluster:       c.cfg.Cluster,
-		Invited:       c.Invited(),
+		Invited:       config.Invited(c.cfg),
 		ReclaimTime:   c.cfg.ReclaimTimeout,
 		Keyring:       c.keyring,
 		Compression:   c.cfg.EnableCompression,
@@ -127,7 +135,7 @@ func (c *Cluster) newGossip() error {
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
 		Std:           c.logs.Std(),
-		Observe:       c.recordEvidence,
+		Observe:       func(e gossip.Evidence) { c.history.Add(time.Now(), e.Member, e.Kind, e.Text) },
 
 		SendPlaintext:   c.cfg.EncryptMode == config.EncryptAccept,
 		AcceptPlaintext: c.cfg.AcceptsPlaintext(),
@@ -205,14 +213,6 @@ func (c *Cluster) chooseAddress() error {
 	return nil
 }
 
-// advertiseAddr returns the advertise address, or "" for the bind address.
-func (c *Cluster) advertiseAddr() string {
-	if !c.place.Addrs.Advertise.IsValid() {
-		return ""
-	}
-	return c.place.Addrs.Advertise.Addr().String()
-}
-
 // Address returns the address of this member. It is known after Open.
 func (c *Cluster) Address() netip.Addr {
 	return cmp.Or(c.place.Addrs.Advertise.Addr(), c.place.Addrs.Bind.Addr())
@@ -229,7 +229,7 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	}
 	cfg := state.DefaultConfig()
 	cfg.Protocol = uint8(c.cfg.Protocol)
-	cfg.Tags = c.Tags()
+	cfg.Tags = c.tags.Current()
 	cfg.EventSizeLimit = c.cfg.UserEventSizeLimit
 	cfg.QuerySizeLimit = c.cfg.QuerySizeLimit
 	cfg.QueryResponseSizeLimit = c.cfg.QueryResponseSizeLimit

@@ -16,6 +16,7 @@ import (
 // Status describes the gossip layer of this agent.
 type Status struct {
 	Addr       netip.AddrPort // advertised
+	Lost       netip.Addr     // the bound or announced address, if the host had it and no longer has it
 	BindPort   int
 	LastPacket time.Time // zero if none has arrived
 	Score      int       // 0 is healthy, higher means slow
@@ -27,7 +28,7 @@ type Status struct {
 func (c *Cluster) Status() Status {
 	g := c.gossip
 	return Status{
-		Addr: g.Addr(), BindPort: g.BindPort(), LastPacket: g.LastPacket(), Score: g.HealthScore(),
+		Addr: g.Addr(), Lost: *c.lostAddress.Load(), BindPort: g.BindPort(), LastPacket: g.LastPacket(), Score: g.HealthScore(),
 		Intents: g.QueueDepth(state.QueueIntent), Queries: g.QueueDepth(state.QueueQuery), Events: g.QueueDepth(state.QueueEvent),
 	}
 }

@@ -133,7 +133,7 @@ type connection struct {
 
 func (rep *Replicator) connect(ctx context.Context, member string) *connection {
 	return &connection{rep: rep, member: member, call: func(kind uint8, body []byte) (peer.Reply, error) {
-		return rep.cfg.Network.Call(ctx, member, kind, body, peer.Options{Wait: AskWait})
+		return rep.cfg.Call(ctx, member, kind, body, peer.Options{Wait: AskWait})
 	}}
 }
 

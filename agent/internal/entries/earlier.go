@@ -85,7 +85,7 @@ func (rep *Replicator) AnswerUnnamed(from string, question []byte, room int) ([]
 		return rep.answerIn(from, id, question, room)
 	}
 	apart := !known.shares && time.Since(known.at) < apartMemory
-	status, err := decodeStatus(rep.cfg.Network.Call(rep.life, from, peer.KindEntry, []byte(kv.ClusterKey(id)), quickly))
+	status, err := decodeStatus(rep.cfg.Call(rep.life, from, peer.KindEntry, []byte(kv.ClusterKey(id)), quickly))
 	switch {
 	case err == nil && (status.Version != 0 || status.Entries == 0 && rep.admission.Phase() == kv.Settled && !apart):
 		rep.NoteEarlier(from, true)

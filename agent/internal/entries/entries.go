@@ -42,8 +42,6 @@ type Network interface {
 	Overloaded()
 	// EntryRoom is the maximum size of such a message in bytes.
 	EntryRoom() int
-	// Call is peer.Peer.Call.
-	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 }
 
 // Config sets up a Store.
@@ -66,6 +64,8 @@ type Config struct {
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
 	View       *view.Store
 	Network    Network
+	// Call is peer.Peer.Call.
+	Call func(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
 	// Repairs receives the requests for comparisons, with the member if that is known.
 	Repairs *antientropy.Repairer[string]
 	Now     func() time.Time // the wall clock

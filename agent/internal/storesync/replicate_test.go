@@ -63,7 +63,7 @@ func (c *fleet) add(ctx context.Context) *agent {
 	a := &agent{fleet: c, index: len(c.agents)}
 	seen, repairs := view.NewStore(a.name()), antientropy.NewRepairer[string]()
 	store, _, err := entries.Open(ctx, entries.Config{
-		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: seen, Network: a, Repairs: repairs,
+		Self: a.name(), Limit: 64 << 20, TombstoneTTL: time.Hour, View: seen, Network: a, Call: a.Call, Repairs: repairs,
 		Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {

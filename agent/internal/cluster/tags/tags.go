@@ -77,9 +77,9 @@ func combine(configured map[string]string, changes map[string]change) map[string
 	return tags
 }
 
-// Update deletes tags, then sets tags. If the data directory cannot be written, the change still
-// takes effect, so that a host with a full disk can be drained; the error wraps
-// atomicfile.ErrNotSaved.
+// Update deletes tags, then sets tags. Nothing changes if they are too long (512 bytes encoded), or the
+// tags file cannot be written. If the data directory cannot be written, the change still takes effect,
+// so that a host with a full disk can be drained; the error wraps atomicfile.ErrNotSaved.
 func (s *Set) Update(set map[string]string, del []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +112,7 @@ func (s *Set) encode(tags map[string]string) ([]byte, error) {
 	return wire.EncodeTags(tags, s.cfg.Protocol)
 }
 
-// Configure replaces the tags of the settings.
+// Configure replaces the tags of the settings, and keeps the changes made at run time.
 func (s *Set) Configure(configured map[string]string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -94,7 +94,7 @@ func newFixture(t testing.TB) *fixture {
 	services.Start(checks)
 	var err error
 	f.entries, _, err = entries.Open(t.Context(), entries.Config{
-		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{}, Repairs: antientropy.NewRepairer[string](),
+		Self: "n1", Limit: 8 << 20, WriteRate: 1000, TombstoneTTL: time.Hour, View: f.view, Network: alone{}, Call: alone{}.Call, Repairs: antientropy.NewRepairer[string](),
 		Now: time.Now, Log: hclog.NewNullLogger(),
 	})
 	if err != nil {
