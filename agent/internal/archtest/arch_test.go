@@ -111,7 +111,7 @@ func TestForbidden(t *testing.T) {
 		{"internal/cluster/state", []string{"net", "os", "sync", "time/tzdata", "math/rand"}, nil,
 			"the protocol is a pure function: no I/O, no locks, no global randomness"},
 		{"internal/wire/lamport", []string{"net", "os", "sync"}, nil, "a clock is a number"},
-		{"internal/cluster/heal", []string{"net", "os", "sync"}, nil, "the plan is pure; the agent carries it out"},
+		{"internal/cluster/contact", []string{"net", "os", "sync"}, nil, "the plan is pure; the agent carries it out"},
 		{"internal/view", []string{"net", "os"}, nil, "views are values"},
 		{"internal/registry/definition", []string{"os", "sync"}, nil, "definitions are values"},
 		{"internal/view/trust", []string{"net", "os", "sync"}, nil, "judgement is a pure function of what happened and when"},

@@ -17,11 +17,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/cluster/coordinate"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
 	"github.com/gossip/gossip/agent/internal/cluster/crash"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
-	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
@@ -100,14 +100,14 @@ type Cluster struct {
 	keys          *Keys
 	tags          *tags.Set
 	snapshot      *snapshot.Writer // nil if off
-	last          savedMembers     // of the last run
+	restarted     bool             // the last run had members
+	replanned     chan struct{}    // wakes find
+	moving        sync.Mutex       // orders Moved and the listing of saved members; before mu
 	isolatedSince time.Time        // see snapshot.Previous.Isolated
-	move          move
 	seeds         *seeds
 	coordinates   *coordinate.Cache // nil if off
 	history       *history.History
 	trustTracker  *trustTracker
-	healer        healer
 	detector      *crash.Detector
 	refusals      crash.Refusals
 	eventRepair   *eventRepair
@@ -118,11 +118,12 @@ type Cluster struct {
 	replacing     atomic.Bool // this agent announces its new address
 	lostAddress   atomic.Pointer[netip.Addr]
 	formerSelves  savedMembers // this agent under its former names
-	departed      sync.Map     // names of saved members that have left meanwhile
 	invited       invitedKey
 
 	mu      sync.Mutex
 	joining joinProgress
+	plan    contact.Plan
+	last    savedMembers // see saved
 }
 
 // New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.
@@ -132,7 +133,9 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
 		refusals:    crash.NewRefusals(),
 		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
-		joining: newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
+		replanned: make(chan struct{}, 1),
+		plan:      contact.Plan{RetryInterval: cfg.RetryInterval, HealInterval: cfg.HealInterval, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))},
+		joining:   newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
 	c.lostAddress.Store(new(netip.Addr))
 	c.seeds = newSeeds(cfg)
@@ -140,9 +143,6 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
 	if !cfg.DisableCoordinates {
 		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	}
-	if cfg.HealInterval > 0 {
-		c.healer.plan = heal.New(heal.Config{Interval: cfg.HealInterval})
 	}
 	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Slowdown: func() int { return c.gossip.Slowdown() }, Log: log.Logger("peer")})
 	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced }, c.addWaits)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/cluster/mdns"
 )
 
@@ -38,9 +39,9 @@ func (c *Cluster) startDiscovery() error {
 		DisableIPv4: c.cfg.MDNS.DisableIPv4,
 		DisableIPv6: c.cfg.MDNS.DisableIPv6,
 		Join: func(ctx context.Context, addrs []string) {
-			// Join logs errors. Members that were not reached are contacted again: see heal.
+			// Join logs errors. Members that were not reached are contacted again.
 			_, _ = c.Join(ctx, addrs, c.cfg.ReplayOnJoin)
-			c.seeds.keep(addrs)
+			c.replan(func(p *contact.Plan) { p.Keep(addrs) })
 		},
 		Log: c.logs.Logger("agent.mdns"),
 	})

@@ -18,7 +18,7 @@ func TestLoneAgentsFindEachOtherAmongSilentOnes(t *testing.T) {
 		b.Sees(1, everyone, 3*time.Minute)
 		time.Sleep(time.Minute) // all members are forgotten
 		b.Net.Partition(func(a netip.AddrPort) int { return (side(a) + 1) / 2 })
-		time.Sleep(56 * time.Second) // the longest pause of package heal, after one silent turn
+		time.Sleep(56 * time.Second) // the longest pause of package contact, after one silent turn
 		for i := 1; i < agents; i++ {
 			if n := b.Agents[nthName(i)].view.Load().Count(view.StatusAlive); n != 2 {
 				t.Errorf("%s sees %d members, want 2", nthName(i), n)

@@ -57,7 +57,7 @@ func (c *Cluster) Seeks() bool {
 }
 
 // Remembers reports whether this agent had members in its last run that have not left.
-func (c *Cluster) Remembers() bool { return len(c.last.addrs()) > 0 }
+func (c *Cluster) Remembers() bool { return len(c.saved().addrs()) > 0 }
 
 // MembersAt returns the other live gossip agents at the addresses of a join. With wait, it gives a
 // member that is listed as left or failed a moment to prove that it is back.
@@ -69,17 +69,10 @@ func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []st
 		addrs = append(addrs, c.seeds.peek(ctx, text)...)
 	}
 	at := func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) }
-	for wait && ctx.Err() == nil {
-		snap, changed := c.view.Watch()
-		if slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive }) ||
-			!slices.ContainsFunc(snap.Members, at) {
-			break
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+	c.view.Await(ctx, func(snap *view.Snapshot) bool {
+		return !wait || !slices.ContainsFunc(snap.Members, at) ||
+			slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive })
+	})
 	return c.peersWhere(at)
 }
 

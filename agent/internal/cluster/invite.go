@@ -69,7 +69,7 @@ func (c *Cluster) Elsewhere() error {
 	}
 	var lost []string
 	snap := c.view.Roster()
-	for _, m := range c.last {
+	for _, m := range c.saved() {
 		if _, known := snap.Member(m.name); !known && m.status != view.StatusLeft {
 			lost = append(lost, m.name)
 		}

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
-	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -34,37 +33,22 @@ func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, e
 	return c.joinAndWait(ctx, addrs, replay, false)
 }
 
-// joinConfigured is Join for the addresses of the settings.
-func (c *Cluster) joinConfigured(ctx context.Context, addrs []string) (int, error) {
-	return c.joinAndWait(ctx, addrs, c.cfg.ReplayOnJoin, true)
-}
-
+// joinAndWait is Join. configured means that the addresses are those of the settings.
 func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
 	n, err := c.join(ctx, addrs, replay, configured)
 	if configured {
 		c.seeds.tried.Store(true)
 	}
-	if n > 0 && c.seesOthers() {
-		c.awaitSynced(ctx)
+	if n > 0 && seesOthers(c.view.Roster()) {
+		ctx, cancel := context.WithTimeout(ctx, syncWait)
+		defer cancel()
+		c.view.Await(ctx, func(snap *view.Snapshot) bool { return snap.Confidence.Synced })
 	}
 	return n, err
 }
 
 // syncWait is how long a join waits until the view can be answered from.
 const syncWait = 2 * time.Second
-
-func (c *Cluster) awaitSynced(ctx context.Context) {
-	limit := time.After(syncWait)
-	for snap, changed := c.view.Watch(); !snap.Confidence.Synced; snap, changed = c.view.Watch() {
-		select {
-		case <-changed:
-		case <-limit:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
 
 func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
 	c.advance(joinBegan)
@@ -73,7 +57,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 		c.core.Post(state.Replay{})
 	}
 	// After a restart, the first exchange decides which events are new. Seeds do not change that.
-	replay = replay || len(c.last) > 0 && (configured || !c.progress().met())
+	replay = replay || c.restarted && (configured || !c.progress().met())
 	if !configured || !c.seeds.tried.Load() {
 		c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
 	}
@@ -105,7 +89,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 			c.advance(seedsTried)
 		}
 	}
-	if err != nil && (!configured || !c.seeds.tried.Load()) { // retryJoin reports the later ones
+	if err != nil && (!configured || !c.seeds.tried.Load()) { // contact reports the later ones
 		c.log.Warn("error joining", "err", err)
 	}
 	return n, err
@@ -131,7 +115,7 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 		joined, err = c.startJoin(ctx)
 		switch {
 		case err == nil:
-		case errors.Is(err, gossip.ErrRefused), len(c.last) == 0, c.cfg.HealInterval == 0:
+		case errors.Is(err, gossip.ErrRefused), !c.restarted, c.cfg.HealInterval == 0:
 			return 0, err
 		default: // the whole cluster may be starting, and this agent may be the first
 			c.log.Warn("no member at the addresses to join answers yet; this agent was a member before and keeps looking for them",
@@ -142,12 +126,12 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 				c.advance(seedsTried)
 			}
 		}
-		c.seeds.keep(c.cfg.StartJoin)
+		c.replan(func(p *contact.Plan) { p.Keep(c.cfg.StartJoin) })
 	}
 	if len(retry) > 0 {
-		c.life.Go(func() { c.retryJoin(retry) })
+		c.replan(func(p *contact.Plan) { p.Retry(retry) })
 	}
-	c.life.Go(c.seeds.warnIfSilent)
+	c.after(seedPatience, c.seeds.warnIfSilent)
 	return joined, nil
 }
 
@@ -159,7 +143,7 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 	done := make(chan struct{})
 	c.life.Go(func() {
 		defer close(done)
-		n, err = c.joinConfigured(c.life, c.cfg.StartJoin)
+		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, true)
 	})
 	tick := time.NewTicker(rejoinGrace)
 	defer tick.Stop()
@@ -177,44 +161,7 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 		if complete { // since the last tick, so that seeds that are only slower are counted
 			return answers, nil
 		}
-		complete = answers > 0 && c.seesOthers() && c.view.Load().Confidence.Synced
-	}
-}
-
-// retryJoin repeats the join until a seed answers. Only one attempt in each retry_interval is logged,
-// and counts for retry_max_attempts.
-func (c *Cluster) retryJoin(seeds []string) {
-	var counted time.Time
-	for tries, attempts := 0, 0; ; tries++ {
-		began := time.Now()
-		n, err := c.joinConfigured(c.life, seeds)
-		if err == nil {
-			c.log.Info("join completed", "initial_agents", n)
-			c.seeds.keep(seeds)
-			return
-		}
-		if c.life.Err() != nil {
-			return
-		}
-		if began.Sub(counted) >= c.cfg.RetryInterval {
-			attempts, counted = attempts+1, time.Now()
-			if limit := c.cfg.RetryMaxAttempts; limit > 0 && attempts > limit {
-				c.log.Error(ErrRetryJoin.Error(), "attempts", attempts)
-				c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
-					ErrRetryJoin, attempts, strings.Join(seedLabels(seeds), ", "), err))
-				return
-			}
-			c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
-		}
-		if c.gossip.InMassStart() { // a busy seed still works on the attempt that has timed out
-			_ = life.Sleep(c.life, time.Since(began))
-		}
-		next := began.Add(heal.SeedPause(tries, c.cfg.RetryInterval, c.view.Roster().Confidence.Synced))
-		select {
-		case <-time.After(min(time.Until(next), time.Until(counted.Add(c.cfg.RetryInterval)))):
-		case <-c.life.Done():
-			return
-		}
+		complete = answers > 0 && seesOthers(c.view.Roster()) && c.view.Load().Confidence.Synced
 	}
 }
 
@@ -247,4 +194,40 @@ func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
 	if err := c.gossip.Rejoin(c.life, name, netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()).String()); err != nil && c.life.Err() == nil {
 		c.log.Debug("reconnect failed", "member", name, "err", err)
 	}
+}
+
+// probed contacts agents that probe this one before it has exchanged state with a member. It was
+// restarted and has no memory of them, such as a container without a volume. Otherwise members would
+// be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
+// An agent that waits for its founding may have met only new hosts, so it still contacts non-members.
+func (c *Cluster) probed() {
+	p, snap := c.progress(), c.view.Roster()
+	if p.met() && snap.Confidence.Reason(view.WaitFounding) == "" || !p.synced || p.joins > 0 {
+		return
+	}
+	sources := c.gossip.PacketSources(time.Now().Add(-time.Second))
+	if p.met() {
+		live := liveAddrs(snap)
+		maps.DeleteFunc(sources, func(addr netip.AddrPort, _ time.Time) bool { return live[addr] })
+	}
+	if len(sources) == 0 {
+		return
+	}
+	c.advance(joinBegan)
+	c.life.Go(func() {
+		defer c.advance(joinEnded)
+		for addr := range sources {
+			if c.gossip.Verify("", addr) != nil {
+				continue
+			}
+			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true); n > 0 {
+				return
+			}
+		}
+	})
+}
+
+// seesOthers reports whether any other member is alive.
+func seesOthers(snap *view.Snapshot) bool {
+	return slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return m.Status == view.StatusAlive && m.Name != snap.Local })
 }

@@ -54,6 +54,15 @@ func (c *Cluster) await(signal <-chan struct{}, limit time.Duration) bool {
 	return c.life.Err() == nil
 }
 
+// after calls f after a time, unless the cluster stops first.
+func (c *Cluster) after(wait time.Duration, f func()) {
+	c.life.Go(func() {
+		if life.Sleep(c.life, wait) == nil {
+			f()
+		}
+	})
+}
+
 // pollMembers finds out after each failure whether this agent still reaches its cluster.
 func (c *Cluster) pollMembers() {
 	var running sync.WaitGroup
@@ -73,7 +82,7 @@ func (c *Cluster) pollMembers() {
 		}
 		// In a mass start, members are late. A close poll or a sweep would connect each of them to all others.
 		massStart := c.gossip.InMassStart()
-		if doubt.Lost > 0 && (!massStart || !doubt.Sudden || clearMajority*doubt.Lost < countLive(snap)) {
+		if doubt.Lost > 0 && (!massStart || !doubt.Sudden || clearMajority*doubt.Lost < snap.Count(view.StatusAlive)+snap.Count(view.StatusLeaving)) {
 			poll := reach.Poll(c.life, snap, doubt.Lost, &running, c.answers)
 			j.with(func(t *trust.Tracker) { t.Polled(began, poll) })
 			c.view.Reassess()
@@ -180,18 +189,6 @@ func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
 			return
 		}
 	}
-}
-
-// listUnseen lists lost members of the last run as failed, so that the view has their instances.
-func (c *Cluster) listUnseen(lost []string) {
-	c.move.mu.Lock()
-	defer c.move.mu.Unlock()
-	snap := c.view.Roster()
-	c.listFailed(slices.DeleteFunc(slices.Clone(c.saved()), func(m savedMember) bool {
-		_, isLost := slices.BinarySearch(lost, m.name)
-		_, listed := snap.Member(m.name)
-		return !isLost || listed || m.status != view.StatusAlive || time.Since(m.lost) >= rejoinLimit
-	}))
 }
 
 func serviceDialer(place Place) func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -49,11 +50,11 @@ func (c *Cluster) sendPrelude(msgs [][]byte, withheld bool) {
 func (c *Cluster) preludeReceivers(ctx context.Context, withheld bool) (list savedMembers) {
 	if !withheld {
 		list = c.saved().contacts()
-		return list[:min(len(list), rejoinBatch)]
+		return list[:min(len(list), contact.Batch)]
 	}
 	for _, seed := range c.seeds.all {
 		addrs := slices.DeleteFunc(slices.Clone(c.seeds.peek(ctx, seed)), c.seeds.isOwn)
-		for _, addr := range addrs[:min(len(addrs), rejoinBatch)] {
+		for _, addr := range addrs[:min(len(addrs), contact.Batch)] {
 			list = append(list, savedMember{addr: addr})
 		}
 	}

@@ -8,6 +8,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
+const (
+	rejoinLimit  = 5 * time.Minute
+	rejoinGrace  = 500 * time.Millisecond
+	survivorWait = time.Second
+)
+
 // joinProgress is how far an agent is in finding its cluster. It is a pure state machine.
 type joinProgress struct {
 	waitUntil time.Time // how long to wait for members of the last run; zero if there are none
@@ -116,9 +122,7 @@ func (p joinProgress) step(now time.Time, in joinInput) joinProgress {
 func (c *Cluster) ListMissing(ctx context.Context) error {
 	var names []string
 	for _, m := range c.saved() {
-		if !c.hasDeparted(m.name) {
-			names = append(names, m.name)
-		}
+		names = append(names, m.name)
 	}
 	if len(names) == 0 || c.progress().withheld {
 		return nil
@@ -126,4 +130,41 @@ func (c *Cluster) ListMissing(ctx context.Context) error {
 	slices.Sort(names)
 	c.listUnseen(names)
 	return c.core.Sync(ctx)
+}
+
+func (c *Cluster) progress() joinProgress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.joining
+}
+
+// advance applies an input to the joinProgress, and publishes the result.
+func (c *Cluster) advance(in joinInput) {
+	c.mu.Lock()
+	was, is := c.joining, c.joining.step(time.Now(), in)
+	c.joining = is
+	c.mu.Unlock()
+	switch {
+	case is.synced != was.synced:
+		if !is.met() && !is.waitUntil.IsZero() {
+			c.log.Warn("none of the members from before the restart answers; DNS answers without them from now on",
+				"members", len(c.saved()))
+		}
+		c.view.Reassess()
+	case in == joinEnded, is.refused != was.refused: // the replica may have waited for it
+		c.view.Reassess()
+	case !is.synced && !is.metAt.Equal(was.metAt):
+		c.advanceAfter(rejoinGrace)
+	}
+}
+
+func (c *Cluster) advanceAfter(wait time.Duration) { c.after(wait, func() { c.advance(timePassed) }) }
+
+// exchanged is called after an exchange of state, when its members are in the view. A peer that
+// has just returned from a leave is listed as leaving until it refutes that, and no exchange follows.
+func (c *Cluster) exchanged() {
+	peer := func(m *view.Member) bool { return isLive(m) && m.Name != c.cfg.NodeName }
+	if !c.progress().met() && slices.ContainsFunc(c.view.Load().Members, peer) {
+		c.advance(memberMet)
+	}
 }

@@ -14,17 +14,6 @@ import (
 // renamePoll is the time between two looks at a former name.
 const renamePoll = time.Second
 
-// splitFormer moves the former names of this agent out of the members of the last run.
-func (c *Cluster) splitFormer() {
-	c.last = slices.DeleteFunc(c.last, func(m savedMember) bool {
-		own := slices.Contains(c.place.FormerNames, m.name)
-		if own {
-			c.formerSelves = append(c.formerSelves, m)
-		}
-		return own
-	})
-}
-
 // removeFormerNames runs until the former names are removed, or belong to other hosts.
 func (c *Cluster) removeFormerNames() {
 	if len(c.place.FormerNames) == 0 {
@@ -33,7 +22,7 @@ func (c *Cluster) removeFormerNames() {
 	for pending := c.formerSelves; ; {
 		pending = slices.DeleteFunc(pending, c.removeFormer)
 		// Until a member has answered, the members know this agent only by a former name.
-		if len(pending) == 0 && (len(c.last) == 0 || c.progress().met()) {
+		if len(pending) == 0 && (!c.restarted || c.progress().met()) {
 			break
 		}
 		select {

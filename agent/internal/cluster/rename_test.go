@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/agent/internal/cluster/heal"
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -85,12 +85,10 @@ func TestAllRenamed(t *testing.T) {
 		time.Sleep(2 * rejoinLimit)
 		b.wantOnlyLive(3)
 		for name, a := range b.Agents {
-			a.healer.with(func(p *heal.Planner) {
-				for range 100 {
-					lost := func(heal.Target) bool { return true }
-					if targets := p.Turn(time.Now(), 1, lost); len(targets) > 0 {
-						t.Fatalf("%s searches %v", name, targets)
-					}
+			a.replan(func(p *contact.Plan) {
+				alone := contact.Facts{Members: &view.Snapshot{}, Seed: func(string) contact.SeedState { return contact.SeedPresent }}
+				if due, next := p.Due(time.Now(), alone); len(due) > 0 || !next.IsZero() {
+					t.Errorf("%s still searches members", name)
 				}
 			})
 		}

@@ -3,87 +3,17 @@ package cluster
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-metrics"
 
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
-	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
 )
-
-const (
-	// seedBatch limits the addresses of one seed that are contacted at a time.
-	seedBatch = 8
-	// seedDial is the time limit for a connection to a seed that is no member. The next attempt of an
-	// agent that is not ready is due then.
-	seedDial     = 5 * time.Second
-	seedCoalesce = 100 * time.Millisecond
-)
-
-type keptSeed struct {
-	heal.Seed
-	running atomic.Int32 // contacts; a command can take longer than a pause
-}
-
-// reseed contacts seeds again whenever they are lost, as planned by package heal, until the agent stops.
-func (c *Cluster) reseed() {
-	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // spreads load, protects nothing
-	plan := heal.Seed{Retry: min(c.cfg.RetryInterval, c.cfg.HealInterval), Refresh: c.cfg.HealInterval, Rand: random}
-	kept := map[string]*keptSeed{}
-	for {
-		texts, changed := c.seeds.watch()
-		snap, now, wait := c.view.Roster(), time.Now(), time.Hour
-		live := liveAddrs(snap)
-		c.reviewRefusals()
-		for _, text := range texts {
-			if kept[text] == nil {
-				kept[text] = &keptSeed{Seed: plan}
-				kept[text].Eager = config.Invited(c.cfg) && !config.IsSeedCommand(text)
-			}
-			s := kept[text]
-			contact, next := s.Turn(now, c.seeds.state(text, live), len(live), snap.Confidence.Synced)
-			if contact && s.running.Load() < 2 && c.checkAlive() == nil {
-				s.running.Add(1)
-				c.life.Go(func() {
-					defer s.running.Add(-1)
-					c.contactSeed(text)
-				})
-			}
-			if !next.IsZero() {
-				wait = min(wait, next.Sub(now))
-			}
-		}
-		select {
-		case <-time.After(wait):
-		case <-changed:
-			select { // a burst of joins would cost a pass over the members for each
-			case <-time.After(seedCoalesce):
-			case <-c.life.Done():
-			}
-		case <-c.life.Done():
-			return
-		}
-	}
-}
-
-func liveAddrs(snap *view.Snapshot) map[netip.AddrPort]bool {
-	live := make(map[netip.AddrPort]bool, len(snap.Members))
-	for _, m := range snap.Members {
-		if isLive(m) {
-			live[m.AddrPort()] = true
-		}
-	}
-	return live
-}
 
 // contactSeed looks a seed up, and joins those of its addresses that are no members.
 func (c *Cluster) contactSeed(text string) {
@@ -95,21 +25,16 @@ func (c *Cluster) contactSeed(text string) {
 	for _, addr := range c.seeds.missingAddrs(addrs) {
 		contacts.Go(func() {
 			joined, err := c.joinSeed(addr)
-			switch {
-			case c.life.Err() != nil:
-			case joined:
+			if joined {
 				c.seeds.reached(text)
-				metrics.IncrCounter([]string{"gossip", "heal", "reached"}, 1)
-				c.log.Info("reached a peer that was missing", "addr", addr)
-			case err != nil:
-				metrics.IncrCounter([]string{"gossip", "heal", "failed"}, 1)
-				c.log.Debug("a missing peer is still not there", "addr", addr, "err", err)
+			}
+			if c.life.Err() == nil && (joined || err != nil) {
+				logSearch(c.log.With("addr", addr), err)
 			}
 		})
 	}
 	contacts.Wait()
 	c.reviewRefusals() // a list may have lost the seed that refused
-	c.seeds.notify()
 }
 
 // joinSeed joins the agent at an address, unless all its members are members of this one.

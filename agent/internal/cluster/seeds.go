@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
-	"github.com/gossip/gossip/agent/internal/cluster/heal"
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -42,9 +42,7 @@ type seeds struct {
 	// unlisted has the lists (srv= and exec=) that no join has read yet, or not completely.
 	unlisted map[string]error
 	addrs    map[string][]netip.AddrPort // of the last lookup of each seed
-	kept     []string                    // are contacted again when they are lost; only appended to
 	results  map[netip.AddrPort]seedResult
-	changed  chan struct{} // closed when the state of a seed may have changed; nil without a watcher
 
 	reviewing sync.Mutex // orders reviewRefusals; before mu
 }
@@ -99,25 +97,6 @@ func (s *seeds) note(addr netip.AddrPort, err error) (was seedResult) {
 	}
 	s.results[addr] = r
 	return was
-}
-
-// watch returns the kept seeds, and a channel that notify closes.
-func (s *seeds) watch() (kept []string, changed <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.changed == nil {
-		s.changed = make(chan struct{})
-	}
-	return s.kept, s.changed
-}
-
-func (s *seeds) notify() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
 }
 
 func (s *seeds) answered() int {
@@ -283,11 +262,6 @@ func (s *seeds) stillSilent(ctx context.Context) []string {
 }
 
 func (s *seeds) warnIfSilent() {
-	select {
-	case <-time.After(seedPatience):
-	case <-s.life.Done():
-		return
-	}
 	if silent := s.stillSilent(s.life); len(silent) > 0 && s.life.Err() == nil {
 		s.log.Warn("seeds have not answered and are not members; if they belong to a running cluster, this agent lacks its members and entries",
 			"seeds", silent)
@@ -314,32 +288,19 @@ func (s *seeds) isOwn(addr netip.AddrPort) bool {
 	return addr == own.Bind || addr == own.Advertise || own.Bind.Addr().IsUnspecified() && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
 }
 
-// keep adds addresses that should be members.
-func (s *seeds) keep(texts []string) {
-	s.mu.Lock()
-	for _, text := range texts {
-		if len(s.kept) < maxKept && !slices.Contains(s.kept, text) {
-			s.kept = append(s.kept, text)
-		}
-	}
-	s.mu.Unlock()
-	s.notify()
-}
-
-// maxKept limits the seeds that are contacted again. The first ones are those of the settings.
-const maxKept = 256
-
-func (s *seeds) state(text string, live map[netip.AddrPort]bool) heal.SeedState {
+func (s *seeds) state(text string, live map[netip.AddrPort]bool, invited bool) contact.SeedState {
+	// An address without a member is lost even if a member answers there: a virtual address can lead elsewhere at any time.
 	addrs := s.lastAddrs(text)
+	lost := len(addrs) == 0 || slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !s.isOwn(a) })
 	switch {
-	case len(addrs) == 0, slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !s.isOwn(a) }):
-		return heal.SeedLost // even if a member answers there: a virtual address can lead elsewhere at any time
-	case isLiteral(text):
-		return heal.SeedPresent
-	case len(live) == 1: // the list may have lacked the cluster for a moment
-		return heal.SeedLost
+	case !lost && isLiteral(text):
+		return contact.SeedPresent
+	case !lost && len(live) != 1: // for an agent that is alone, the list may have lacked the cluster for a moment
+		return contact.SeedListed
+	case invited && !config.IsSeedCommand(text):
+		return contact.SeedAwaited
 	}
-	return heal.SeedListed
+	return contact.SeedLost
 }
 
 // missingAddrs returns some of the addresses that have no live member.
@@ -347,7 +308,7 @@ func (s *seeds) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
 	live := liveAddrs(s.view.Roster())
 	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a netip.AddrPort) bool { return live[a] || s.isOwn(a) })
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
-	return addrs[:min(len(addrs), seedBatch)]
+	return addrs[:min(len(addrs), contact.Batch)]
 }
 
 // refusal returns why a seed has refused this agent at the last contact, or nil.

@@ -149,7 +149,8 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	c.store = signal
 	withheld := c.hasNewSeeds(saved)
 	if withheld {
-		c.core.Post(state.Withhold{Members: c.last.addrs(), Stores: saved.IDs})
+		c.core.Post(state.Withhold{Members: c.saved().addrs(), Stores: saved.IDs})
+		c.log.Info("the seeds have changed; contacting them before the members of the last run")
 		c.advance(savedWithheld)
 	} else {
 		c.recall()
@@ -173,19 +174,7 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	c.life.Go(c.judgeLosses)
 	c.sendPrelude(saved.Prelude, withheld)
 	c.life.Go(c.eventRepair.repairEvents)
-	if c.cfg.HealInterval > 0 {
-		c.life.Go(c.reseed)
-	}
-	c.life.Go(func() {
-		if withheld {
-			c.awaitSeeds()
-		}
-		c.life.Go(c.recordUnseen)
-		c.rejoin()
-		if c.cfg.HealInterval > 0 {
-			c.heal()
-		}
-	})
+	c.life.Go(func() { c.find(withheld) })
 	if err := c.core.Sync(c.life); err != nil {
 		return err
 	}
@@ -250,7 +239,6 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 
 // emit passes an event to the parts of the cluster, and then to its owner.
 func (c *Cluster) emit(e event.Event) {
-	c.healer.observe(e, c.cfg.ReconnectTimeout)
 	if c.snapshot != nil {
 		c.snapshot.Record(e)
 	}
@@ -268,7 +256,12 @@ func (c *Cluster) emit(e event.Event) {
 				c.entryRepair.Wake()
 			}
 		}
-		c.seeds.notify()
+		c.mu.Lock()
+		c.plan.Observe(e, time.Now().Add(-c.cfg.ReconnectTimeout))
+		c.mu.Unlock()
+		if e.Kind == event.TypeMemberReap {
+			wake(c.replanned)
+		}
 	}
 	c.hooks.Emit(e)
 }

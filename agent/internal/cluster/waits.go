@@ -11,6 +11,9 @@ import (
 // addWaits adds what the membership waits for to an assessment.
 func (c *Cluster) addWaits(members []*view.Member, confidence *view.Confidence) {
 	p, now := c.progress(), time.Now()
+	if p.withheld {
+		wake(c.replanned)
+	}
 	if !confidence.Synced {
 		confidence.Await(p.missing(now))
 	}
@@ -18,7 +21,7 @@ func (c *Cluster) addWaits(members []*view.Member, confidence *view.Confidence) 
 	case confidence.Remaining:
 	case confidence.Isolated:
 		confidence.Await(view.WaitMajority, cmp.Or(confidence.Evidence, "most members do not answer"))
-	case p.resumed() && !p.met() && c.last.mayBeBack(now, members):
+	case p.resumed() && !p.met() && c.saved().mayBeBack(now, members):
 		confidence.Await(view.WaitMajority, "no member has answered since its start; if they are gone for good, remove them with 'gossip force-leave NAME'")
 	}
 }

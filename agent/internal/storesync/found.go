@@ -49,45 +49,24 @@ func (s *Sync) Declare() error {
 func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api.ClusterFoundResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
-	if !req.Force && !req.Restoring {
-		s.awaitSeeds(ctx)
+	if !req.Force && !req.Restoring { // the seeds of an agent that has just started need a moment
+		ctx, cancel := context.WithTimeout(ctx, seedWait)
+		s.cfg.View.Await(ctx, func(*view.Snapshot) bool { return !s.awaitsSeeds() })
+		cancel()
 	}
 	if resp.Founded, err = s.found(req); err != nil || req.Restoring {
 		return resp, err
 	}
-	for {
-		_, changed := s.cfg.View.Watch()
-		if err = s.cfg.Store.Ready(); err == nil {
-			return resp, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			if s.awaitsSeeds() {
-				err = fmt.Errorf("%w\nif all other hosts are gone for good, use -force", err)
-			}
-			return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
-		}
+	if s.cfg.View.Await(ctx, func(*view.Snapshot) bool { err = s.cfg.Store.Ready(); return err == nil }) {
+		return resp, nil
 	}
+	if s.awaitsSeeds() {
+		err = fmt.Errorf("%w\nif all other hosts are gone for good, use -force", err)
+	}
+	return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
 }
 
 func (s *Sync) awaitsSeeds() bool { return s.cfg.View.Load().Confidence.Reason(view.WaitSeeds) != "" }
-
-// awaitSeeds gives the seeds of an agent that has just started the time to answer.
-func (s *Sync) awaitSeeds(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, seedWait)
-	defer cancel()
-	for ctx.Err() == nil {
-		_, changed := s.cfg.View.Watch()
-		if !s.awaitsSeeds() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
-}
 
 // found reports whether the agent has waited for a founding.
 func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -61,6 +62,21 @@ func (st *Store) load() *published {
 func (st *Store) Watch() (*Snapshot, <-chan struct{}) {
 	p := st.load()
 	return p.snapshot(), p.superseded
+}
+
+// Await returns when the roster meets a condition, or ctx ends. It reports whether it does.
+func (st *Store) Await(ctx context.Context, done func(*Snapshot) bool) bool {
+	for {
+		snap, changed := st.WatchRoster()
+		if done(snap) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // Roster is Load for readers that need no instances. It differs from the newest snapshot only in Rev,
