@@ -114,6 +114,7 @@ func TestForbidden(t *testing.T) {
 		{"internal/cluster/contact", []string{"net", "os", "sync"}, nil, "the plan is pure; the agent carries it out"},
 		{"internal/view", []string{"net", "os"}, nil, "views are values"},
 		{"internal/registry/definition", []string{"os", "sync"}, nil, "definitions are values"},
+		{"internal/view/ready", []string{"net", "os", "sync"}, nil, "readiness is a pure function of facts"},
 		{"internal/view/trust", []string{"net", "os", "sync"}, nil, "judgement is a pure function of what happened and when"},
 		{"api", nil, []string{"github.com/"}, "whoever speaks the protocol pulls in nothing else"},
 		{"guard", []string{"net", "os"}, []string{"github.com/"}, "the rule is pure, and everyone may afford it"},

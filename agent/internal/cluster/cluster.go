@@ -32,6 +32,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 	"github.com/gossip/gossip/agent/invitation"
 )
 
@@ -120,10 +121,10 @@ type Cluster struct {
 	formerSelves  savedMembers // this agent under its former names
 	invited       invitedKey
 
-	mu      sync.Mutex
-	joining joinProgress
-	plan    contact.Plan
-	last    savedMembers // see saved
+	mu     sync.Mutex
+	search ready.Search
+	plan   contact.Plan
+	last   savedMembers // see saved
 }
 
 // New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.
@@ -135,17 +136,17 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
 		replanned: make(chan struct{}, 1),
 		plan:      contact.Plan{RetryInterval: cfg.RetryInterval, HealInterval: cfg.HealInterval, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))},
-		joining:   newJoinProgress(len(cfg.StartJoin)+len(cfg.RetryJoin) > 0),
 	}
 	c.lostAddress.Store(new(netip.Addr))
 	c.seeds = newSeeds(cfg)
+	c.search.Seeded, c.search.Synced = len(c.seeds.all) == 0, len(c.seeds.all) == 0
 	c.seeds.place, c.seeds.view, c.seeds.life, c.seeds.log = &c.place, c.view, c.life, c.log
 	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
 	if !cfg.DisableCoordinates {
 		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	}
 	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Slowdown: func() int { return c.gossip.Slowdown() }, Log: log.Logger("peer")})
-	c.trustTracker = newTrustTracker(cfg, func() bool { return c.progress().synced }, c.addWaits)
+	c.trustTracker = newTrustTracker(cfg, c.synced)
 	c.view.SetAssessor(c.trustTracker)
 	if err := c.openKeyring(inv); err != nil {
 		return nil, err

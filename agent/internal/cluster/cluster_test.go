@@ -38,33 +38,6 @@ func TestTwoClusters(t *testing.T) {
 	})
 }
 
-// Only the last input of each row makes the agent synced.
-func TestJoinProgress(t *testing.T) {
-	t.Parallel()
-	start := time.Now()
-	seeds, restarted := newJoinProgress(true), newJoinProgress(false).expecting(start.Add(time.Second))
-	for name, tt := range map[string]struct {
-		p      joinProgress
-		inputs []joinInput
-	}{
-		"reaches only itself": {seeds, []joinInput{savedTried, timePassed, joinBegan, seedsTried}},
-		"is joined":           {seeds, []joinInput{savedTried, memberMet}},
-		"finds its members":   {restarted, []joinInput{memberMet, savedTried}},
-		"some are silent":     {restarted, []joinInput{memberMet, timePassed}},
-		"all are silent":      {restarted, []joinInput{savedTried, seedsTried, timePassed}},
-	} {
-		now := start
-		for i, in := range tt.inputs {
-			if in == timePassed {
-				now = now.Add(time.Second)
-			}
-			if tt.p = tt.p.step(now, in); tt.p.synced != (i == len(tt.inputs)-1) {
-				t.Errorf("%s: after input %d: %+v", name, i, tt.p)
-			}
-		}
-	}
-}
-
 // Comparisons spread changes that are never gossiped.
 func TestDifferencesAreRepaired(t *testing.T) {
 	withCluster(t, 3, nil, func(t *testing.T, b *bubble) {

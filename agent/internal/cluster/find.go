@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 const (
@@ -47,11 +48,11 @@ func (c *Cluster) find(withheld bool) {
 		for _, row := range due {
 			c.life.Go(func() { c.contact(row, turn) })
 		}
-		if p := c.progress(); contacted && !p.contacted {
-			if !p.waitUntil.IsZero() && c.gossip.NumAlive() <= 1 {
+		if s := c.Search(); contacted && !s.Contacted {
+			if !s.WaitUntil.IsZero() && c.gossip.NumAlive() <= 1 {
 				c.log.Warn("Failed to re-join any previously known node")
 			}
-			c.advance(savedTried)
+			c.advance(func(s *ready.Search) { s.Contacted = true })
 		}
 		var timeout <-chan time.Time
 		if !next.IsZero() {
@@ -148,7 +149,7 @@ func (c *Cluster) rejoin(name string, addr netip.AddrPort, turn chan struct{}) e
 			defer func() { <-turn }()
 		case <-time.After(rejoinTurn):
 		}
-		if alive := c.gossip.NumAlive(); c.progress().met() && (2*alive > len(c.saved())+1 || alive > contact.Batch && c.gossip.InMassStart()) {
+		if alive := c.gossip.NumAlive(); !c.Search().Met.IsZero() && (2*alive > len(c.saved())+1 || alive > contact.Batch && c.gossip.InMassStart()) {
 			return nil
 		}
 	}

@@ -3,12 +3,16 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // Settings returns the cluster name, the present gossip keys, the sorted seeds, and the address of
@@ -28,36 +32,48 @@ func (c *Cluster) Settings() (name string, keys [][]byte, seeds []string, self s
 	return c.cfg.Cluster, keys, slices.Compact(seeds), cmp.Or(c.place.Addrs.Advertise, c.place.Addrs.Bind).String()
 }
 
-// seedWait is how long silent seeds count as pending, once their addresses are known.
-const seedWait = 2 * time.Second
+// Contacts is what an agent knows of its seeds and of the members of its last run.
+type Contacts struct {
+	// Seeds are the other live gossip agents that are seeds. If the only seeds that answer forward to
+	// members, such as a virtual address, these are all members.
+	Seeds     []string
+	Pending   bool  // the first join may bring more
+	None      bool  // the agent has no seed but itself
+	Seeks     bool  // it has other seeds, uses discovery, or was asked to join
+	Elsewhere error // evidence that its cluster runs without it
+}
 
-// SeedMembers returns the other live gossip agents that are seeds. If the only seeds that answer
-// forward to members, such as a virtual address, these are all members. pending means that the first
-// join may bring more. none means that this agent has no seed but itself.
-func (c *Cluster) SeedMembers() (names []string, pending, none bool) {
+// Contacts reads all members.
+func (c *Cluster) Contacts() Contacts {
+	snap := c.view.Roster()
 	addrs, unknown := c.seeds.others()
-	none = len(addrs) == 0 && !unknown
-	pending = !none && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < seedWait)
-	names = c.peersWhere(func(m *view.Member) bool { return addrs[m.AddrPort()] })
-	for _, m := range c.view.Roster().Members {
-		delete(addrs, m.AddrPort())
-	}
-	for addr := range addrs {
-		if len(names) == 0 && !pending && c.seeds.result(addr).answered {
-			names = c.peersWhere(func(*view.Member) bool { return true })
+	all := Contacts{None: len(addrs) == 0 && !unknown}
+	all.Pending = !all.None && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < ready.SeedWait)
+	all.Seeks = !all.None || c.cfg.Discover != "" || c.seeds.asked.Load()
+	all.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
+	var lost []string
+	for _, m := range c.saved() {
+		if _, known := snap.Member(m.name); !known && m.status != view.StatusLeft {
+			lost = append(lost, m.name)
 		}
 	}
-	return names, pending, none
+	for _, m := range snap.Members {
+		if delete(addrs, m.AddrPort()); m.Status == view.StatusFailed {
+			lost = append(lost, m.Name)
+		}
+	}
+	for addr := range addrs {
+		if len(all.Seeds) == 0 && !all.Pending && c.seeds.result(addr).answered {
+			all.Seeds = peersWhere(snap, func(*view.Member) bool { return true })
+		}
+	}
+	if err := c.seeds.refusal(); err != nil {
+		all.Elsewhere = fmt.Errorf("a seed refuses this agent, so a cluster runs there: %w", err)
+	} else if len(lost) > 0 {
+		all.Elsewhere = errors.New("members that do not answer may have the entries: " + phrase.Quoted(lost))
+	}
+	return all
 }
-
-// Seeks reports whether this agent has other seeds than itself, uses discovery, or was asked to join.
-func (c *Cluster) Seeks() bool {
-	addrs, unknown := c.seeds.others()
-	return len(addrs) > 0 || unknown || c.cfg.Discover != "" || c.seeds.asked.Load()
-}
-
-// Remembers reports whether this agent had members in its last run that have not left.
-func (c *Cluster) Remembers() bool { return len(c.saved().addrs()) > 0 }
 
 // MembersAt returns the other live gossip agents at the addresses of a join. With wait, it gives a
 // member that is listed as left or failed a moment to prove that it is back.
@@ -73,12 +89,12 @@ func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []st
 		return !wait || !slices.ContainsFunc(snap.Members, at) ||
 			slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive })
 	})
-	return c.peersWhere(at)
+	return peersWhere(c.view.Roster(), at)
 }
 
-func (c *Cluster) peersWhere(accept func(*view.Member) bool) (names []string) {
-	for _, m := range c.view.Roster().Members {
-		if m.Name != c.cfg.NodeName && m.Status == view.StatusAlive && m.RunsGossip() && accept(m) {
+func peersWhere(snap *view.Snapshot, accept func(*view.Member) bool) (names []string) {
+	for _, m := range snap.Members {
+		if m.Name != snap.Local && m.Status == view.StatusAlive && m.RunsGossip() && accept(m) {
 			names = append(names, m.Name)
 		}
 	}

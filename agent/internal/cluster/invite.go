@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/config"
-	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 	"github.com/gossip/gossip/agent/invitation"
 )
 
@@ -22,8 +22,8 @@ func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, e
 	if c.cfg.AcceptsPlaintext() {
 		return invitation.Invitation{}, fmt.Errorf(`encrypt_mode is %q; invitations need "require"`, c.cfg.EncryptMode)
 	}
-	if c.Refused() && !c.view.Roster().Confidence.Synced { // otherwise the seed has the wrong key
-		return invitation.Invitation{}, errors.New("this agent cannot invite: " + view.RefusedText)
+	if c.Search().Outsider() && !c.view.Roster().Confidence.Synced { // otherwise the seed has the wrong key
+		return invitation.Invitation{}, errors.New("this agent cannot invite: " + ready.Refused)
 	}
 	for _, text := range seeds {
 		if _, err := config.ParseSeed(text, config.DefaultBindPort); err != nil {
@@ -61,29 +61,3 @@ func (c *Cluster) presentSeeds() (seeds []string) {
 	}
 	return seeds
 }
-
-// Elsewhere returns evidence that the cluster runs without this agent, or nil.
-func (c *Cluster) Elsewhere() error {
-	if err := c.seeds.refusal(); err != nil {
-		return fmt.Errorf("a seed refuses this agent, so a cluster runs there: %w", err)
-	}
-	var lost []string
-	snap := c.view.Roster()
-	for _, m := range c.saved() {
-		if _, known := snap.Member(m.name); !known && m.status != view.StatusLeft {
-			lost = append(lost, m.name)
-		}
-	}
-	for _, m := range snap.Members {
-		if m.Status == view.StatusFailed {
-			lost = append(lost, m.Name)
-		}
-	}
-	if len(lost) > 0 {
-		return errors.New("members that do not answer may have the entries: " + phrase.Quoted(lost))
-	}
-	return nil
-}
-
-// Found makes the list of members complete, because the operator has declared that there are no others.
-func (c *Cluster) Found() { c.advance(founded) }

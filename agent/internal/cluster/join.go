@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // ErrRetryJoin means that retry_max_attempts joins failed.
@@ -50,14 +51,21 @@ func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, confi
 // syncWait is how long a join waits until the view can be answered from.
 const syncWait = 2 * time.Second
 
+// beginJoin counts a join until end is called.
+func (c *Cluster) beginJoin() (end func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.search.Joins++
+	return func() { c.advance(func(s *ready.Search) { s.Joins-- }) }
+}
+
 func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
-	c.advance(joinBegan)
-	defer c.advance(joinEnded)
+	defer c.beginJoin()()
 	if replay {
 		c.core.Post(state.Replay{})
 	}
 	// After a restart, the first exchange decides which events are new. Seeds do not change that.
-	replay = replay || c.restarted && (configured || !c.progress().met())
+	replay = replay || c.restarted && (configured || c.Search().Met.IsZero())
 	if !configured || !c.seeds.tried.Load() {
 		c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
 	}
@@ -69,9 +77,6 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	if n > 0 && unlisted != nil && c.gossip.NumAlive() <= 1 {
 		n, err = 0, unlisted
 	}
-	if configured {
-		c.reviewRefusals() // a list may have lost the seed that refused
-	}
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
 		alone := c.gossip.NumAlive() <= 1
@@ -82,12 +87,11 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 		if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
 			return n, err
 		}
-		if !alone {
-			c.advance(memberMet)
-		}
-		if !alone || listed {
-			c.advance(seedsTried)
-		}
+		c.advance(func(s *ready.Search) {
+			if s.Seeded = s.Seeded || !alone || listed; !alone {
+				noteMet(s)
+			}
+		})
 	}
 	if err != nil && (!configured || !c.seeds.tried.Load()) { // contact reports the later ones
 		c.log.Warn("error joining", "err", err)
@@ -123,7 +127,7 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 			if _, unlisted := c.seeds.listed(c.cfg.StartJoin); unlisted != nil {
 				retry = slices.Concat(c.cfg.StartJoin, retry)
 			} else if len(retry) == 0 {
-				c.advance(seedsTried)
+				c.advance(func(s *ready.Search) { s.Seeded = true })
 			}
 		}
 		c.replan(func(p *contact.Plan) { p.Keep(c.cfg.StartJoin) })
@@ -145,7 +149,7 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 		defer close(done)
 		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, true)
 	})
-	tick := time.NewTicker(rejoinGrace)
+	tick := time.NewTicker(ready.RejoinGrace)
 	defer tick.Stop()
 	for complete := false; ; {
 		select {
@@ -201,21 +205,21 @@ func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
 // be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
 // An agent that waits for its founding may have met only new hosts, so it still contacts non-members.
 func (c *Cluster) probed() {
-	p, snap := c.progress(), c.view.Roster()
-	if p.met() && snap.Confidence.Reason(view.WaitFounding) == "" || !p.synced || p.joins > 0 {
+	s, snap := c.Search(), c.view.Roster()
+	if !s.Met.IsZero() && snap.Confidence.Reason(view.WaitFounding) == "" || !s.Synced || s.Joins > 0 {
 		return
 	}
 	sources := c.gossip.PacketSources(time.Now().Add(-time.Second))
-	if p.met() {
+	if !s.Met.IsZero() {
 		live := liveAddrs(snap)
 		maps.DeleteFunc(sources, func(addr netip.AddrPort, _ time.Time) bool { return live[addr] })
 	}
 	if len(sources) == 0 {
 		return
 	}
-	c.advance(joinBegan)
+	end := c.beginJoin()
 	c.life.Go(func() {
-		defer c.advance(joinEnded)
+		defer end()
 		for addr := range sources {
 			if c.gossip.Verify("", addr) != nil {
 				continue

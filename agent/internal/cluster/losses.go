@@ -77,7 +77,7 @@ func (c *Cluster) pollMembers() {
 			pause = 0
 			continue
 		}
-		if !c.progress().synced { // members are missing because the agent has just started
+		if !c.Search().Synced { // members are missing because the agent has just started
 			continue
 		}
 		// In a mass start, members are late. A close poll or a sweep would connect each of them to all others.
@@ -145,7 +145,7 @@ func (c *Cluster) judgeLosses() {
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
 		rest := min(lastRest*time.Since(began), judgePause)
 		if doubt.Sudden {
-			c.listUnseen(lost)
+			c.listUnseen(func(name string) bool { _, ok := slices.BinarySearch(lost, name); return ok })
 			verdicts, rest = trust.Judge(evidence), judgePause
 			j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
 		}

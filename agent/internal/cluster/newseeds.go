@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // A host that moves without a leave has the seeds of its new cluster and the saved members of its
@@ -43,14 +44,17 @@ func (c *Cluster) hasNewSeeds(store SavedStore) bool {
 // withholds reports whether the store may still have a conflict with the seeds. Once it has none, or none
 // of them answers, the saved members count again, unless Moved was called.
 func (c *Cluster) withholds() bool {
-	store := c.store()
-	seeds, pending, _ := c.SeedMembers()
-	decided := !store.Conflict && (store.Decided || !pending && len(seeds) == 0)
+	store, contacts := c.store(), c.Contacts()
+	decided := !store.Conflict && (store.Decided || !contacts.Pending && len(contacts.Seeds) == 0)
 	if decided {
 		c.recall()
 	}
-	if (decided || store.Conflict) && c.progress().withheld { // in a conflict, the agent answers with the members of its seeds
-		c.advance(savedReleased)
+	if (decided || store.Conflict) && c.Search().Withheld { // in a conflict, the agent answers with the members of its seeds
+		c.advance(func(s *ready.Search) {
+			if s.Withheld = false; !s.Met.IsZero() {
+				s.Met = time.Now() // the saved members get their ready.RejoinGrace
+			}
+		})
 	}
 	return !decided
 }
@@ -65,7 +69,7 @@ func (c *Cluster) Moved() {
 		return
 	}
 	c.replan(func(p *contact.Plan) {
-		c.last, c.joining.waitUntil = nil, time.Time{} // none of them will answer
+		c.last, c.search.WaitUntil = nil, time.Time{} // none of them will answer
 		p.Move()
 	})
 	var names []string

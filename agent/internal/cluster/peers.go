@@ -68,13 +68,18 @@ func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []by
 }
 
 // FetchMembers returns when the view has the live members that a member knows, and those whose loss
-// isolates it.
-func (c *Cluster) FetchMembers(ctx context.Context, member string) error {
+// isolates it. With saved, it also has the members of the last run, as failed if they are not back. After
+// a power cut no other member knows them, so DNS would deny their names and services.
+func (c *Cluster) FetchMembers(ctx context.Context, member string, saved bool) error {
 	if err := c.comparer().CatchUp(ctx, member); err != nil {
 		return err
 	}
 	if err := c.inheritLosses(ctx, member); err != nil {
 		return err
 	}
+	if err := c.core.Sync(ctx); err != nil || !saved || c.Search().Withheld {
+		return err
+	}
+	c.listUnseen(func(string) bool { return true })
 	return c.core.Sync(ctx)
 }

@@ -22,7 +22,7 @@ func (c *Cluster) removeFormerNames() {
 	for pending := c.formerSelves; ; {
 		pending = slices.DeleteFunc(pending, c.removeFormer)
 		// Until a member has answered, the members know this agent only by a former name.
-		if len(pending) == 0 && (!c.restarted || c.progress().met()) {
+		if len(pending) == 0 && (!c.restarted || !c.Search().Met.IsZero()) {
 			break
 		}
 		select {
@@ -39,7 +39,7 @@ func (c *Cluster) removeFormerNames() {
 
 // removeFormer reports whether nothing is left to do for a former name.
 func (c *Cluster) removeFormer(former savedMember) bool {
-	if !c.progress().synced {
+	if !c.Search().Synced {
 		return false
 	}
 	if c.gossip.Ping(former.name, former.addr) {

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/contact"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // withFolders gives each agent a folder, and returns them by node name.
@@ -82,7 +83,7 @@ func TestAllRenamed(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		b.wantOnlyLive(3)
-		time.Sleep(2 * rejoinLimit)
+		time.Sleep(2 * ready.RejoinLimit)
 		b.wantOnlyLive(3)
 		for name, a := range b.Agents {
 			a.replan(func(p *contact.Plan) {

@@ -34,7 +34,6 @@ func (c *Cluster) contactSeed(text string) {
 		})
 	}
 	contacts.Wait()
-	c.reviewRefusals() // a list may have lost the seed that refused
 }
 
 // joinSeed joins the agent at an address, unless all its members are members of this one.
@@ -43,7 +42,7 @@ func (c *Cluster) joinSeed(addr netip.AddrPort) (joined bool, err error) {
 	if !apart || err != nil {
 		return false, err
 	}
-	if c.progress().met() {
+	if !c.Search().Met.IsZero() {
 		_, err = c.gossip.Join(c.life, []string{addr.String()}, false)
 	} else { // the first exchange of a run is announced, and decides which events are old
 		_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true)
@@ -98,29 +97,13 @@ func (c *Cluster) noteSeed(addr netip.AddrPort, err error) {
 	if c.life.Err() != nil {
 		return
 	}
-	refused := errors.Is(err, gossip.ErrRefused)
-	if was := c.seeds.note(addr, err); refused && was.refusal == nil {
+	was := c.seeds.note(addr, err)
+	if was.refuses() == errors.Is(err, gossip.ErrRefused) {
+		return
+	}
+	if c.view.Reassess(); !was.refuses() {
 		c.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
 	}
-	c.reviewRefusals()
-}
-
-// reviewRefusals tells the joinProgress whether a seed refuses this agent.
-func (c *Cluster) reviewRefusals() {
-	c.seeds.reviewing.Lock()
-	defer c.seeds.reviewing.Unlock()
-	if c.seeds.refusal() != nil {
-		c.advance(seedRefuses)
-	} else {
-		c.advance(noSeedRefuses)
-	}
-}
-
-// Refused reports whether a seed has another name or key, and this agent remembers no member. Its
-// peers may then be new agents with the same mistake.
-func (c *Cluster) Refused() bool {
-	p := c.progress()
-	return p.refused && p.waitUntil.IsZero()
 }
 
 // ExamineSeeds contacts the seeds that are no members, and notes the results for the doctor.

@@ -91,10 +91,8 @@ func (c *Cluster) openSnapshot(path string) error {
 		Private: c.cfg.SnapshotPath == "",
 	})
 	if wait := c.last.wait(now, c.survived()); wait > 0 || c.survived() {
-		c.mu.Lock()
-		c.joining = c.joining.expecting(now.Add(wait))
-		c.mu.Unlock()
-		c.advanceAfter(wait)
+		c.search.WaitUntil, c.search.Synced = now.Add(wait), false
+		c.reassessAfter(wait)
 	}
 	return nil
 }

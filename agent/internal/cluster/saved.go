@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/event"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 	"github.com/gossip/gossip/agent/internal/view/trust"
 )
 
@@ -62,13 +63,13 @@ func newSavedMembers(last snapshot.Previous, self string, now time.Time) savedMe
 	return list
 }
 
-// wait returns how long DNS waits for the members: rejoinLimit from when the last of them was seen
+// wait returns how long DNS waits for the members: ready.RejoinLimit from when the last of them was seen
 // alive. Members that left do not count. Nor do failed ones for a survivor.
 func (l savedMembers) wait(now time.Time, survivor bool) time.Duration {
 	wait := time.Duration(0)
 	for _, m := range l {
 		if m.status == view.StatusAlive || m.status == view.StatusFailed && !survivor {
-			wait = max(wait, m.lost.Add(rejoinLimit).Sub(now))
+			wait = max(wait, m.lost.Add(ready.RejoinLimit).Sub(now))
 		}
 	}
 	return wait
@@ -83,6 +84,16 @@ func (l savedMembers) has(status view.Status) bool {
 func (c *Cluster) survived() bool {
 	last := c.saved()
 	return last.has(view.StatusFailed) && (!c.isolatedSince.IsZero() || !last.has(view.StatusAlive))
+}
+
+// lastLost returns the member that has failed last. For one of two hosts it returns the zero value,
+// because that one is never isolated; see package trust.
+func (l savedMembers) lastLost() savedMember {
+	l = slices.DeleteFunc(slices.Clone(l), func(m savedMember) bool { return m.status == view.StatusLeft })
+	if len(l) < 2 {
+		return savedMember{}
+	}
+	return slices.MaxFunc(l, func(a, b savedMember) int { return a.lost.Compare(b.lost) })
 }
 
 // contacts returns the members to contact after a restart: in random order those that were alive, then
@@ -156,7 +167,7 @@ func (c *Cluster) planSaved() (turn chan struct{}) {
 		}
 	})
 	if c.saved().has(view.StatusAlive) {
-		c.after(rejoinLimit, c.failUnseen)
+		c.after(ready.RejoinLimit, c.failUnseen)
 	}
 	if c.gossip.ExpectJoins(len(contacts)) {
 		return make(chan struct{}, 1)
@@ -194,15 +205,14 @@ func (c *Cluster) recordFailed(members savedMembers) {
 	c.snapshot.Record(failed)
 }
 
-// listUnseen lists lost members of the last run as failed, so that the view has their instances.
-func (c *Cluster) listUnseen(lost []string) {
+// listUnseen lists some members of the last run as failed if they are not back, so that the view has their instances.
+func (c *Cluster) listUnseen(match func(name string) bool) {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	snap := c.view.Roster()
 	c.listFailed(slices.DeleteFunc(slices.Clone(c.saved()), func(m savedMember) bool {
-		_, isLost := slices.BinarySearch(lost, m.name)
 		_, listed := snap.Member(m.name)
-		return !isLost || listed || m.status != view.StatusAlive || time.Since(m.lost) >= rejoinLimit
+		return listed || m.status != view.StatusAlive || time.Since(m.lost) >= ready.RejoinLimit || !match(m.name)
 	}))
 }
 

@@ -43,16 +43,15 @@ type seeds struct {
 	unlisted map[string]error
 	addrs    map[string][]netip.AddrPort // of the last lookup of each seed
 	results  map[netip.AddrPort]seedResult
-
-	reviewing sync.Mutex // orders reviewRefusals; before mu
 }
 
 // seedResult is what an agent knows of one address of a seed.
 type seedResult struct {
 	answered bool  // since the start
-	failed   bool  // the last contact
-	refusal  error // of the last contact
+	err      error // of the last contact
 }
+
+func (r seedResult) refuses() bool { return errors.Is(r.err, gossip.ErrRefused) }
 
 // maxResults limits the addresses that are remembered, because those of a list can change forever.
 const maxResults = 4096
@@ -89,13 +88,9 @@ func (s *seeds) note(addr netip.AddrPort, err error) (was seedResult) {
 	defer s.mu.Unlock()
 	was = s.results[addr]
 	if len(s.results) >= maxResults {
-		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return r.refusal == nil })
+		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return !r.refuses() })
 	}
-	r := seedResult{answered: was.answered || err == nil, failed: err != nil}
-	if errors.Is(err, gossip.ErrRefused) {
-		r.refusal = err
-	}
-	s.results[addr] = r
+	s.results[addr] = seedResult{was.answered || err == nil, err}
 	return was
 }
 
@@ -313,11 +308,17 @@ func (s *seeds) missingAddrs(addrs []netip.AddrPort) []netip.AddrPort {
 
 // refusal returns why a seed has refused this agent at the last contact, or nil.
 func (s *seeds) refusal() error {
-	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(s.view.Roster()) })
+	s.mu.Lock()
+	some := slices.ContainsFunc(slices.Collect(maps.Values(s.results)), seedResult.refuses)
+	s.mu.Unlock()
+	if !some { // as for most assessments of the view
+		return nil
+	}
+	live := liveAddrs(s.view.Roster())
 	for _, text := range s.all {
 		for _, addr := range s.lastAddrs(text) {
-			if err := s.result(addr).refusal; err != nil && !live()[addr] { // a member is not contacted again
-				return err
+			if r := s.result(addr); r.refuses() && !live[addr] { // a member is not contacted again
+				return r.err
 			}
 		}
 	}
@@ -329,7 +330,7 @@ func (s *seeds) gone() bool {
 	live := liveAddrs(s.view.Roster())
 	return len(s.all) > 0 && !slices.ContainsFunc(s.all, func(text string) bool {
 		return slices.ContainsFunc(s.lastAddrs(text), func(addr netip.AddrPort) bool {
-			return live[addr] || s.isOwn(addr) || !s.result(addr).failed
+			return live[addr] || s.isOwn(addr) || s.result(addr).err == nil
 		})
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/seed"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // zone is the DNS of a bubble. A name lists the numbers of its hosts, such as "7.8.0", as addresses
@@ -70,8 +71,8 @@ func TestSilentSeedsDoNotDelayTheJoin(t *testing.T) {
 				start := time.Now()
 				m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.StartJoin = seeds })
 				b.Sees(3, everyone, time.Second)
-				if took := time.Since(start); took > 2*time.Second || !m.progress().synced {
-					t.Errorf("after %v: %+v", took, m.progress())
+				if took := time.Since(start); took > 2*time.Second || !m.Search().Synced {
+					t.Errorf("after %v: %+v", took, m.Search())
 				}
 			})
 		})
@@ -83,7 +84,7 @@ func TestSlowTargetDoesNotDelayRetryJoin(t *testing.T) {
 		m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = []string{"srv=slow.9.0"} })
 		time.Sleep(2 * time.Second)
 		if snap := m.view.Load(); len(snap.Members) != 3 || !snap.Confidence.Synced {
-			t.Errorf("%d members, %+v", len(snap.Members), m.progress())
+			t.Errorf("%d members, %+v", len(snap.Members), m.Search())
 		}
 	})
 }
@@ -108,7 +109,7 @@ func TestReadyAloneOnlyWithAllLists(t *testing.T) {
 				m := b.Start("new", nthAddr(9), func(cfg *config.Config) {
 					cfg.StartJoin, cfg.RetryJoin = strings.Fields(tc.start), strings.Fields(tc.retry)
 				})
-				time.Sleep(2 * rejoinLimit)
+				time.Sleep(2 * ready.RejoinLimit)
 				if got := m.view.Load().Confidence.Synced; got != tc.ready {
 					t.Errorf("ready = %v, want %v", got, tc.ready)
 				}
@@ -144,8 +145,8 @@ func TestSeedMembers(t *testing.T) {
 				b.silence()
 				m := b.Start("new", nthAddr(9), func(cfg *config.Config) { cfg.RetryJoin = strings.Fields(seeds) })
 				time.Sleep(5 * time.Second)
-				if names, pending, none := m.SeedMembers(); fmt.Sprint(names, none) != want || pending {
-					t.Errorf("got %v, pending %t, none %t; want %s", names, pending, none, want)
+				if got := m.Contacts(); fmt.Sprint(got.Seeds, got.None) != want || got.Pending {
+					t.Errorf("got %+v, want %s", got, want)
 				}
 			})
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/event"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
@@ -151,13 +152,14 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	if withheld {
 		c.core.Post(state.Withhold{Members: c.saved().addrs(), Stores: saved.IDs})
 		c.log.Info("the seeds have changed; contacting them before the members of the last run")
-		c.advance(savedWithheld)
+		c.advance(func(s *ready.Search) { s.Withheld = true })
 	} else {
 		c.recall()
 	}
 	if !withheld && c.survived() {
-		c.advance(survivorResumed)
-		c.advanceAfter(survivorWait)
+		last := c.saved().lastLost()
+		c.advance(func(s *ready.Search) { s.Resumed, s.LastLost, s.LostAt = time.Now(), last.name, last.lost })
+		c.reassessAfter(ready.SurvivorWait)
 	}
 	c.life.OnStop("gossip", func(context.Context) error {
 		c.core.Stop()

@@ -31,8 +31,7 @@ const (
 
 // trustTracker is the tracker of package trust with a lock and a clock.
 type trustTracker struct {
-	synced   func() bool
-	addWaits func([]*view.Member, *view.Confidence)
+	synced func() bool
 	// poll and judge wake pollMembers and judgeLosses after a new loss.
 	poll, judge chan struct{}
 
@@ -44,11 +43,11 @@ type trustTracker struct {
 
 var _ view.Assessor = (*trustTracker)(nil)
 
-func newTrustTracker(cfg config.Config, synced func() bool, addWaits func([]*view.Member, *view.Confidence)) *trustTracker {
+func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
-		synced: synced, addWaits: addWaits, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
+		synced: synced, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
 		tracker: trust.New(trust.Config{Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit}, cfg.NodeName),
 	}
 }
@@ -68,9 +67,7 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 			j.tracker.Contact(at, "")
 		}
 	}
-	assessment := j.tracker.Assess(now, j.synced()) // the ticks of watchTrust end the holds
-	j.addWaits(members, &assessment.Confidence)
-	return assessment
+	return j.tracker.Assess(now, j.synced()) // the ticks of watchTrust end the holds
 }
 
 // with calls f with the lock held.

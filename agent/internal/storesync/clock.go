@@ -1,14 +1,9 @@
 package storesync
 
 import (
-	"errors"
-
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
 )
-
-var errClock = errors.New("the clock of this host is more than a year behind that of other members, " +
-	"so the agent rejects their entries and services; set the clock")
 
 // clock has the evidence that the clock of this host is behind. It is immutable.
 type clock struct {
@@ -24,7 +19,7 @@ func (s *Sync) clock() clock {
 
 // judgeClock decides after a comparison whose clock is wrong. Only its writer has an entry from the
 // future, unless the clock of this host is behind.
-func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compared) {
+func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compared, unproven bool) {
 	if len(c.Future) == 0 {
 		if !c.Partial || r.clock.ahead[member] { // a partial store may be that of another host whose clock is behind
 			r.clock = clock{}
@@ -41,6 +36,6 @@ func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compa
 		}
 	}
 	// Of two hosts, either can be wrong. One that has worked with its clock so far stays ready.
-	decided := peers > 1 || peers == 1 && (r.unproven || c.OwnFuture)
+	decided := peers > 1 || peers == 1 && (unproven || c.OwnFuture)
 	r.clock = clock{ahead, r.clock.behind || decided && len(ahead) >= min(peers, stallMembers)}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/storesync/origin"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // Mean times between two comparisons.
@@ -65,14 +66,14 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	if changed {
 		c.equal, c.futile = 0, 0
 	}
-	_, untried, urgent := c.sync.wanted()
+	_, first, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
 	switch {
 	case c.sync.clock().behind: // each comparison transfers the rejected entries again
 		return stormInterval
 	case (urgent || c.waiting) && c.leavesToOthers():
 		return massStartInterval
-	case untried && !c.waiting:
+	case first && !c.waiting:
 		return firstDelay
 	case c.waiting:
 		return startingInterval
@@ -117,7 +118,7 @@ func (c *comparisons) Round() {
 		}
 		member = picked[0].Name
 	}
-	for untried := true; untried && c.sync.life.Err() == nil; member, untried, _ = c.sync.wanted() {
+	for first := true; first && c.sync.life.Err() == nil; member, first, _ = c.sync.wanted() {
 		if c.silent {
 			member = cmp.Or(c.sync.firstToAnswer(), member)
 		}
@@ -172,10 +173,8 @@ func (s *Sync) compare(member string) (c entries.Compared, err error) {
 		c, err = s.compareOther(member)
 	}
 	if err == nil && s.completes(member, c.Compared) { // that member may have known no others when this agent met it
-		err = s.cfg.Cluster.FetchMembers(s.life, member)
-		if err == nil && s.admission.Phase() == kv.Settled { // in a conflict, they may be of another cluster
-			err = s.cfg.Cluster.ListMissing(s.life)
-		}
+		// In a conflict, the saved members may be of another cluster.
+		err = s.cfg.Cluster.FetchMembers(s.life, member, s.admission.Phase() == kv.Settled)
 	}
 	if err == nil && c.Partial {
 		err = s.checkSource(member)
@@ -193,7 +192,7 @@ const smallestLimit = 1 << 20
 // only new, and the stores of all live members are complete together.
 func (s *Sync) checkSource(member string) error {
 	s.mu.Lock()
-	complete := s.readiness.complete
+	complete := s.readiness.complete()
 	s.mu.Unlock()
 	if complete || !s.startedBlank || s.cfg.Store.Stats().Size < smallestLimit {
 		return nil
@@ -231,16 +230,16 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	stats := s.cfg.Store.Stats()
 	s.mu.Lock()
 	r := &s.readiness
-	complete, lack, was := r.complete, r.lack(), r.stalled
-	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, err)
+	complete, lack, was := r.complete(), r.lack(), r.stall != ""
+	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, s.identity.unproven.Load(), err)
 	s.publishProgress()
-	stalled, unchanged := r.stalled, complete && errors.Is(lack, r.lack())
+	stalled, unchanged := r.stall != "", complete && errors.Is(lack, r.lack())
 	s.mu.Unlock()
 	switch {
 	case stalled && !was && errors.Is(err, entries.ErrSlow):
-		s.log.Warn(slowEvidence, "member", member)
+		s.log.Warn(ready.Slow, "member", member)
 	case stalled && !was:
-		s.log.Error(stalledEvidence+"; run 'gossip doctor'", "member", member, "err", err)
+		s.log.Error(ready.Stalled+"; run 'gossip doctor'", "member", member, "err", err)
 	case was && !stalled:
 		s.log.Info("entries and services are compared with other members again")
 	case unchanged:
@@ -249,14 +248,14 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	s.cfg.View.Reassess()
 }
 
-// wanted returns a member whose entries the store waits for, or "". urgent means that the store
-// is incomplete or cannot be compared.
-func (s *Sync) wanted() (member string, untried, urgent bool) {
-	refused := s.cfg.Cluster.Refused()
+// wanted returns a member whose entries the store waits for, or "". first means that it was not asked
+// yet, and urgent that the store is incomplete or cannot be compared.
+func (s *Sync) wanted() (member string, first, urgent bool) {
+	needsComplete := s.cfg.Cluster.Search().Outsider() || s.unfounded()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	member, untried = s.readiness.next(s.cfg.View.Roster())
-	return member, untried, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || (refused || s.readiness.unfounded()) && !s.readiness.complete
+	member, first = s.readiness.next(s.cfg.View.Roster())
+	return member, first, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || needsComplete && !s.readiness.complete()
 }
 
 // searchWidth is the number of members that firstToAnswer asks.
@@ -266,7 +265,7 @@ const searchWidth = 32
 // In the small part of a partition most are silent, and a comparison with each would take seconds.
 func (s *Sync) firstToAnswer() (member string) {
 	s.mu.Lock()
-	asked := s.readiness.missing(s.cfg.View.Roster(), searchWidth, false)
+	asked := s.readiness.missing(s.cfg.View.Roster(), searchWidth, untried)
 	s.mu.Unlock()
 	survey := peer.Survey{Timeout: 3 * entries.AskWait, Enough: func(i int) bool {
 		member = asked[i].Name
@@ -291,21 +290,12 @@ func (s *Sync) pickPeer() []*view.Member {
 	return snap.RandomPeers(1, (*view.Member).RunsGossip)
 }
 
-// awaitsOthers reports whether the store is incomplete, and members besides one were not asked yet.
-func (s *Sync) awaitsOthers(besides string) bool {
+// completes reports whether a successful comparison can make the store complete: the other store is
+// complete, or all other members were asked.
+func (s *Sync) completes(member string, c kv.Compared) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &s.readiness
-	return !r.complete && slices.ContainsFunc(s.cfg.View.Load().Members, func(m *view.Member) bool {
-		_, tried := r.fetched[m.Name]
-		return r.isPeer(m) && m.Name != besides && !tried
-	})
-}
-
-// completes reports whether a successful comparison can make the store complete.
-func (s *Sync) completes(member string, c kv.Compared) bool {
-	s.mu.Lock()
-	complete, unfounded := s.readiness.complete, s.readiness.unfounded()
-	s.mu.Unlock()
-	return !complete && (!c.Partial || !unfounded && !s.awaitsOthers(member))
+	unasked := func(m *view.Member) bool { return r.isPeer(m) && m.Name != member && r.sources[m.Name] == untried }
+	return !r.complete() && (!c.Partial || !s.unfounded() && !slices.ContainsFunc(s.cfg.View.Roster().Members, unasked))
 }

@@ -9,15 +9,13 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // An invited agent never founds a cluster by itself. Until its store has been complete once, it is not
 // ready, and accepts no writes.
 
-const unfoundedEvidence = "it was invited, and has reached no member with the entries of the cluster; " +
-	"if the cluster runs, correct the network or the seeds; if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
-
-var errUnfounded = errors.New("the agent accepts no writes yet: " + unfoundedEvidence)
+var errUnfounded = errors.New("the agent accepts no writes yet: " + ready.Unfounded)
 
 // foundWait limits the wait for readiness after a founding, which needs one comparison with each member.
 const foundWait = 20 * time.Second
@@ -27,7 +25,7 @@ func (d *Identity) noteComplete() {
 	if d.cfg.Invited != "" {
 		d.admission.KeepRecord()
 	}
-	if d.incomplete.CompareAndSwap(true, false) {
+	if d.unproven.CompareAndSwap(true, false) {
 		d.admission.RefuseWrites(nil)
 		d.admission.SaveSoon()
 	}
@@ -36,9 +34,6 @@ func (d *Identity) noteComplete() {
 // Declare makes the store complete, because the operator has declared that no member has more. It
 // returns when that is saved.
 func (s *Sync) Declare() error {
-	s.mu.Lock()
-	s.readiness.unproven = false
-	s.mu.Unlock()
 	s.identity.noteComplete()
 	s.identity.atHome()
 	s.cfg.View.Reassess()
@@ -50,7 +45,7 @@ func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api
 	ctx, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
 	if !req.Force && !req.Restoring { // the seeds of an agent that has just started need a moment
-		ctx, cancel := context.WithTimeout(ctx, seedWait)
+		ctx, cancel := context.WithTimeout(ctx, ready.SeedWait)
 		s.cfg.View.Await(ctx, func(*view.Snapshot) bool { return !s.awaitsSeeds() })
 		cancel()
 	}
@@ -81,7 +76,7 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	if !s.unfounded() || s.completePeer() {
 		return false, nil
 	}
-	if err := s.cfg.Cluster.Elsewhere(); err != nil && !req.Force {
+	if err := s.cfg.Cluster.Contacts().Elsewhere; err != nil && !req.Force {
 		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
 	}
 	if req.Restoring {
@@ -103,18 +98,14 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	return true, nil
 }
 
-// unfounded reports whether the agent waits for a complete store.
-func (s *Sync) unfounded() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.readiness.unfounded()
-}
+// unfounded reports whether only a complete store, or the operator, can make this one complete.
+func (s *Sync) unfounded() bool { return s.cfg.Invited != "" && s.identity.unproven.Load() }
 
 // completePeer reports whether a member is ready, so that this agent only has to fetch its entries.
-func (s *Sync) completePeer() (ready bool) {
+func (s *Sync) completePeer() (found bool) {
 	s.identity.inquireAll(s.identity.peers(), func(e encounter) bool {
-		ready = ready || e.theirs.Ready || e.theirs.Lacking
-		return ready
+		found = found || e.theirs.Ready || e.theirs.Lacking
+		return found
 	})
-	return ready
+	return found
 }

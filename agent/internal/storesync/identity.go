@@ -38,8 +38,9 @@ type Identity struct {
 	// emptied means that the agent has started with a blank store, although it remembers members. What is
 	// written before they return belongs to their store.
 	emptied bool
-	// incomplete is origin.Record.Incomplete.
-	incomplete atomic.Bool
+	// unproven means that the store has never been complete, also in earlier runs of the agent. It is saved
+	// as origin.Record.Incomplete, and only noteComplete ends it.
+	unproven atomic.Bool
 	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
 	changing turn
 	kinships kinships
@@ -64,7 +65,7 @@ func (d *Identity) open(saved []byte) entries.Start {
 	d.settings = d.present()
 	recorded := json.Unmarshal(saved, &d.record) == nil
 	foreign := recorded && d.cfg.Invited != "" && d.record.Renamed(d.settings) && !d.admission.HasID(d.cfg.Invited)
-	d.incomplete.Store(d.record.Incomplete || foreign || !recorded && d.kv.Blank())
+	d.unproven.Store(d.record.Incomplete || foreign || !recorded && d.kv.Blank())
 	if !recorded || d.kv.Blank() {
 		d.record = origin.Record{Shared: !d.kv.Blank()}.Home(d.settings)
 	}
@@ -72,7 +73,7 @@ func (d *Identity) open(saved []byte) entries.Start {
 	switch {
 	case d.kv.Blank():
 		d.kv.SetID(d.blankID())
-		d.record, d.emptied = d.record.Settle(d.settings), d.cfg.Cluster.Remembers()
+		d.record, d.emptied = d.record.Settle(d.settings), !d.cfg.Cluster.Search().WaitUntil.IsZero()
 		return start
 	case len(d.kv.IDs()) == 0:
 		d.kv.SetID(d.newID(origin.InheritedBirth))
@@ -103,7 +104,7 @@ func (d *Identity) currentRecord() origin.Record {
 	record := d.record
 	d.mu.Unlock()
 	lack := d.replicator.Lack()
-	record.Incomplete = d.incomplete.Load()
+	record.Incomplete = d.unproven.Load()
 	record.Shared, record.Full, record.PartialSource = d.admission.Shared(), errors.Is(lack, entries.ErrNoSpace), errors.Is(lack, errPartialSource)
 	return record
 }
@@ -115,7 +116,7 @@ func (d *Identity) claim() origin.Claim {
 	for _, id := range d.kv.IDs() {
 		births = append(births, id.Birth)
 	}
-	c.Origins, c.Seeks = d.present().Origins(births), d.emptied || d.cfg.Cluster.Seeks()
+	c.Origins, c.Seeks = d.present().Origins(births), d.emptied || d.cfg.Cluster.Contacts().Seeks
 	c.Lacking = d.replicator.Lack() != nil
 	c.Ready = d.store.Synced() == nil && !c.Lacking
 	c.Phase, c.Shared, c.Renamed = d.admission.Phase(), record.Shared, record.Renamed(d.settings)

@@ -150,13 +150,12 @@ func (d *Identity) poll(members []string, adopt bool) poll {
 // askSeeds ends the start of the store, or its conflict, if the seeds allow that. It returns a seed
 // whose entries to fetch, or "". The caller holds changing.
 func (d *Identity) askSeeds() (source string) {
-	seeds, pending, _ := d.cfg.Cluster.SeedMembers()
-	phase := d.admission.Phase()
+	contacts, phase := d.cfg.Cluster.Contacts(), d.admission.Phase()
 	if phase == kv.Starting && len(d.peers()) == 0 {
 		return "" // Review settles an agent that stays alone
 	}
-	p := d.poll(seeds, d.adopts())
-	seedsDown := !pending && !p.silent // a live seed is silent until it accepts a new address of this agent
+	p := d.poll(contacts.Seeds, d.adopts())
+	seedsDown := !contacts.Pending && !p.silent // a live seed is silent until it accepts a new address of this agent
 	if (phase == kv.InConflict || d.doubtful && seedsDown) && !p.settled && d.conflictsWithMembers(phase) {
 		return ""
 	}
@@ -166,7 +165,7 @@ func (d *Identity) askSeeds() (source string) {
 			return ""
 		}
 		source = p.member
-	case p.silent && (d.doubtful || phase == kv.InConflict), pending && d.doubtful, p.starting && d.kv.Blank():
+	case p.silent && (d.doubtful || phase == kv.InConflict), contacts.Pending && d.doubtful, p.starting && d.kv.Blank():
 		return ""
 	case p.verdict == origin.Adopt, p.verdict == origin.Conflict:
 		d.enterConflict(p)
@@ -209,11 +208,11 @@ func (d *Identity) confirmHome() {
 	if !d.currentRecord().Renamed(d.settings) || d.admission.Phase() != kv.Settled {
 		return
 	}
-	seeds, _, none := d.cfg.Cluster.SeedMembers()
-	if none {
-		seeds = d.peers()
+	contacts := d.cfg.Cluster.Contacts()
+	if contacts.None {
+		contacts.Seeds = d.peers()
 	}
-	if d.poll(seeds, false).verdict == origin.Same {
+	if d.poll(contacts.Seeds, false).verdict == origin.Same {
 		d.atHome()
 	}
 }
@@ -227,7 +226,7 @@ func (d *Identity) meet(member string) (encounter, origin.Verdict, error) {
 	}
 	verdict := origin.Decide(d.claim(), e.theirs, e.facts)
 	if verdict == origin.Take && !e.theirs.Blank { // a store gives way to that of its seeds first
-		seeds, _, _ := d.cfg.Cluster.SeedMembers()
+		seeds := d.cfg.Cluster.Contacts().Seeds
 		if p := d.poll(seeds, false); p.verdict == origin.Take {
 			d.unite(p.encounter)
 			verdict = origin.Decide(d.claim(), e.theirs, e.facts)

@@ -9,7 +9,7 @@ func (d *Identity) MoveIn() error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	d.cfg.Cluster.Moved()
-	if d.kv.Blank() || !d.incomplete.Load() || d.admission.HasID(d.cfg.Invited) {
+	if d.kv.Blank() || !d.unproven.Load() || d.admission.HasID(d.cfg.Invited) {
 		return nil
 	}
 	d.admission.Suspend(api.Store{})

@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 func TestReadiness(t *testing.T) {
@@ -61,10 +62,11 @@ func TestReadiness(t *testing.T) {
 				members[name].Status = view.StatusFailed
 			default:
 				err := map[string]error{"silent": peer.ErrNoAnswer, "storeless": peer.ErrUnknownKind}[what]
-				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, err)
+				r.compared(now, slices.Collect(maps.Values(members)), name, kv.Compared{Partial: what == "partial"}, false, false, err)
 			}
 			c = view.Confidence{Confidence: api.Confidence{Synced: true}}
-			r.review(now, slices.Collect(maps.Values(members)), strings.Contains(step, "join"), false, &c)
+			list := slices.Collect(maps.Values(members))
+			r.enter(ready.Waits(now, list, ready.Search{Joins: strings.Count(step, "join")}, r.observe(now, list, nil), &c))
 		}
 		if c.Synced == (want == "loading") || c.Isolated != (want == "stalled") {
 			t.Errorf("%s: got %+v, want %s", steps, c.Confidence, want)

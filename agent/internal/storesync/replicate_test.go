@@ -14,12 +14,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
 // fleet connects agents in memory.
@@ -103,29 +105,20 @@ func (a *agent) pick() *agent {
 	return a.agents[(a.index+1+a.random.IntN(len(a.agents)-1))%len(a.agents)]
 }
 
-func (a *agent) ListMissing(context.Context) error { return nil }
-
-func (a *agent) FetchMembers(context.Context, string) error { return nil }
+func (a *agent) FetchMembers(context.Context, string, bool) error { return nil }
 
 func (a *agent) Settings() (name string, keys [][]byte, seeds []string, self string) {
 	return "", nil, nil, a.name()
 }
 
-func (a *agent) SeedMembers() (names []string, pending, none bool) { return nil, false, true }
-
-func (a *agent) Seeks() bool { return true }
+func (a *agent) Contacts() cluster.Contacts { return cluster.Contacts{None: true, Seeks: true} }
 
 func (a *agent) InMassStart() bool { return a.massStart }
 
-func (a *agent) Refused() bool { return false }
+func (a *agent) Search() ready.Search { return ready.Search{} }
 
-func (a *agent) Joining() bool { return false }
-
-func (a *agent) Remembers() bool { return false }
-
-func (a *agent) Moved()         {}
-func (*agent) Found()           {}
-func (*agent) Elsewhere() error { return nil }
+func (a *agent) Moved() {}
+func (*agent) Found()   {}
 
 func (a *agent) EntryRoom() int { return 1300 }
 

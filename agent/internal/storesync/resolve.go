@@ -60,8 +60,7 @@ func (d *Identity) choose(req api.ClusterRequest) (encounter, error) {
 		}
 		others = append(others, e)
 	} else {
-		seeds, _, _ := d.cfg.Cluster.SeedMembers()
-		if others = d.others(seeds); !slices.ContainsFunc(others, encounter.counts) {
+		if others = d.others(d.cfg.Cluster.Contacts().Seeds); !slices.ContainsFunc(others, encounter.counts) {
 			others = d.others(d.peers())
 		}
 	}

@@ -13,43 +13,29 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/cluster/antientropy"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
 )
 
-// Cluster is the membership; see package cluster. Its methods do not block, except the last four.
+// Cluster is the membership; see package cluster. Its methods do not block, except the last three.
 type Cluster interface {
 	// Settings returns the cluster name, the gossip keys, the sorted seeds, and the agent's own address.
 	Settings() (name string, keys [][]byte, seeds []string, self string)
-	// SeedMembers returns the other live gossip agents that are seeds. pending means that the first
-	// attempt to join the seeds may bring more. none means that the agent has no seed but itself.
-	SeedMembers() (names []string, pending, none bool)
-	// Seeks reports whether the agent has other seeds than itself, or looks for members in another way.
-	Seeks() bool
-	// Remembers reports whether the agent had members in its last run that have not left.
-	Remembers() bool
-	// Refused reports whether the agent remembers no member, and a seed has another name or key.
-	Refused() bool
-	// Joining reports whether members that appear are found by this agent, so that it needs their entries.
-	Joining() bool
-	// InMassStart reports whether many members are joining while this agent lacks processor time.
+	Contacts() cluster.Contacts
+	Search() ready.Search
 	InMassStart() bool
-	// Elsewhere returns evidence that the cluster runs without this agent, or nil.
-	Elsewhere() error
 	// Found ends the wait for seeds and saved members.
 	Found()
 	// Moved is called before the store is set aside, because the host is in another cluster.
 	Moved()
-	// Call is peer.Peer.Call.
 	Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error)
-	// FetchMembers returns when the view has the live members that a member knows.
-	FetchMembers(ctx context.Context, member string) error
-	// ListMissing returns when the view has the members of the last run, as failed if they are not back.
-	ListMissing(ctx context.Context) error
+	FetchMembers(ctx context.Context, member string, saved bool) error
 }
 
 // Config sets up a Sync.
@@ -106,8 +92,7 @@ func Start(ctx context.Context, cfg Config) *Sync {
 	start, stats := s.identity.open(cfg.Saved), cfg.Store.Stats()
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
 	s.readiness.partialSource, s.startedBlank = s.identity.record.PartialSource, s.identity.kv.Blank()
-	s.readiness.invited, s.readiness.unproven = cfg.Invited != "", s.identity.incomplete.Load()
-	if s.readiness.unfounded() {
+	if s.unfounded() {
 		s.admission.RefuseWrites(errUnfounded)
 	}
 	s.replicator.SetProgress(false, s.readiness.lack())
@@ -124,17 +109,15 @@ func (s *Sync) Stop(ctx context.Context) error { return s.life.Stop(ctx) }
 // Identity returns the identity of the store.
 func (s *Sync) Identity() *Identity { return s.identity }
 
-// review adds what the store waits for to the confidence in a list of members.
+// review adds all that the agent waits for to the confidence in a list of members.
 func (s *Sync) review(members []*view.Member, c *view.Confidence) {
-	joining, refused, conflict := s.cfg.Cluster.Joining(), s.cfg.Cluster.Refused(), s.admission.Conflict()
+	search, conflict, now := s.cfg.Cluster.Search(), s.admission.Conflict(), time.Now()
 	s.mu.Lock()
-	s.readiness.conflict, s.readiness.behind = conflict != nil, s.replicator.Behind()
-	s.readiness.review(time.Now(), members, joining, refused, c)
+	store := s.readiness.observe(now, members, conflict)
+	store.Unfounded, store.Behind = s.unfounded(), s.replicator.Behind()
+	s.readiness.enter(ready.Waits(now, members, search, store, c))
 	s.publishProgress()
 	s.mu.Unlock()
-	if conflict != nil {
-		c.Await(view.WaitDecision, conflict.Error())
-	}
 	if c.Synced && s.admission.Phase() == kv.Starting { // there is no member to ask
 		s.identity.settle()
 	}
@@ -142,8 +125,8 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 
 // publishProgress passes the readiness to the store and its record. The caller holds mu.
 func (s *Sync) publishProgress() {
-	s.replicator.SetProgress(s.readiness.complete, s.readiness.lack())
-	if !s.readiness.unproven {
+	s.replicator.SetProgress(s.readiness.complete(), s.readiness.lack())
+	if s.readiness.stage != ready.Loading || !s.identity.unproven.Load() {
 		s.identity.noteComplete()
 	}
 }

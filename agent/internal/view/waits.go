@@ -48,9 +48,6 @@ var waitTable = [waitCount]struct {
 	WaitSpace:        {"space", unready},
 }
 
-// RefusedText is the reason for WaitAcceptance.
-const RefusedText = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
-
 // Await adds a wait with its reason, and sets the fields that follow from it. The first reason that
 // affects readers becomes the evidence.
 func (c *Confidence) Await(w Wait, reason string) {

@@ -1,0 +1,172 @@
+// Package ready decides whether an agent is ready, and names what it waits for. It is pure, and only
+// reads. Package cluster keeps the Search, and package storesync the evidence about the Store.
+//
+// An agent needs the members of its cluster (Search.Complete), then their entries (Waits). It stays
+// ready while it reaches most members, which package trust measures, and can compare its entries.
+package ready
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+const (
+	// RejoinLimit is how long an agent that had members waits for one of them. After a power cut they
+	// refuse connections at once while they boot, and that is no reason to answer without them.
+	RejoinLimit = 5 * time.Minute
+	// RejoinGrace is how long the other members of the last run have once one has answered.
+	RejoinGrace = 500 * time.Millisecond
+	// SurvivorWait is how long the members that a survivor had lost have for their answer.
+	SurvivorWait = time.Second
+	// SeedWait is how long silent seeds may still bring members, or a complete store.
+	SeedWait = 2 * time.Second
+)
+
+// Reasons that also appear in errors and in the log.
+const (
+	Refused   = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
+	Unfounded = "it was invited, and has reached no member with the entries of the cluster; " +
+		"if the cluster runs, correct the network or the seeds; if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
+	Stalled = "it cannot compare entries and services with members that are alive"
+	Slow    = loading + ", which arrive slowly"
+	loading = "it is still fetching entries and services"
+)
+
+// ErrClock is a Store.Lack.
+var ErrClock = errors.New("the clock of this host is more than a year behind that of other members, " +
+	"so the agent rejects their entries and services; set the clock")
+
+// Search is how far an agent is in finding its members.
+type Search struct {
+	// Synced means that the search was Complete once, or that the operator has ended it. It never reverts.
+	Synced    bool
+	Joins     int       // in progress
+	Met       time.Time // the first exchange of state with a member, whichever agent began it
+	Seeded    bool      // a seed has answered, even if it was this agent, or there is none
+	Refused   bool      // a seed has another name or key, so a cluster runs there
+	Contacted bool      // the members of the last run have been tried
+	Withheld  bool      // they are not tried yet, because new seeds may mean that the host has moved
+	WaitUntil time.Time // the end of the wait for them; zero if all had left
+	// Resumed is the start of a survivor: its last run was isolated, or had outlived all other members.
+	Resumed time.Time
+	// LastLost is the member that it had lost last, at LostAt. That one may have returned while the survivor
+	// was down, so the survivor denies nothing for RejoinLimit.
+	LastLost string
+	LostAt   time.Time
+}
+
+// Complete reports whether the agent can answer from its list of members. Time alone changes that at
+// WaitUntil, RejoinGrace after Met, and SurvivorWait after Resumed.
+func (s Search) Complete(now time.Time) bool {
+	found := !s.Met.IsZero() && !s.Withheld && (s.Contacted || now.Sub(s.Met) >= RejoinGrace)
+	resumes := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
+	alone := (s.Contacted && s.Seeded || resumes) && !s.Refused && !now.Before(s.WaitUntil)
+	return s.Synced || found || alone
+}
+
+// Outsider reports whether a seed refuses an agent that remembers no member. Its peers may then be new
+// agents with the same mistake.
+func (s Search) Outsider() bool { return s.Refused && s.WaitUntil.IsZero() }
+
+// Stage is how far a store is in getting the entries of its cluster.
+type Stage uint8
+
+// The stages. One comparison with any store is not enough, because two new agents have equal, empty stores.
+const (
+	Loading Stage = iota
+	// Founder means that the agent was the only gossip agent. It stays ready when others join it, but is
+	// Loading again when it joins others.
+	Founder
+	// Complete follows a comparison with a complete store, or with those of all live members. It never reverts.
+	Complete
+)
+
+// Store is what an agent knows of its entries.
+type Store struct {
+	Stage     Stage
+	Unfounded bool   // it is invited, and has never been complete. Only a complete store or the operator ends that
+	Behind    bool   // its first transfer from a complete store is slow, or was interrupted
+	Stall     string // Stalled or Slow, if its comparisons keep failing
+	Lack      error  // why entries are missing: ErrClock, or there is no space for them
+	Conflict  error  // how it differs from the store of its seeds
+
+	// Until it is Complete:
+	Peers, Missing int       // live gossip agents, and members whose entries it has not fetched
+	MetStores      bool      // it has seen a member whose release may have entries
+	Fetched        time.Time // when it first had the entries of all other members
+}
+
+// Waits adds all that an agent waits for to the confidence of package trust in a list of members. It
+// returns the stage of the store from now on.
+func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Confidence) Stage {
+	switch {
+	case c.Synced:
+	case s.Refused:
+		c.Await(view.WaitAcceptance, Refused)
+	case s.Withheld:
+		c.Await(view.WaitSeeds, "its seeds have changed, and it has not compared its store with theirs")
+	case !s.Met.IsZero():
+		c.Await(view.WaitSavedMembers, "it is still contacting the members of its last run")
+	case now.Before(s.WaitUntil), s.Seeded && !s.WaitUntil.IsZero():
+		c.Await(view.WaitSavedMembers, "no member of its last run has answered")
+	default:
+		c.Await(view.WaitSeeds, "no seed has answered")
+	}
+	failed := func(m *view.Member) bool { return m.Name == s.LastLost && m.Status == view.StatusFailed }
+	switch {
+	case c.Remaining:
+	case c.Isolated:
+		c.Await(view.WaitMajority, cmp.Or(c.Evidence, "most members do not answer"))
+	case now.Sub(s.LostAt) < RejoinLimit && s.Met.IsZero() && slices.ContainsFunc(members, failed):
+		c.Await(view.WaitMajority, "no member has answered since its start; if they are gone for good, remove them with 'gossip force-leave NAME'")
+	}
+	if st.Stall != "" {
+		c.Await(view.WaitComparison, st.Stall)
+	}
+	behind := errors.Is(st.Lack, ErrClock)
+	if behind {
+		c.Await(view.WaitClock, st.Lack.Error())
+	} else if st.Lack != nil {
+		c.Await(view.WaitSpace, st.Lack.Error())
+	}
+	if st.Stage != Complete && !behind {
+		st.Stage = st.load(now, s, c)
+	}
+	if st.Conflict != nil {
+		c.Await(view.WaitDecision, st.Conflict.Error())
+	}
+	return st.Stage
+}
+
+// load is Waits for a store that is not complete.
+func (st Store) load(now time.Time, s Search, c *view.Confidence) Stage {
+	// An agent that finds others needs their entries. If others find it, they fetch its entries.
+	joining := s.Joins > 0 || !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
+	seedsMayAnswer := joining && !st.Fetched.IsZero() && now.Sub(st.Fetched) < SeedWait
+	switch {
+	case st.Unfounded && st.Conflict == nil:
+		if st.Missing > 0 && c.Synced {
+			c.Await(view.WaitEntries, loading)
+		}
+		c.Await(view.WaitFounding, Unfounded)
+	case !c.Synced:
+	case s.Outsider() && st.Conflict == nil && st.Stage == Loading && st.MetStores:
+		c.Await(view.WaitAcceptance, Refused)
+	case st.Missing == 0 && st.Peers == 0 && seedsMayAnswer && st.Stage == Loading:
+		c.Await(view.WaitSeeds, "its first members run Serf, and the seeds may bring others")
+	case st.Missing == 0 && st.Peers == 0:
+		return Founder
+	case st.Missing == 0 && !seedsMayAnswer:
+		return Complete
+	case st.Missing > 0 && joining || st.Stage == Loading:
+		c.Await(view.WaitEntries, loading)
+		return Loading
+	case st.Missing > 0 && st.Peers > 0 && st.Behind:
+		c.Await(view.WaitEntries, loading)
+	}
+	return st.Stage
+}
