@@ -41,7 +41,7 @@ func (b *Backend) stats() api.Stats {
 			"handlers_dropped": strconv.FormatUint(handled.Dropped+handled.Lost, 10),
 		},
 	}
-	stats["view"] = b.cfg.Cluster.ViewStats()
+	stats["view"] = b.cfg.View.Stats()
 	waits := b.cfg.View.Load().Confidence.Waits()
 	if stats["view"][api.StatReady] = strconv.FormatBool(len(waits) == 0); len(waits) > 0 {
 		stats[api.StatsWaits] = map[string]string{}

@@ -27,14 +27,3 @@ func (c *Cluster) recordIntent(m wire.Message) {
 		c.history.Intent(time.Now(), m.Node, history.LeaveIntent, m.LTime, text)
 	}
 }
-
-func (c *Cluster) noteForceLeave(node string, prune bool) {
-	if _, known := c.view.Load().Member(node); !known {
-		return
-	}
-	text := "over RPC"
-	if prune {
-		text += ", to be forgotten at once"
-	}
-	c.history.Add(time.Now(), node, history.ForceLeave, text)
-}

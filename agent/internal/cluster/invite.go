@@ -31,33 +31,33 @@ func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, e
 		}
 	}
 	if len(seeds) == 0 {
-		seeds = c.presentSeeds()
+		seeds = c.seeds.present()
 	}
 	return invitation.Invitation{Cluster: c.cfg.Cluster, Key: c.keyring.Primary(), Store: store, Seeds: seeds}, nil
 }
 
-// presentSeeds returns the configured names that lead to live members, and addresses of live members:
+// present returns the configured names that lead to live members, and addresses of live members:
 // first those of seeds, then that of this agent. Commands are left out, because other hosts may lack them.
-func (c *Cluster) presentSeeds() (seeds []string) {
-	snap := c.view.Roster()
+func (s *seeds) present() (list []string) {
+	snap := s.view.Roster()
 	live, configured := liveAddrs(snap), map[string]bool{}
-	for _, text := range c.seeds.all {
+	for _, text := range s.all {
 		parsed, _ := config.ParseSeed(text, 0)
-		for _, addr := range c.seeds.lastAddrs(text) {
+		for _, addr := range s.lastAddrs(text) {
 			configured[addr.String()] = true
 			portable := parsed.SRV != "" || parsed.Host != "" && !isLiteral(text) && !addr.Addr().IsLoopback()
-			if portable && live[addr] && !slices.Contains(seeds, text) && len(seeds) < invitedSeeds {
-				seeds = append(seeds, text)
+			if portable && live[addr] && !slices.Contains(list, text) && len(list) < invitedSeeds {
+				list = append(list, text)
 			}
 		}
 	}
 	rank := func(m *view.Member) int {
-		return slices.Index([]bool{configured[m.AddrPort().String()], m.Name == c.cfg.NodeName, true}, true)
+		return slices.Index([]bool{configured[m.AddrPort().String()], m.Name == snap.Local, true}, true)
 	}
 	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool { return m.Status != view.StatusAlive || !m.RunsGossip() })
 	slices.SortStableFunc(members, func(a, b *view.Member) int { return rank(a) - rank(b) })
 	for _, m := range members[:min(len(members), invitedSeeds)] {
-		seeds = append(seeds, m.AddrPort().String())
+		list = append(list, m.AddrPort().String())
 	}
-	return seeds
+	return list
 }

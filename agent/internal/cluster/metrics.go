@@ -50,11 +50,11 @@ func MetricName(name string) string {
 	}, name)
 }
 
-// recordMetric records a metric under its Serf name (Serf reference 2.15).
-func (c *Cluster) recordMetric(m state.Metric) {
+// record counts a metric under its Serf name (Serf reference 2.15).
+func (n *metricNames) record(m state.Metric) {
 	key := strings.Split(m.Name, ".")
 	if m.Detail != "" {
-		name, ok := c.metricNames.pass(m.Detail, time.Now())
+		name, ok := n.pass(m.Detail, time.Now())
 		if !ok {
 			key, name = []string{"gossip", "telemetry"}, "dropped"
 		}

@@ -3,9 +3,11 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/core"
+	"github.com/gossip/gossip/agent/internal/cluster/history"
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 	"github.com/gossip/gossip/agent/internal/cluster/tags"
 	"github.com/gossip/gossip/agent/internal/event"
@@ -38,7 +40,13 @@ func (c *Cluster) UserEvent(ctx context.Context, name string, payload []byte, co
 // the message is being sent, at most the broadcast timeout.
 func (c *Cluster) ForceLeave(ctx context.Context, node string, prune bool) error {
 	c.log.Info("force leaving", "member", node, "prune", prune)
-	c.noteForceLeave(node, prune)
+	if _, known := c.view.Roster().Member(node); known {
+		text := "over RPC"
+		if prune {
+			text += ", to be forgotten at once"
+		}
+		c.history.Add(time.Now(), node, history.ForceLeave, text)
+	}
 	err := c.core.Do(ctx, state.ForceLeave{Name: node, Prune: prune}, c.cfg.BroadcastTimeout)
 	if errors.Is(err, core.ErrBroadcast) {
 		return errors.New("timed out broadcasting node removal")

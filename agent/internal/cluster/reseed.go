@@ -15,7 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// contactSeed looks a seed up, and joins those of its addresses that are no members.
+// contactSeed looks a seed up, and joins those of its addresses whose agents have members that this one lacks.
 func (c *Cluster) contactSeed(text string) {
 	addrs, err := c.seeds.resolve(c.life, text)
 	if err != nil {
@@ -24,30 +24,25 @@ func (c *Cluster) contactSeed(text string) {
 	var contacts sync.WaitGroup // together, because a silent address takes seconds
 	for _, addr := range c.seeds.missingAddrs(addrs) {
 		contacts.Go(func() {
-			joined, err := c.joinSeed(addr)
-			if joined {
+			apart, err := c.examineSeed(addr, seedDial)
+			switch {
+			case err != nil:
+			case !apart:
+				return
+			case c.Search().Met.IsZero(): // the first exchange of a run is announced, and decides which events are old
+				_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true)
+			default:
+				_, err = c.gossip.Join(c.life, []string{addr.String()}, false)
+			}
+			if err == nil {
 				c.seeds.reached(text)
 			}
-			if c.life.Err() == nil && (joined || err != nil) {
+			if c.life.Err() == nil {
 				logSearch(c.log.With("addr", addr), err)
 			}
 		})
 	}
 	contacts.Wait()
-}
-
-// joinSeed joins the agent at an address, unless all its members are members of this one.
-func (c *Cluster) joinSeed(addr netip.AddrPort) (joined bool, err error) {
-	apart, err := c.examineSeed(addr, seedDial)
-	if !apart || err != nil {
-		return false, err
-	}
-	if !c.Search().Met.IsZero() {
-		_, err = c.gossip.Join(c.life, []string{addr.String()}, false)
-	} else { // the first exchange of a run is announced, and decides which events are old
-		_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true)
-	}
-	return err == nil, err
 }
 
 var errOtherStore = errors.New("it was a member, and now shares other entries with other hosts")
@@ -64,7 +59,7 @@ func (c *Cluster) examineSeed(addr netip.AddrPort, dial time.Duration) (apart bo
 		m, ok := snap.Member(n.Name)
 		return !ok || !isLive(m) || m.Addr.Unmap() != n.Addr.Unmap() || m.Port != n.Port
 	})
-	c.noteSeed(addr, err)
+	c.seeds.note(addr, err)
 	return apart, err
 }
 
@@ -90,20 +85,6 @@ func (c *Cluster) hasOtherStore(peer state.Contact) bool {
 	return c.seeds.result(peer.Addr).answered ||
 		slices.ContainsFunc(c.view.Roster().Members, func(m *view.Member) bool { return m.AddrPort() == peer.Addr }) ||
 		slices.ContainsFunc(c.saved(), func(m savedMember) bool { return m.addr == peer.Addr })
-}
-
-// noteSeed records the result of a contact with an address of a seed.
-func (c *Cluster) noteSeed(addr netip.AddrPort, err error) {
-	if c.life.Err() != nil {
-		return
-	}
-	was := c.seeds.note(addr, err)
-	if was.refuses() == errors.Is(err, gossip.ErrRefused) {
-		return
-	}
-	if c.view.Reassess(); !was.refuses() {
-		c.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
-	}
 }
 
 // ExamineSeeds contacts the seeds that are no members, and notes the results for the doctor.
@@ -141,15 +122,4 @@ func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
 	}
 	slices.SortFunc(l.Seeds, func(a, b doctor.Seed) int { return a.Addr.Compare(b.Addr) })
 	l.SeedsGone, l.RefusedPeer, l.Invited = c.seeds.gone(), c.gossip.RefusedPeer(), config.Invited(c.cfg)
-}
-
-// joinTried is gossip.Config.Tried.
-func (c *Cluster) joinTried(given, addr string, err error) {
-	if err == nil {
-		c.seeds.reached(given)
-	}
-	s, _ := config.ParseSeed(addr, c.seeds.port())
-	if to, ok := s.Literal(); ok && slices.Contains(c.seeds.all, given) {
-		c.noteSeed(to, err)
-	}
 }

@@ -90,7 +90,8 @@ func (c *Cluster) openSnapshot(path string) error {
 		Joined: last.Joined, Left: last.Left || last.IgnoredLeave, EventBeforeLeave: last.EventClockBeforeLeave,
 		Private: c.cfg.SnapshotPath == "",
 	})
-	if wait := c.last.wait(now, c.survived()); wait > 0 || c.survived() {
+	survived := c.last.survived(c.isolatedSince)
+	if wait := c.last.wait(now, survived); wait > 0 || survived {
 		c.search.WaitUntil, c.search.Synced = now.Add(wait), false
 		c.reassessAfter(wait)
 	}

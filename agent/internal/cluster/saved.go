@@ -81,9 +81,8 @@ func (l savedMembers) has(status view.Status) bool {
 
 // survived reports whether the last run was isolated, or had outlived all other members. Such an agent
 // answers for its own services and for other sites as before, even if its seeds are gone.
-func (c *Cluster) survived() bool {
-	last := c.saved()
-	return last.has(view.StatusFailed) && (!c.isolatedSince.IsZero() || !last.has(view.StatusAlive))
+func (l savedMembers) survived(isolated time.Time) bool {
+	return l.has(view.StatusFailed) && (!isolated.IsZero() || !l.has(view.StatusAlive))
 }
 
 // lastLost returns the member that has failed last. For one of two hosts it returns the zero value,

@@ -82,16 +82,36 @@ func (s *seeds) result(addr netip.AddrPort) seedResult {
 	return s.results[addr]
 }
 
-// note records a contact with an address, and returns the result until then.
-func (s *seeds) note(addr netip.AddrPort, err error) (was seedResult) {
+// note records the result of a contact with an address of a seed.
+func (s *seeds) note(addr netip.AddrPort, err error) {
+	if s.life.Err() != nil {
+		return
+	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	was = s.results[addr]
+	was := s.results[addr]
 	if len(s.results) >= maxResults {
 		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return !r.refuses() })
 	}
-	s.results[addr] = seedResult{was.answered || err == nil, err}
-	return was
+	is := seedResult{was.answered || err == nil, err}
+	s.results[addr] = is
+	s.mu.Unlock()
+	if is.refuses() && !was.refuses() {
+		s.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
+	}
+	if is.refuses() != was.refuses() {
+		s.view.Reassess()
+	}
+}
+
+// joinTried is gossip.Config.Tried.
+func (s *seeds) joinTried(given, addr string, err error) {
+	if err == nil {
+		s.reached(given)
+	}
+	parsed, _ := config.ParseSeed(addr, s.port())
+	if to, ok := parsed.Literal(); ok && slices.Contains(s.all, given) {
+		s.note(to, err)
+	}
 }
 
 func (s *seeds) answered() int {

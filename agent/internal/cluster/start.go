@@ -64,7 +64,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		Site:          c.cfg.Datacenter,
 		Quit:          c.loseName,
 		Probe:         c.probe,
-		Metric:        c.recordMetric,
+		Metric:        c.metricNames.record,
 		Log:           c.logs.Logger("serf"),
 	})
 	if err := c.restore(); err != nil {
@@ -131,7 +131,7 @@ func (c *Cluster) newGossip() error {
 		Entry:         func(raw []byte) { c.entryMessage(raw) },
 		DirectEntry:   func(raw []byte) bool { return c.directEntry != nil && c.directEntry(raw) },
 		Recognize:     recognize,
-		Tried:         c.joinTried,
+		Tried:         c.seeds.joinTried,
 		Resolve:       c.seeds.resolveForJoin,
 		Inbox:         c.core,
 		Log:           c.logs.Logger("gossip"),
@@ -156,7 +156,7 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	} else {
 		c.recall()
 	}
-	if !withheld && c.survived() {
+	if !withheld && c.saved().survived(c.isolatedSince) {
 		last := c.saved().lastLost()
 		c.advance(func(s *ready.Search) { s.Resumed, s.LastLost, s.LostAt = time.Now(), last.name, last.lost })
 		c.reassessAfter(ready.SurvivorWait)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -224,24 +223,6 @@ func gauge(b bool) float32 {
 		return 1
 	}
 	return 0
-}
-
-// ViewStats returns the confidence for `gossip info`.
-func (c *Cluster) ViewStats() map[string]string {
-	confidence := c.view.Confidence()
-	suppressed := len(c.view.Load().Marks.Suppressed())
-	contact := "never"
-	if !confidence.LastContact.IsZero() {
-		contact = time.Since(confidence.LastContact).Round(time.Millisecond).String() + " ago"
-	}
-	return map[string]string{
-		"synced":        strconv.FormatBool(confidence.Synced),
-		"isolated":      strconv.FormatBool(confidence.Isolated),
-		"evidence":      confidence.Evidence,
-		"last_contact":  contact,
-		"visible_share": strconv.FormatFloat(confidence.VisibleShare, 'f', 2, 64),
-		"suppressed":    strconv.Itoa(suppressed),
-	}
 }
 
 // Undamp forgets the failures of a member.

@@ -2,8 +2,10 @@ package view
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gossip/gossip/agent/service"
 )
@@ -184,4 +186,22 @@ func (st *Store) install(snap *Snapshot) {
 	st.deferred = 0
 	close(old.superseded)
 	close(oldRoster.superseded)
+}
+
+// Stats returns the confidence for `gossip info`.
+func (st *Store) Stats() map[string]string {
+	confidence := st.Confidence()
+	suppressed := len(st.Load().Marks.Suppressed())
+	contact := "never"
+	if !confidence.LastContact.IsZero() {
+		contact = time.Since(confidence.LastContact).Round(time.Millisecond).String() + " ago"
+	}
+	return map[string]string{
+		"synced":        strconv.FormatBool(confidence.Synced),
+		"isolated":      strconv.FormatBool(confidence.Isolated),
+		"evidence":      confidence.Evidence,
+		"last_contact":  contact,
+		"visible_share": strconv.FormatFloat(confidence.VisibleShare, 'f', 2, 64),
+		"suppressed":    strconv.Itoa(suppressed),
+	}
 }
