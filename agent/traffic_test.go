@@ -1,11 +1,18 @@
 package agent
 
 import (
+	"context"
+	"net"
 	"net/netip"
+	"os"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/simulation/inmemory"
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -55,6 +62,35 @@ func TestHold(t *testing.T) {
 			})
 		})
 	}
+}
+
+// All web hosts vanish, so the last agent holds them. Then a foreign host gets the address of one.
+func TestForeignHostDoesNotTakeAllTraffic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reused atomic.Bool
+		dial := func(_ context.Context, _, addr string) (net.Conn, error) {
+			if !reused.Load() || netip.MustParseAddrPort(addr).Addr() != nthAddr(1).Addr() {
+				return nil, os.ErrDeadlineExceeded
+			}
+			conn, _ := net.Pipe()
+			return conn, nil
+		}
+		network := simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond})
+		b := &bubble{inmemory.New(t, network, func(addr netip.AddrPort, cfg Config) *Agent {
+			if addr != nthAddr(0) {
+				offersWeb(&cfg)
+			}
+			return startSimulated(t, network, addr, cfg, host.Host{DialService: dial})
+		})}
+		defer b.End()
+		b.Form(3, nil)
+		network.Drop(func(_, _ netip.AddrPort) bool { return true })
+		time.Sleep(25 * time.Second)
+		b.expectActive("alone", 0, 2)
+		reused.Store(true)
+		time.Sleep(25 * time.Second)
+		b.expectActive("after the address was reused", 0, 2)
+	})
 }
 
 func TestUndamp(t *testing.T) {
