@@ -33,7 +33,8 @@ type Identity struct {
 	// settings are those of the start. A store stays in its cluster, however the keys are rotated while
 	// its agent runs.
 	settings origin.Settings
-	// doubtful means that the agent has started with a store that its seeds may not have.
+	// doubtful means that the agent has entries, and has started with another name, key or seeds. The host
+	// may have moved, so it waits for silent seeds before it gives its entries to any member.
 	doubtful bool
 	// emptied means that the agent has started with a blank store, although it remembers members. What is
 	// written before they return belongs to their store.

@@ -117,7 +117,8 @@ func (d *Identity) peers() (names []string) {
 	return names
 }
 
-// counts reports whether the store of a member can decide about that of this agent.
+// counts reports whether the store of a member can cause a merge or a conflict. One that is blank, or has
+// not asked its own seeds yet, says nothing about the cluster.
 func (e encounter) counts() bool { return e.theirs.Phase == kv.Settled && !e.theirs.Blank }
 
 // poll is the result of asking several members.

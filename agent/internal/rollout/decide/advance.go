@@ -130,7 +130,8 @@ func (s *step) unproven(updated []string) string {
 	return "the candidate has passed on no member: " + phrase.Some(updated) + " stayed critical"
 }
 
-// endWatch takes the step that follows a watch.
+// endWatch continues after the updated members have passed their watch: with a member that can prove the
+// candidate if none has, or else with the approval, the next wave or the promotion.
 func (s *step) endWatch(c census) {
 	p := &s.Decision.Progress
 	s.Confirm, s.Watch = c.updated, s.timers.watching.UnixNano()

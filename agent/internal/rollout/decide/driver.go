@@ -155,7 +155,8 @@ func (s *step) member(name string) Member {
 	return Member{Name: name}
 }
 
-// reported is whether a member needs no further admission in this attempt.
+// reported is whether a member has been updated, or has begun its update since the last resume. A member
+// that had failed before that resume is admitted again.
 func (s *step) reported(r Report) bool {
 	return r.Phase == api.PhaseUpdated || r.Phase != api.PhaseWaiting && r.Attempt >= s.Decision.Progress.Attempt
 }

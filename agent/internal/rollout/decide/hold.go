@@ -65,7 +65,8 @@ func (r Rollout) Guarded() (services []string) {
 	return slices.DeleteFunc(r.Plan.staggered(), func(name string) bool { return !r.guards(name) })
 }
 
-// Queued returns the services for which a member waits while updates have their other servers.
+// Queued returns the services that this member cannot drain while their other instances are being updated.
+// Otherwise two updates at once could take a service's last instance.
 func (r Rollout) Queued(report Report) []string {
 	return slices.DeleteFunc(r.Plan.staggered(), func(name string) bool {
 		if report.Phase == api.PhaseReturnDraining {
@@ -75,7 +76,8 @@ func (r Rollout) Queued(report Report) []string {
 	})
 }
 
-// staggered returns the selected services, except those whose members may all be out at once.
+// staggered returns the selected services that must keep an instance during the rollout. With -no-drain,
+// or a -max-unavailable that includes all their members, the operator has accepted an outage.
 func (p *Plan) staggered() (services []string) {
 	planned := 0
 	for _, m := range p.Members {
@@ -89,7 +91,8 @@ func (p *Plan) staggered() (services []string) {
 	return services
 }
 
-// guarded returns those of some services that have lost their other servers since the start.
+// guarded returns the services of alone whose other servers have failed or left since the start. Draining
+// their last one would be an outage. Servers that this rollout has drained will return, so they count.
 func (s *step) guarded(alone []string, c census) []string {
 	return slices.DeleteFunc(alone, func(name string) bool { return !s.guards(name) || c.drained[name] > 0 })
 }

@@ -189,7 +189,8 @@ func (m *member) stepForward() {
 // retires reports whether checks fail because an operator has taken the member out since its change.
 func (m *member) retires() bool { return m.Touched && m.host.Withheld && !m.Withheld }
 
-// giveUp ends an update. The member keeps its drain and its place until it is back.
+// giveUp returns a member to the stable value in the middle of its update. It stays drained, and counts
+// against -max-unavailable, until it has that value.
 func (m *member) giveUp() {
 	switch {
 	case !m.Touched:
@@ -210,7 +211,8 @@ func (m *member) beginReturn() {
 	m.enterFor(api.PhaseReturning, rest+m.plan.Timeout())
 }
 
-// hold is the step of a member that has the candidate and is not changing.
+// hold is the step of a member whose update has ended, well or not, while the rollout goes on. Its checks
+// can still fail it. A failed member is drained only while it is broken, and another one serves.
 func (m *member) hold() {
 	switch h := m.host; {
 	case !h.Done:
@@ -280,7 +282,7 @@ func (m *member) cutOff() bool {
 // and take turns by name.
 func (r Rollout) TakesTurns() bool { return r.Current().State == api.RolloutRolledBack }
 
-// turn reports whether the member may drain to return.
+// turn reports whether the member may now drain for its rollback, without exceeding -max-unavailable.
 func (m *member) turn() bool {
 	if !m.rollout.TakesTurns() {
 		return slices.Contains(m.progress.Return, m.host.Name)

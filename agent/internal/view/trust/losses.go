@@ -34,7 +34,7 @@ type losses struct {
 
 func (l *losses) sudden() bool { return l.missed >= suddenPolls }
 
-// count sets whether an open loss is unexplained.
+// count sets whether an open loss counts as a sign of a partition. It does not if its host refuses connections.
 func (l *losses) count(p *peer, unexplained bool) {
 	switch {
 	case unexplained && !p.counted:
@@ -108,7 +108,9 @@ func (t *Tracker) expireLosses(now time.Time) {
 	}
 }
 
-// holdStart returns from when a loss at a time is held. A restart does not make old results newer.
+// holdStart returns when the hold of a member begins that was lost at a time. Failures precede the
+// isolation that they prove, so it begins with that. For a loss from before a restart it does not, or each
+// restart would trust the old results of checks anew.
 func (t *Tracker) holdStart(lost time.Time) time.Time {
 	if !lost.After(t.restored) {
 		return lost
