@@ -278,7 +278,7 @@ func (c *cluster) stores() {
 		c.await(web1, "gossip kv get color", "blue")
 	}
 	c.await(web2, "gossip kv get foreign", "1")
-	c.run(web2, "gossip cluster found") // changes nothing in a cluster that exists
+	c.run(web2, "gossip cluster found; gossip cluster found -force") // changes nothing in a cluster that exists
 	c.await(web2, "gossip kv get color", "blue")
 	c.healthy()
 }
