@@ -145,7 +145,7 @@ type Gossip struct {
 	payload      atomic.Int64
 	payloadPause time.Duration
 	// sources are the addresses of received packets.
-	sources *sources
+	sources sources
 	// lastPacket is LastPacket; nil if the transport does not report it.
 	lastPacket func() time.Time
 	// ignoreOld is above zero during a join that leaves out old events.
@@ -248,7 +248,6 @@ func (g *Gossip) Listen() (err error) {
 			return err
 		}
 		ml.Transport = t
-		g.sources = &t.sources
 		if cfg.BindPort == 0 {
 			ml.BindPort = t.port()
 			if ml.AdvertisePort == 0 {
@@ -259,11 +258,7 @@ func (g *Gossip) Listen() (err error) {
 	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
 		g.lastPacket = t.LastPacket
 	}
-	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter)
-	if cfg.Transport != nil {
-		g.sources = &sources{}
-		g.filter.sources = g.sources
-	}
+	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter, &g.sources)
 	ml.Transport = g.filter
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more

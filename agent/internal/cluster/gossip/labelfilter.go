@@ -33,7 +33,7 @@ type labelFilter struct {
 	watchers        watchers
 	transfers       transfers
 	packetFilter    *packetFilter
-	sources         *sources // nil if the transport notes them
+	sources         *sources
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -62,10 +62,10 @@ const (
 const mismatch = "cluster mismatch: "
 
 // newLabelFilter returns a filter. It also compresses exchanges of state if the settings ask for that.
-func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter) *labelFilter {
+func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter, sources *sources) *labelFilter {
 	b := &labelFilter{
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter,
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources,
 	}
 	b.alive, b.end = context.WithCancel(context.Background())
 	return b
@@ -102,7 +102,7 @@ func (b *labelFilter) checkPackets() {
 	for {
 		select {
 		case p := <-b.Transport.PacketCh():
-			if from, ok := p.From.(*net.UDPAddr); ok && b.sources != nil {
+			if from, ok := p.From.(*net.UDPAddr); ok {
 				b.sources.saw(from.AddrPort(), time.Now())
 			}
 			buf, cluster, err := memberlist.RemoveLabelHeaderFromPacket(p.Buf)

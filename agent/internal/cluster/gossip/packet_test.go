@@ -194,6 +194,9 @@ func TestFastPath(t *testing.T) {
 			t.Fatal("the packet was left to memberlist")
 		}
 		expect(t, got, msg)
+		if _, ok := g.PacketSources(time.Time{})[s.addr()]; !ok {
+			t.Error("the sender is not among the sources")
+		}
 	})
 }
 

@@ -48,8 +48,6 @@ type transport struct {
 	// direct, if not nil, gets each packet first, always in the same goroutine. The slice is valid during
 	// the call only. If it returns false, the packet goes to memberlist.
 	direct func(from netip.AddrPort, packet []byte) bool
-	// sources are the addresses of received packets.
-	sources sources
 }
 
 var _ memberlist.Transport = (*transport)(nil)
@@ -174,7 +172,6 @@ func (t *transport) receive() {
 		}
 		t.heard.Store(int64(now.Sub(t.born)))
 		count.add(n, now)
-		t.sources.saw(from, now)
 		if t.direct != nil && t.direct(from, buf[:n]) {
 			continue
 		}
