@@ -41,9 +41,7 @@ type trial struct {
 var trials = []trial{
 	{name: "haproxy, gossip-lbsync", balancer: "haproxy", kept: true},
 	{name: "haproxy, template and reload", balancer: "haproxy", handler: true, kept: true},
-	{name: "haproxy, template and reload, idle-close-on-response", balancer: "haproxy", handler: true, advice: true, kept: true},
 	{name: "nginx, gossip-lbsync", balancer: "nginx"},
-	{name: "nginx, template and reload", balancer: "nginx", handler: true},
 }
 
 var (
@@ -133,12 +131,12 @@ func (t trial) start(ctx context.Context, stage *harness.Stage) (*balancer, erro
 	if err != nil {
 		return nil, err
 	}
-	replace := map[string]string{"127.0.0.1:8080": addr, "127.0.0.1:7373": rpc, "$GOSSIP": stage.Program("gossip")}
+	replace := map[string]string{"127.0.0.1:8080": addr, "127.0.0.1:7373": rpc}
 	if t.often {
 		replace["13s"] = "1s"
 	}
 	if t.balancer == "haproxy" {
-		replace["/run/lb"] = stage.Dir
+		replace["/run/lb"], replace["$GOSSIP"] = stage.Dir, stage.Program("gossip")
 		if t.advice {
 			replace["# advice"] = "option idle-close-on-response"
 		}

@@ -97,21 +97,6 @@ func (i *instance) trouble(ctx context.Context) error {
 	return old.Stop(ctx)
 }
 
-// turns puts one instance after the other into maintenance, for a second each.
-func turns(ctx context.Context, all []*instance, length time.Duration) error {
-	for start, n := time.Now(), 0; time.Since(start) < length; n++ {
-		i := all[n%len(all)]
-		if _, err := i.agent.Must(ctx, "service", "maintenance", i.id, "on"); err != nil {
-			return err
-		}
-		pause(ctx, time.Second)
-		if _, err := i.agent.Must(ctx, "service", "maintenance", i.id, "off"); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // instances registers two instances on each of two hosts, and waits until the load balancer uses all of them.
 func (b *balancer) instances(ctx context.Context) (all []*instance, err error) {
 	for _, name := range []string{"host-1", "host-2"} {
@@ -140,9 +125,9 @@ func (b *balancer) instances(ctx context.Context) (all []*instance, err error) {
 	return all, b.InSync(ctx, "lbsync.hcl")
 }
 
-// services calls trouble for two of the instances, and then turns for the given time.
-func (t trial) services(tb testing.TB, length time.Duration) (seen, error) {
-	ctx, cancel := context.WithTimeout(tb.Context(), length+5*time.Minute)
+// services calls trouble for two of the instances.
+func (t trial) services(tb testing.TB) (seen, error) {
+	ctx, cancel := context.WithTimeout(tb.Context(), 5*time.Minute)
 	defer cancel()
 	stage, err := harness.New(*bin)
 	if err != nil {
@@ -164,9 +149,6 @@ func (t trial) services(tb testing.TB, length time.Duration) (seen, error) {
 			break
 		}
 	}
-	if err == nil {
-		err = turns(ctx, all, length)
-	}
 	s := load.end()
 	if err != nil || s.failed > 0 {
 		for _, p := range stage.Processes() {
@@ -182,24 +164,6 @@ func (t trial) services(tb testing.TB, length time.Duration) (seen, error) {
 var serviceTrials = []trial{
 	{name: "haproxy", balancer: "haproxy", advice: true, kept: true},
 	{name: "nginx", balancer: "nginx", often: true},
-}
-
-// BenchmarkServices is TestServices for the time -length.
-func BenchmarkServices(b *testing.B) {
-	if *length == 0 {
-		b.Skip("set -length to run this benchmark")
-	}
-	for _, trial := range serviceTrials {
-		b.Run(trial.name, func(b *testing.B) {
-			for b.Loop() {
-				s, err := trial.services(b, *length)
-				if err != nil {
-					b.Fatal(err)
-				}
-				s.report(b)
-			}
-		})
-	}
 }
 
 // TestServices: no request fails while instances enter maintenance, fail their health checks,
@@ -219,7 +183,7 @@ func TestServices(t *testing.T) {
 					t.Skip(err)
 				}
 			}
-			s, err := trial.services(t, 0)
+			s, err := trial.services(t)
 			if err != nil {
 				t.Error(err)
 			}

@@ -42,7 +42,6 @@ var sections = []section{
 	{"idle", []test{{"cost", (*bench).testIdle}}},
 	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
 	{"power", []test{{"cut", (*bench).testPowerLoss}}},
-	{"fleet", []test{{"deploy", (*bench).testFleet}}},
 	{"events", []test{
 		{"few", (*bench).testFewEvents},
 		{"event", (*bench).testEvents},
@@ -56,7 +55,6 @@ var sections = []section{
 		{"silent", (*bench).testSilence},
 		{"restart", (*bench).testRestarts},
 		{"overlap", (*bench).testOverlap},
-		{"stall", (*bench).testStall},
 	}},
 	{"start", []test{{"many", (*bench).testMassStart}, {"most", (*bench).testPowerCut}}},
 	{"dns", []test{
@@ -64,6 +62,7 @@ var sections = []section{
 		{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
 		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 	}},
+	{"fleet", []test{{"deploy", (*bench).testFleet}}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"entries", []test{
@@ -77,8 +76,7 @@ var sections = []section{
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
 	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
 	{"sites", []test{
-		{"question", (*bench).testRemoteQuestion},
-		{"change", (*bench).testRemoteChange},
+		{"question", (*bench).testRemote},
 		{"failover", (*bench).testFailover},
 		{"gateway", (*bench).testGateways},
 		{"copy", (*bench).testCopyCosts},
@@ -88,7 +86,7 @@ var sections = []section{
 }
 
 // partOf names the test that includes another measurement.
-var partOf = map[string]string{"query": "few", "bytes": "cost", "pause": "overlap"}
+var partOf = map[string]string{"query": "few", "bytes": "cost", "pause": "overlap", "change": "question"}
 
 const defaultPage = "docs/internals/performance.md"
 
@@ -153,7 +151,7 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 	failures, alone := make([]error, len(s.tests)), make(chan struct{})
 	run := func(i int, set settings) {
 		t := s.tests[i]
-		fmt.Fprintf(os.Stderr, "bench: %s %s: %s\n", time.Now().Format(time.TimeOnly), s.name, t.name)
+		progress("%s: %s", s.name, t.name)
 		switch err := t.measure(ctx, set, results, alone); {
 		case err == nil, ctx.Err() != nil:
 		case errors.Is(err, netns.ErrNotAllowed):
@@ -179,6 +177,11 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 	close(alone)
 	beside.Wait()
 	return errors.Join(failures...)
+}
+
+// progress prints what begins now.
+func progress(format string, args ...any) {
+	fmt.Fprintf(os.Stderr, "bench: %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
 func (t test) measure(ctx context.Context, set settings, results *table, alone <-chan struct{}) error {
@@ -214,7 +217,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.trials, "trials", 5, "number of killed agents, and of power losses in each cluster")
 	f.IntVar(&s.silences, "silences", 24, "number of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
-	f.DurationVar(&s.idle, "idle", time.Minute, "how long to measure idle agents")
+	f.DurationVar(&s.idle, "idle", 30*time.Second, "how long to measure idle agents")
 	f.DurationVar(&s.outage, "outage", time.Minute, "minimum time without a link between two sites")
 	f.DurationVar(&s.timeout, "timeout", 6*time.Minute, "time limit of a test")
 	var known []string

@@ -102,26 +102,40 @@ func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 	return c, c.populate(n)
 }
 
-// populate starts the n agents of an empty cluster in turn: testMassStart measures what happens
-// otherwise. It does not wait for Consul, which has no RPC.
+// populate starts the n agents of an empty cluster: the first, and then groups. One by one would cost more
+// processor time, and all at once is the subject of testMassStart. It does not wait for Consul, which has
+// no RPC.
 func (c *cluster) populate(n int) error {
+	const group = 20
 	if err := c.invite(n); err != nil {
 		return err
 	}
-	for range n {
-		a, err := c.grow()
-		if err == nil && c.kind.label != consul {
-			err = c.connect(a)
-		}
-		if err != nil {
+	for connected := 0; len(c.agents) < n; {
+		if _, err := c.grow(); err != nil {
 			return err
 		}
-		c.sleep(50 * time.Millisecond)
+		if started := len(c.agents); c.kind.label == consul {
+			c.sleep(50 * time.Millisecond)
+		} else if started%group == 1 || started == n {
+			if err := each(c.agents[connected:], c.connect); err != nil {
+				return err
+			}
+			if err := c.complete(c.agents[0], started); err != nil {
+				return err
+			}
+			connected = started
+		}
 	}
 	if c.kind.label == consul {
 		return nil
 	}
-	for _, a := range c.agents {
+	for i, a := range c.agents {
+		// If Serf has missed a join, it would wait for its next exchange of state. The first agent knows all.
+		if c.kind.label == serf && i > 0 {
+			if _, err := a.rpc.Join(c.ctx, []string{c.bind(0)}, false); err != nil {
+				return fmt.Errorf("join of %s: %w", a.name, err)
+			}
+		}
 		// One after the other, because polling all of them would use more CPU time than the agents.
 		if err := c.complete(a, n); err != nil {
 			return err

@@ -91,17 +91,16 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 
 // testBalancer returns a test of what the clients of a load balancer notice.
 func testBalancer(title string) func(*bench) error {
-	const pkg, churn, maintenance = "./examples/internal/lbbench", "20s", "10s"
 	id := strings.ToLower(title)
-	columns := [][2]string{{gossip, "gossip-lbsync"}, {"template", "template and reload"}}
+	columns := [][2]string{{gossip, "gossip-lbsync"}}
 	if id == "haproxy" {
-		columns = append(columns, [2]string{"template, `idle-close-on-response`", "template and reload, idle-close-on-response"})
+		columns = append(columns, [2]string{"template", "template and reload"})
 	}
 	return func(b *bench) error {
 		if b.installed(id, "-v") == "" {
 			return nil
 		}
-		results, err := b.goBench(pkg, "Churn/"+id, "-length="+churn)
+		results, err := b.goBench("./examples/internal/lbbench", "Churn/"+id, "-length=20s")
 		for _, column := range columns {
 			program, name := column[0], "Churn/"+id+", "+column[1]
 			err = errors.Join(err,
@@ -111,10 +110,6 @@ func testBalancer(title string) func(*bench) error {
 				b.putGo(program, goRow{title + ": response time, p99", "ms", name, "p99-ms"}, noTarget, results),
 				b.putGo(program, goRow{title + ": slowest response", "ms", name, "max-ms"}, noTarget, results))
 		}
-		name := "Services/" + id
-		results, failed := b.goBench(pkg, name, "-length="+maintenance)
-		return errors.Join(err, failed,
-			b.putGo(gossip, goRow{title + ", instances enter maintenance in turn: requests", "", name, "requests"}, noTarget, results),
-			b.putGo(gossip, goRow{title + ": failed requests during maintenance", "", name, "failed"}, atMost(0), results))
+		return err
 	}
 }

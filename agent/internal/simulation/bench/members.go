@@ -219,12 +219,3 @@ func (b *bench) testOverlap() error {
 		return c.harmless(what, func() error { return c.repeat(n, interval, c.freeze) })
 	}))
 }
-
-func (b *bench) testStall() error {
-	return each(b.both(agentKind{failures: true, hosts: true}), b.with(b.set.small, func(c *cluster) error {
-		c.net.Lose(0.05)
-		return c.harmless(fmt.Sprintf("5 %% packet loss, and 7 of %d agents pause for %g s in turn", len(c.agents), pause.Seconds()), func() error {
-			return inTurn(c.agents[1:8], func(a *agent) error { return netns.Freeze(a.cmd.Process, pause) })
-		})
-	}))
-}

@@ -14,55 +14,53 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
-// testRemoteQuestion compares the cost of a name in another site with that of a local one. Both have
+// remoteQuestion compares the cost of a name in another site with that of a local one. Both have
 // two instances, and get their load in short turns.
-func (b *bench) testRemoteQuestion() error {
+func (f *federation) remoteQuestion() error {
 	const turns, turn = 10, 300 * time.Millisecond
-	return b.federated(func(f *federation) error {
-		eu, us := f.sites[0], f.sites[1]
-		both := &cluster{agents: slices.Concat(eu.agents, us.agents)}
-		// measure returns the processor time of f in seconds, and how long it took.
-		measure := func(f func() error) (cpu, took float64, err error) {
-			began := time.Now()
-			used, err := both.used(f)
-			return used.Seconds(), time.Since(began).Seconds(), err
+	eu, us := f.sites[0], f.sites[1]
+	both := &cluster{agents: slices.Concat(eu.agents, us.agents)}
+	// measure returns the processor time of f in seconds, and how long it took.
+	measure := func(f func() error) (cpu, took float64, err error) {
+		began := time.Now()
+		used, err := both.used(f)
+		return used.Seconds(), time.Since(began).Seconds(), err
+	}
+	names := []struct{ what, name, want string }{
+		{"a local name", "db.service", eu.addrs(offering...)}, {"a name in another site", "db.service.us", us.addrs(offering...)},
+	}
+	for range turns {
+		idle, rested, err := measure(func() error {
+			f.sleep(turn)
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		names := []struct{ what, name, want string }{
-			{"a local name", "db.service", eu.addrs(offering...)}, {"a name in another site", "db.service.us", us.addrs(offering...)},
-		}
-		for range turns {
-			idle, rested, err := measure(func() error {
-				b.sleep(turn)
-				return nil
+		var costs []float64
+		for _, n := range names {
+			var answers int
+			used, took, err := measure(func() (err error) {
+				answers, err = eu.load(offering[0], n.name, n.want, turn)
+				return err
 			})
 			if err != nil {
 				return err
 			}
-			var costs []float64
-			for _, n := range names {
-				var answers int
-				used, took, err := measure(func() (err error) {
-					answers, err = eu.load(offering[0], n.name, n.want, turn)
-					return err
-				})
-				if err != nil {
-					return err
-				}
-				cost := (used - idle*took/rested) * 1e6 / float64(answers)
-				costs = append(costs, cost)
-				eu.add("DNS, "+n.what+": processor time of all agents", "µs", noTarget, cost)
-			}
-			eu.add("relative to the local name", "", atMost(1.2), costs[1]/costs[0])
+			cost := (used - idle*took/rested) * 1e6 / float64(answers)
+			costs = append(costs, cost)
+			eu.add("DNS, "+n.what+": processor time of all agents", "µs", noTarget, cost)
 		}
-		for range turns {
-			began := time.Now()
-			if got := eu.resolvers[offering[0]].ask(eu.question(names[1].name)); got != names[1].want {
-				return fmt.Errorf("%s: got %s", names[1].name, got)
-			}
-			eu.add("time for a single answer about another site", "ms", noTarget, ms(time.Since(began)))
+		eu.add("relative to the local name", "", atMost(1.2), costs[1]/costs[0])
+	}
+	for range turns {
+		began := time.Now()
+		if got := eu.resolvers[offering[0]].ask(eu.question(names[1].name)); got != names[1].want {
+			return fmt.Errorf("%s: got %s", names[1].name, got)
 		}
-		return nil
-	}, threeSites...)
+		eu.add("time for a single answer about another site", "ms", noTarget, ms(time.Since(began)))
+	}
+	return nil
 }
 
 // load keeps 64 questions open at an agent for a time, and returns the number of answers.

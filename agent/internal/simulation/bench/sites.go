@@ -22,19 +22,21 @@ var threeSites = []string{"eu", "us", "ap"}
 // finely is the time between two questions where milliseconds count.
 const finely = 5 * time.Millisecond
 
-// testRemoteChange measures how long a failed check takes to reach DNS in another site.
-func (b *bench) testRemoteChange() error {
-	return b.federated(func(f *federation) error {
-		eu, us := f.sites[0], f.sites[1]
-		took, err := eu.changes("web0.service.us", us, "web0", 20)
-		if err != nil {
-			return err
-		}
-		goal := atMost(ms(roundTrip) + 50)
-		eu.add("a check fails in another site: in DNS of all five agents", "ms", goal, took...)
-		eu.add("the slowest of these 20", "ms", goal, slices.Max(took))
-		return nil
-	}, threeSites...)
+func (b *bench) testRemote() error {
+	return b.federated(func(f *federation) error { return untilError(f.remoteChange, f.remoteQuestion) }, threeSites...)
+}
+
+// remoteChange measures how long a failed check takes to reach DNS in another site.
+func (f *federation) remoteChange() error {
+	eu, us := f.sites[0], f.sites[1]
+	took, err := eu.changes("web0.service.us", us, "web0", 20)
+	if err != nil {
+		return err
+	}
+	goal := atMost(ms(roundTrip) + 50)
+	eu.add("a check fails in another site: in DNS of all five agents", "ms", goal, took...)
+	eu.add("the slowest of these 20", "ms", goal, slices.Max(took))
+	return nil
 }
 
 // changes lets an instance of a service fail n times. It returns the milliseconds until all agents of s
@@ -65,9 +67,10 @@ func (s *site) changes(name string, origin *site, service string, n int) (took [
 	return took, nil
 }
 
-// testFailover kills the agent of the last local instance, and then cuts the next site off.
+// testFailover kills the agent of the last local instance, and then cuts the next site off. It
+// mostly waits, so both programs run at the same time.
 func (b *bench) testFailover() error {
-	return b.federated(func(f *federation) error {
+	measure := func(f *federation) error {
 		eu := f.sites[0]
 		trials := min(5, b.set.trials)
 		var balanced *probe
@@ -94,7 +97,8 @@ func (b *bench) testFailover() error {
 			}
 		}
 		return nil
-	}, threeSites...)
+	}
+	return each(b.withConsul(siteAgents), func(kind agentKind) error { return b.federate(kind, measure, threeSites...) })
 }
 
 // failOver is one trial. balanced is nil without HAProxy.
@@ -189,7 +193,7 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 
 // testGateways ends a gateway on either side of a link, while a service has failed over across it.
 func (b *bench) testGateways() error {
-	return b.federated(func(f *federation) error {
+	return b.federate(b.gossip(siteAgents), func(f *federation) error {
 		eu, us := f.sites[0], f.sites[1]
 		if err := errors.Join(eu.report(offering[1], "web0", 0), eu.answers("web0.query", us.addrs(offering...))); err != nil {
 			return err
@@ -200,13 +204,9 @@ func (b *bench) testGateways() error {
 	}, threeSites...)
 }
 
-// busyGateway returns the gateway of a site that the copy of us in eu passes through. For Consul, it
-// returns any server.
+// busyGateway returns the gateway of a site that the copy of us in eu passes through.
 func (f *federation) busyGateway(side *site) (int, error) {
 	eu := f.sites[0]
-	if eu.kind.label == consul {
-		return gateways[0], side.await("db", len(offering))
-	}
 	us, err := eu.awaitSite("us", sound)
 	for _, g := range us.Gateways {
 		for _, i := range gateways {

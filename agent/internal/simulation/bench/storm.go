@@ -39,6 +39,7 @@ type webCluster struct {
 	*cluster
 	client *http.Client
 	all    []int // the numbers of the agents
+	checks int   // of each agent, that a storm changes
 }
 
 var stormAgents = agentKind{dns: true, http: true, failures: true}
@@ -87,7 +88,7 @@ func (b *bench) startWeb(kind agentKind, n int) (*webCluster, error) {
 // web adds an HTTP client for the first n agents.
 func (c *cluster) web(n int) *webCluster {
 	transport := &http.Transport{MaxIdleConnsPerHost: 8, DisableCompression: true}
-	w, hosts := &webCluster{cluster: c, client: &http.Client{Timeout: limit, Transport: transport}}, map[string]int{}
+	w, hosts := &webCluster{cluster: c, checks: stormChecks, client: &http.Client{Timeout: limit, Transport: transport}}, map[string]int{}
 	for i := range n {
 		w.all, hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = append(w.all, i), i
 	}
@@ -157,6 +158,15 @@ func (c *webCluster) awaitOn(agents []int, name string, want int) error {
 	})
 }
 
+// awaitEverywhere is await for a service that all agents have. It first follows only one agent, because
+// each change would make each of them encode the whole list.
+func (c *webCluster) awaitEverywhere(name string) error {
+	if err := c.awaitOn(c.all[:1], name, len(c.all)); err != nil {
+		return err
+	}
+	return c.await(name, len(c.all))
+}
+
 // report sets the status of a service's check: to critical in even turns, to passing in odd ones.
 func (c *webCluster) report(i int, name string, turn int) error {
 	_, _, err := c.call(i, http.MethodPut, "agent/check/"+[]string{"fail", "pass"}[turn%2]+"/service:"+name, "")
@@ -172,16 +182,16 @@ func (c *webCluster) offer(i int, name string) error {
 
 // fill registers the services, and waits until the cluster is at rest.
 func (c *webCluster) fill() error {
-	err := errors.Join(c.await("web", 0), inTurn(c.all, func(i int) error {
+	err := errors.Join(c.await("web", 0), each(c.all, func(i int) error {
 		var names []string
-		for k := range stormChecks {
+		for k := range c.checks {
 			names = append(names, fmt.Sprint("s", k))
 		}
 		if i >= len(c.all)-steady {
 			names = append(names, "web")
 		}
 		return inTurn(names, func(name string) error { return c.offer(i, name) })
-	}), c.await("web", steady), c.await(fmt.Sprint("s", stormChecks-1), len(c.all)))
+	}), c.await("web", steady), c.awaitEverywhere(fmt.Sprint("s", c.checks-1)))
 	c.sleep(10 * time.Second)
 	return err
 }
@@ -229,27 +239,29 @@ func (c *webCluster) readCost() error {
 			return err
 		})
 	})
-	c.add(c.row("a health request, processor time of all"), "µs", relative(1, consul), used.Seconds()*1e6/clients/requests)
+	if err == nil {
+		c.add(c.row("a health request, processor time of all"), "µs", relative(1, consul), used.Seconds()*1e6/clients/requests)
+	}
 	return err
 }
 
 // storm changes all checks again and again. The targets are for its processor time and its end.
 func (c *webCluster) storm(cost, end target) error {
-	const step = stormTurn / stormChecks
+	step := stormTurn / time.Duration(c.checks)
 	var took, used time.Duration
 	err := c.watched("storm", func() (err error) {
 		began := time.Now()
 		used, err = c.used(func() error {
 			err := each(c.all, func(i int) (err error) {
 				offset := step * time.Duration(i) / time.Duration(len(c.all))
-				for k := 0; k < stormTurns*stormChecks && err == nil; k++ {
+				for k := 0; k < stormTurns*c.checks && err == nil; k++ {
 					c.sleep(time.Until(began.Add(time.Duration(k)*step + offset)))
-					err = c.report(i, fmt.Sprint("s", k%stormChecks), k/stormChecks)
+					err = c.report(i, fmt.Sprint("s", k%c.checks), k/c.checks)
 				}
 				return err
 			})
 			if err == nil {
-				err = untilError(func() error { return c.await(fmt.Sprint("s", stormChecks-1), len(c.all)) }, c.allPass)
+				err = untilError(func() error { return c.awaitEverywhere(fmt.Sprint("s", c.checks-1)) }, c.allPass)
 			}
 			took = time.Since(began)
 			return err
@@ -290,7 +302,9 @@ func (c *webCluster) watched(what string, f func() error) error {
 	}
 	err := f()
 	close(done)
-	asking.Wait()
+	if asking.Wait(); c.ctx.Err() != nil {
+		return c.ctx.Err() // the agents were stopped, so the counts mean nothing
+	}
 	c.add(c.row(what+", answers about another service"), "", noTarget, float64(asked.Load()))
 	c.add(c.row(what+", wrong ones"), "", atMost(0), float64(wrong.Load()))
 	if c.kind.failures {
