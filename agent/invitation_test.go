@@ -303,6 +303,10 @@ func TestForceMakesTheLastSurvivorReady(t *testing.T) {
 		if _, err := f.nth(1).session().ClusterFound(t.Context(), api.ClusterFoundRequest{}); !strings.Contains(fmt.Sprint(err), "use -force") {
 			t.Errorf("without -force: got %v", err)
 		}
+		report, err := f.nth(1).session().Doctor(t.Context(), api.DoctorRequest{})
+		if !strings.Contains(fmt.Sprint(report.Local), "gossip cluster found -force") {
+			t.Errorf("doctor: %+v, %v", report.Local, err)
+		}
 		f.found(1, api.ClusterFoundRequest{Force: true}, false)
 		f.want("a=1", 1)
 		inv.Seeds = []string{nthAddr(1).String()}

@@ -32,15 +32,19 @@ func (l *Local) seeds() (found []api.Finding) {
 	switch {
 	case len(l.Seeds) > 0:
 	case len(l.SilentSeeds) > 0:
+		last := ""
 		if l.Distrust != "" { // the agent gives no answers without them
 			lost = api.LevelFault
+		}
+		if l.Distrust != "" && l.Invited && l.Unfounded == "" { // a new host would found a second cluster
+			last = "; if this is the last host, run `gossip cluster found -force`"
 		}
 		found = append(found, api.Finding{
 			Check: checkSeeds, Level: lost,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
 			Remedy: l.remedy("check those hosts and the firewall; if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
-				"check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join"),
+				"check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join") + last,
 		})
 	case l.SeedsGone:
 		found = append(found, api.Finding{
