@@ -280,6 +280,10 @@ func (c *webCluster) storm(cost, end target) error {
 func (c *webCluster) watched(what string, f func() error) error {
 	var asked, wrong atomic.Int64
 	began, done := time.Now(), make(chan struct{})
+	// With a shared client, two requests at once can open a spare connection. The agent closes that after
+	// 10 s without a request, and a starved client would use it all the same.
+	c = c.web(len(c.all))
+	defer c.client.CloseIdleConnections()
 	var asking sync.WaitGroup
 	for _, i := range c.all {
 		asking.Go(func() {
