@@ -11,7 +11,7 @@ service "web" {
     allow_loopback = true # because everything runs on one host
   }
   guard {
-    failed_grace = "3s" # a failed member keeps its server for this time
+    failed_grace = "2s" # a failed member keeps its server for this time
   }
   drain {
     timeout = "10s" # for the running requests of a server that leaves

@@ -10,12 +10,12 @@ import (
 // This file has the settings of a new service. They are written out, and are not the defaults of
 // package config, so that an upgrade does not change existing services.
 
-// serviceBlock removes a dead host within 4 s after it has left DNS. The wait begins after the
+// serviceBlock removes a dead host within 3 s after it has left DNS. The wait begins after the
 // grace, and nginx then needs a reload.
 func serviceBlock(name string) string {
 	return fmt.Sprintf(`service %q {
   failover = true
-  guard { failed_grace = "3s" }
+  guard { failed_grace = "2s" }
   wait { fail = "200ms" }
 }
 `, name)
