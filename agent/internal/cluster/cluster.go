@@ -161,3 +161,34 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 
 // Stop ends the membership immediately, and waits for all that it runs. It may be called again.
 func (c *Cluster) Stop(ctx context.Context) error { return c.life.Stop(ctx) }
+
+// wake makes the receiver of a channel with capacity 1 run.
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// await waits for a signal, or for a time unless that is 0. It reports whether the cluster still runs.
+func (c *Cluster) await(signal <-chan struct{}, limit time.Duration) bool {
+	var timeout <-chan time.Time
+	if limit > 0 {
+		timeout = time.After(limit)
+	}
+	select {
+	case <-signal:
+	case <-timeout:
+	case <-c.life.Done():
+	}
+	return c.life.Err() == nil
+}
+
+// after calls f after a time, unless the cluster stops first.
+func (c *Cluster) after(wait time.Duration, f func()) {
+	c.life.Go(func() {
+		if life.Sleep(c.life, wait) == nil {
+			f()
+		}
+	})
+}

@@ -32,37 +32,6 @@ const judgePause = 100 * time.Millisecond
 // the end of each failed instance.
 const lastRest = 4
 
-// wake makes the receiver of a channel with capacity 1 run.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// await waits for a signal, or for a time unless that is 0. It reports whether the cluster still runs.
-func (c *Cluster) await(signal <-chan struct{}, limit time.Duration) bool {
-	var timeout <-chan time.Time
-	if limit > 0 {
-		timeout = time.After(limit)
-	}
-	select {
-	case <-signal:
-	case <-timeout:
-	case <-c.life.Done():
-	}
-	return c.life.Err() == nil
-}
-
-// after calls f after a time, unless the cluster stops first.
-func (c *Cluster) after(wait time.Duration, f func()) {
-	c.life.Go(func() {
-		if life.Sleep(c.life, wait) == nil {
-			f()
-		}
-	})
-}
-
 // pollMembers finds out after each failure whether this agent still reaches its cluster.
 func (c *Cluster) pollMembers() {
 	var running sync.WaitGroup

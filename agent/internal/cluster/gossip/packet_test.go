@@ -130,7 +130,7 @@ func TestPacketsWithMemberlist(t *testing.T) {
 	eachSetUp(t, func(t *testing.T, label, key string) {
 		g, got := startReceiver(t, label, key, nil)
 		full := (&wire.Request{}).Encode(g.pushRoom())
-		for protocol := uint8(memberlist.ProtocolVersionMin); protocol <= memberlist.ProtocolVersionMax; protocol++ {
+		for protocol := memberlist.ProtocolVersionMin; protocol <= memberlist.ProtocolVersionMax; protocol++ {
 			s := startStock(t, label, key, protocol)
 			for _, msg := range [][]byte{request("short"), full, request(strings.Repeat("long ", 1000)), (&wire.Request{}).Encode(9000)} {
 				s.send(t, g.Addr(), msg)
