@@ -41,7 +41,7 @@ func serviceFacts(ctx context.Context, t config.Target) facts {
 	r := run{Host: Host{Systemctl: Systemctl}}
 	r.files, r.Timeout = os.DirFS("/"), 5*time.Second
 	r.unit, _ = r.lookUp(ctx, cmp.Or(t.HAProxy.Unit, config.KindHAProxy))
-	r.running, _ = commandLine(r.unit.pid)
+	r.running, _ = commandLine(ctx, r.unit.pid)
 	return r.facts
 }
 

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -166,17 +167,27 @@ func (r *run) inspect(ctx context.Context) (err error) {
 		}
 		pid = r.unit.pid
 	}
-	r.running, err = commandLine(pid)
+	r.running, err = commandLine(ctx, pid)
 	return err
 }
 
-// commandLine returns nil for the PID 0.
-func commandLine(pid int) ([]string, error) {
+// commandLine returns nil for the PID 0. HAProxy executes itself again after each start and reload, and has
+// no command line for that moment.
+func commandLine(ctx context.Context, pid int) ([]string, error) {
 	if pid == 0 {
 		return nil, nil
 	}
-	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return strings.Split(strings.TrimRight(string(line), "\x00"), "\x00"), err
+	for range 100 {
+		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err != nil || len(line) > 0 {
+			return strings.Split(strings.TrimRight(string(line), "\x00"), "\x00"), err
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return nil, fmt.Errorf("the process %d has no command line, so it has probably ended; start the load balancer", pid)
 }
 
 func (r *run) lookUp(ctx context.Context, name string) (unit, error) {
