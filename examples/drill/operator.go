@@ -13,6 +13,8 @@ import (
 const (
 	// patience is how long the operator waits before, and between, runs of gossip doctor.
 	patience = 7 * time.Second
+	// firstCheck is how long the operator waits for the first checks after a restart.
+	firstCheck = 2 * time.Second
 	// maxStops ends a drill whose remedies do not help.
 	maxStops = 8
 )
@@ -40,7 +42,8 @@ func (d *drill) await(hosts ...*host) {
 	}
 }
 
-// verify is the check of the manual after each host: /readyz, and then gossip reachability.
+// verify is the check of the manual after each host: /readyz, gossip reachability, and the first checks
+// of its services. A service that stays critical is left to the oracle.
 func (d *drill) verify(h *host) {
 	d.await(h)
 	for d.try(h, "reachability").Code != 0 {
@@ -51,6 +54,9 @@ func (d *drill) verify(h *host) {
 			d.stuck(h, "does not reach all members")
 		}
 		time.Sleep(time.Second)
+	}
+	for end := time.Now().Add(firstCheck); strings.Contains(d.try(h, "service", "ls").Stdout, "critical") && time.Now().Before(end); {
+		time.Sleep(firstCheck / 10)
 	}
 	if d.fleet.pace > 0 {
 		d.pause(d.fleet.pace)
