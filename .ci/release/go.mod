@@ -4,6 +4,8 @@ module github.com/gossip/gossip/release
 
 go 1.26.4
 
+toolchain go1.26.6
+
 require github.com/goreleaser/nfpm/v2 v2.48.0
 
 require (
