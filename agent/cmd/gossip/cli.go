@@ -291,7 +291,7 @@ func (c *cli) exit(cmd *command, err error) int {
 	case errors.As(err, &usage):
 		fmt.Fprintf(c.stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.name, oneLine(err), cmd.name)
 	case c.terminal:
-		fmt.Fprintln(c.stderr, strings.Replace(oneLine(err), serfDialFault, dialFault, 1))
+		fmt.Fprintln(c.stderr, withoutSerf(err))
 	default:
 		fmt.Fprintln(c.stderr, oneLine(err))
 	}

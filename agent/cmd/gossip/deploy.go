@@ -113,7 +113,7 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 		err = withAgent(ctx, cfg, func(*client.Client) error { return nil }) // its errors name the remedy
 	}
 	if err != nil {
-		return err
+		return errors.New(withoutSerf(err))
 	}
 	if *r.format == formatText {
 		display := &deployDisplay{cli: r.cli, service: req.Service, release: req.Release}
@@ -123,9 +123,15 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	switch name := phrase.Argument(req.Service, "NAME"); {
 	case err != nil && ctx.Err() != nil:
 		err = fmt.Errorf("interrupted, but a deploy that has started continues; repeat the command to follow it, or see 'gossip deploy %s'", name)
+	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
+		err = withAuthHint(err, cfg)
 	case errors.Is(err, client.ErrAuth):
-		err = fmt.Errorf("%w (use sudo, or -token-file with a token of 'gossip token new -level write -service %s -key %s NAME')",
-			err, name, phrase.Argument(api.DeployKey(req.Service), "KEY"))
+		hint := "use sudo, or -token-file with a token of"
+		if cfg.AuthKey != "" {
+			hint = "the token is valid, but may not deploy " + name + "; create another with"
+		}
+		err = fmt.Errorf("%w (%s 'gossip token new -level write -service %s -key %s NAME')",
+			err, hint, name, phrase.Argument(api.DeployKey(req.Service), "KEY"))
 	}
 	report, text := deployReport{OK: err == nil, DeployResult: result}, ""
 	if err == nil {

@@ -91,7 +91,7 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
 	if r.Rollout == nil {
 		text = fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
-	} else if slices.ContainsFunc(r.Rollout.Warnings, func(w string) bool { return strings.HasPrefix(w, "max-errors ") }) {
+	} else if slices.ContainsFunc(r.Rollout.Warnings, func(w string) bool { return strings.HasPrefix(w, "the error rate ") }) {
 		text = "Too few requests were counted to test the error rate of each wave.\n" + text
 	}
 	if len(leftOut) > 0 {

@@ -47,6 +47,7 @@ func writeUsage(w io.Writer) error {
 	b.WriteString(`
 Each list is ls, and each deletion is rm, as in 'gossip kv ls'. list and delete work, too.
 'gossip help COMMAND' describes a command and its options.
+New users start with the guide: /usr/share/doc/gossip/docs/guide/README.md
 `)
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -124,7 +124,7 @@ func (r *restore) run(ctx context.Context, cl *client.Client) error {
 	if err := r.write(ctx, cl, plan); err != nil {
 		return fmt.Errorf("%w; run the command again to complete the restore", err)
 	}
-	return r.printf("Restored %d entries%s\n", plan.count(), plan.equalText())
+	return r.printf("Restored %s%s\n", plan.countText(), plan.equalText())
 }
 
 // ask returns an error unless the operator accepts a plan that is still true after the answer.
@@ -178,7 +178,8 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *r.force}); err != nil {
 			return failed("Error founding the cluster", err)
 		}
-		r.notef("the backup lacks the services and tags that were set at run time; set them again on each host, and join the hosts of load balancers, and the agents that other sites connect to, last")
+		r.notef("a backup has no services or tags of hosts, so set them up again on each new host")
+		r.notef("join these hosts last: load balancers, and agents that other sites connect to")
 	}
 	if plan.agent.Volatile {
 		r.warnAbout([]string{"this agent has no data_dir, so it has the entries only in memory"})

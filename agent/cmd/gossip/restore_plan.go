@@ -32,6 +32,14 @@ type restorePlan struct {
 
 func (p restorePlan) count() int { return len(p.writes) + p.tokens.changes }
 
+// countText keeps entries and tokens apart, as the headline does.
+func (p restorePlan) countText() string {
+	if p.tokens.changes == 0 {
+		return fmt.Sprintf("%d entries", len(p.writes))
+	}
+	return fmt.Sprintf("%d entries and %s", len(p.writes), counted(p.tokens.changes, "token"))
+}
+
 // equals reports whether two plans replace the same versions, with the same effects.
 func (p restorePlan) equals(other restorePlan) bool {
 	return reflect.DeepEqual([]any{p.rows, p.tokens.rows, p.handlers}, []any{other.rows, other.tokens.rows, other.handlers}) &&
@@ -102,8 +110,9 @@ func (r *restore) isForeign(agent api.BackupResponse) bool {
 
 func (r *restore) rebuilds(agent api.BackupResponse) bool { return isNew(agent) && !r.isForeign(agent) }
 
-const foundingRisk = "If other hosts still run the cluster and are only unreachable, this host joins them when they meet, and what you write here " +
-	"replaces their values.\nTo test a backup, use 'gossip init test' and 'gossip restore -other-cluster' instead.\n"
+const foundingRisk = "Each host of the new cluster runs its entry handlers for the restored keys.\n" +
+	"If old hosts still run, this host joins them when it reaches them. What you write here then replaces their values.\n" +
+	"To test a backup, use 'gossip init test' and 'gossip restore -other-cluster' instead.\n"
 
 // A cluster contacts the addresses of its former members, so it can reach a new agent before the restore.
 var errClusterRuns = errors.New("the cluster is not lost: this agent is its member, and has entries that differ from the backup; " +
@@ -173,7 +182,7 @@ func (r *restore) review(p restorePlan) error {
 	case len(p.unknown) > 0:
 		fmt.Fprintf(&text, "Handlers may also run on these members, which are down, do not answer, or run an earlier release: %s\n",
 			clean(phrase.Some(p.unknown)))
-	case len(p.handlers) == 0:
+	case len(p.handlers) == 0 && !p.agent.Waiting: // see foundingRisk
 		text.WriteString("No handler will run.\n")
 	}
 	if !slices.EqualFunc(r.file.Keys, p.agent.Keys, bytes.Equal) {
@@ -192,7 +201,7 @@ func (r *restore) review(p restorePlan) error {
 	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil || !*r.check {
 		return err
 	}
-	return r.printf("%d entries can be restored%s\n", p.count(), p.equalText())
+	return r.printf("%s can be restored%s\n", p.countText(), p.equalText())
 }
 
 func (r *restore) headline() string {

@@ -89,8 +89,7 @@ func (r *restore) rebuild(ctx context.Context) error {
 	}
 	opts.NoStart = opts.NoStart || *r.check
 	result, err := setup.Rebuild(ctx, lost, opts, func() error {
-		const text = "This host has no agent. It will found %s again, with all that is in the backup.\n" +
-			"Its entry handlers will run for all their keys, and so will those of each host that joins.\n%s"
+		const text = "This host has no agent. It will found %s again, with all that is in the backup.\n%s"
 		if err := r.printf(text, backup.Name(f.Cluster), foundingRisk); err != nil {
 			return err
 		}

@@ -117,7 +117,7 @@ func TestBackupAndRestore(t *testing.T) {
 	on(first, "echo y | "+restore+first.options(), 0, "gossip restore -found")
 	first.boot(t, func(state api.BackupResponse, _ *api.Confidence) bool { return state.Waiting })
 	on(first, "gossip kv get key", 1, "it was invited")
-	on(first, "mv full gossip.backup; unset GOSSIP_RPC_ADDR; "+restore+" -yes -found -config-dir "+first.args[2], 0, fmt.Sprint("Restored ", len(want)+1))
+	on(first, "mv full gossip.backup; unset GOSSIP_RPC_ADDR; "+restore+" -yes -found -config-dir "+first.args[2], 0, fmt.Sprintf("Restored %d entries and 1 token", len(want)))
 	on(first, "gossip backup again", 0, "1 token, 2 gossip keys")
 
 	second := newSetUpHost(t, "second", loopback.Addr(t))

@@ -90,6 +90,9 @@ func (o *rpcOptions) config() (client.Config, error) {
 // serfDialFault is Serf's text, which client libraries match. A terminal shows dialFault instead.
 const serfDialFault, dialFault = "Error connecting to Serf agent", "Error connecting to the agent"
 
+// withoutSerf is oneLine for readers that do not expect Serf's text.
+func withoutSerf(err error) string { return strings.Replace(oneLine(err), serfDialFault, dialFault, 1) }
+
 // dialAgent connects to the agent.
 func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	cl, err := client.Dial(ctx, cfg)
@@ -97,8 +100,9 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	case err == nil:
 		return cl, nil
 	case errors.Is(err, client.ErrAuth):
-		err = withAuthHint(err, cfg)
+		return nil, failed("Error", withAuthHint(err, cfg))
 	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
+		return nil, failed("Error", err)
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
 	case strings.HasPrefix(cfg.Addr, "tls://"):
@@ -133,10 +137,19 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 	return err
 }
 
+// withAuthHint adds the cause to a refusal. The protocol has only Serf's two texts, which scripts match.
 func withAuthHint(err error, cfg client.Config) error {
-	hint := "give a token whose level and scope allow this command, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
-	if cfg.AuthKey == "" {
-		hint = "if the agent has admin_group, use sudo, or join that group and log in again; otherwise " + hint
+	var hint string
+	switch refusal, _ := errors.AsType[*client.RemoteError](err); {
+	case cfg.AuthKey == "":
+		hint = "if the agent has admin_group, use sudo, or join that group and log in again; " +
+			"otherwise give a token with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
+	case !errors.Is(err, api.ErrInvalidToken):
+		hint = "the token is valid, but its level or scope does not allow this; 'gossip token ls' shows both"
+	case refusal != nil && refusal.Detail != "": // it has expired
+		hint = "create another with 'gossip token new'"
+	default:
+		hint = "the agent does not know this token; it may be mistyped, revoked, or of another cluster"
 	}
 	return fmt.Errorf("%w (%s)", err, hint)
 }

@@ -57,7 +57,7 @@ Exit codes:
 				defer cancel()
 				facts, err := readStatus(ctx, cfg)
 				if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.As(err, new(*net.AddrError)) {
-					fmt.Fprintf(c.stderr, "%s\n%s", oneLine(err), noAgentAdvice)
+					fmt.Fprintf(c.stderr, "%s\n%s", withoutSerf(err), noAgentAdvice)
 					return errSilent
 				}
 				if err != nil {
@@ -86,7 +86,7 @@ type statusFacts struct {
 	versions answer[api.VersionsResponse]
 	doctor   answer[api.DoctorResponse]
 	stores   answer[problems.Stores]
-	rollouts answer[[]api.Rollout] // newest first; those that have not ended have their values
+	rollouts answer[[]api.Rollout] // newest first; those that have not ended have their values, and a last rollback its members
 	deployed answer[[]api.Entry]   // a key without a value is Deleted
 	deploys  answer[[]api.DeployStatus]
 	sites    answer[api.SitesResponse]
@@ -156,10 +156,13 @@ func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err erro
 
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
 	list, err := cl.RolloutList(ctx, "")
+	listed := map[string]bool{}
 	for i := 0; i < len(list) && err == nil; i++ {
-		if !list[i].State.Ended() {
-			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: list[i].Key, ID: list[i].ID, Values: true})
+		r := list[i]
+		if !r.State.Ended() || r.State == api.RolloutRolledBack && !listed[r.Key] {
+			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: r.Key, ID: r.ID, Values: !r.State.Ended()})
 		}
+		listed[r.Key] = true
 	}
 	return list, err
 }

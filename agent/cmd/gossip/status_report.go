@@ -65,6 +65,8 @@ type deployedValue struct {
 	// that is another one.
 	Promoted *api.Rollout `json:"rollout,omitempty"`
 	Later    *api.Rollout `json:"later_rollout,omitempty"`
+	// ReturnFailed has the members on which the rollback of Later has failed.
+	ReturnFailed []string `json:"return_failed,omitempty"`
 }
 
 type runningRollout struct {
@@ -217,6 +219,14 @@ func (r *statusReport) addDeployed(f statusFacts) {
 			d.Size = new(len(e.Value))
 		}
 		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
+		if d.Later != nil && d.Later.State == api.RolloutRolledBack {
+			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
+			for _, m := range f.rollouts.value[later].Members {
+				if m.Phase == api.PhaseReturnFailed {
+					d.ReturnFailed = append(d.ReturnFailed, m.Name)
+				}
+			}
+		}
 		if d.Size != nil || d.Later != nil {
 			r.Deployed = append(r.Deployed, d)
 		}

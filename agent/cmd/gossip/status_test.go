@@ -111,3 +111,26 @@ func TestStatusOfSerf(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusTellsHowALaterRolloutHasEnded(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		key   string
+		phase api.RolloutPhase
+		want  string
+	}{
+		{"app/a", api.PhaseReturned, "app/a  v1  written for all members just now; later rollout: rolled-back\n"},
+		{"app/a", api.PhaseReturnFailed, "; later rollout: rollback failed on m0\n"},
+		{api.DeployKey("web"), api.PhaseReturned, " web  v1  written for all members just now; later deploy: rolled-back\n"},
+		{api.DeployKey("web"), api.PhaseReturnFailed, "; later deploy: rollback failed on m0\n"},
+	} {
+		f := healthyFacts()
+		f.deployed.value = []api.Entry{{Key: tt.key, Value: []byte("v1"), Version: 1, Time: time.Now()}}
+		f.rollouts.value = []api.Rollout{{
+			Key: tt.key, StableVersion: 1, State: api.RolloutRolledBack, Members: []api.RolloutMember{{Name: "m0", Phase: tt.phase}},
+		}}
+		if text := f.report().text(time.Now(), false); !strings.Contains(text, tt.want) {
+			t.Errorf("no %q in:\n%s", tt.want, text)
+		}
+	}
+}

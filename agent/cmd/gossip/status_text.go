@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -43,10 +44,10 @@ func (r statusReport) text(now time.Time, all bool) string {
 		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), s.counts(others, "%[2]d %[1]s")}
 	})
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
-		return []string{s.name(d.Key), s.name(valueText(d)), deployedText(d, now)}
+		return []string{s.name(keyName(d.Key)), s.name(valueText(d)), deployedText(d, now)}
 	})
 	listSection(s, "Rollouts", partRollouts, r.Rollouts, statusRows, "gossip rollout ls", func(v runningRollout) []string {
-		return []string{s.name(v.Key), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
+		return []string{s.name(keyName(v.Key)), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
 	})
 	listSection(s, "Sites", partSites, r.Sites, statusRows, "gossip sites", func(v api.Site) []string {
 		return []string{s.name(v.Name), clean(string(v.State)), counted(v.Instances, "instance")}
@@ -137,6 +138,14 @@ func (s *screen) cluster(c clusterStatus) string {
 	return text + " is NOT READY"
 }
 
+// keyName returns the service for the key of its deploys, and otherwise the key.
+func keyName(key string) string {
+	if name := path.Base(path.Dir(key)); key == api.DeployKey(name) {
+		return name
+	}
+	return key
+}
+
 func valueText(d deployedValue) string {
 	if d.Size == nil {
 		return "(no value)"
@@ -146,7 +155,9 @@ func valueText(d deployedValue) string {
 
 func deployedText(d deployedValue, now time.Time) string {
 	var parts []string
-	if r := d.Promoted; r != nil {
+	if r := d.Promoted; r != nil && r.Options.Deploy {
+		parts = append(parts, fmt.Sprintf("deployed to %d of %s %s", r.Updated, counted(r.Total, "host"), agoText(now.Sub(r.Ended))))
+	} else if r != nil {
 		target := ""
 		if r.Options.Service != "" {
 			target = " of " + r.Options.Service
@@ -158,7 +169,14 @@ func deployedText(d deployedValue, now time.Time) string {
 		parts = append(parts, "written for all members "+agoText(now.Sub(d.Time)))
 	}
 	if d.Later != nil {
-		parts = append(parts, "later rollout: "+string(d.Later.State))
+		later, result := "later rollout: ", string(d.Later.State)
+		if keyName(d.Key) != d.Key {
+			later = "later deploy: "
+		}
+		if len(d.ReturnFailed) > 0 {
+			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
+		}
+		parts = append(parts, later+result)
 	}
 	return clean(strings.Join(parts, "; "))
 }

@@ -76,6 +76,10 @@ func (m *Manager) statusFor(v Viewer, r decide.Rollout, snap *view.Snapshot) api
 	if other := r.Awaited(); other != "" && s.Reason == r.Current().Waits && (v.Key == nil || !v.Key(other)) {
 		s.Reason = "waiting for the rollout of another key"
 	}
+	s.Reason = decide.WithoutInstaller(s.Reason)
+	for i, member := range s.Members {
+		s.Members[i].Error = decide.WithoutInstaller(member.Error)
+	}
 	return s
 }
 

@@ -217,6 +217,9 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 			continue
 		}
 		title, remedy := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State), runAdvice("rollout status", r.Key, "KEY")
+		if r.Options.Deploy {
+			title, remedy = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State), runAdvice("deploy", r.Options.Service, "NAME")
+		}
 		if r.State == api.RolloutPaused {
 			remedy += ", then `gossip rollout resume` or `abort` with the ID " + r.ID
 		}

@@ -49,7 +49,7 @@ func (l *Local) seeds() (found []api.Finding) {
 	case l.SeedsGone:
 		found = append(found, api.Finding{
 			Check: checkSeeds, Level: lost, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
-			Remedy: "give boot scripts a new invitation from `gossip invite`" + l.remedy("", ", and this host live members in retry_join"),
+			Remedy: "run `gossip invite`, and use the new invitation for new hosts" + l.remedy("", "; on this host, list live members in retry_join"),
 		})
 	}
 	return found
@@ -84,7 +84,7 @@ func (l *Local) refusedPeer() api.Finding {
 
 // Remedies for an invited agent.
 const (
-	inviteAgain = "if both belong to one cluster, run `gossip invite` on a ready member, and `gossip join` on the host that is outside"
+	inviteAgain = "if both belong to one cluster, run `gossip invite` on a ready member, and `gossip join -move` on the host that is outside"
 	otherSeeds  = "run `gossip join` on this host with an invitation, and name live members with -seed"
 )
 

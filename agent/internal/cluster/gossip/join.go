@@ -274,7 +274,7 @@ func explain(err error, encrypted, invited bool, cluster string) error {
 		return err
 	}
 	if hard && invited {
-		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a ready member, and 'gossip join' on the host that is outside"
+		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a ready member, and 'gossip join -move' on the host that is outside"
 	}
 	err = fmt.Errorf("%w (%s)", err, hint)
 	if hard {

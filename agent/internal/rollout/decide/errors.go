@@ -154,6 +154,9 @@ func (s *step) errorWarnings() []string {
 	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
 		return nil
 	}
+	if s.Plan.Options.Deploy { // its user may not know the option
+		return []string{fmt.Sprintf("the error rate of wave %d was not tested: %s", s.Decision.Progress.Wave, why)}
+	}
 	return []string{fmt.Sprintf("max-errors could not judge wave %d: %s", s.Decision.Progress.Wave, why)}
 }
 

@@ -135,7 +135,7 @@ func TestErrorLimitOfDeploys(t *testing.T) {
 		"default of a deploy":   {true, "", "", Responses{70, 10}, "more than 5%", ""},
 		"its own limit":         {true, "20%", "", Responses{70, 10}, "admit de", ""},
 		"undo":                  {true, "", "earlier", Responses{70, 10}, "admit de", ""},
-		"default, few requests": {true, "", "", Responses{6, 0}, "admit demax-errors could not judge wave 2", ""},
+		"default, few requests": {true, "", "", Responses{6, 0}, "admit dethe error rate of wave 2 was not tested", ""},
 		"given, few requests":   {true, "5%", "", Responses{6, 0}, "waits waiting, because max-errors cannot", "halt max-errors cannot judge wave 2"},
 	} {
 		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 2}, "a=updated b=updated c=updated")

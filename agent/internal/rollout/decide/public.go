@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"maps"
+	"regexp"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
@@ -12,7 +13,20 @@ import (
 // the keys of other rollouts.
 
 // HandlerFailed is the public form of the error of a handler.
-const HandlerFailed = "a handler has not succeeded; the level write shows the details"
+const HandlerFailed = "a handler has not succeeded; to see why, use sudo, or a token with the level write"
+
+var installer = regexp.MustCompile(`handler "(?:[^"\\]|\\.)* service install [^"]*" (failed: )?`)
+
+// WithoutInstaller removes the command of the handler that 'gossip service init' writes. The user has
+// never seen it. Records keep it, because releases up to 0.4.0 hide the output behind it.
+func WithoutInstaller(text string) string {
+	return installer.ReplaceAllStringFunc(text, func(found string) string {
+		if strings.HasSuffix(found, "failed: ") {
+			return ""
+		}
+		return "the install "
+	})
+}
 
 // text is a sentence with all details, and its form for clients that may not see handlers.
 type text struct{ all, public string }

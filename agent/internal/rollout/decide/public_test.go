@@ -45,3 +45,16 @@ func TestAwaitedKey(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedInstallLacksTheCommandOfItsHandler(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`a failed: handler "/usr/bin/gossip service install web" failed: no such image`:       "a failed: no such image",
+		`handler "\"/my bin/gossip\" service install web" has not finished in time: it waits`: "the install has not finished in time: it waits",
+		`a failed: handler "./deploy" failed: try "gossip service install web" failed: x`:     `a failed: handler "./deploy" failed: try "gossip service install web" failed: x`,
+	} {
+		if got := WithoutInstaller(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
