@@ -25,7 +25,7 @@ func TestExamplesInDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, page := range append(pages, filepath.Join(root, "docs", "terraform.md")) {
+	for _, page := range append(pages, filepath.Join(root, "docs", "terraform.md"), filepath.Join(root, "docs", "guide", "recipes.md")) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
