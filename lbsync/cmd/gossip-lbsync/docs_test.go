@@ -18,18 +18,20 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/render"
 )
 
-// TestDocumentation checks the configurations of load-balancers.md and lbsync.md with the
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// TestDocumentation checks the configurations of load-balancers.md, lbsync.md and the guide with the
 // real load balancers, and compares the generated files with those in the documentation.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
-	var page string
-	for _, name := range []string{"load-balancers.md", "lbsync.md"} {
-		text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		page += string(text)
-	}
+	page := readPage(t, "load-balancers.md") + readPage(t, "lbsync.md")
 	blocks := func(kind string) (out []string) {
 		for _, m := range regexp.MustCompile("(?ms)^```"+kind+"\n(.*?)^```").FindAllStringSubmatch(page, -1) {
 			out = append(out, m[1])
@@ -37,7 +39,7 @@ func TestDocumentation(t *testing.T) {
 		return out
 	}
 	hcl, cfg := blocks("hcl"), blocks("haproxy")
-	if len(hcl) != 5 || len(cfg) != 2 {
+	if len(hcl) != 4 || len(cfg) != 2 {
 		t.Fatalf("the page has %d and %d blocks; the test must learn of them", len(hcl), len(cfg))
 	}
 
@@ -84,8 +86,13 @@ func TestDocumentation(t *testing.T) {
 	})
 	t.Run("twemproxy", func(t *testing.T) {
 		t.Parallel()
+		recipe := regexp.MustCompile(`(?ms)^## A cache cluster$.*?lbsync\.hcl <<'END'\n(.*?)^END$`).
+			FindStringSubmatch(readPage(t, "guide/recipes.md"))
+		if recipe == nil || !strings.Contains(recipe[1], `target "twemproxy"`) {
+			t.Fatal("the recipe for a cache cluster has no configuration of twemproxy")
+		}
 		lbtest.Program(t, "nutcracker")
-		path := lbtest.Write(t, t.TempDir(), "lbsync.hcl", hcl[2])
+		path := lbtest.Write(t, t.TempDir(), "lbsync.hcl", recipe[1])
 		if r := command(context.Background(), "check", "-config", path); r.code != exitOK {
 			t.Errorf("got %+v", r)
 		}
@@ -96,7 +103,7 @@ func TestDocumentation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := lbtest.Write(t, t.TempDir(), "lbsync.hcl", strings.ReplaceAll(hcl[3], "/etc/gossip/", dir+"/"))
+		path := lbtest.Write(t, t.TempDir(), "lbsync.hcl", strings.ReplaceAll(hcl[2], "/etc/gossip/", dir+"/"))
 		if r := command(context.Background(), "check", "-config", path); r.code != exitOK {
 			t.Errorf("got %+v", r)
 		}
