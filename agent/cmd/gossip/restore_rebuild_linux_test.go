@@ -55,24 +55,28 @@ func (h *setUpHost) boot(t *testing.T, wait func(api.BackupResponse, *api.Confid
 	}
 }
 
-// TestBackupAndRestore destroys all hosts, and runs the commands of the operations guide.
+// TestBackupAndRestore destroys all hosts, and rebuilds the cluster with the command of operations.md.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("copies 30 MiB")
 	}
-	guide, err := os.ReadFile("../../../docs/operations.md")
+	page, err := os.ReadFile("../../../docs/operations.md")
 	if err != nil {
-		t.Skip("the guide is not part of the module:", err)
+		t.Skip("the manual is not part of the module:", err)
 	}
-	_, section, _ := strings.Cut(string(guide), "\n## Backup and restore\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ := strings.Cut(string(page), "\n### Rebuild the cluster\n")
+	section, _, _ = strings.Cut(section, "\n#")
 	blocks := regexp.MustCompile("(?s)```sh\n *(?:sudo )?(.*?)\n? *```").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the section has %d blocks of commands, want: back up, test, restore", len(blocks))
+	if len(blocks) != 1 {
+		t.Fatalf("the rebuild has %d blocks of commands, want 1", len(blocks))
 	}
-	save, restore, dir := blocks[0][1], blocks[2][1], t.TempDir()
-	initTest, restoreTest, _ := strings.Cut(blocks[1][1], "\nsudo ")
+	const (
+		save        = "gossip backup gossip.backup"
+		initTest    = "gossip init test"
+		restoreTest = "gossip restore -other-cluster gossip.backup"
+	)
+	restore, dir := blocks[0][1], t.TempDir()
 	on := func(h *setUpHost, script string, code int, want string) string {
 		t.Helper()
 		r := runProgram(t, "sh", "-ec", `cd "$0"; export GOSSIP_RPC_ADDR="$1"`+"\n"+script, dir, h.rpc)
