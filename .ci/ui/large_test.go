@@ -95,7 +95,7 @@ func (c *cluster) warn(check, title, text, remedy string) {
 	c.problems = append(c.problems, object{"check": check, "level": "warn", "title": title, "text": text, "remedy": remedy})
 }
 
-const forceLeave = "start them, or remove them with `gossip force-leave NAME`"
+const forceLeave = "start its agent, or remove it with `gossip force-leave NAME`"
 
 // serve answers like an agent with these members. The page itself is that of a real agent.
 func (c *cluster) serve(t testing.TB, real agent) string {

@@ -53,7 +53,7 @@ func TestSites(t *testing.T) {
 	p.sees("Failover All other services fail over to the nearest site")
 	p.until(`!document.body.innerText.includes('is in us')`)
 	p.click("Overview")
-	p.sees("Service web is down, service web has failed over to us", "the clients of web get the instances in us")
+	p.sees("Service web is down, and 1 more problem", "Service web has failed over to us", "the clients of web get the instances in us")
 	eu.put(t, "agent/check/pass/service:web", "")
 	p.sees("All 2 members are alive, all services are healthy")
 

@@ -3,6 +3,7 @@ package main
 import (
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -90,6 +91,8 @@ func forFewRequests(f *fleet) {
 	f.webs, f.quiet, f.standby, f.sticky, f.longRequest = 4, true, false, false, 0
 }
 
+var uncountedWarning = regexp.MustCompile(`max-errors cannot judge|the error rate will not be tested`)
+
 // deployQuiet has no member with the 20 requests that -max-errors needs, but all together have them.
 // nginx counts none, and the operator must learn that before the start.
 func deployQuiet(d *drill) {
@@ -103,7 +106,7 @@ func deployQuiet(d *drill) {
 		d.deploy(r)
 		return
 	}
-	if d.wait(d.begin(r, "-dry-run")); !strings.Contains(d.printed, "max-errors") {
+	if d.wait(d.begin(r, "-dry-run")); !uncountedWarning.MatchString(d.printed) {
 		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: "the plan", Text: "does not say that no load balancer counts errors"})
 	}
 	d.oracle.Aborted()

@@ -185,7 +185,7 @@ func TestRestoreFoundsOnRequestAndShowsNoHalfStore(t *testing.T) {
 			t.Error("a handler has run before the founding")
 		}
 	}}
-	halfway.wantRun(t, a, 0, "Restored 4 entries", "restore", "-found", path)
+	halfway.wantRun(t, a, 0, "Restored 3 entries and 1 token", "restore", "-found", path)
 	if strings.Contains(halfway.String(), "arning: this write") {
 		t.Error(halfway.String())
 	}

@@ -290,7 +290,7 @@ func (c *cli) exit(cmd *command, err error) int {
 		return int(code)
 	case errors.As(err, &usage):
 		fmt.Fprintf(c.stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.name, oneLine(err), cmd.name)
-	case c.terminal:
+	case c.terminal, refusesToken(err) && !slices.Contains(serfCommands, cmd.name):
 		fmt.Fprintln(c.stderr, withoutSerf(err))
 	default:
 		fmt.Fprintln(c.stderr, oneLine(err))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -81,11 +82,14 @@ func TestCompletionNamesExistingCommands(t *testing.T) {
 func TestHintsOnATerminal(t *testing.T) {
 	t.Parallel()
 	rpc := " -rpc-addr " + agenttest.Start(t, "a", nil).RPCAddr()
+	file := filepath.Join(t.TempDir(), "backup")
 	for _, tt := range []struct{ line, want string }{
 		{"kv put app/a v\x1b1" + rpc, "^Wrote"},
 		{"kv get ap/a" + rpc, `there is no key "ap/a"; did you mean "app/a"\?`},
 		{"kv history app/a" + rpc, `VALUE\n.*  "v\\x1b1"\n`},
 		{"kv history app/a -values=false" + rpc, `WRITER\n`},
+		{"backup " + file + rpc, ": 1 entry, "},
+		{"restore -yes " + file + rpc, "Restored 0 entries; 1 is equal, and stays unchanged"},
 		{"kv verify" + rpc, `\na +same +\d+ entries`},
 		{"members -rpc-addr 127.0.0.1:1", "^Error connecting to the agent: "},
 	} {

@@ -32,7 +32,7 @@ func TestDoctor(t *testing.T) {
 		{"well", nil, 0, []string{"ok       udp      passes both ways", "ok       tcp      connects both ways", "packets of 1472 bytes pass both ways", "No fault found between this agent and two."}},
 		{"udpout", drop("TWO"), 1, []string{"fault    udp      packets to it are lost; packets from it arrive", "-> allow UDP port 7946 on 10.77.0.2", "two: packets to it are lost (udp)."}},
 		{"udpin", drop("ONE"), 1, []string{"fault    udp      packets to it arrive; packets from it are lost", "allow UDP port 7946 on this host"}},
-		{"mtu", []string{"ip -n TWO link set lan0 mtu 1200"}, 1, []string{"ok       udp ", "fault    size     packets up to 1024 bytes arrive there and up to 1472 bytes arrive here", "-> the path MTU is smaller"}},
+		{"mtu", []string{"ip -n TWO link set lan0 mtu 1200"}, 1, []string{"ok       udp ", "fault    size     packets up to 1024 bytes arrive there and up to 1472 bytes arrive here", "-> the path MTU is smaller", "two: large packets are lost (size)."}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -124,7 +125,15 @@ func (r *restore) run(ctx context.Context, cl *client.Client) error {
 	if err := r.write(ctx, cl, plan); err != nil {
 		return fmt.Errorf("%w; run the command again to complete the restore", err)
 	}
-	return r.printf("Restored %s%s\n", plan.countText(), plan.equalText())
+	return r.printCounts("Restored " + plan.countText() + plan.equalText())
+}
+
+// printCounts keeps the plural for 1 in a pipe, where scripts match it.
+func (r *restore) printCounts(line string) error {
+	if line = " " + line; r.terminal {
+		line = strings.NewReplacer(" 1 entries", " 1 entry", " 1 are equal, and stay", " 1 is equal, and stays").Replace(line)
+	}
+	return r.printf("%s\n", line[1:])
 }
 
 // ask returns an error unless the operator accepts a plan that is still true after the answer.
@@ -201,11 +210,11 @@ func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan res
 	for batch := range batches(entries) {
 		resp, err := cl.KVRestore(ctx, api.KVRestoreRequest{Entries: batch, Complete: r.file.Complete()})
 		if err != nil {
-			return failed(fmt.Sprintf("Error after %d of %d entries", done, len(entries)), err)
+			return failed(fmt.Sprintf("Error after %d of %d records", done, len(entries)), err)
 		}
 		newer = append(newer, resp.Newer...)
 		if done += len(batch); done < len(entries) {
-			progress.printf("Wrote %d of %d entries\n", done, len(entries))
+			progress.printf("Wrote %d of %d records\n", done, len(entries))
 		}
 	}
 	if len(newer) > 0 {

@@ -201,7 +201,7 @@ func (r *restore) review(p restorePlan) error {
 	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil || !*r.check {
 		return err
 	}
-	return r.printf("%s can be restored%s\n", p.countText(), p.equalText())
+	return r.printCounts(p.countText() + " can be restored" + p.equalText())
 }
 
 func (r *restore) headline() string {

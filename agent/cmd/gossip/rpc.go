@@ -90,8 +90,20 @@ func (o *rpcOptions) config() (client.Config, error) {
 // serfDialFault is Serf's text, which client libraries match. A terminal shows dialFault instead.
 const serfDialFault, dialFault = "Error connecting to Serf agent", "Error connecting to the agent"
 
+// serfCommands print Serf's text into a pipe also if the agent has answered, and refuses the token.
+var serfCommands = strings.Fields("event force-leave info join keys leave members monitor query reachability rtt tags")
+
+func refusesToken(err error) bool {
+	return errors.Is(err, client.ErrAuth) || errors.Is(err, api.ErrTokenUnchecked)
+}
+
 // withoutSerf is oneLine for readers that do not expect Serf's text.
-func withoutSerf(err error) string { return strings.Replace(oneLine(err), serfDialFault, dialFault, 1) }
+func withoutSerf(err error) string {
+	if refusesToken(err) {
+		return strings.Replace(oneLine(err), serfDialFault, "Error", 1)
+	}
+	return strings.Replace(oneLine(err), serfDialFault, dialFault, 1)
+}
 
 // dialAgent connects to the agent.
 func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
@@ -100,9 +112,8 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	case err == nil:
 		return cl, nil
 	case errors.Is(err, client.ErrAuth):
-		return nil, failed("Error", withAuthHint(err, cfg))
+		err = withAuthHint(err, cfg)
 	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
-		return nil, failed("Error", err)
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
 	case strings.HasPrefix(cfg.Addr, "tls://"):

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -44,10 +43,10 @@ func (r statusReport) text(now time.Time, all bool) string {
 		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), s.counts(others, "%[2]d %[1]s")}
 	})
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
-		return []string{s.name(keyName(d.Key)), s.name(valueText(d)), deployedText(d, now)}
+		return []string{s.name(cmp.Or(phrase.Service(d.Key), d.Key)), s.name(valueText(d)), deployedText(d, now)}
 	})
 	listSection(s, "Rollouts", partRollouts, r.Rollouts, statusRows, "gossip rollout ls", func(v runningRollout) []string {
-		return []string{s.name(keyName(v.Key)), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
+		return []string{s.name(cmp.Or(phrase.Service(v.Key), v.Key)), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
 	})
 	listSection(s, "Sites", partSites, r.Sites, statusRows, "gossip sites", func(v api.Site) []string {
 		return []string{s.name(v.Name), clean(string(v.State)), counted(v.Instances, "instance")}
@@ -138,14 +137,6 @@ func (s *screen) cluster(c clusterStatus) string {
 	return text + " is NOT READY"
 }
 
-// keyName returns the service for the key of its deploys, and otherwise the key.
-func keyName(key string) string {
-	if name := path.Base(path.Dir(key)); key == api.DeployKey(name) {
-		return name
-	}
-	return key
-}
-
 func valueText(d deployedValue) string {
 	if d.Size == nil {
 		return "(no value)"
@@ -170,7 +161,7 @@ func deployedText(d deployedValue, now time.Time) string {
 	}
 	if d.Later != nil {
 		later, result := "later rollout: ", string(d.Later.State)
-		if keyName(d.Key) != d.Key {
+		if phrase.Service(d.Key) != "" {
 			later = "later deploy: "
 		}
 		if len(d.ReturnFailed) > 0 {

@@ -83,8 +83,12 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 		if resp.Serf {
 			b.WriteString("It runs Serf.\n")
 		}
+		stale := ""
+		if resp.Status == api.StatusFailed {
+			stale = " (its last report)"
+		}
 		for _, s := range resp.Services {
-			fmt.Fprintf(&b, "Service %s\n", serviceState(s, now))
+			fmt.Fprintf(&b, "Service %s%s\n", serviceState(s, now), stale)
 		}
 	case len(resp.Entries) > 0:
 		fmt.Fprintf(&b, "%s is no longer a member.\n", node)

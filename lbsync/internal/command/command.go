@@ -4,6 +4,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ func Run(ctx context.Context, limit time.Duration, argv []string, env ...string)
 type Environment struct {
 	Variables []string // as KEY=VALUE; the last value of a key applies
 	Secrets   []string // as KEY=VALUE; in the output, $KEY replaces the value
+	Name      string   // of the program in the error of its exit code, if argv[0] only starts it
 }
 
 // minSecret is the length from which a value is hidden. Shorter ones also match ordinary words.
@@ -83,10 +85,11 @@ func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string
 		return "", fmt.Errorf("%s: %w; install it, or use its full path", argv[0], exec.ErrNotFound)
 	}
 	if err != nil {
+		name := cmp.Or(e.Name, argv[0])
 		if said := Reason(out); said != "" {
-			return out, fmt.Errorf("%s: %w: %s", argv[0], err, said)
+			return out, fmt.Errorf("%s: %w: %s", name, err, said)
 		}
-		return out, fmt.Errorf("%s: %w", argv[0], err)
+		return out, fmt.Errorf("%s: %w", name, err)
 	}
 	return out, nil
 }

@@ -208,7 +208,7 @@ func TestPrechecksAgree(t *testing.T) {
 		"upstream web { server 127.0.0.1:1; \n":                                        false,
 	} {
 		alone, mounted := check(text)
-		if (alone == nil) != good || (mounted == nil) != good {
+		if (alone == nil) != good || (mounted == nil) != good || !good && !strings.HasPrefix(mounted.Error(), "nginx: ") {
 			t.Errorf("%s: alone %v, mounted %v", text, alone, mounted)
 		}
 	}

@@ -89,7 +89,7 @@ func CheckMounted(ctx context.Context, limit time.Duration, main, dest, candidat
 	}
 	defer func() { _ = os.RemoveAll(copied) }()
 	argv := append([]string{"unshare", "-m", "--", "sh", "-c", mountScript, "sh", candidate, dest, copied}, DefaultInstalled(main)...)
-	_, err = command.Run(ctx, limit, argv)
+	_, err = command.Environment{Variables: os.Environ(), Name: "nginx"}.Run(ctx, limit, argv)
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 99 {
 		return fmt.Errorf("%w: %w", errNoMount, err)

@@ -278,7 +278,7 @@ func (l *list) addStores(s Stores) {
 		f.Text = strings.Join(phrase.Shorten(members, 2), ", ") + ": " + f.Text
 		if f.Check == "handlers" {
 			key := stores.Members[members[0]].FailingKey
-			l.add("the handler of "+key+" fails", key, f)
+			l.add("the handler of "+cmp.Or(phrase.Service(key), key)+" fails", key, f)
 		} else {
 			l.addAbout(members, "has a problem with entries", "have problems with entries", f)
 		}

@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -297,7 +298,7 @@ func (m *Member) address(self Local) api.Finding {
 func stale(age time.Duration) bool { return age < 0 || age > echoFresh }
 
 func load(check string, queues [3]int, score, waiting int) api.Finding {
-	f := api.Finding{Check: check, Level: api.LevelOK, Text: "queues are short"}
+	f := api.Finding{Check: check, Level: api.LevelOK}
 	if longest := slices.Max(queues[:]); longest > queueWarn {
 		f.Level, f.Text = api.LevelWarn, fmt.Sprintf("%d intents, %d queries and %d events wait to be gossiped", queues[0], queues[1], queues[2])
 		f.Remedy = "send fewer events and queries, or wait; many at once spread slowly"
@@ -315,6 +316,7 @@ func load(check string, queues [3]int, score, waiting int) api.Finding {
 		f.Text += fmt.Sprintf("; probes fail or are late (health score %d)", score)
 		f.Remedy = strings.TrimPrefix(f.Remedy+"; ", "; ") + "check that host for high CPU load and packet loss"
 	}
+	f.Text = cmp.Or(strings.TrimPrefix(f.Text, "; "), "queues are short")
 	return f
 }
 
@@ -419,7 +421,7 @@ func FailedMembers(names []string, alive int) api.Finding {
 	f := api.Finding{Check: checkMembers, Level: api.LevelWarn, Remedy: "start them, or remove them with `gossip force-leave NAME`"}
 	verb := "have"
 	if len(names) == 1 {
-		verb = "has"
+		verb, f.Remedy = "has", "start its agent, or remove it with `gossip force-leave "+phrase.Argument(names[0], "NAME")+"`"
 	}
 	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", len(names), len(names)+alive, verb, phrase.Some(names))
 	if len(names) >= alive {

@@ -201,6 +201,7 @@ func TestVerdict(t *testing.T) {
 	}
 	fine := func(*doctor.Member) {}
 	noUDP := func(m *doctor.Member) { m.UDPIn = doctor.No }
+	smallMTU := func(m *doctor.Member) { m.SizeOut = 1200 }
 	for _, tt := range []struct {
 		cases []doctor.Case
 		want  string
@@ -209,6 +210,9 @@ func TestVerdict(t *testing.T) {
 		{cases(fine), "No fault found between this agent and m0."},
 		{cases(fine, fine), "No fault found between this agent and the 2 members tested."},
 		{cases(fine, noUDP), "m1: packets from it are lost (udp).|1 of 2 members tested are healthy as seen from here."},
+		{cases(fine, smallMTU), "m1: large packets are lost (size).|1 of 2 members tested are healthy as seen from here."},
+		{cases(smallMTU, smallMTU), "The test of large packets fails with all 2 members that were tested: the cause is most likely at this agent or its host.|" +
+			"0 of 2 members tested are healthy as seen from here."},
 		{cases(noUDP, noUDP), "UDP fails with all 2 members that were tested: the cause is most likely at this agent or its host.|" +
 			"0 of 2 members tested are healthy as seen from here."},
 	} {

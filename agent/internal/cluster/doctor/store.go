@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // The checks of the key-value store.
@@ -47,7 +48,10 @@ func (s Stores) Examine(name string) []api.Finding {
 	for _, problem := range m.Problems {
 		add(checkEntries, api.LevelWarn, problem, "look into the log of that agent for lines with \"kv:\"")
 	}
-	if m.Failing > 0 {
+	if name := phrase.Service(m.FailingKey); m.Failing == 1 && name != "" {
+		add(checkHandlers, api.LevelFault, "the install of "+name+" fails",
+			"run `gossip deploy "+phrase.Argument(name, "NAME")+"` for the error; the agent repeats the install until it succeeds")
+	} else if m.Failing > 0 {
 		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
 		if m.Failing > 1 {
 			text = fmt.Sprintf("the handlers of %d entries fail, such as %q", m.Failing, m.FailingKey)

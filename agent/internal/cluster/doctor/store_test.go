@@ -34,3 +34,18 @@ func TestVerdictNamesProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedInstallNamesItsService(t *testing.T) {
+	t.Parallel()
+	s := Stores{Members: map[string]api.KVMember{"a": {Failing: 1, FailingKey: api.DeployKey("web")}}}
+	if f := s.Examine("a")[0]; f.Text != "the install of web fails" || !strings.HasPrefix(f.Remedy, "run `gossip deploy web` ") {
+		t.Errorf("got %+v", f)
+	}
+}
+
+func TestWarningAboutLoadHasOnlyItsCause(t *testing.T) {
+	t.Parallel()
+	if f := load("load", [3]int{}, 1, 0); f.Text != "probes fail or are late (health score 1)" {
+		t.Errorf("got %+v", f)
+	}
+}

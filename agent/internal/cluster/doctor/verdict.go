@@ -35,7 +35,11 @@ func Verdict(local []api.Finding, cases []Case) []string {
 		}
 		if n >= 2 && n == tested {
 			common[check] = true
-			lines = append(lines, fmt.Sprintf("%s fails with all %d members that were tested: the cause is most likely at this agent or its host.", strings.ToUpper(check), n))
+			name := strings.ToUpper(check)
+			if check == "size" {
+				name = "The test of large packets"
+			}
+			lines = append(lines, fmt.Sprintf("%s fails with all %d members that were tested: the cause is most likely at this agent or its host.", name, n))
 		}
 	}
 	for _, f := range local {
@@ -58,6 +62,8 @@ func Verdict(local []api.Finding, cases []Case) []string {
 			trouble := "faults in " + strings.Join(own, ", ")
 			if way := c.OneWay(); way != "" && own[0] == "udp" {
 				trouble = fmt.Sprintf("packets %s it are lost (%s)", way, strings.Join(own, ", "))
+			} else if own[0] == "size" {
+				trouble = fmt.Sprintf("large packets are lost (%s)", strings.Join(own, ", "))
 			}
 			lines = append(lines, fmt.Sprintf("%s: %s.", c.Name, trouble))
 		}

@@ -3,10 +3,13 @@ package phrase
 
 import (
 	"fmt"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/gossip/gossip/agent/api"
 )
 
 // mostNames limits the names in one sentence.
@@ -52,6 +55,14 @@ func Argument(text, placeholder string) string {
 		return text
 	}
 	return `"` + escaper.Replace(text) + `"`
+}
+
+// Service returns the service whose release a key has, or "". Its users do not know the key.
+func Service(key string) string {
+	if name := path.Base(path.Dir(key)); key == api.DeployKey(name) {
+		return name
+	}
+	return ""
 }
 
 var digest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}$`)

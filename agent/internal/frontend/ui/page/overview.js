@@ -13,7 +13,6 @@ import {networkTest} from './networktest.js';
  */
 
 const minutes = 60;
-const mostTitles = 3; // in the headline
 const mostDeploys = 4;
 
 export function overview() {
@@ -60,11 +59,12 @@ const capital = text => text.replace(/^./, first => first.toUpperCase());
 const aboutThisAgent = p => p.title.startsWith('this agent');
 
 function headline({status: {failed = 0, alive = 0}, common, attention: {value}, doubt, healthy}) {
-  const titles = [...new Set(value?.attention.filter(p => p.level === 'fault' || !aboutThisAgent(p)).map(p => p.title))];
-  if (titles.length > mostTitles + 1) titles.push(`and ${titles.splice(mostTitles).length} more`);
+  const worst = value?.attention.find(p => p.level === 'fault' || !aboutThisAgent(p)); // the list is sorted
+  const others = (value?.attention.length ?? 0) - 1;
   const members = failed ? `${number(alive)} of ${number(alive + failed)} members are alive`
     : alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
-  const title = capital(titles.join(', ')) || members + (value && healthy ? ', all services are healthy' : '');
+  const title = worst ? capital(worst.title) + (others > 0 ? `, and ${plural(others, 'more problem')}` : '')
+    : members + (value && healthy ? ', all services are healthy' : '');
   return el('div.headline.' + (doubt ? 'warn' : tone(value?.level)), null,
     el('h1', null, doubt ? 'This list may be wrong' : title),
     doubt && el('p', null, `Reason: ${doubt}. Members that appear as failed may be alive. `,
