@@ -160,7 +160,7 @@ func withAuthHint(err error, cfg client.Config) error {
 	case refusal != nil && refusal.Detail != "": // it has expired
 		hint = "create another with 'gossip token new'"
 	default:
-		hint = "the agent does not know this token; it may be mistyped, revoked, or of another cluster"
+		hint = "the agent does not know this token, which may be revoked; check -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	}
 	return fmt.Errorf("%w (%s)", err, hint)
 }
