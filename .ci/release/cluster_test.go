@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// testGuide follows the operations guide on fresh hosts, with the packages in dir. It fails if the
-// guide has a command that was not executed. The journeys mostly wait, so they run beside the rest.
+// testGuide follows the guide and the reference on fresh hosts, with the packages in dir. It
+// fails if a page has a command that was not executed. The journeys mostly wait, so they run beside
+// the rest.
 func testGuide(t *testing.T, dir string) {
-	var parts [7]*cluster
+	var parts [9]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
@@ -24,7 +25,10 @@ func testGuide(t *testing.T, dir string) {
 	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
 		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
 	}
-	journeys.Go(func() { t.Run("terraform", func(t *testing.T) { testTerraform(t, dir) }) })
+	journeys.Go(func() {
+		part(7, "terraform", (*cluster).terraformRecipe)
+		part(8, "tour", (*cluster).tour)
+	})
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
 	part(3, "invitations", (*cluster).invitations)
@@ -49,7 +53,7 @@ func (c *cluster) operations() {
 		name string
 		run  func()
 	}{
-		{"tutorial", c.tutorial}, {"again", c.again}, {"upgrade", c.upgrade},
+		{"set-up", c.setUp}, {"again", c.again}, {"upgrade", c.upgrade},
 		{"rejected settings", c.rejectedSettings}, {"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
 		{"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
@@ -109,22 +113,22 @@ func (c *cluster) upgrade() {
 	before := c.run(web2, files)
 	c.run(web2, "gossip kv put -wait upgrade 1")
 	defer c.run(web2, "gossip kv rm -wait upgrade")
-	const upgrade, rollback = "install ./gossip_", "--allow-downgrades"
-	runs := func(block string) {
+	upgrade, rollback := c.script(recipes, "gossip reachability"), c.script("upgrade", "--allow-downgrades")
+	runs := func(script string) {
 		c.Helper()
-		_, file, _ := strings.Cut(c.script("upgrade", block), "./gossip_")
+		_, file, _ := strings.Cut(script, "./gossip_")
 		version, _, _ := strings.Cut(file, "_")
 		c.await(web2, "curl http://127.0.0.1:8500/metrics", `version="v`+version+`"`)
 	}
 	c.underLoad(func() {
-		c.follow("upgrade", rollback, web2)
+		c.run(web2, rollback)
 		runs(rollback)
 		c.run(web2, "sudo install -m 600 /dev/null /etc/gossip/agent.d/unreadable.hcl")
-		install, _, _ := strings.Cut(c.script("upgrade", upgrade), "\n")
+		install, _, _ := strings.Cut(upgrade, "\n")
 		c.await(web2, "! "+install, "unreadable.hcl")
 		runs(rollback)
 		c.run(web2, "sudo rm /etc/gossip/agent.d/unreadable.hcl")
-		c.follow("upgrade", upgrade, web2)
+		c.run(web2, upgrade)
 		runs(upgrade)
 		c.follow("upgrade", "join -dns", web2)
 	})
@@ -161,7 +165,7 @@ func (c *cluster) encryption() {
 		}
 	}
 	c.await(edge, "gossip info", "encrypted = true")
-	c.follow("SECURITY", "OLD=", web1)
+	c.follow(recipes, "OLD=", web1)
 	if strings.Contains(c.run(edge, "sudo cat /var/lib/gossip/keyring"), key) {
 		c.Error("edge still has the old key after the rotation")
 	}
@@ -191,24 +195,25 @@ func (c *cluster) permissions() {
 }
 
 func (c *cluster) monitoring() {
-	c.run(web1, c.script("SECURITY", "token new prometheus")+"\necho $TOKEN >token")
+	const scrape = `curl -fsS -H "Authorization: Bearer $(cat token)" http://10.0.0.12:8500/metrics`
 	c.follow("SECURITY", "-key release/web", web1)
-	c.follow("SECURITY", "http.hcl", web2)
-	c.follow("operations", "metrics.hcl", web2)
-	c.await(web1, "TOKEN=$(cat token)\n"+c.script("SECURITY", "Bearer"), `gossip_members{status="alive"} 3`)
+	c.follow(recipes, "metrics.hcl", web2)
+	c.healthy()
+	c.run(web1, c.script(recipes, "token new prometheus")+"\necho $TOKEN >token")
+	c.await(web1, scrape, `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")
 	c.await(web2, "curl http://127.0.0.1:8500/v1/gossip/targets?service=gossip", "10.0.0.12:8500")
 	c.await(web2, "sudo gossip token ls", "prometheus read cluster")
 	c.follow("SECURITY", "token rm", edge)
-	c.await(web1, "TOKEN=$(cat token)\n! "+c.script("SECURITY", "Bearer"), "error: 40")
-	c.run(web2, "sudo rm /etc/gossip/agent.d/{http,metrics}.hcl; sudo systemctl restart gossip")
+	c.await(web1, "! "+scrape, "error: 40")
+	c.run(web2, "sudo rm /etc/gossip/agent.d/metrics.hcl; sudo systemctl restart gossip")
 	c.healthy()
 	c.await(web1, "gossip sites", "No gateway follows")
 }
 
 func (c *cluster) backup() {
 	c.run(web1, "gossip kv put color blue")
-	c.follow("operations", "gossip backup", web1)
+	c.follow(recipes, "gossip backup", web1)
 	c.run(web1, "gossip backup - >/dev/null; gossip kv rm color; gossip kv history color")
 	c.await(edge, "! gossip kv get color", "")
 	c.run(web1, "sudo gossip restore -yes gossip.backup")
@@ -256,8 +261,8 @@ func (c *cluster) replace() {
 	c.run(web1, "sudo userdel gossip; getent group gossip") // the group has an operator, so it stays
 	c.follow("install", "apt install", web1)
 	c.rebuild()
-	c.follow("tutorial", "usermod", web1)
-	c.follow("tutorial", "service init", web1)
+	c.follow(production, "usermod", web1)
+	c.addWeb(web1)
 	c.healthy()
 	c.follow("hosts", "reachability", web1)
 	c.await(web1, "gossip kv get color", "blue")

@@ -67,7 +67,7 @@ func (c *cluster) agentsInContainers() {
 		c.upload(edge, file, "examples/containers/"+filepath.Base(file))
 	}
 	// The hosts have no Go, so "make build" takes the program from the package.
-	c.run(edge, "dpkg-deb -x gossip_"+packageVersions(c.T, "tutorial")[0]+"_amd64.deb package")
+	c.run(edge, "dpkg-deb -x gossip_"+packageVersions(c.T, tutorial)[0]+"_amd64.deb package")
 	c.install(edge, "/usr/local/bin/make", "#!/bin/sh\ninstall -D package/usr/bin/gossip bin/gossip")
 	c.install(edge, ".dockerignore", "*\n!bin")
 

@@ -44,17 +44,17 @@ func (c *cluster) deployJourneys(mode string) {
 }
 
 func (d *deploys) setUp() {
-	const page = "tutorial"
+	const page = tutorial
 	d.publish()
 	d.provide(web1)
 	d.provide(web2)
-	d.follow(page, "install ./gossip_", web1, web2)
+	d.follow(page, "-y ./gossip_", web1, web2)
 	d.follow(page, "install -y haproxy", edge)
 	d.secret = regexp.MustCompile(`gossip1-\w+`).FindString(d.run(web1, d.script(page, "gossip init")))
 	d.members = []string{web1}
 	d.join(web2, edge)
-	d.follow(page, "usermod", web1)
-	d.follow(page, "service init", web1, web2)
+	d.follow(production, "usermod", web1)
+	d.addWeb(web1, web2)
 	d.await(edge, d.script(page, "gossip-lbsync init"), "v1")
 	d.load = d.startLoad(viaHAProxy)
 }
@@ -125,14 +125,14 @@ func (d *deploys) first() {
 	if after := d.process(web1, web2); !slices.Equal(after, before) {
 		d.Errorf("init has restarted the web servers: %q, then %q", before, after)
 	}
-	d.follow("deploy", "gossip deploy web v1", edge)
+	d.follow(recipes, "gossip deploy web v1", edge)
 	if d.mode != withProgram {
 		d.run(web1, "sudo sed -i 's/sleep 3600/sleep 3601/' /srv/web/compose.yaml") // Compose would recreate the database
 	}
 }
 
 func (d *deploys) good() {
-	out := d.exits(0, "gossip deploy web v2", d.guide.find(d.T, "deploy", "Deployed").output)
+	out := d.exits(0, "gossip deploy web v2", "Deployed: web runs v2 on 2 hosts.")
 	d.Log(out)
 	if d.release = "v2"; strings.Contains(out, "\x1b") {
 		d.Error("the output for a pipe has sequences for a terminal")
@@ -174,7 +174,6 @@ func (d *deploys) bad() {
 		d.Error("a bad release has reached the second host")
 	}
 	d.await(web1, "sudo journalctl -u 'gossip-install-web*' -u web", "cannot reach the database")
-	d.executed = append(d.executed, "journalctl -u 'gossip-install-web*'")
 }
 
 // dropped adds two clients that send only POST, so that over 5 % of all requests to the host fail.
@@ -220,7 +219,7 @@ func (d *deploys) invalid() {
 
 // jobs are those of a CI, whose user has no rights apart from its token.
 func (d *deploys) jobs() {
-	d.follow("deploy", "token new", edge)
+	d.run(edge, d.script(recipes, "token new ci-web")+" >ci-web.token")
 	d.run(edge, "chmod 755 .; chmod 644 ci-web.token")
 	const job = "sudo -u nobody gossip deploy web %s -token-file ci-web.token"
 	d.exits(1, "sudo -u nobody gossip deploy web v3", "token")
@@ -231,9 +230,7 @@ func (d *deploys) jobs() {
 	d.await(edge, "cat cancelled", "exit 1")
 	d.start("repeated", fmt.Sprintf(job, "v2 -watch 1m"))
 	d.await(edge, "cat repeated", "web-1")
-	command := d.script("deploy", "-token-file")
-	d.executed = append(d.executed, command)
-	d.Log(d.exits(0, "sudo -u nobody "+command, "Deployed"))
+	d.Log(d.exits(0, fmt.Sprintf(job, "v3"), "Deployed"))
 	d.release = "v3"
 	d.serves()
 	d.await(edge, "cat repeated", "exit 1")
@@ -314,10 +311,10 @@ func (d *deploys) newHost() {
 	if d.mode == withCompose2 { // also try a host without containers
 		d.run(web3, "docker rm -f $(docker ps -aq)")
 	}
-	d.follow("tutorial", "install ./gossip_", web3)
+	d.follow(tutorial, "-y ./gossip_", web3)
 	since := time.Now()
 	d.run(web3, "echo "+d.secret+" | sudo gossip join -no-wait -; "+d.initCommand()+" -no-wait")
-	d.follow("tutorial", "usermod", web3)
+	d.follow(production, "usermod", web3)
 	d.members = append(d.members, web3)
 	d.onlyRelease(since)
 	d.serves()

@@ -10,9 +10,12 @@ import (
 	"testing"
 )
 
-// guidePages are the pages of the operations guide.
+const tutorial, recipes, production, problems = "guide/tutorial", "guide/recipes", "guide/production", "guide/problems"
+
+// guidePages are the guide, and the pages of the reference that have procedures.
 var guidePages = []string{
-	"install", "tutorial", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
+	"guide/README", tutorial, "guide/how-it-works", recipes, production, problems,
+	"install", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
 }
 
 // example is a code block with commands, one command behind a prompt, or a command in a sentence.
@@ -30,12 +33,15 @@ var (
 	placeholder = regexp.MustCompile(`\b(NAME|KEY|ID|FILE|INVITATION)\b|gossip1-\\\.\\\.\\\.`) // in a quoted pattern
 )
 
-// parsePage returns the commands of a page, except those that are marked as not executed.
+// parsePage returns the commands of a page, except those that are marked as not executed. In the
+// guide, each block counts, and no mark does.
 func parsePage(page, text string) (list []example) {
 	for _, m := range codeBlock.FindAllStringSubmatch(text, -1) {
 		test, notExecuted, language, code := m[1], m[2] != "", m[4], strings.ReplaceAll("\n"+m[5], "\n"+m[3], "\n")
 		switch script := strings.TrimSpace(code); {
-		case notExecuted:
+		case strings.HasPrefix(page, "guide/") && language != "console":
+			list = append(list, example{page: page, script: script})
+		case notExecuted && !strings.HasPrefix(page, "guide/"):
 		case slices.Contains([]string{"sh", "bash", "shell", "bat", "powershell"}, language) || command.MatchString(script):
 			list = append(list, example{page: page, script: script, executedBy: test})
 		default:
@@ -94,6 +100,36 @@ func TestMissingCommands(t *testing.T) {
 	got := guide(parsePage("p", page)).missing([]string{"a\nb", "gossip why web-1", "gossip keys"})
 	if want := []string{"p: c", "p: d", "p: gossip key"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestGuideSkipsNoBlock(t *testing.T) {
+	page := strings.ReplaceAll("<!-- Not executed by tests: reason. -->\n'''sh\ne\n'''\n'''hcl\nf = 1\n'''\n", "'", "`")
+	if got := guide(parsePage(recipes, page)).missing(nil); len(got) != 2 {
+		t.Errorf("got %q, want both blocks", got)
+	}
+}
+
+// variable matches what differs between two runs of a command.
+var variable = regexp.MustCompile(`\d{4}-\d\d-\d\d|\d\d:\d\d(:\d\d)?|\b(\d+m)?\d+(\.\d+)? ?m?s\b|\b[0-9a-f]{8,}\b|\d+ bytes`)
+
+// printed reports whether out is the output that the guide shows. There, "..." stands for any text.
+func (e example) printed(out string) bool {
+	plain := func(text string) string { return variable.ReplaceAllString(normalize(text), "#") }
+	pattern := regexp.MustCompile(` ?\\\.\\\.\\\. ?`).ReplaceAllString(regexp.QuoteMeta(plain(e.output)), ".*")
+	return e.output == "" || regexp.MustCompile("^"+pattern+"$").MatchString(plain(out))
+}
+
+func TestPrinted(t *testing.T) {
+	e := example{output: "began at 10:00:01\n...\ndone  after 1.2s\n"}
+	for out, want := range map[string]bool{
+		"began at 23:10:59\na\nb\ndone after 30s": true,
+		"began at 23:10:59\nfailed after 30s":     false,
+		"began at 23:10:59\ndone after 30s\nmore": false,
+	} {
+		if e.printed(out) != want {
+			t.Errorf("%q: want %v", out, want)
+		}
 	}
 }
 

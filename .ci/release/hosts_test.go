@@ -78,6 +78,9 @@ func (c *cluster) machine(action, host string) {
 	c.Helper()
 	_, err := expect(exec.Command("../hosts", action, c.dir, host), "")
 	check(c.T, err)
+	if action == "reboot" || action == "poweroff" {
+		c.executed = append(c.executed, "sudo systemctl "+action) // as .ci/hosts does
+	}
 }
 
 // upload installs a program of this machine on a host.
@@ -148,4 +151,30 @@ func (c *cluster) shows(page, text, host string) {
 	c.Helper()
 	e := c.guide.find(c.T, page, text)
 	c.await(host, e.script+" || true", e.output)
+}
+
+// adapt returns the commands of a block with the names of the test, given as pairs of old and new.
+// The caller runs them in place of the block.
+func (c *cluster) adapt(page, text string, pairs ...string) string {
+	c.Helper()
+	script := c.script(page, text)
+	c.executed = append(c.executed, script)
+	return strings.NewReplacer(pairs...).Replace(script)
+}
+
+// enter runs a block of the guide once on each host. It must print what the guide shows.
+func (c *cluster) enter(page, text string, hosts ...string) (out string) {
+	c.Helper()
+	for _, host := range hosts {
+		out = c.run(host, c.adapt(page, text, "gossip1-...", c.secret))
+		c.compare(page, text, out)
+	}
+	return out
+}
+
+func (c *cluster) compare(page, text, out string) {
+	c.Helper()
+	if e := c.guide.find(c.T, page, text); !e.printed(out) {
+		c.Errorf("%s prints:\n%s\ndocs/%s.md shows:\n%s", e.script, out, page, e.output)
+	}
 }

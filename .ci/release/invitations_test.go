@@ -15,9 +15,9 @@ const (
 // invitations lets an invitation grow old, on hosts and in images. web-1 is its only seed, and has a
 // named site.
 func (c *cluster) invitations() {
-	c.run(outside, `for host in web-1 web-2 edge; do ssh $host "`+c.script("tutorial", "install ./gossip_")+`" & jobs="$jobs $!"; done
+	c.run(outside, `for host in web-1 web-2 edge; do ssh $host "`+c.script(tutorial, "-y ./gossip_")+`" & jobs="$jobs $!"; done
 		for job in $jobs; do wait $job; done`)
-	c.follow("tutorial", "usermod", allHosts...)
+	c.follow(production, "usermod", allHosts...)
 	c.install(web1, "/etc/gossip/agent.d/site.hcl", `datacenter = "eu"`)
 	c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(c.run(web1, "sudo gossip init prod"))
 	c.run(web1, "gossip kv put color blue")
@@ -49,7 +49,7 @@ func (c *cluster) images() {
 		c.Errorf("the clone for staging has joined production:\n%s", members)
 	}
 
-	c.follow("SECURITY", "OLD=", web1)
+	c.follow(recipes, "OLD=", web1)
 	c.clone("invited.tar")
 	c.await(edge, "curl http://127.0.0.1:8500/readyz", "founding")
 	for host, options := range map[string]string{web2: "-no-wait", edge: ""} {

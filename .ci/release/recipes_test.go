@@ -101,17 +101,16 @@ func (c *cluster) handlers() {
 }
 
 func (c *cluster) entries() {
-	const page = "docs/deploy.md"
 	c.restrict(web1)
 	c.run(web1, "sudo systemctl start nginx")
-	c.run(web1, c.block(page, "sudo tee /usr/local/bin/apply"))
-	c.run(web1, c.block(page, "sudoers.d/gossip-apply"))
+	c.follow(recipes, "GOSSIP_ENTRY_KEY", web1)
+	c.follow(recipes, "sudoers.d/gossip-apply", web1)
 	c.run(edge, `echo 'pid /run/nginx.pid; events {} http { server { listen 81; return 200 applied; } }' >nginx.conf`)
-	c.await(edge, c.block(page, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
+	c.await(edge, c.script(recipes, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
 	c.await(edge, "curl -fsS http://web-1:81/", "applied")
 	c.await(edge, "! gossip kv put -wait=1s app/nginx.conf mistake", "test failed")
 	const mistake = "gossip kv put app/nginx.conf @nginx.conf; gossip kv put app/nginx.conf mistake\n" // for each attempt
-	c.await(edge, mistake+c.block(page, "kv rollback -wait"), "/usr/local/bin/apply: done")
+	c.await(edge, mistake+c.script(recipes, "kv rollback -wait"), "/usr/local/bin/apply: done")
 	c.run(edge, "gossip kv rm app/nginx.conf")
 	c.run(web1, "grep applied /etc/nginx/nginx.conf; sudo systemctl stop nginx")
 }
@@ -218,12 +217,11 @@ func (c *cluster) traefik() {
 
 func (c *cluster) twemproxy() {
 	for _, host := range []string{web1, web2} {
-		c.run(host, `sudo sed -i 's/^-l .*/-l 0.0.0.0/' /etc/memcached.conf; sudo systemctl start memcached
-			gossip service register -name memcached -port 11211`)
+		c.follow(recipes, "service init memcached", host)
 	}
 	c.await(edge, "gossip resolve memcached.service | grep -c 10.0.0", "2")
-	c.install(edge, "/etc/gossip/lbsync.hcl", c.block("docs/load-balancers.md", `target "twemproxy"`))
-	c.run(edge, "sudo systemctl reload gossip-lbsync")
+	c.run(edge, "sudo rm /etc/gossip/lbsync.hcl")
+	c.follow(recipes, `target "twemproxy"`, edge)
 	c.await(edge, `exec 3<>/dev/tcp/127.0.0.1/22121; printf 'set %s 0 0 1\r\nx\r\n' $(seq -f %g-key 100) >&3
 		timeout 10 head -n 100 <&3 | grep -c ^STORED`, "100")
 	for _, host := range []string{web1, web2} {
@@ -231,7 +229,7 @@ func (c *cluster) twemproxy() {
 	}
 	c.run(edge, "sudo systemctl stop gossip-lbsync; sudo gossip-lbsync once -config /etc/gossip/lbsync.hcl; sudo systemctl stop nutcracker")
 	for _, host := range []string{web1, web2} {
-		c.run(host, "gossip service deregister memcached")
+		c.run(host, "sudo gossip service init memcached -remove")
 	}
 }
 

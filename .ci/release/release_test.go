@@ -24,7 +24,7 @@ func TestRelease(t *testing.T) {
 	}
 	p := platform{"linux", runtime.GOARCH}
 	dir := t.TempDir()
-	installed := packageVersions(t, "tutorial")[0]
+	installed := packageVersions(t, tutorial)[0]
 	var sums [2]string
 	for i, out := range []string{dir, t.TempDir()} {
 		if err := build(installed, out, p.system+"/"+p.arch); err != nil {

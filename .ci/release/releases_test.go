@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 )
 
 // The ways in which the hosts install releases.
@@ -47,7 +46,7 @@ func (d *deploys) publish() {
 		script += "sudo systemd-run -u releases busybox httpd -f -p 80 -h $PWD/files\n"
 	} else {
 		d.startDockerOn(outside)
-		script += startRegistry + "\n" + d.script("deploy", "docker login") + "\nsudo docker push registry.example.com/db:1\n"
+		script += startRegistry + "\n" + d.script(recipes, "docker login") + "\nsudo docker push registry.example.com/db:1\n"
 	}
 	for name, before := range releases {
 		script += fmt.Sprintf(`r=%s; mkdir -p $r; echo $r | tee $r/health >$r/index.html
@@ -76,8 +75,7 @@ func (d *deploys) provide(host string) {
 	d.run(host, "sudo mkdir /srv/web; sudo systemctl stop web")
 	if d.mode == withProgram {
 		d.upload(host, filepath.Join(d.dir, "traffic"), "/usr/local/bin/traffic")
-		program := strings.Replace(d.block("docs/deploy.md", "new.tar"), "https://releases.example.com", "http://10.0.0.1", 1)
-		d.install(host, "/usr/local/bin/install-release", program)
+		d.run(host, d.adapt(recipes, "new.tar", "https://releases.example.com", "http://10.0.0.1"))
 		d.run(host, webUnit+"\nsudo install-release v1")
 		return
 	}
@@ -85,11 +83,13 @@ func (d *deploys) provide(host string) {
 	if d.mode == withCompose2 {
 		d.upload(host, d.cached("docker-compose"), "/usr/local/lib/docker/cli-plugins/docker-compose")
 	}
-	d.follow("deploy", "docker login", host)
-	d.install(host, "/srv/web/compose.yaml", d.block("docs/deploy.md", "${RELEASE}")+`
+	d.follow(recipes, "docker login", host)
+	d.follow(recipes, "compose.yaml <<", host)
+	d.run(host, `sudo tee -a /srv/web/compose.yaml <<END
     hostname: `+host+`
     depends_on: [db]
-  db: {image: "registry.example.com/db:1", command: busybox sleep 3600, restart: always, stop_signal: SIGKILL}`)
+  db: {image: "registry.example.com/db:1", command: busybox sleep 3600, restart: always, stop_signal: SIGKILL}
+END`)
 	d.run(host, "sudo systemctl disable web; cd /srv/web; sudo RELEASE=v1 "+d.compose()+" up -d")
 }
 
@@ -103,9 +103,9 @@ func (d *deploys) compose() string {
 // initCommand returns the one command of each host.
 func (d *deploys) initCommand() string {
 	if d.mode == withProgram {
-		return d.script("deploy", "-run /usr/local/bin/install-release")
+		return d.script(recipes, "-run /usr/local/bin/install-release")
 	}
-	return d.script("deploy", "-compose /srv/web/compose.yaml")
+	return d.script(recipes, "-compose /srv/web/compose.yaml")
 }
 
 // process identifies the run of the web server on each host.

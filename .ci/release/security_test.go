@@ -10,15 +10,15 @@ func (c *cluster) shutOut() {
 	token := c.run(web2, "cat token")
 	c.await(web1, "gossip members -rpc-auth "+token, web2)
 	c.await(web1, "sudo gossip token ls -format json", `"created_by": "web-2"`)
-	c.await(web1, "! "+c.script(page, "members rm"), "is alive")
+	c.await(web1, "! "+c.script(recipes, "members rm"), "is alive")
 
 	for _, host := range members {
 		c.run(host, "ADDRESS=10.0.0.12\n"+c.script(page, "gossip_block"))
 	}
-	c.await(web1, c.script(page, "members rm"), edge)
+	c.await(web1, c.script(recipes, "members rm"), edge)
 	c.await(edge, "! gossip members web-2", "")
-	c.follow(page, "OLD=", web1)
-	c.follow(page, "for name in", web1)
+	c.follow(recipes, "OLD=", web1)
+	c.follow(recipes, "for name in", web1)
 	key := strings.Fields(c.run(web1, "gossip keys ls | grep primary"))[0]
 
 	// Without the firewall, and after a restart with the old invitation in its settings, a member refuses the host.

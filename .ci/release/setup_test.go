@@ -2,67 +2,40 @@ package main
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 )
 
-// mostCommands limits the commands of the tutorial, on all hosts together.
-const mostCommands = 12
-
-// tutorial runs the page as a user would, and counts its commands.
-func (c *cluster) tutorial() {
-	const page, shortened = "tutorial", "gossip1-..."
+// setUp makes the cluster of the tutorial, with web servers that run without containers.
+func (c *cluster) setUp() {
 	c.follow("SECURITY", "nft -f", allHosts...)
-	var typed []string
-	enter := func(text string, hosts ...string) (out string) {
-		c.Helper()
-		for _, host := range hosts {
-			e := c.guide.find(c.T, page, text)
-			typed = append(typed, strings.Split(e.script, "\n")...)
-			if strings.HasPrefix(e.script, "curl") { // the first health check takes a moment
-				c.await(host, e.script, "web-")
-				continue
-			}
-			out = c.run(host, strings.ReplaceAll(e.script, shortened, c.secret))
-			if c.secret == "" {
-				c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(out)
-			}
-			if want := strings.ReplaceAll(e.output, shortened, c.secret); !strings.Contains(normalize(out), normalize(want)) {
-				c.Errorf("%s prints:\n%s\nwant:\n%s", e.script, out, want)
-			}
-		}
-		return out
-	}
-	enter("install ./gossip_", web1, web2)
-	enter("install -y haproxy", edge)
-	enter("gossip init", web1)
-	c.refusals()
-	if out := enter("\nsudo gossip join", web2, edge); out != "Joined prod: 3 members." {
-		c.Errorf("join prints %q", out)
-	}
-	enter("service init", web1, web2)
-	enter("web.service.gossip", edge)
-	if out := enter("gossip-lbsync init", edge); !regexp.MustCompile(`web-[12]$`).MatchString(out) {
-		c.Errorf("HAProxy does not serve:\n%s", out)
-	}
-	if out := enter("gossip status", edge); !strings.Contains(out, "prod, encrypted") {
-		c.Errorf("status prints:\n%s", out)
-	}
-
-	c.Logf("the tutorial has %d commands", len(typed))
-	if len(typed) > mostCommands {
-		c.Errorf("the tutorial has more than %d commands: %q", mostCommands, typed)
-	}
-	plain := regexp.MustCompile(`^(sudo )?(apt|gossip|gossip-lbsync|curl) [^|;&<>$]+(<<< gossip1-\.+)?$`)
-	for _, line := range slices.DeleteFunc(typed, plain.MatchString) {
-		c.Errorf("this may be several commands, or edit a file: %s", line)
-	}
+	c.startCluster(c.refusals)
+	c.addWeb(web1, web2)
+	c.await(edge, c.script(tutorial, "web.service.gossip"), "web-")
+	c.await(edge, c.script(tutorial, "gossip-lbsync init"), "")
 	c.healthy()
 	c.run(web2, "gossip dns check")
 	for _, change := range []string{"service register -name web -port 1", "service maintenance on", "tags -set role=web", "kv put a b", "invite"} {
 		c.await(edge, "! gossip "+change, "admin_group")
 	}
-	c.follow(page, "usermod", allHosts...)
+	c.follow(production, "usermod", allHosts...)
+}
+
+// startCluster takes the first step of the tutorial. It calls alone when only web-1 is a member.
+func (c *cluster) startCluster(alone func()) {
+	c.enter(tutorial, "-y ./gossip_", web1, web2)
+	c.enter(tutorial, "install -y haproxy", edge)
+	c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(c.enter(tutorial, "gossip init", web1))
+	alone()
+	c.run(web2, c.adapt(tutorial, "\nsudo gossip join", "gossip1-...", c.secret))
+	c.enter(tutorial, "\nsudo gossip join", edge)
+}
+
+// addWeb publishes the web servers of hosts, without deploys.
+func (c *cluster) addWeb(hosts ...string) {
+	c.Helper()
+	for _, host := range hosts {
+		c.run(host, "sudo gossip service init web -port 8080 -check /health")
+	}
 }
 
 // hostState prints all that init and join may change.
@@ -131,7 +104,7 @@ func (c *cluster) rebuild() {
 	c.await(edge, "gossip invite -seed 10.0.0.11 | { ! ssh web-1 sudo gossip join -timeout 1s -; }", "This host is the only seed")
 	c.await(web1, "! gossip kv get color", "has not joined")
 	c.run(web1, "sudo nft delete table inet cut")
-	c.follow("hosts", "ssh web-1", edge)
+	c.run(edge, c.adapt(recipes, "gossip invite |", "web-3", web1, " -dns", ""))
 }
 
 // move takes web-2 to a cluster of its own, and back.

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -51,18 +50,17 @@ curl -fsS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1:5000/v2
 mkdir image; cp /usr/local/bin/traffic image; echo v42 | tee image/health image/index.html
 push() { tar -C image -c . | docker import -c "CMD $2" - 10.0.0.1:5000/web:$1; docker push 10.0.0.1:5000/web:$1; }
 push v42 '["/traffic", "serve", "/"]'
-push v43 '["/traffic"]'
-CHECKPOINT_DISABLE=1 terraform init`
+push v43 '["/traffic"]'`
 
 // setUpFiles prints what the packages, join and "service init" leave on a host.
 const setUpFiles = `sudo find /etc /root /srv/web /usr/local /var/lib/gossip/keyring \( -path '*gossip*' -o -path '/srv/*' \) \
 	-printf '%p %u:%g %m %l\n' -type f -exec sha256sum {} + | sort
 systemctl list-unit-files 'gossip*'; getent group gossip | cut -d: -f4`
 
-// testTerraform applies "Create a cluster" of terraform.md on the host outside. cloud-init sets up
-// the other hosts.
-func testTerraform(t *testing.T, packages string) {
-	c := boot(t, packages)
+// terraformRecipe applies the recipe of the guide on the host outside. cloud-init sets up the other
+// hosts.
+func (c *cluster) terraformRecipe() {
+	t := c.T
 	t.Cleanup(func() {
 		for _, host := range allHosts {
 			if t.Failed() {
@@ -102,7 +100,7 @@ func testTerraform(t *testing.T, packages string) {
 	for _, host := range []string{web1, edge, edge2} {
 		c.keepsInvitationSecret(host)
 	}
-	c.run(edge2, `sum=$(sha256sum gossip_`+packageVersions(t, "terraform")[0]+`_amd64.deb | cut -c-64)
+	c.run(edge2, `sum=$(sha256sum gossip_`+packageVersions(t, recipes)[0]+`_amd64.deb | cut -c-64)
 		sudo sed -i -E "s/[0-9a-f]{64}/$sum/" /root/gossip-host/setup; sudo sh /root/gossip-host/setup`)
 	c.await(web1, "gossip members -status alive", edge2)
 }
@@ -114,7 +112,7 @@ func (c *cluster) installTerraform(host string) {
 		skip(c.T, "there is neither terraform nor tofu; .ci/terraform builds one")
 	}
 	c.upload(host, strings.TrimSpace(string(program)), "/usr/local/bin/terraform")
-	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", packageVersions(c.T, "terraform")[0], runtime.GOARCH)
+	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", packageVersions(c.T, recipes)[0], runtime.GOARCH)
 	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
 		c.upload(host, filepath.Join(c.packages, "terraform-provider", archive), "/mirror/"+registry+"/gossip/gossip/"+archive)
 	}
@@ -123,14 +121,14 @@ func (c *cluster) installTerraform(host string) {
 
 // prepareTerraform takes the recipe from the manual, and the module from the package.
 func (c *cluster) prepareTerraform() {
-	version := packageVersions(c.T, "terraform")[0]
+	version := packageVersions(c.T, recipes)[0]
 	local := strings.NewReplacer(
 		"github.com/gossip/gossip//", "./package"+manualDir,
 		"https://files.example.com", "http://10.0.0.1:8000",
 		"registry.example.com", "10.0.0.1:5000",
 		"VERSION", version,
 	)
-	recipe := c.block("docs/terraform.md", `resource "gossip_deploy"`)
+	recipe := c.adapt(recipes, `resource "gossip_deploy"`)
 	_, tunnel, _ := strings.Cut(recipe, "# ssh ")
 	tunnel, _, _ = strings.Cut(tunnel, "\n")
 	for _, host := range []string{web1, web2, edge, edge2} {
@@ -149,8 +147,8 @@ func (c *cluster) prepareTerraform() {
 func (c *cluster) apply(release string) (out string, ok bool) {
 	c.Helper()
 	start := time.Now()
-	c.run(outside, "rm -f status; (set +e; CHECKPOINT_DISABLE=1 terraform apply -auto-approve -no-color -var release="+release+
-		"; echo $? >status) >log 2>&1 </dev/null &")
+	c.run(outside, "rm -f status; (set +e; export CHECKPOINT_DISABLE=1 TF_CLI_ARGS_apply='-auto-approve -no-color'\n"+
+		c.adapt(recipes, "terraform apply", "v42", release)+"; echo $? >status) >log 2>&1 </dev/null &")
 	pollUntil(c.T, start.Add(6*time.Minute), func() error {
 		_, err := c.try(outside, "timeout 30 sh -c 'until [ -s status ]; do sleep 0.2; done' || { cat log; false; }", "")
 		return err
@@ -164,7 +162,7 @@ func (c *cluster) apply(release string) (out string, ok bool) {
 func (c *cluster) equalsHostByHand() {
 	c.run(web3, `sudo systemctl disable --now web; sudo systemctl enable --now docker
 		sudo mkdir /srv/web; ssh web-1 cat /srv/web/compose.yaml | sudo tee /srv/web/compose.yaml`)
-	c.follow("tutorial", "install ./gossip_", web3)
+	c.follow(tutorial, "-y ./gossip_", web3)
 	c.run(web3, "echo "+c.secret+` | sudo gossip join -
 		sudo gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml`)
 	c.await(outside, "curl -fsS http://web-3:8080/", "v42")

@@ -42,7 +42,7 @@ sudo systemctl enable --now nginx`
 
 // setUp follows the tutorial on untidy hosts, and puts nginx on a further host.
 func (j *journey) setUp() {
-	const page = "tutorial"
+	const page = tutorial
 	j.machine("start", edge2)
 	j.serve(web1, web2)
 	if j.noDocker = j.startDocker(web2); j.noDocker == nil {
@@ -50,14 +50,14 @@ func (j *journey) setUp() {
 		j.run(web2, "docker-compose up -d")
 	}
 
-	j.follow(page, "install ./gossip_", web1, web2)
+	j.follow(page, "-y ./gossip_", web1, web2)
 	j.follow(page, "install -y haproxy", edge)
 	j.run(edge2, "sudo systemctl disable --now haproxy; "+j.installBoth())
 	j.secret = regexp.MustCompile(`gossip1-\w+`).FindString(j.run(web1, j.script(page, "gossip init")))
 	j.members = []string{web1}
 	j.join(web2, edge, edge2)
-	j.follow(page, "usermod", web1)
-	j.follow(page, "service init", web1, web2)
+	j.follow(production, "usermod", web1)
+	j.addWeb(web1, web2)
 
 	commands := strings.Split(j.block("docs/load-balancers.md", "init nginx"), "\n")
 	for _, host := range []string{edge, edge2} {
@@ -72,8 +72,8 @@ func (j *journey) setUp() {
 func (j *journey) join(hosts ...string) {
 	j.Helper()
 	for _, host := range hosts {
-		j.run(host, strings.ReplaceAll(j.script("tutorial", "\nsudo gossip join"), "gossip1-...", j.secret))
-		j.follow("tutorial", "usermod", host)
+		j.run(host, strings.ReplaceAll(j.script(tutorial, "\nsudo gossip join"), "gossip1-...", j.secret))
+		j.follow(production, "usermod", host)
 		j.members = append(j.members, host)
 	}
 }

@@ -75,8 +75,8 @@ type result struct {
 }
 
 // load keeps its connections, and sends each fifth request as POST, which no client or proxy may
-// repeat. A URL that ends in "?post" gets only POST. A slow answer delays no other request. Results
-// are printed in the order of their start.
+// repeat. A URL that ends in "?post" or "?get" gets only that method. A slow answer delays no other
+// request. Results are printed in the order of their start.
 func load(urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
@@ -92,7 +92,7 @@ func load(urls []string) {
 			<-tick
 			for _, url := range urls {
 				method := http.MethodGet
-				if n%5 == 0 || strings.HasSuffix(url, "?post") {
+				if n%5 == 0 && !strings.HasSuffix(url, "?get") || strings.HasSuffix(url, "?post") {
 					method = http.MethodPost
 				}
 				r, done := result{URL: url, Method: method, Start: time.Now()}, make(chan result, 1)

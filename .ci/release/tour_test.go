@@ -1,0 +1,233 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// spare is the host on which the tour tests a backup.
+const spare = edge2
+
+// tour is the way of a new user through the guide. Each command must print what the guide shows.
+type tour struct {
+	*cluster
+	load *load
+	seen []string // the messages of problems.md that a command has printed
+}
+
+func (c *cluster) tour() {
+	t := &tour{cluster: c}
+	for _, host := range []string{web1, web2} {
+		t.prepare(host)
+	}
+	t.setUp()
+	t.stopServer()
+	t.deploys()
+	t.addHost()
+	t.fromCI()
+	t.backup()
+	t.failedDeploys()
+	t.rebootAndRetire()
+	t.faults()
+
+	page, err := os.ReadFile(filepath.Join(root, "docs", problems+".md"))
+	check(t.T, err)
+	var listed []string
+	for _, m := range regexp.MustCompile("(?m)^### `(.*)`$").FindAllStringSubmatch(string(page), -1) {
+		listed = append(listed, m[1])
+	}
+	if slices.Sort(listed); !slices.Equal(listed, slices.Compact(slices.Sorted(slices.Values(t.seen)))) {
+		t.Errorf("docs/%s.md has the messages\n%q, but the commands have printed\n%q", problems, listed, t.seen)
+	}
+}
+
+// prepare leaves a web host with nothing but Docker.
+func (t *tour) prepare(host string) {
+	t.run(host, "sudo systemctl stop web; sudo rm /etc/systemd/system/{,*/}web.service")
+	if err := t.startDocker(host); err != nil {
+		skip(t.T, err.Error())
+	}
+}
+
+// says repeats a script until it prints a message of problems.md.
+func (t *tour) says(host, script, message string) {
+	t.Helper()
+	poll(t.T, func() error {
+		out, err := t.try(host, script, message)
+		if err == nil {
+			t.Logf("%s\n%s", script, out)
+		}
+		return err
+	})
+	t.seen = append(t.seen, message)
+}
+
+// observe repeats a block that changes nothing until it prints what the guide shows.
+func (t *tour) observe(page, text, host string) {
+	t.Helper()
+	e := t.guide.find(t.T, page, text)
+	poll(t.T, func() error {
+		if out, _ := t.try(host, e.script, ""); !e.printed(out) {
+			return fmt.Errorf("%s prints:\n%s\ndocs/%s.md shows:\n%s", e.script, out, page, e.output)
+		}
+		return nil
+	})
+}
+
+func (t *tour) addFiles(hosts ...string) {
+	t.Helper()
+	for _, block := range []string{"docker build", "compose.yaml <<"} {
+		t.enter(tutorial, block, hosts...)
+	}
+}
+
+func (t *tour) setUp() {
+	t.startCluster(func() {
+		join := "! sudo gossip join -timeout 100ms "
+		t.says(web2, join+"-seed 10.0.0.13 "+t.secret, "the connection is refused")
+		t.says(web2, join+"-node web-1 "+t.secret, "has the name")
+		t.says(web2, "gossip invite -new prod -seed 10.0.0.11 | { "+join+"-; }", "The key has been replaced")
+	})
+	t.says(edge, "! sudo gossip deploy web v1", "no host has a service")
+	t.addFiles(web1, web2)
+	t.enter(tutorial, "service init", web1, web2)
+	t.enter(tutorial, "deploy web v1", edge)
+	t.enter(tutorial, "gossip-lbsync init", edge)
+	t.observe(tutorial, "| sort", edge)
+}
+
+func (t *tour) stopServer() {
+	t.enter(tutorial, "docker stop", web2)
+	t.observe(tutorial, "gossip status", edge)
+	t.observe(tutorial, "web.service.gossip", edge)
+	t.await(edge, "curl -s http://10.0.0.13/ http://10.0.0.13/", "v1 on web-1 v1 on web-1")
+	t.enter(tutorial, "docker start", web2)
+	t.observe(tutorial, "| sort", edge)
+}
+
+// deploys runs the good and the bad release of the tutorial. The README shows these requests.
+func (t *tour) deploys() {
+	t.load = t.startLoad(viaHAProxy + "?get")
+	t.load.until(time.Now().Add(2 * time.Second))
+	list := t.load.until(time.Now().Add(4 * time.Second))
+	good := span{command: "gossip deploy web v2", result: "deployed", start: time.Now()}
+	t.enter(tutorial, "deploy web v2", edge)
+	good.end = time.Now()
+	list = append(list, t.load.until(time.Now().Add(4*time.Second))...)
+
+	bad := span{command: "gossip deploy web v3", result: "v3 fails on web-1: rolled back", start: time.Now(), failed: true}
+	t.compare(tutorial, "deploy web v3", t.run(edge, "! "+t.script(tutorial, "deploy web v3")))
+	bad.end = time.Now()
+	list = append(list, t.load.until(time.Now().Add(4*time.Second))...)
+	t.noneFailed(list)
+	if dir := os.Getenv("GOSSIP_SCREENSHOTS"); dir != "" {
+		writeFile(t.T, filepath.Join(dir, "deploy.svg"), picture(list, good, bad))
+	}
+}
+
+// uses waits until HAProxy gives exactly these answers. No request may fail.
+func (t *tour) uses(want ...string) {
+	t.Helper()
+	poll(t.T, func() error {
+		t.noneFailed(t.load.until(time.Now()))
+		list := t.load.until(time.Now().Add(time.Second))
+		t.noneFailed(list)
+		var got []string
+		for _, r := range list {
+			got = append(got, r.Body)
+		}
+		if got = slices.Compact(slices.Sorted(slices.Values(got))); !slices.Equal(got, want) {
+			return fmt.Errorf("HAProxy answers %q, want %q", got, want)
+		}
+		return nil
+	})
+}
+
+func (t *tour) addHost() {
+	t.machine("start", web3)
+	t.prepare(web3)
+	t.enter(recipes, "-y ./gossip_", web3)
+	t.run(edge, "ssh web-3 true") // the first connection prints a warning
+	t.enter(recipes, "gossip invite |", edge)
+	t.addFiles(web3)
+	t.follow(recipes, "-compose /srv/web", web3)
+	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
+}
+
+// fromCI runs the jobs on the host outside, which has neither the package nor sudo on edge.
+func (t *tour) fromCI() {
+	t.run(edge, "sudo useradd -m ci; sudo cp -r .ssh ~ci; sudo chown -R ci ~ci/.ssh")
+	token := "GOSSIP_TOKEN=" + t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null") + "\n"
+	t.says(outside, "! ssh ci@edge gossip deploy web v1", "admin_group")
+	t.says(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
+	t.await(edge, "sudo gossip token ls", "ci-web")
+	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1"), "Deployed")
+	t.await(edge, "gossip deploy web", "web-3 v1")
+	t.run(edge, "sudo gossip deploy web -undo")
+	t.says(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "Rolled back")
+	t.await(web1, t.script(problems, "gossip-install-web"), "cannot reach the database")
+	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
+}
+
+func (t *tour) backup() {
+	t.enter(recipes, "gossip backup", web1)
+	t.machine("start", spare)
+	t.enter(recipes, "init test", spare)
+	t.run(web1, "echo 10.0.0.15 spare | sudo tee -a /etc/hosts; ssh spare true")
+	t.enter(recipes, "-other-cluster", web1)
+	t.await(spare, "gossip kv get deploy/web/release; gossip members | wc -l", "v2 1")
+}
+
+// failedDeploys has a release that listens only on loopback.
+func (t *tour) failedDeploys() {
+	t.run(web1, `printf 'FROM web:v2\nCMD ["busybox", "httpd", "-f", "-p", "127.0.0.1:8080"]\n' | sudo docker build -q -t web:local -`)
+	out := t.run(edge, "! sudo gossip deploy web local -timeout 15s")
+	t.Log(out)
+	for _, message := range []string{"in time", "connection refused"} {
+		if t.seen = append(t.seen, message); !strings.Contains(out, message) {
+			t.Errorf("the output lacks %q:\n%s", message, out)
+		}
+	}
+	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
+}
+
+func (t *tour) rebootAndRetire() {
+	t.machine("reboot", web2)
+	t.await(edge, "gossip status", "3 of 3 available")
+	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
+	t.machine("poweroff", web3)
+	t.says(edge, "gossip status", "has failed")
+	t.enter(recipes, "force-leave", edge)
+	t.await(edge, "gossip members -status left", web3)
+	t.uses("v2 on web-1", "v2 on web-2")
+	t.noneFailed(t.load.stop())
+}
+
+// faults ends with the loss of both web hosts.
+func (t *tour) faults() {
+	t.run(edge, "sudo systemctl stop haproxy")
+	t.enter(tutorial, "docker stop", web1, web2)
+	t.says(edge, "! gossip status", "has no healthy instance")
+	t.observe(problems, "gossip why", edge)
+	t.enter(tutorial, "docker start", web1, web2)
+	t.says(web1, "! gossip status", "load balancer on")
+	t.await(edge, t.script(problems, "gossip-lbsync status")+" || true", "haproxy")
+	t.run(edge, "sudo systemctl start haproxy")
+
+	t.run(web2, "sudo systemctl stop gossip")
+	t.says(web2, "! gossip status", "cannot connect")
+	t.enter(problems, "systemctl start", web2)
+	t.await(edge, "gossip status", "2 of 2 available")
+
+	t.run(edge, "sudo systemctl stop gossip")
+	t.run(web2, "sudo systemctl stop gossip")
+	t.says(web1, "! gossip status", "isolated")
+	t.machine("cut", web1)
+	t.run(edge, "sudo systemctl start gossip")
+	t.says(edge, "! gossip status", "not ready")
+}
