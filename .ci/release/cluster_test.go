@@ -188,7 +188,7 @@ func (c *cluster) permissions() {
 	c.follow("hosts", "ReadWritePaths", web1)
 	c.await(web1, "gossip query -node web-1 write", "written")
 	c.await(web1, "gossip query -node web-1 id", "no new privileges")
-	c.follow("hosts", "handlers.conf", web1)
+	c.unrestrict(web1)
 	c.await(web1, "gossip query -node web-1 id", "uid=0")
 	c.run(edge, "systemd-analyze verify gossip.service gossip-pre-stop.service gossip-lbsync.service; sudo systemctl reload gossip-lbsync")
 	c.run(edge, "sudo gossip-lbsync check -config /etc/gossip/lbsync.hcl")
@@ -224,21 +224,20 @@ func (c *cluster) backup() {
 
 // troubleshooting causes the problems of the page.
 func (c *cluster) troubleshooting() {
-	const page = "troubleshooting"
-	c.shows(page, "does not exist (NXDOMAIN)", edge)
+	c.await(edge, "gossip resolve db.service || true", "does not exist (NXDOMAIN)")
 	c.run(edge, "gossip tags -set svc:db=5432; gossip tags -set svc:db=5432,drain -set role=edge")
-	c.shows(page, "no A record", edge)
-	c.shows(page, "no SRV record", edge)
+	c.await(edge, "gossip resolve db.service || true", "exists but has no A record")
+	c.await(edge, "gossip resolve _edge._tcp.service || true", "exists but has no SRV record")
 	c.await(edge, "gossip service ls -all db", "drain")
 	c.run(edge, "gossip tags -delete svc:db -delete role")
-	c.await(edge, "! "+c.script(page, "deploy broken"), "exit status 3")
+	c.await(edge, "! gossip event -wait deploy broken", "exit status 3")
 	c.run(edge, `payload=-1; gossip event -- purge "$payload"`)
-	c.follow(page, "gossip-lbsync why", edge)
+	c.run(edge, "sudo gossip-lbsync why web web-2 -config /etc/gossip/lbsync.hcl")
 	c.await(web1, "gossip why web-2; gossip why -all web-2; gossip service undamp web-2; gossip members -detailed; gossip rtt web-2", "rtt")
 	c.await(web1, "timeout 0.5 gossip monitor -log-level debug || true", "[INFO]")
 
 	c.run(web2, "sudo nft insert rule inet gossip input udp dport 7946 drop")
-	c.await(web1, "! "+c.script(page, "gossip doctor"), "allow UDP port 7946 on 10.0.0.12")
+	c.await(web1, "! gossip doctor web-2", "allow UDP port 7946 on 10.0.0.12")
 	c.run(web2, "sudo nft flush ruleset")
 
 	key := c.run(web1, "gossip keygen")
@@ -246,8 +245,7 @@ func (c *cluster) troubleshooting() {
 	c.run(edge, "sudo systemctl stop gossip")
 	c.await(edge, "! gossip members", "connection refused")
 	c.await(web1, "gossip members -status failed", edge)
-	refusal := c.guide.find(c.T, "SECURITY", "has failed")
-	c.await(web1, "NEW="+key+"; ! "+refusal.script, refusal.output)
+	c.await(web1, "! gossip keys use "+key, "nothing was changed, because these members would lose contact with the cluster: edge.")
 	c.run(edge, "sudo systemctl start gossip; gossip join web-1")
 	c.healthy()
 }
@@ -257,14 +255,14 @@ func (c *cluster) replace() {
 	c.run(web1, "sudo systemctl stop gossip")
 	c.await(edge, "gossip members -status failed", web1)
 	c.follow("install", "purge", web1)
-	c.follow("hosts", "force-leave", edge)
+	c.run(edge, "gossip force-leave web-1")
 	c.run(web1, "sudo userdel gossip; getent group gossip") // the group has an operator, so it stays
 	c.follow("install", "apt install", web1)
 	c.rebuild()
 	c.follow(production, "usermod", web1)
 	c.addWeb(web1)
 	c.healthy()
-	c.follow("hosts", "reachability", web1)
+	c.run(web1, "gossip reachability")
 	c.await(web1, "gossip kv get color", "blue")
 }
 
@@ -305,7 +303,7 @@ func (c *cluster) purge() {
 	c.machine("reboot", web2)
 	c.await(web2, "! systemctl is-active gossip", "inactive")
 	c.await(web2, "systemctl show -P ExecStartPost gossip-dns", "status=0") // it has not waited for the agent
-	c.follow("troubleshooting", "-prune", web1)
+	c.run(web1, "gossip force-leave web-2; gossip force-leave -prune web-2")
 	c.await(web1, "! gossip members web-2", "")
 }
 

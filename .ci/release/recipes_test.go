@@ -38,6 +38,13 @@ func (c *cluster) restrict(host string) {
 	c.await(host, "curl -f http://127.0.0.1:8500/readyz", "")
 }
 
+// unrestrict lets handlers use sudo.
+func (c *cluster) unrestrict(host string) {
+	c.Helper()
+	c.run(host, `sudo install -D -m 644 -t /etc/systemd/system/gossip.service.d /usr/share/gossip/handlers.conf
+		sudo systemctl daemon-reload; sudo systemctl restart gossip`)
+}
+
 // restart restarts the agent while a script check and handlers run.
 func (c *cluster) restart() {
 	c.restrict(web1)
@@ -90,7 +97,7 @@ func (c *cluster) handlers() {
 	c.install(web1, "/usr/local/bin/purge-cache", "#!/bin/sh\ngrep -qx all")
 	c.install(web1, "/etc/gossip/agent.d/handlers.hcl", c.block(page, "query:release"))
 	c.run(web1, "echo v42 | sudo tee /etc/release-id; sudo systemctl reload gossip")
-	c.await(edge, "gossip query -node web-1 -timeout 1s release", "Response from 'web-1': v42")
+	c.await(edge, "gossip query release -node web-1 -timeout 1s", "Response from 'web-1': v42")
 	c.await(edge, "gossip event -wait purge all", "1 handler succeeded")
 
 	c.restrict(web1)
@@ -124,7 +131,7 @@ func (c *cluster) waves() {
 	c.install(web2, "/usr/local/bin/install-the-release", "#!/bin/sh\nln -sfn /srv/releases/$1 /srv/app/current && sudo systemctl restart web")
 	c.follow("hosts", "ReadWritePaths", web2)
 	c.run(web2, "echo 'gossip ALL=NOPASSWD: /usr/bin/systemctl restart web' | sudo tee /etc/sudoers.d/gossip")
-	c.follow("hosts", "handlers.conf", web2)
+	c.unrestrict(web2)
 	c.healthy()
 	c.run(edge, "gossip event -coalesce=false -wait=1m deploy 'v1 wave=canary'")
 	c.await(web2, "cat /srv/app/RELEASE; curl -fsS http://localhost:8080/", "v1 v1")

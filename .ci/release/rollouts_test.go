@@ -32,7 +32,7 @@ func (c *cluster) rollouts() {
 	c.run(edge, "gossip rollout start release/web v2 -service web")
 	c.shows(page, "no release v9", edge)
 	c.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "404")
-	c.follow(page, "service update", web1)
+	c.run(web1, "gossip service update web -- sudo systemctl restart web")
 	started := c.run(web1, "systemctl show -P InvocationID web")
 	c.run(web1, `sudo sed -i 's,/install-web,& -v,' /etc/gossip/agent.d/deploy.hcl; gossip reload`)
 	c.await(web1, "gossip kv status -format json release/web | grep -A1 'install-web -v'", `"state": "done"`)

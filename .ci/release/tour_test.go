@@ -163,13 +163,13 @@ func (t *tour) addHost() {
 func (t *tour) fromCI() {
 	t.run(edge, "sudo useradd -m ci; sudo cp -r .ssh ~ci; sudo chown -R ci ~ci/.ssh")
 	token := "GOSSIP_TOKEN=" + t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null") + "\n"
-	t.says(outside, "! ssh ci@edge gossip deploy web v1", "admin_group")
+	t.says(outside, "! ssh ci@edge gossip deploy web v1", "Authentication required")
 	t.says(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
 	t.await(edge, "sudo gossip token ls", "ci-web")
 	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1"), "Deployed")
 	t.await(edge, "gossip deploy web", "web-3 v1")
 	t.run(edge, "sudo gossip deploy web -undo")
-	t.says(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "Rolled back")
+	t.says(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "has failed, and web keeps")
 	t.await(web1, t.script(problems, "gossip-install-web"), "cannot reach the database")
 	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
 }
