@@ -166,7 +166,7 @@ func (t *tour) fromCI() {
 	t.says(outside, "! ssh ci@edge gossip deploy web v1", "Authentication required")
 	t.says(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
 	t.await(edge, "sudo gossip token ls", "ci-web")
-	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1"), "Deployed")
+	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1 -watch 1s"), "Deployed")
 	t.await(edge, "gossip deploy web", "web-3 v1")
 	t.run(edge, "sudo gossip deploy web -undo")
 	t.says(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "has failed, and web keeps")
@@ -180,7 +180,7 @@ func (t *tour) backup() {
 	t.enter(recipes, "init test", spare)
 	t.run(web1, "echo 10.0.0.15 spare | sudo tee -a /etc/hosts; ssh spare true")
 	t.enter(recipes, "-other-cluster", web1)
-	t.await(spare, "gossip kv get deploy/web/release; gossip members | wc -l", "v2 1")
+	t.await(spare, "gossip kv get deploy/web/release; echo; gossip members | wc -l", "v2 1")
 }
 
 // failedDeploys has a release that listens only on loopback.
