@@ -53,7 +53,7 @@ func picture(list requests, commands ...span) string {
 	for t := begin; t.Before(end); t = t.Add(10 * time.Second) {
 		draw(`<text x="%.0f" y="194" font-size="12" fill="#57606a">%.0f s</text>`, x(t), t.Sub(begin).Seconds())
 	}
-	draw(`<text x="%d" y="222">The bars are the requests that each host has answered: <tspan font-weight="bold">%d in all, %d failed.</tspan> In a gap, the host is drained.</text>`,
+	draw(`<text x="%d" y="222">Bars are answered requests, and gaps are drains. <tspan font-weight="bold">%d requests through HAProxy, %d failed.</tspan></text>`,
 		left, len(list), len(list.where(request.failed)))
 	return svg.String() + "</svg>\n"
 }
