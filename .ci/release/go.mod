@@ -4,7 +4,7 @@ module github.com/gossip/gossip/release
 
 go 1.26.4
 
-toolchain go1.26.6
+toolchain go1.26.8
 
 require github.com/goreleaser/nfpm/v2 v2.48.0
 

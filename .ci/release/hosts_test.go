@@ -146,13 +146,6 @@ func (c *cluster) follow(page, text string, hosts ...string) {
 	}
 }
 
-// shows repeats a command of the guide until it prints the output that the guide shows.
-func (c *cluster) shows(page, text, host string) {
-	c.Helper()
-	e := c.guide.find(c.T, page, text)
-	c.await(host, e.script+" || true", e.output)
-}
-
 // adapt returns the commands of a block with the names of the test, given as pairs of old and new.
 // The caller runs them in place of the block.
 func (c *cluster) adapt(page, text string, pairs ...string) string {

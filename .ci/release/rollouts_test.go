@@ -22,15 +22,15 @@ func (c *cluster) rollouts() {
 	const page = "deploy"
 	c.prepareRollouts()
 	c.healthy()
-	c.shows(page, "Dry run", edge)
+	c.await(edge, c.script(page, "rollout start")+" -dry-run", "Dry run: nothing was changed")
 	c.await(edge, "for i in 1 2 3 4; do curl -fsS http://10.0.0.13/; done", "v1 v1 v1 v1")
 	load := c.startLoad(viaHAProxy)
 
 	c.run(edge, "gossip rollout start release/web v2 -service web -watch 1s")
-	c.follow(page, "rollout undo", edge)
+	c.run(edge, "gossip rollout undo release/web")
 	c.await(edge, "curl -fsS http://web-1:8080/; curl -fsS http://web-2:8080/", "v1 v1")
 	c.run(edge, "gossip rollout start release/web v2 -service web")
-	c.shows(page, "no release v9", edge)
+	c.await(edge, "! gossip rollout start release/web v9 -service web", `handler "/usr/local/bin/install-web" failed: there is no release v9`)
 	c.await(edge, "! gossip rollout start release/web v3 -service web -timeout 5s", "404")
 	c.run(web1, "gossip service update web -- sudo systemctl restart web")
 	started := c.run(web1, "systemctl show -P InvocationID web")

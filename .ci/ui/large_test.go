@@ -52,7 +52,7 @@ func newCluster(n int, pause time.Duration) *cluster {
 		count[role.name]++
 		m := object{
 			"name": fmt.Sprintf("%s-%d", role.name, count[role.name]), "addr": fmt.Sprintf("10.%d.%d.%d:7946", i%4, i/250, i%250+1), "status": "alive",
-			"version": "v0.4.0",
+			"version": "v0.5.0",
 			"tags":    object{"zone": zone.name, "release": fmt.Sprintf("2.%d", i%3)},
 			"services": []object{{"id": role.name, "name": role.name, "port": role.port, "weight": 100, "status": "passing",
 				"state": "serving", "traffic": "active", "share": 100,
