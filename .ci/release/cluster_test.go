@@ -2,6 +2,7 @@ package main
 
 import (
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,15 +35,20 @@ func testGuide(t *testing.T, dir string) {
 	part(3, "invitations", (*cluster).invitations)
 	journeys.Wait()
 
-	var executed []string
+	var executed, printed []string
 	for _, c := range parts {
 		if c == nil || c.incomplete {
 			return
 		}
-		executed = append(executed, c.executed...)
+		executed, printed = append(executed, c.executed...), append(printed, c.printed...)
 	}
 	for _, command := range readGuide(t).missing(executed) {
 		t.Errorf("neither executed nor marked with <!-- Not executed by tests: REASON -->: %s", command)
+	}
+	for _, message := range messages(t) {
+		if !slices.Contains(printed, message) {
+			t.Errorf("docs/%s.md explains %q, but no step expects this message", problems, message)
+		}
 	}
 }
 
@@ -198,7 +204,7 @@ func (c *cluster) monitoring() {
 	const scrape = `curl -fsS -H "Authorization: Bearer $(cat token)" http://10.0.0.12:8500/metrics`
 	c.follow("SECURITY", "-key release/web", web1)
 	c.follow(recipes, "metrics.hcl", web2)
-	c.healthy()
+	c.await(web2, "curl -f http://127.0.0.1:8500/readyz", "")
 	c.run(web1, c.script(recipes, "token new prometheus")+"\necho $TOKEN >token")
 	c.await(web1, scrape, `gossip_members{status="alive"} 3`)
 	c.await(web1, "! curl -fsS http://10.0.0.12:8500/metrics", "error: 40")

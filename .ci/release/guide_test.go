@@ -71,6 +71,20 @@ func readGuide(t *testing.T) (g guide) {
 	return g
 }
 
+// messages returns the texts by which the guide lists problems.
+func messages(t *testing.T) (list []string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(root, "docs", problems+".md"))
+	check(t, err)
+	for _, m := range regexp.MustCompile("(?m)^### `(.*)`$").FindAllStringSubmatch(string(page), -1) {
+		list = append(list, m[1])
+	}
+	if len(list) == 0 {
+		t.Fatalf("docs/%s.md has no messages", problems)
+	}
+	return list
+}
+
 // find returns the first block of a page that contains the text.
 func (g guide) find(t *testing.T, page, text string) example {
 	t.Helper()

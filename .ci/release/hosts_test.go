@@ -27,7 +27,8 @@ type cluster struct {
 	packages string // the folder of the release
 	guide    guide
 	executed []string
-	secret   string // the invitation of the tutorial
+	printed  []string // the texts that commands have printed as expected
+	secret   string   // the invitation of the tutorial
 	// incomplete is set if a step was skipped, or has failed.
 	incomplete bool
 }
@@ -112,7 +113,11 @@ func (c *cluster) try(host, script, want string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
-	return expect(exec.CommandContext(ctx, "../hosts", "on", c.dir, host, script), want)
+	out, err := expect(exec.CommandContext(ctx, "../hosts", "on", c.dir, host, script), want)
+	if err == nil && want != "" {
+		c.printed = append(c.printed, want)
+	}
+	return out, err
 }
 
 // run runs a script once, and returns its output.

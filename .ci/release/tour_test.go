@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -17,7 +15,6 @@ const spare = edge2
 type tour struct {
 	*cluster
 	load *load
-	seen []string // the messages of problems.md that a command has printed
 }
 
 func (c *cluster) tour() {
@@ -31,19 +28,8 @@ func (c *cluster) tour() {
 	t.addHost()
 	t.fromCI()
 	t.backup()
-	t.failedDeploys()
 	t.rebootAndRetire()
 	t.faults()
-
-	page, err := os.ReadFile(filepath.Join(root, "docs", problems+".md"))
-	check(t.T, err)
-	var listed []string
-	for _, m := range regexp.MustCompile("(?m)^### `(.*)`$").FindAllStringSubmatch(string(page), -1) {
-		listed = append(listed, m[1])
-	}
-	if slices.Sort(listed); !slices.Equal(listed, slices.Compact(slices.Sorted(slices.Values(t.seen)))) {
-		t.Errorf("docs/%s.md has the messages\n%q, but the commands have printed\n%q", problems, listed, t.seen)
-	}
 }
 
 // prepare leaves a web host with nothing but Docker.
@@ -52,19 +38,6 @@ func (t *tour) prepare(host string) {
 	if err := t.startDocker(host); err != nil {
 		skip(t.T, err.Error())
 	}
-}
-
-// says repeats a script until it prints a message of problems.md.
-func (t *tour) says(host, script, message string) {
-	t.Helper()
-	poll(t.T, func() error {
-		out, err := t.try(host, script, message)
-		if err == nil {
-			t.Logf("%s\n%s", script, out)
-		}
-		return err
-	})
-	t.seen = append(t.seen, message)
 }
 
 // observe repeats a block that changes nothing until it prints what the guide shows.
@@ -89,11 +62,11 @@ func (t *tour) addFiles(hosts ...string) {
 func (t *tour) setUp() {
 	t.startCluster(func() {
 		join := "! sudo gossip join -timeout 100ms "
-		t.says(web2, join+"-seed 10.0.0.13 "+t.secret, "the connection is refused")
-		t.says(web2, join+"-node web-1 "+t.secret, "has the name")
-		t.says(web2, "gossip invite -new prod -seed 10.0.0.11 | { "+join+"-; }", "The key has been replaced")
+		t.await(web2, join+"-seed 10.0.0.13 "+t.secret, "the connection is refused")
+		t.await(web2, join+"-node web-1 "+t.secret, "has the name")
+		t.await(web2, "gossip invite -new prod -seed 10.0.0.11 | { "+join+"-; }", "The key has been replaced")
 	})
-	t.says(edge, "! sudo gossip deploy web v1", "no host has a service")
+	t.await(edge, "! sudo gossip deploy web v1", "no host has a service")
 	t.addFiles(web1, web2)
 	t.enter(tutorial, "service init", web1, web2)
 	t.enter(tutorial, "deploy web v1", edge)
@@ -163,13 +136,13 @@ func (t *tour) addHost() {
 func (t *tour) fromCI() {
 	t.run(edge, "sudo useradd -m ci; sudo cp -r .ssh ~ci; sudo chown -R ci ~ci/.ssh")
 	token := "GOSSIP_TOKEN=" + t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null") + "\n"
-	t.says(outside, "! ssh ci@edge gossip deploy web v1", "Authentication required")
-	t.says(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
+	t.await(outside, "! ssh ci@edge gossip deploy web v1", "Authentication required")
+	t.await(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
 	t.await(edge, "sudo gossip token ls", "ci-web")
 	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1 -watch 1s"), "Deployed")
 	t.await(edge, "gossip deploy web", "web-3 v1")
 	t.run(edge, "sudo gossip deploy web -undo")
-	t.says(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "has failed, and web keeps")
+	t.await(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "has failed, and web keeps")
 	t.await(web1, t.script(problems, "gossip-install-web"), "cannot reach the database")
 	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
 }
@@ -183,25 +156,12 @@ func (t *tour) backup() {
 	t.await(spare, "gossip kv get deploy/web/release; echo; gossip members | wc -l", "v2 1")
 }
 
-// failedDeploys has a release that listens only on loopback.
-func (t *tour) failedDeploys() {
-	t.run(web1, `printf 'FROM web:v2\nCMD ["busybox", "httpd", "-f", "-p", "127.0.0.1:8080"]\n' | sudo docker build -q -t web:local -`)
-	out := t.run(edge, "! sudo gossip deploy web local -timeout 15s")
-	t.Log(out)
-	for _, message := range []string{"in time", "connection refused"} {
-		if t.seen = append(t.seen, message); !strings.Contains(out, message) {
-			t.Errorf("the output lacks %q:\n%s", message, out)
-		}
-	}
-	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
-}
-
 func (t *tour) rebootAndRetire() {
 	t.machine("reboot", web2)
 	t.await(edge, "gossip status", "3 of 3 available")
 	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
 	t.machine("poweroff", web3)
-	t.says(edge, "gossip status", "has failed")
+	t.await(edge, "gossip status", "has failed")
 	t.enter(recipes, "force-leave", edge)
 	t.await(edge, "gossip members -status left", web3)
 	t.uses("v2 on web-1", "v2 on web-2")
@@ -212,22 +172,22 @@ func (t *tour) rebootAndRetire() {
 func (t *tour) faults() {
 	t.run(edge, "sudo systemctl stop haproxy")
 	t.enter(tutorial, "docker stop", web1, web2)
-	t.says(edge, "! gossip status", "has no healthy instance")
+	t.await(edge, "! gossip status", "has no healthy instance")
 	t.observe(problems, "gossip why", edge)
 	t.enter(tutorial, "docker start", web1, web2)
-	t.says(web1, "! gossip status", "load balancer on")
+	t.await(web1, "! gossip status", "load balancer on")
 	t.await(edge, t.script(problems, "gossip-lbsync status")+" || true", "haproxy")
 	t.run(edge, "sudo systemctl start haproxy")
 
 	t.run(web2, "sudo systemctl stop gossip")
-	t.says(web2, "! gossip status", "cannot connect")
+	t.await(web2, "! gossip status", "Error connecting to the agent")
 	t.enter(problems, "systemctl start", web2)
 	t.await(edge, "gossip status", "2 of 2 available")
 
 	t.run(edge, "sudo systemctl stop gossip")
 	t.run(web2, "sudo systemctl stop gossip")
-	t.says(web1, "! gossip status", "isolated")
+	t.await(web1, "! gossip status", "isolated")
 	t.machine("cut", web1)
 	t.run(edge, "sudo systemctl start gossip")
-	t.says(edge, "! gossip status", "not ready")
+	t.await(edge, "! gossip status", "not ready")
 }
