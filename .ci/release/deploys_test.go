@@ -170,6 +170,11 @@ func (d *deploys) bad() {
 		d.Log(d.exits(1, "gossip deploy web "+bad[0], bad[1]))
 		d.serves()
 	}
+	if d.mode != withProgram {
+		d.run(web1, "sudo docker logout registry.example.com")
+		d.exits(1, "gossip deploy web v4", "no basic auth credentials")
+		d.follow(recipes, "docker login", web1)
+	}
 	if !slices.Equal(d.process(web2), second) {
 		d.Error("a bad release has reached the second host")
 	}

@@ -90,7 +90,8 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	hosts := counted(len(r.Hosts)-len(leftOut), "host")
 	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
 	if r.Rollout == nil {
-		text = fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
+		text = "A release is installed only once, so a new build needs a new name.\n" +
+			fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
 	} else if slices.ContainsFunc(r.Rollout.Warnings, func(w string) bool { return strings.HasPrefix(w, "the error rate ") }) {
 		text = "Too few requests were counted to test the error rate of each wave.\n" + text
 	}
