@@ -147,7 +147,7 @@ func valueText(d deployedValue) string {
 func deployedText(d deployedValue, now time.Time) string {
 	var parts []string
 	if r := d.Promoted; r != nil && r.Options.Deploy {
-		parts = append(parts, fmt.Sprintf("deployed to %d of %s %s", r.Updated, counted(r.Total, "host"), agoText(now.Sub(r.Ended))))
+		parts = append(parts, "deployed "+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since
 	} else if r != nil {
 		target := ""
 		if r.Options.Service != "" {
