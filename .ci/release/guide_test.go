@@ -127,19 +127,23 @@ func TestGuideSkipsNoBlock(t *testing.T) {
 // variable matches what differs between two runs of a command.
 var variable = regexp.MustCompile(`\d{4}-\d\d-\d\d|\d\d:\d\d(:\d\d)?|\b(\d+m)?\d+(\.\d+)? ?m?s\b|\b[0-9a-f]{8,}\b|\d+ bytes`)
 
+// progress matches the time before a step of a deploy. A slow host prints further steps, such as waits.
+var progress = regexp.MustCompile(`(?m)^ +\d+\.\ds `)
+
 // printed reports whether out is the output that the guide shows. There, "..." stands for any text.
 func (e example) printed(out string) bool {
 	plain := func(text string) string { return variable.ReplaceAllString(normalize(text), "#") }
-	pattern := regexp.MustCompile(` ?\\\.\\\.\\\. ?`).ReplaceAllString(regexp.QuoteMeta(plain(e.output)), ".*")
+	pattern := regexp.MustCompile(` ?\\\.\\\.\\\. ?`).ReplaceAllString(regexp.QuoteMeta(plain(progress.ReplaceAllString(e.output, "...$0"))), ".*")
 	return e.output == "" || regexp.MustCompile("^"+pattern+"$").MatchString(plain(out))
 }
 
 func TestPrinted(t *testing.T) {
-	e := example{output: "began at 10:00:01\n...\ndone  after 1.2s\n"}
+	e := example{output: "began at 10:00:01\n...\n  0.0s  a\n  1.0s  b\ndone  after 1.2s\n"}
 	for out, want := range map[string]bool{
-		"began at 23:10:59\na\nb\ndone after 30s": true,
-		"began at 23:10:59\nfailed after 30s":     false,
-		"began at 23:10:59\ndone after 30s\nmore": false,
+		"began at 23:10:59\nx\n 0.1s a\n 2.0s waiting\n 9.0s b\ndone after 30s": true,
+		"began at 23:10:59\n 0.1s a\ndone after 30s":                            false,
+		"began at 23:10:59\n 0.1s a\n 9.0s b\nfailed after 30s":                 false,
+		"began at 23:10:59\n 0.1s a\n 9.0s b\ndone after 30s\nmore":             false,
 	} {
 		if e.printed(out) != want {
 			t.Errorf("%q: want %v", out, want)
