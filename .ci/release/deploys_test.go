@@ -55,7 +55,8 @@ func (d *deploys) setUp() {
 	d.join(web2, edge)
 	d.follow(production, "usermod", web1)
 	d.addWeb(web1, web2)
-	d.await(edge, d.script(page, "gossip-lbsync init"), "v1")
+	d.follow(page, "gossip-lbsync init", edge)
+	d.await(edge, "curl -fsS "+viaHAProxy, "v1")
 	d.load = d.startLoad(viaHAProxy)
 }
 

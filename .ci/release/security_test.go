@@ -19,7 +19,7 @@ func (c *cluster) shutOut() {
 	c.await(edge, "! gossip members web-2", "")
 	c.follow(recipes, "OLD=", web1)
 	c.follow(recipes, "for name in", web1)
-	key := strings.Fields(c.run(web1, "gossip keys ls | grep primary"))[0]
+	key := strings.Fields(c.run(web1, "sudo gossip keys ls | grep primary"))[0]
 
 	// Without the firewall, and after a restart with the old invitation in its settings, a member refuses the host.
 	for _, host := range members {

@@ -11,7 +11,8 @@ func (c *cluster) setUp() {
 	c.startCluster(c.refusals)
 	c.addWeb(web1, web2)
 	c.await(edge, c.script(tutorial, "web.service.gossip"), "web-")
-	c.await(edge, c.script(tutorial, "gossip-lbsync init"), "")
+	c.enter(tutorial, "gossip-lbsync init", edge)
+	c.await(edge, "curl -fsS "+viaHAProxy, "web-")
 	c.healthy()
 	c.run(web2, "gossip dns check")
 	for _, change := range []string{"service register -name web -port 1", "service maintenance on", "tags -set role=web", "kv put a b", "invite"} {
