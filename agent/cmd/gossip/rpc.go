@@ -154,7 +154,7 @@ func withAuthHint(err error, cfg client.Config) error {
 	switch refusal, _ := errors.AsType[*client.RemoteError](err); {
 	case cfg.AuthKey == "":
 		hint = "if the agent has admin_group, use sudo, or join that group and log in again; " +
-			"otherwise give a token with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
+			"otherwise give a token whose level allows this, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	case !errors.Is(err, api.ErrInvalidToken):
 		hint = "the token is valid, but its level or scope does not allow this; 'gossip token ls' shows both"
 	case refusal != nil && refusal.Detail != "": // it has expired
