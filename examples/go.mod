@@ -3,7 +3,7 @@ module github.com/gossip/gossip/examples
 go 1.26.0
 
 require (
-	github.com/gossip/gossip/agent v0.0.0-20261229213420-6ff5dced1594
+	github.com/gossip/gossip/agent v0.0.0-20261229231311-ed8ff2deaca6
 	golang.org/x/sys v0.49.0
 )
 
