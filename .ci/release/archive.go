@@ -32,7 +32,7 @@ func (r *release) archive(p platform) error {
 	}
 	entries = append(entries, r.manual...)
 	if p.system == "darwin" {
-		entries = append(entries, entry{"gossip.plist", "packages/gossip.plist", 0o644})
+		entries = append(entries, entry{"gossip.plist", filepath.Join(root, "agent/packaging/gossip.plist"), 0o644})
 	}
 	for i := range entries {
 		entries[i].name = dir + "/" + entries[i].name

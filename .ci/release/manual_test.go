@@ -25,7 +25,7 @@ func TestManualIsComplete(t *testing.T) {
 		writeFile(t, r.program(p, name), "")
 	}
 	for _, name := range []string{"gossip", "gossip-lbsync"} {
-		config, err := os.ReadFile("packages/" + name + ".yaml")
+		config, err := os.ReadFile(manifests[name])
 		check(t, err)
 		for _, m := range regexp.MustCompile(`\$\{TEXTS\}/([^"]+)`).FindAllStringSubmatch(string(config), -1) {
 			check(t, r.writeText(m[1], ""))

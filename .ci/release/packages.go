@@ -12,9 +12,15 @@ import (
 	_ "github.com/goreleaser/nfpm/v2/rpm"
 )
 
+// manifests are the files that list the contents of each package.
+var manifests = map[string]string{
+	"gossip":        root + "/agent/packaging/gossip.yaml",
+	"gossip-lbsync": root + "/lbsync/packaging/gossip-lbsync.yaml",
+}
+
 // packages writes the packages of a platform.
 func (r *release) packages(p platform) error {
-	for _, name := range []string{"gossip", "gossip-lbsync"} {
+	for name := range manifests {
 		for _, format := range []string{"deb", "rpm"} {
 			if err := r.pack(p, name, format); err != nil {
 				return fmt.Errorf("package %s.%s for %s: %w", name, format, p, err)
@@ -26,7 +32,7 @@ func (r *release) packages(p platform) error {
 
 func (r *release) pack(p platform, name, format string) error {
 	variables := map[string]string{"VERSION": r.version, "PROGRAMS": r.dir(p), "TEXTS": r.work}
-	config, err := nfpm.ParseFileWithEnvMapping("packages/"+name+".yaml", func(key string) string { return variables[key] })
+	config, err := nfpm.ParseFileWithEnvMapping(manifests[name], func(key string) string { return variables[key] })
 	if err != nil {
 		return err
 	}

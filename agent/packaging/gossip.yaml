@@ -1,3 +1,4 @@
+# The contents of the package, for nfpm. Paths are relative to .ci/release, which builds it.
 name: gossip
 version: ${VERSION}
 section: net
@@ -9,9 +10,9 @@ description: |
   The agent finds the other hosts of its cluster, detects failed ones, checks the health of services,
   answers DNS queries for them, and runs scripts on events. It is compatible with Serf.
 scripts:
-  postinstall: packages/gossip.postinst
-  preremove: packages/gossip.prerm
-  postremove: packages/gossip.postrm
+  postinstall: ../../agent/packaging/gossip.postinst
+  preremove: ../../agent/packaging/gossip.prerm
+  postremove: ../../agent/packaging/gossip.postrm
 overrides:
   deb:
     depends: [passwd]
@@ -19,12 +20,12 @@ overrides:
     depends: [shadow-utils]
 contents:
   - {src: "${PROGRAMS}/gossip", dst: /usr/bin/gossip, expand: true}
-  - {src: packages/gossip.service, dst: /usr/lib/systemd/system/gossip.service}
-  - {src: packages/gossip-pre-stop.service, dst: /usr/lib/systemd/system/gossip-pre-stop.service}
-  - {src: packages/gossip-pre-stop.generator, dst: /usr/lib/systemd/system-generators/gossip-pre-stop}
-  - {src: packages/handlers.conf, dst: /usr/share/gossip/handlers.conf}
+  - {src: ../../agent/packaging/gossip.service, dst: /usr/lib/systemd/system/gossip.service}
+  - {src: ../../agent/packaging/gossip-pre-stop.service, dst: /usr/lib/systemd/system/gossip-pre-stop.service}
+  - {src: ../../agent/packaging/gossip-pre-stop.generator, dst: /usr/lib/systemd/system-generators/gossip-pre-stop}
+  - {src: ../../agent/packaging/handlers.conf, dst: /usr/share/gossip/handlers.conf}
   - {dst: /etc/gossip/agent.d, type: dir}
-  - {src: packages/agent.hcl, dst: /etc/gossip/agent.d/agent.hcl, type: config|noreplace}
+  - {src: ../../agent/packaging/agent.hcl, dst: /etc/gossip/agent.d/agent.hcl, type: config|noreplace}
   - {src: "${TEXTS}/gossip.1", dst: /usr/share/man/man1/gossip.1, expand: true}
   - {src: "${TEXTS}/gossip.bash", dst: /usr/share/bash-completion/completions/gossip, expand: true}
   - {src: "${TEXTS}/gossip.fish", dst: /usr/share/fish/vendor_completions.d/gossip.fish, expand: true}

@@ -1,3 +1,4 @@
+# The contents of the package, for nfpm. Paths are relative to .ci/release, which builds it.
 name: gossip-lbsync
 version: ${VERSION}
 section: net
@@ -8,13 +9,13 @@ description: |
   Updates load balancers when members of a gossip cluster change
   It adds servers to HAProxy, nginx, twemproxy and other programs, and removes them.
 scripts:
-  postinstall: packages/gossip-lbsync.postinst
-  preremove: packages/gossip-lbsync.prerm
-  postremove: packages/gossip-lbsync.postrm
+  postinstall: ../../lbsync/packaging/gossip-lbsync.postinst
+  preremove: ../../lbsync/packaging/gossip-lbsync.prerm
+  postremove: ../../lbsync/packaging/gossip-lbsync.postrm
 recommends: [gossip]
 contents:
   - {src: "${PROGRAMS}/gossip-lbsync", dst: /usr/bin/gossip-lbsync, expand: true}
-  - {src: packages/gossip-lbsync.service, dst: /usr/lib/systemd/system/gossip-lbsync.service}
+  - {src: ../../lbsync/packaging/gossip-lbsync.service, dst: /usr/lib/systemd/system/gossip-lbsync.service}
   - {src: "${TEXTS}/gossip-lbsync.1", dst: /usr/share/man/man1/gossip-lbsync.1, expand: true}
   - {src: "${TEXTS}/gossip-lbsync.bash", dst: /usr/share/bash-completion/completions/gossip-lbsync, expand: true}
   - {src: "${TEXTS}/gossip-lbsync.fish", dst: /usr/share/fish/vendor_completions.d/gossip-lbsync.fish, expand: true}

@@ -31,7 +31,7 @@ func command(ctx context.Context, args ...string) result {
 
 func TestDefaultConfiguration(t *testing.T) {
 	t.Parallel()
-	unit, err := os.ReadFile("../../../.ci/release/packages/gossip-lbsync.service")
+	unit, err := os.ReadFile("../../packaging/gossip-lbsync.service")
 	if err != nil || !strings.Contains(string(unit), " run -config "+packageConfig+"\n") || !strings.Contains(overview(), packageConfig) {
 		t.Errorf("the unit or the help does not use %s: %v", packageConfig, err)
 	}
