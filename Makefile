@@ -85,7 +85,7 @@ soak: ## Test docs/guarantees.md with new random faults for SOAKTIME (10m; SEED=
 .PHONY: drill
 drill: $(if $(BIN),,build) ## Run procedures of the manual on real programs, as root: long cases, then new seeds (TIME=10m COUNT=200 SEED=4711 PROCEDURE=move BIN=folder)
 	@.ci/deps drill
-	$(GOBUILD) -o bin/.drill ./examples/drill
+	$(GOBUILD) -o bin/.drill ./examples/tests/drill
 	terraform=$$(.ci/terraform -no-build) && PATH=$$PATH:$$(dirname "$$terraform"); \
 	bin/.drill -bin '$(or $(BIN),bin)' $(if $(SEED)$(COUNT),,-long) $(if $(SEED),-seed $(SEED)) $(if $(COUNT),-count $(COUNT)) $(if $(TIME),-time $(TIME)) $(if $(PROCEDURE),-procedure '$(PROCEDURE)') $(ARGS)
 

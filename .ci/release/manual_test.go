@@ -14,8 +14,8 @@ import (
 // TestManualIsComplete unpacks an archive and the packages, and follows what their pages link to and
 // use. The programs are empty files, so that nothing is compiled.
 func TestManualIsComplete(t *testing.T) {
-	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		skip(t, err.Error())
+	if _, err := exec.LookPath("dpkg-deb"); err != nil && os.Getenv("CI") != "true" {
+		t.Skip(err)
 	}
 	p, out, host := platform{"linux", "amd64"}, t.TempDir(), t.TempDir()
 	r, err := newRelease("1.2.3", out)
@@ -127,6 +127,7 @@ func runIn(t *testing.T, dir, name string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(name, args...)
 	cmd.Dir = dir
-	_, err := expect(cmd, "")
-	check(t, err)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
 }

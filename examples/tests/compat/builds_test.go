@@ -1,4 +1,4 @@
-// Package compat compares the working tree with the releases in ../releases: their public surfaces,
+// Package compat compares the working tree with the releases in .ci/releases: their public surfaces,
 // clusters of mixed versions, and stored data. It imports no package of the product.
 package compat
 
@@ -51,7 +51,7 @@ func findBuilds() error {
 	if runtime.GOOS != "linux" {
 		return errors.New("these tests require Linux, because each agent gets its own loopback address")
 	}
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func findBuilds() error {
 			return fmt.Errorf("%w; run 'make build', or set GOSSIP_BIN", err)
 		}
 	}
-	list, err := os.ReadFile("../releases")
+	list, err := os.ReadFile(filepath.Join(root, ".ci/releases"))
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func goEnv(src string) []string {
 
 // own returns a path in this module.
 func own(path ...string) string {
-	return filepath.Join(tree.src, ".ci", "compat", filepath.Join(path...))
+	return filepath.Join(tree.src, "examples", "tests", "compat", filepath.Join(path...))
 }
 
 func TestMissingHistory(t *testing.T) {

@@ -1,4 +1,4 @@
-// Tests that compare the working tree with the releases in ../releases.
+// Tests that compare the working tree with the releases in .ci/releases.
 module github.com/gossip/gossip/compat
 
 go 1.26.0

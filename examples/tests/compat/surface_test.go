@@ -132,7 +132,7 @@ func judge(kind string, found []difference, exceptions string) (faults []string)
 func report(t *testing.T, kind string, found []difference) {
 	t.Helper()
 	if faults := judge(kind, found, read(t, own("exceptions"))); len(faults) > 0 {
-		t.Errorf("the tree differs from a release; restore these, or edit .ci/compat/exceptions:\n%s", strings.Join(faults, "\n"))
+		t.Errorf("the tree differs from a release; restore these, or edit examples/tests/compat/exceptions:\n%s", strings.Join(faults, "\n"))
 	}
 }
 

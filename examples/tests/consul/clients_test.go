@@ -72,7 +72,7 @@ func TestConsulTemplate(t *testing.T) {
 		t.Fatalf("build consul-template: %v\n%s", err, out)
 	}
 	result := filepath.Join(dir, "out")
-	in, err := filepath.Abs("../../examples/consul-template/nginx.ctmpl")
+	in, err := filepath.Abs("../../consul-template/nginx.ctmpl")
 	must(t, err)
 	cmd := exec.Command(program, "-consul-addr", a.http[1], "-template", in+":"+result)
 	cmd.Stderr = os.Stderr

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/examples/drill/oracle"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
 // deployLimit ends the command of a deploy that hangs. If a release breaks before the gate of

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/examples/drill/oracle"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
 // drill is one procedure on one fleet. It has a process of its own, which prints the steps to

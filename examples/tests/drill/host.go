@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gossip/gossip/examples/drill/oracle"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
 // commandLimit ends a command, a start or a stop that hangs.

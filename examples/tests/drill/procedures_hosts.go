@@ -3,7 +3,7 @@ package main
 import (
 	"slices"
 
-	"github.com/gossip/gossip/examples/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
 func addHosts(d *drill) {

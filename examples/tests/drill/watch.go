@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/examples/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
 // The addresses on each host. Those of the agent are its defaults.

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"runtime"
@@ -9,10 +9,13 @@ import (
 	"time"
 )
 
-// testGuide follows the guide and the reference on fresh hosts, with the packages in dir. It
+// TestJourneys follows the guide and the reference on fresh hosts, with the packages. It
 // fails if a page has a command that was not executed. The journeys mostly wait, so they run beside
 // the rest.
-func testGuide(t *testing.T, dir string) {
+func TestJourneys(t *testing.T) {
+	needRoot(t, "mmdebstrap", "unshare", "ip")
+	dir := packages(t)
+	t.Run("image", func(t *testing.T) { testImage(t, dir) })
 	var parts [9]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {

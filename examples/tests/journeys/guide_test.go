@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"os"
@@ -23,7 +23,7 @@ type example struct {
 	page, script string
 	output       string // of a command behind a prompt
 	inline       bool
-	executedBy   string // the name of a test other than TestRelease
+	executedBy   string // the name of a test other than TestJourneys
 }
 
 var (

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"bufio"
@@ -35,7 +35,6 @@ type cluster struct {
 
 // boot starts fresh hosts, which have the packages of a folder.
 func boot(t *testing.T, packages string) *cluster {
-	needRoot(t, "mmdebstrap", "unshare", "ip")
 	c := &cluster{T: t, dir: t.TempDir(), packages: packages, guide: readGuide(t)}
 	files, err := filepath.Glob(filepath.Join(packages, "*.deb"))
 	check(t, err)
@@ -43,11 +42,11 @@ func boot(t *testing.T, packages string) *cluster {
 		check(t, os.Symlink(file, filepath.Join(c.dir, filepath.Base(file))))
 	}
 	build := exec.Command("go", "build", "-o", c.dir, "./traffic")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	_, err = expect(build, "")
 	check(t, err)
 
-	cmd := exec.Command("../hosts", "up", c.dir)
+	cmd := exec.Command(hostsScript, "up", c.dir)
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
 	check(t, err)
@@ -77,7 +76,7 @@ func (c *cluster) logs(hosts ...string) {
 // machine does something to a host from outside: start, reboot, poweroff, cut, freeze or thaw.
 func (c *cluster) machine(action, host string) {
 	c.Helper()
-	_, err := expect(exec.Command("../hosts", action, c.dir, host), "")
+	_, err := expect(exec.Command(hostsScript, action, c.dir, host), "")
 	check(c.T, err)
 	if action == "reboot" || action == "poweroff" {
 		c.executed = append(c.executed, "sudo systemctl "+action) // as .ci/hosts does
@@ -90,7 +89,7 @@ func (c *cluster) upload(host, from, to string) {
 	program, err := os.Open(from)
 	check(c.T, err)
 	defer program.Close()
-	cmd := exec.Command("../hosts", "on", c.dir, host, "sudo install -D /dev/stdin "+to)
+	cmd := exec.Command(hostsScript, "on", c.dir, host, "sudo install -D /dev/stdin "+to)
 	cmd.Stdin = program
 	_, err = expect(cmd, "")
 	check(c.T, err)
@@ -113,7 +112,7 @@ func (c *cluster) try(host, script, want string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
-	out, err := expect(exec.CommandContext(ctx, "../hosts", "on", c.dir, host, script), want)
+	out, err := expect(exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script), want)
 	if err == nil && want != "" {
 		c.printed = append(c.printed, want)
 	}

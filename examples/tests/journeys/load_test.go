@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"encoding/json"
@@ -79,7 +79,7 @@ type load struct {
 func (c *cluster) startLoad(urls ...string) *load {
 	c.Helper()
 	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
-	cmd := exec.Command("../hosts", append([]string{"on", c.dir, outside, "traffic", "load"}, urls...)...)
+	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, outside, "traffic", "load"}, urls...)...)
 	stdin, err := cmd.StdinPipe()
 	check(c.T, err)
 	stdout, err := cmd.StdoutPipe()

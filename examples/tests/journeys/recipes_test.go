@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"os"
@@ -202,7 +202,7 @@ func (c *cluster) caddy() {
 	c.run(edge, "sudo rm /etc/gossip/caddy.tmpl")
 }
 
-// traefik uses the program that the tests in .ci/consul have installed, because Debian has none.
+// traefik uses the program that the tests in examples/tests/consul have installed, because Debian has none.
 func (c *cluster) traefik() {
 	program := c.cached("traefik")
 	if program == "" {

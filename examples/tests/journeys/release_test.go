@@ -1,4 +1,5 @@
-package main
+// Package journeys installs the packages on hosts with systemd, and follows the manual under load.
+package journeys
 
 import (
 	"flag"
@@ -14,48 +15,48 @@ import (
 	"time"
 )
 
-var otherPackages = flag.String("packages", "", "follow the guide with the .deb files of this absolute `folder`")
+const (
+	root        = "../../.." // of the repository
+	hostsScript = root + "/.ci/hosts"
+	manualDir   = "/usr/share/doc/gossip/"
+)
 
-// TestRelease builds a release for this architecture twice, and installs its packages on hosts.
-func TestRelease(t *testing.T) {
-	if *otherPackages != "" {
-		t.Run("guide", func(t *testing.T) { testGuide(t, *otherPackages) })
-		return
-	}
-	p := platform{"linux", runtime.GOARCH}
+var otherPackages = flag.String("packages", "", "take the journeys with the release in this absolute `folder`")
+
+// buildRelease builds a version for this architecture, and returns the folder with its files.
+func buildRelease(t *testing.T, version string) string {
+	t.Helper()
 	dir := t.TempDir()
+	cmd := exec.Command("go", "-C", root+"/.ci/release", "run", ".", "-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
+	cmd.Env = append(os.Environ(), "GOWORK=off")
+	_, err := expect(cmd, "")
+	check(t, err)
+	return dir
+}
+
+// packages returns a folder with the release that the guide installs. The same code stands for the
+// other versions that the manual upgrades to or from.
+func packages(t *testing.T) string {
+	t.Helper()
+	if *otherPackages != "" {
+		return *otherPackages
+	}
 	installed := packageVersions(t, tutorial)[0]
-	var sums [2]string
-	for i, out := range []string{dir, t.TempDir()} {
-		if err := build(installed, out, p.system+"/"+p.arch); err != nil {
-			t.Fatal(err)
-		}
-		text, err := os.ReadFile(filepath.Join(out, "SHA256SUMS"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		sums[i] = string(text)
-	}
-	if sums[0] != sums[1] {
-		t.Errorf("two builds differ:\n%s\n%s", sums[0], sums[1])
-	}
-	// The same code stands for the other versions that the manual upgrades to or from.
+	dir := buildRelease(t, installed)
 	for _, version := range packageVersions(t, "upgrade") {
-		if version == installed {
-			continue
+		if version != installed {
+			name := fmt.Sprintf("gossip_%s_%s.deb", version, runtime.GOARCH)
+			check(t, os.Rename(filepath.Join(buildRelease(t, version), name), filepath.Join(dir, name)))
 		}
-		other, err := newRelease(version, t.TempDir())
-		check(t, err)
-		t.Cleanup(func() { _ = os.RemoveAll(other.work) })
-		other.out = dir
-		check(t, other.compile(p))
-		check(t, other.writeTexts(p))
-		check(t, other.writeText(thirdParty, ""))
-		check(t, other.pack(p, "gossip", "deb"))
 	}
-	runIn(t, dir, "tar", "-xf", fmt.Sprintf("gossip_%s_%s.tar.gz", installed, p))
-	t.Run("image", func(t *testing.T) { testImage(t, filepath.Join(dir, fmt.Sprintf("gossip_%s_%s", installed, p))) })
-	t.Run("guide", func(t *testing.T) { testGuide(t, dir) })
+	return dir
+}
+
+// output runs a program in the top directory, and returns what it prints.
+func output(name string, args ...string) (string, error) {
+	cmd := exec.Command(name, args...)
+	cmd.Dir = root
+	return expect(cmd, "")
 }
 
 // packageVersions returns the versions of the package gossip that a page installs.
@@ -116,6 +117,9 @@ func normalize(text string) string { return strings.Join(strings.Fields(text), "
 // needRoot skips the test unless it runs as root and finds the tools.
 func needRoot(t *testing.T, tools ...string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts", tools)
+	}
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
 			skip(t, err.Error())
@@ -132,13 +136,4 @@ func skip(t *testing.T, reason string) {
 		t.Fatal(reason)
 	}
 	t.Skip(reason)
-}
-
-func TestRoff(t *testing.T) {
-	help := "Usage: x [options]\n\n  Text of\n  two lines.\n\nOptions:\n\n  -a FILE  read it\n  -b, or a very long name\n             its description\n"
-	want := "\\&Usage: x [options]\n.PP\n\\&Text of\n\\&two lines.\n.PP\n.SS Options\n.PP\n.TP\n\\fB\\-a FILE\\fR\nread it\n" +
-		".TP\n\\fB\\-b, or a very long name\\fR\n\\&its description\n"
-	if got := roff(help); got != want {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
-	}
 }

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 // prepareRollouts gives both web servers the handler of deploy.md, and the releases v1, v2 and v3. v3
 // fails its check.

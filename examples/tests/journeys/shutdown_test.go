@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"errors"
@@ -21,7 +21,7 @@ func (j *journey) machines(action string, hosts ...string) {
 	errs := make([]error, len(hosts))
 	var running sync.WaitGroup
 	for i, host := range hosts {
-		running.Go(func() { _, errs[i] = expect(exec.Command("../hosts", action, j.dir, host), "") })
+		running.Go(func() { _, errs[i] = expect(exec.Command(hostsScript, action, j.dir, host), "") })
 	}
 	running.Wait()
 	check(j.T, errors.Join(errs...))

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"fmt"
@@ -107,7 +107,7 @@ func (c *cluster) terraformRecipe() {
 
 // installTerraform gives a host the program, and a mirror with the provider of the packages.
 func (c *cluster) installTerraform(host string) {
-	program, err := exec.Command("../terraform", "-no-build").Output()
+	program, err := exec.Command(root+"/.ci/terraform", "-no-build").Output()
 	if err != nil {
 		skip(c.T, "there is neither terraform nor tofu; .ci/terraform builds one")
 	}

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"fmt"
@@ -99,7 +99,7 @@ func (t *tour) deploys() {
 	list = append(list, t.load.until(time.Now().Add(4*time.Second))...)
 	t.noneFailed(list)
 	if dir := os.Getenv("GOSSIP_SCREENSHOTS"); dir != "" {
-		writeFile(t.T, filepath.Join(dir, "deploy.svg"), picture(list, good, bad))
+		check(t.T, os.WriteFile(filepath.Join(dir, "deploy.svg"), []byte(picture(list, good, bad)), 0o644))
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package journeys
 
 import (
 	"context"
@@ -42,12 +42,12 @@ func wineOverlay(t *testing.T) string {
 // TestWindowsService installs the Windows program as a service with the commands of the guide, and
 // joins it with a Linux agent. Wine is optional, also in CI.
 func TestWindowsService(t *testing.T) {
-	if _, err := exec.LookPath("wine"); err != nil || runtime.GOOS != "linux" {
-		t.Skip("needs Linux with Wine")
+	if _, err := exec.LookPath("wine"); err != nil || runtime.GOOS != "linux" || testing.Short() {
+		t.Skip("needs Linux with Wine, and no -short")
 	}
 	dir, overlay := t.TempDir(), wineOverlay(t)
 	for _, system := range []string{"windows", "linux"} {
-		build := exec.Command("go", "-C", root, "build", "-trimpath", "-overlay", overlay, "-o", dir+"/", programs["gossip"])
+		build := exec.Command("go", "-C", root, "build", "-trimpath", "-overlay", overlay, "-o", dir+"/", "./agent/cmd/gossip")
 		build.Env = append(os.Environ(), "GOWORK=", "CGO_ENABLED=0", "GOOS="+system)
 		_, err := expect(build, "")
 		check(t, err)

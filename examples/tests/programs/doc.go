@@ -1,3 +1,3 @@
-// Package examples has a directory for each use case, with a program or a configuration, and tests that run them
-// with the real programs: those of gossip, and HAProxy, dig, Terraform and Serf.
-package examples
+// Package programs tests gossip's programs together on loopback, with HAProxy, nginx, DNS servers,
+// Terraform and Serf. It also runs the examples, so its working directory is theirs.
+package programs

@@ -1,6 +1,6 @@
 //go:build unix && testall
 
-package examples_test
+package programs_test
 
 import (
 	"errors"

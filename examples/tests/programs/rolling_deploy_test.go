@@ -1,6 +1,6 @@
 //go:build linux
 
-package examples_test
+package programs_test
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 // TestRollingDeployAsItsReadmeShows uses the configuration and the handler of the README.

@@ -1,11 +1,11 @@
 //go:build linux && testall
 
-package examples_test
+package programs_test
 
 import (
 	"testing"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 // Twelve hosts, and 500 requests a second to each load balancer.

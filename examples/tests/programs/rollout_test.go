@@ -1,6 +1,6 @@
 //go:build linux
 
-package examples_test
+package programs_test
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 // These tests have the cases of rollouts that need load balancers. rollout_full_test.go runs them

@@ -1,4 +1,4 @@
-package examples_test
+package programs_test
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 // programs is the directory of the programs under test: GOSSIP_BIN. If it is not set, the test
@@ -25,6 +25,10 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
+	if err := os.Chdir("../.."); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	if flag.Parse(); testing.Short() {
 		return m.Run()
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package examples_test
+package programs_test
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 // TestStatusOfAnotherHostNamesTheLoadBalancer: each case breaks HAProxy and nginx on the member lb, and

@@ -1,6 +1,6 @@
 //go:build linux
 
-package examples_test
+package programs_test
 
 import (
 	"bufio"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package examples_test
+package programs_test
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gossip/gossip/examples/internal/fleet"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
 func startFleet(ctx context.Context, t *testing.T, s *harness.Stage, cfg fleet.Config) *fleet.Fleet {

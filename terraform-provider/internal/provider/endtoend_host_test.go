@@ -12,7 +12,7 @@ import (
 )
 
 // This runs the script of the module host on a system with dnf. Its programs only record their
-// arguments. The journeys in .ci/release run the real ones, on Debian.
+// arguments. The journeys run the real ones, on Debian.
 func TestHostScript(t *testing.T) {
 	t.Parallel()
 	const (

@@ -100,7 +100,7 @@ func testBalancer(title string) func(*bench) error {
 		if b.installed(id, "-v") == "" {
 			return nil
 		}
-		results, err := b.goBench("./examples/internal/lbbench", "Churn/"+id, "-length=20s")
+		results, err := b.goBench("./examples/tests/internal/lbbench", "Churn/"+id, "-length=20s")
 		for _, column := range columns {
 			program, name := column[0], "Churn/"+id+", "+column[1]
 			err = errors.Join(err,

@@ -31,7 +31,7 @@
 //     While agents run, it simulates days by advancing only their wall clocks.
 //   - It kills an agent only while that waits, not in the middle of a save. It sends no events to
 //     Serf agents.
-//   - Rollouts have no load balancers and no commands; the drills in examples/drill have. The gate
+//   - Rollouts have no load balancers and no commands; the drills in examples/tests/drill have. The gate
 //     and the order of waves are checked for members that no fault has concerned, and the reasons for
 //     a pause or rollback in seeds without faults.
 //   - Sites have no TLS.

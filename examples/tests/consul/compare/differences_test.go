@@ -26,7 +26,7 @@ func (d differences) allow(row string, applies bool) bool {
 
 func (d differences) documented(t *testing.T) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/consul.md")
+	page, err := os.ReadFile("../../../../docs/consul.md")
 	must(t, err)
 	for row := range d {
 		if !strings.Contains(string(page), "\n| "+row+" |") {

@@ -45,7 +45,7 @@ var trials = []trial{
 }
 
 var (
-	bin    = flag.String("bin", cmp.Or(os.Getenv("GOSSIP_BIN"), "../../../bin"), "directory with the programs that `make build` builds")
+	bin    = flag.String("bin", cmp.Or(os.Getenv("GOSSIP_BIN"), "../../../../bin"), "directory with the programs that `make build` builds")
 	length = flag.Duration("length", 0, "how long members join and leave, such as 1m; 0 skips the benchmark")
 	rate   = flag.Int("rate", 500, "requests per second")
 )
