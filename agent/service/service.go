@@ -1,14 +1,16 @@
-// Package service has the instances of services that a member offers: those that its agent has registered, with the state of
-// their health checks, and those that its tags publish. DNS, load balancers, Terraform and the command line all use Instances.
-// [Classify] and [Select] are the one rule for which of these instances get traffic.
-// The package is pure and imports only the standard library.
+// Package service has the instances of services that a member offers: those that its agent has
+// registered, with the state of their health checks, and those that its tags publish. DNS, load
+// balancers, Terraform and the command line all use Instances, which combines both, and do not read
+// tags. [Classify] and [Select] are the one rule for which of these instances get traffic. The
+// package is pure and imports only the standard library.
 //
 // Two forms of tags are understood, so that a stock Serf agent can publish a service, too:
 //
 //	svc:NAME=PORT[,w=WEIGHT][,p=PRIORITY][,drain]   any number of services
 //	role=NAME with an optional port=PORT            one service, as Serf users write it
 //
-// If both name the same service, the svc: form wins. A registered service wins over both.
+// If both name the same service, the svc: form wins. A registered service wins over both. Services
+// with health checks are entries of the key-value store, not tags.
 package service
 
 import (

@@ -1,9 +1,15 @@
-// Package catalog owns the registered services of the cluster. Each agent publishes its instances as
-// entries _service/NODE/ID, and adds those of all members to its view.
+// Package catalog owns the registered services of the cluster. Each agent publishes its instances
+// as entries _service/NODE/ID, and adds those of all members to its view.
 //
 // Only the owner changes its instances. The instances of a forgotten member leave the view with it.
-// Its entries are buried later to free their space, but a burial is only an opinion: an agent that
-// still lists the member keeps the instance until the owner has answered.
+// Its entries are buried later to free their space.
+//
+// Deleting these entries only locally would make the digests differ, and the next comparison would
+// bring them back. So all agents create the same tombstone, one version above the entry. An agent
+// that still lists the owner recognises it, pushes it, and keeps the instance until the owner
+// writes the entry again or confirms the deletion. An agent that is alone or isolated buries
+// nothing. While the entry of a node is buried, the services of its tags get no traffic: the member
+// may return in maintenance.
 package catalog
 
 import (

@@ -1,6 +1,7 @@
 // Package entries owns the key-value store of an agent: its file, its handlers and its replication.
-// Each method that changes an entry also sends it to the other members. It knows peers and messages,
-// but not which cluster they are: package storesync decides that, and whether the store is complete.
+// Each method that changes an entry also sends it to the other members. It knows peers and
+// messages, but not which cluster they are: package storesync decides that, and whether the store
+// is complete.
 //
 // An agent sends a new entry to a few random members, which forward it if they did not have it
 // (eager push). Lost messages are repaired by comparing stores, more often after a change. Under

@@ -1,10 +1,15 @@
-// Package install is the entry handler that 'gossip service init' sets up. It installs the release of
-// one service with Docker Compose or with a program of the user.
+// Package install is the entry handler that 'gossip service init' sets up. It installs the release
+// of one service with Docker Compose or with a program of the user.
 //
 // The agent and its handlers run in a sandbox, as the user gossip. So the handler only passes the
-// release to a socket (Request). For each connection, systemd starts a process of root (Serve), whose
-// command line says what may run. That process checks the release again, and runs each step in one
-// unit for the service.
+// release to a socket (Request). For each connection, systemd starts a process of root (Serve),
+// whose command line says what may run. That process checks the release again, and runs each step
+// in one unit for the service.
+//
+// A lock orders the installs of a service, because one whose handler was killed could start its
+// next step after the rollback. The last release is forgotten only after the pull, so a mistyped
+// tag restarts nothing. Compose services that depend on those of the release are replaced with
+// them: a proxy would keep the old address, and a sidecar a dead network.
 package install
 
 import (

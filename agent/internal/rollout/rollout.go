@@ -3,6 +3,17 @@
 //
 // All state is in reserved entries of the store, so it reaches every agent and survives restarts.
 // Without a rollout, one goroutine waits for changes of entries; there is no timer and no message.
+//
+// A rollout needs no consensus. A takeover loses no write, because each record has one writer (see
+// package decide). The promoted entry keeps the version that the candidate got at the start.
+// Handlers therefore do not run again, two drivers promote the same entry, and every later write
+// wins. Before each step the driver asks other agents directly, because its view shows a partition
+// only after seconds.
+//
+// Each member evaluates its own checks. Only its agent knows when a run of a check began, and the
+// result before thresholds. Checks that do not pass run again before they are noted: otherwise an
+// old failure, or a missing result after a restart, would switch the gate off for that check. Only
+// errors of requests are judged by the driver, which knows the members without the candidate.
 package rollout
 
 import (

@@ -1,8 +1,3 @@
-// Package storesync makes the store of an agent that of its cluster. It is the only package that knows
-// both: the seeds, name and keys of package cluster, and the IDs of package entries.
-//
-// Identity decides which store that is, by the rule of package origin. Sync schedules the comparisons
-// with other members, and decides when the store is complete.
 package storesync
 
 import (

@@ -1,6 +1,11 @@
 // Package view has the members of a cluster and numbered snapshots of them, as immutable values.
-// The core publishes them; DNS, RPC and all others read them. Members include the services that their
-// agents have registered (see Store.Register).
+// The core publishes them; DNS, RPC and all others read them. Members include the services that
+// their agents have registered (see Store.Register).
+//
+// Snapshots are built for readers. A snapshot has a list of all members, and copying it would be
+// most of the cost of a check's result in a large cluster. So published.go notes the changed
+// members, and the first reader of a revision builds the list. Parts that need no instances read
+// Store.Roster.
 package view
 
 import (

@@ -14,7 +14,9 @@
 // The record identifies the files that the load balancer has loaded, and the process that loaded
 // them. So the next pass repeats a reload that failed or was interrupted, and detects a restart or
 // reload by another program. If a load balancer can only be restarted and the restart fails, it is
-// started with the old files. If the disk is slow, step 6 does not wait for the others (disk.go).
+// started with the old files. If the disk hangs for a second, step 6 runs ahead of the files, so
+// that HAProxy keeps no dead server (disk.go). That change does not count as applied, because a
+// restart of HAProxy would undo it.
 package apply
 
 import (

@@ -4,6 +4,12 @@
 // A plan is made from the unit and the files of the load balancer. It only adds, and only what is
 // missing. Its files are written in an order in which the load balancer can start after each. So
 // a run that was killed does no harm, and the next one completes it. A run that fails is undone.
+//
+// The settings of a new service are written out (defaults.go). As defaults, they would change
+// existing load balancers in an upgrade. Requests to a dead host hang for failed_grace and then
+// wait.fail, so these are 2 s and 200 ms. When ten agents restart at once, a grace of 1 s also
+// loses no request, but a host then gets up to 1.6 times its share, against 1.2 with 3 s; the limit
+// is 2.
 package setup
 
 import (

@@ -1,6 +1,13 @@
 // Package provider implements the Terraform provider gossip: the provider block, and one file for
 // each data source, resource and action. Package session talks to agents; package membership
 // selects and checks members.
+//
+// Terraform cannot rename without a deletion. A provider does not learn when an apply ends, and
+// could report no error then. So the plan warns, and a protected entry is never deleted by default.
+//
+// Terraform never replaces a cluster. gossip_invitation exists only in the state, and
+// gossip_cluster acts only when it is created. rename.go fails a plan that destroys and creates
+// one: a new key or a second founding would part the cluster.
 package provider
 
 import (

@@ -9,6 +9,11 @@
 //   - after a join and in a mass start, as long as the members differ;
 //   - if the members differ twice in a row, and gossip brought no change in between;
 //   - rarely without a reason, because a digest does not cover everything.
+//
+// There is one schedule, but repairs are separate. Comparer exchanges the digest and repairs the
+// members. Events and entries each give a Repairer their pace and their way to find a difference.
+// Members keep a pure Schedule of their own, because it must follow Serf's pace, and because the
+// simulator runs it.
 package antientropy
 
 import (

@@ -1,5 +1,5 @@
-// Package contact decides whom an agent contacts to find its cluster, and when. It is pure: the agent
-// asks a Plan for the rows that are due, and reports the results.
+// Package contact decides whom an agent contacts to find its cluster, and when. It is pure: the
+// agent asks a Plan for the rows that are due, and reports the results.
 //
 //	source  whom                           when
 //	Retry   retry_join, all together       at once, then after 1, 2, 4 and each 5 s, until one answers
@@ -8,11 +8,14 @@
 //	        a seed that is a name or list  each heal_interval, because it may get other addresses
 //	Lost    a member that is not listed    each 1/64 of its absence, from 10 s to 6 h, for 30 days
 //
-// All members miss the same seeds and members, so each makes only its share of these attempts. An agent
-// that is alone, or not ready, makes all of them.
+// All members miss the same seeds and members, so each makes only its share of these attempts. An
+// agent that is alone, or not ready, makes all of them.
 //
 // Besides, an agent joins start_join once, and answers agents that probe it. As in Serf, the state
 // machine contacts the members that are listed as failed (state/reaper.go).
+//
+// One goroutine runs the table. Its four sources keep their own pace and way of contact: a first
+// join that examined each seed as a lost one would double the load of a mass start.
 package contact
 
 import (

@@ -1,7 +1,7 @@
-// Package crash detects members whose agent has ended while the host still runs. Such a host refuses
-// connections to the gossip port. Unlike silence, this is evidence, so there is no need to wait for
-// the end of memberlist's suspicion. Silent members are left to memberlist, unless most are silent
-// (sweep.go).
+// Package crash detects members whose agent has ended while the host still runs. Such a host
+// refuses connections to the gossip port. Unlike silence, this is evidence, so there is no need to
+// wait for the end of memberlist's suspicion. Silent members are left to memberlist, unless most
+// are silent (sweep.go).
 //
 // Each refused connection to a live member starts a check. The member is marked as failed if
 //
@@ -9,8 +9,9 @@
 //   - it answers no ping, because a firewall may reject only TCP;
 //   - it refuses the connections of other members too, because a firewall may reject only this agent.
 //
-// A probe finds the refusal only after about a second. So each agent also keeps an idle connection
-// to one member (watch.go). The kernel closes it when that agent ends.
+// A probe finds the refusal only after 0.7 s at the median. With the grace period, detection would
+// take 2 s. So each agent also keeps an idle connection to one member (watch.go). The kernel closes
+// it as soon as that agent ends.
 package crash
 
 import (

@@ -20,4 +20,16 @@
 //
 // Inputs belong to the State from Step on and must not be modified afterwards, byte slices
 // included. Effects, Members and LocalState are never modified again.
+//
+// # Digests
+//
+// Digests contain only what converges. Agents legitimately differ in the members that failed or
+// left, and in old events. A hash of the whole state would never be equal. digest.go explains what
+// is compared instead.
+//
+// # Members that left
+//
+// memberlist believes any member that reports another as alive. If the reported member has left,
+// the state machine first asks it for a sign of life, so that it does not return by mistake. The
+// state machine remembers removed members for a month.
 package state

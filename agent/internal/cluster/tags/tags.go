@@ -1,6 +1,6 @@
 // Package tags has the tags of this agent: those of its settings, and the changes made at run time.
-// The changes survive a reload. They also survive a restart, except for tags whose setting has
-// changed since.
+// The two are kept apart, so the changes survive a reload; Serf loses them on SIGHUP. They also
+// survive a restart, except for tags whose setting has changed since.
 package tags
 
 import (

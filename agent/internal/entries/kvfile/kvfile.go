@@ -1,5 +1,13 @@
-// Package kvfile keeps the entries of package kv in a file, so that an agent has them when it starts. The other agents have
-// them as well: if the file is damaged or the disk is full, the agent goes on without it.
+// Package kvfile keeps the entries of package kv in a file, so that an agent has them when it
+// starts. The other agents have them as well: if the file is damaged or the disk is full, the agent
+// goes on without it.
+//
+// The pages of kv.db are checked before bbolt reads them. bbolt follows page numbers without a
+// limit, and Go cannot recover from a stack overflow. pages.go knows bbolt's layout; check it when
+// you update bbolt.
+//
+// A new agent saves a large fetch once, at its end, unless a client waits. Entries arrive in random
+// order, so each save would rewrite the file.
 package kvfile
 
 import (

@@ -1,5 +1,11 @@
-// Package httpserver is the HTTP listener of the agent. It limits connections and bodies, rejects requests that a web page in a
-// browser on this host could have caused, and checks what the client may do.
+// Package httpserver is the HTTP listener of the agent. It limits connections and bodies, rejects
+// requests that a web page in a browser on this host could have caused, and checks what the client
+// may do.
+//
+// Behind a proxy, the agent's web page identifies itself with its token. A proxy replaces Host, and
+// without TLS a browser sends no Sec-Fetch-Site. A write of the page then looks like one of another
+// site. The listener accepts it only with a token in X-Gossip-Page-Token, which neither a browser
+// nor a proxy adds by itself.
 package httpserver
 
 import (

@@ -4,6 +4,13 @@
 // Each record has one writer, so that no write is lost to a concurrent one. The starter writes the
 // Plan once, each driver its own Progress, and each member its own Report. Only the Order of
 // operators is shared, and the newest one wins.
+//
+// A resume overrides only the causes of the pause that the operator's agent shows at that time.
+// Each pause names its causes (Holds), and the Order copies them to Overrides. So approving a wave
+// does not also accept a dead load balancer.
+//
+// A failed member stays drained only while its checks are worse: after a short failure of a shared
+// database, the first member that has returned would otherwise get all traffic.
 package decide
 
 import (

@@ -1,8 +1,14 @@
 // Package gateway follows other sites, and writes their copies into the store.
 //
-// Each gateway keeps a watch open to every address of a site, so that losing one changes nothing. Only
-// one gateway writes: with two writers, the slower one would bring old states back. Package sites
-// derives which one from the links, so there is no election.
+// Each gateway keeps a watch open to every address of a site, so that losing one changes nothing.
+// A new watch needs seven round trips and the whole catalog, which can take longer than the 3 s
+// after which a site is stale. The second watch also corrects a source that is separated from a
+// part of its site: a node fails only if no source reaches it.
+//
+// Only one gateway writes: with two writers, the slower one would bring old states back. Each
+// gateway publishes a link, and the one that has been connected for longest writes. Package sites
+// derives that on every agent from the links and the members, so there is no election. Two writers
+// during a partition only repeat each other.
 package gateway
 
 import (

@@ -2,6 +2,10 @@
 //
 // Every store has an ID, and only stores with a common ID are compared. Decide has the few cases in
 // which one store takes the ID of another. In all others, the operator decides.
+//
+// Only a host that looks for a cluster gives up its ID. A store that has never had a peer can also
+// be a production of one host. If it merged with every host that arrives, a move would overwrite
+// it.
 package origin
 
 import (
