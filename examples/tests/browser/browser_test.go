@@ -1,5 +1,5 @@
-// Package ui tests the web page of the agent in Chromium. It is a module of its own, because the agent does not need its dependencies.
-package ui
+// Package browser tests the web page of the agent in Chromium.
+package browser
 
 import (
 	"context"
@@ -64,6 +64,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+func skipShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts real programs; run without -short")
+	}
+}
+
 // tab is a tab of the browser with the page.
 type tab struct {
 	t   testing.TB
@@ -76,6 +83,7 @@ type tab struct {
 // open opens the page of an agent in a new session.
 func open(t testing.TB, url string, setup ...chromedp.Action[chromedp.Void]) *tab {
 	t.Helper()
+	skipShort(t)
 	parent, err := browser()
 	if err != nil {
 		if os.Getenv("CI") == "true" {

@@ -1,4 +1,4 @@
-package ui
+package browser
 
 import (
 	"fmt"
@@ -29,6 +29,7 @@ var hosts int // so that each agent has an address of its own
 // start runs agents that know each other. args are further options of each.
 func start(t testing.TB, names []string, args ...string) []agent {
 	t.Helper()
+	skipShort(t)
 	bin := os.Getenv("GOSSIP_BIN")
 	if bin == "" {
 		t.Fatal("set GOSSIP_BIN to the directory with the gossip program")
@@ -243,6 +244,7 @@ func TestSingleChecks(t *testing.T) {
 }
 
 func TestAccess(t *testing.T) {
+	skipShort(t)
 	file := filepath.Join(t.TempDir(), "tokens")
 	token, err := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), "token", "new", "oncall", "-level=read", "-tokens-file="+file).Output()
 	if err != nil {
