@@ -4,12 +4,14 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,13 +20,19 @@ import (
 // StopGrace is how long Stop waits before it kills a program.
 const StopGrace = 10 * time.Second
 
-// Stage is a temporary directory and the programs that run in it. Its methods may be called concurrently.
+// Stage is a directory and the programs that run in it. Use New for a temporary directory, or set Dir.
+// Its methods may be called concurrently.
 type Stage struct {
 	// Dir contains logs, configuration and sockets. Its path is short, since the path of a Unix socket is
 	// limited to about 100 bytes.
 	Dir string
-	// Bin is the absolute path of the directory with the programs of gossip.
+	// Bin is the absolute path of the directory with the programs of gossip. If it is empty,
+	// programs are found on the PATH.
 	Bin string
+	// Env is the whole environment of the programs. If it is nil, they inherit that of this process.
+	Env []string
+	// Grace replaces StopGrace, unless it is 0.
+	Grace time.Duration
 
 	mu        sync.Mutex
 	processes []*Process
@@ -83,10 +91,11 @@ type Process struct {
 	// Args is the command line, with the path of the program.
 	Args []string
 
-	cmd  *exec.Cmd
-	log  string
-	done chan struct{}
-	err  error // of Wait; read after done is closed
+	cmd   *exec.Cmd
+	log   string
+	grace time.Duration
+	done  chan struct{}
+	err   error // of Wait; read after done is closed
 }
 
 // Start starts a program in the stage's directory. A program without a slash is one of gossip.
@@ -96,13 +105,12 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	defer log.Close() // the child has its own descriptor
-	cmd := exec.Command(s.Program(program), args...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.Dir, s.environ(), log, log
-	cmd.SysProcAttr = ownGroup()
+	cmd := s.Cmd(context.Background(), nil, program, args...)
+	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
-	p := &Process{Name: name, Args: cmd.Args, cmd: cmd, log: log.Name(), done: make(chan struct{})}
+	p := &Process{Name: name, Args: cmd.Args, cmd: cmd, log: log.Name(), grace: cmp.Or(s.Grace, StopGrace), done: make(chan struct{})}
 	go func() {
 		p.err = cmd.Wait()
 		close(p.done)
@@ -113,8 +121,23 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 	return p, nil
 }
 
+// Cmd returns a command that runs in the stage's directory, with further variables. When ctx ends, its
+// process group is killed. Close does not stop it.
+func (s *Stage) Cmd(ctx context.Context, env []string, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, s.Program(program), args...)
+	cmd.Dir, cmd.Env = s.Dir, append(s.environ(), env...)
+	cmd.SysProcAttr = ownGroup()
+	endWithTest(cmd.SysProcAttr)
+	cmd.Cancel = func() error { killGroup(cmd.Process.Pid); return nil }
+	cmd.WaitDelay = 10 * time.Second // in case a grandchild keeps the pipes open
+	return cmd
+}
+
 // environ returns the environment for programs. Agents store their data in the stage's directory.
 func (s *Stage) environ() []string {
+	if s.Env != nil {
+		return slices.Clone(s.Env)
+	}
 	return append(os.Environ(), "PATH="+os.Getenv("PATH")+string(os.PathListSeparator)+daemons, "STATE_DIRECTORY="+s.Path("state"))
 }
 
@@ -171,13 +194,13 @@ func (p *Process) Kill() {
 	<-p.done
 }
 
-// Stop asks the program to end, and kills it after StopGrace. It returns when the program has ended.
+// Stop asks the program to end, and kills it after the grace period. It returns when the program has ended.
 func (p *Process) Stop() {
 	if p.Running() {
 		terminate(p.cmd.Process)
 		select {
 		case <-p.done:
-		case <-time.After(StopGrace):
+		case <-time.After(p.grace):
 		}
 	}
 	killGroup(p.Pid()) // remaining children, such as the workers of a proxy
@@ -201,13 +224,9 @@ type Result struct {
 
 // Run runs a program in the stage's directory and waits until it ends. An exit code other than 0 is not an error.
 func (s *Stage) Run(ctx context.Context, env []string, program string, args ...string) (Result, error) {
-	cmd := exec.CommandContext(ctx, s.Program(program), args...)
+	cmd := s.Cmd(ctx, env, program, args...)
 	var stdout, stderr strings.Builder
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, &stdout, &stderr
-	cmd.Env = append(s.environ(), env...)
-	cmd.SysProcAttr = ownGroup()
-	cmd.Cancel = func() error { killGroup(cmd.Process.Pid); return nil }
-	cmd.WaitDelay = 10 * time.Second // in case a grandchild keeps the pipes open
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
 	result := Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
 	if ctx.Err() != nil {
