@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 const (
@@ -35,10 +36,10 @@ func site(name string) http.Handler {
 func (d *demo) deploy(ctx context.Context) error {
 	d.title("v42 is deployed. %s answers with status 500, so it is stopped and undone", badRelease)
 	rpc := "-rpc-addr=" + d.Agents["web-1"].RPC
-	var load *harness.Load
+	var clients *load.Load
 	if d.balancer != nil {
-		load = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
-		defer load.Stop()
+		clients = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
+		defer clients.Stop()
 	}
 	if _, err := d.show(ctx, "gossip", "deploy", "web", "v42", "-watch=1s", rpc); err != nil {
 		return err
@@ -53,11 +54,11 @@ func (d *demo) deploy(ctx context.Context) error {
 	if !strings.Contains(r.Stderr, "web keeps v42") {
 		return fmt.Errorf("the deploy was not rolled back; its exit code is %d", r.Code)
 	}
-	if load == nil {
+	if clients == nil {
 		return nil
 	}
-	failed := load.Stop()
-	d.Say("Meanwhile, HAProxy got %d requests, and %d failed.", load.Total(), len(failed))
+	failed := clients.Stop().Failures
+	d.Say("Meanwhile, HAProxy got %d requests, and %d failed.", clients.Total(), len(failed))
 	if len(failed) > 0 {
 		return fmt.Errorf("a request failed during the deploys: %w", failed[0])
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 //go:embed haproxy.cfg lbsync.hcl
@@ -33,7 +34,7 @@ type example struct {
 	*harness.Example
 	addr string // of HAProxy
 	webs map[string]*harness.Service
-	load *harness.Load
+	load *load.Load
 }
 
 // start starts two members with a web server each, HAProxy, gossip-lbsync, and clients.
@@ -182,7 +183,7 @@ func (e *example) die(ctx context.Context) error {
 
 // total stops the clients and prints their results.
 func (e *example) total(context.Context) error {
-	failures := e.load.Stop()
+	failures := e.load.Stop().Failures
 	reloads, err := harness.HAProxyReloads(e.Path("master.sock"))
 	if err != nil {
 		return err

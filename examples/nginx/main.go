@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 //go:embed nginx.conf lbsync.hcl
@@ -30,7 +31,7 @@ type example struct {
 	*harness.Example
 	addr string // of nginx
 	webs map[string]*harness.Service
-	load *harness.Load
+	load *load.Load
 }
 
 // start starts a member with a web server, nginx, gossip-lbsync, and clients.
@@ -166,7 +167,7 @@ func (e *example) mistake(ctx context.Context) error {
 
 // total stops the clients and prints their results.
 func (e *example) total(context.Context) error {
-	failures := e.load.Stop()
+	failures := e.load.Stop().Failures
 	reloads, err := e.reloads()
 	if err != nil {
 		return err

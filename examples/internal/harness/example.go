@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 // exampleLimit is the maximum duration of an example.
@@ -94,8 +96,8 @@ func (e *Example) Join(ctx context.Context, name string, args ...string) (err er
 }
 
 // Answered waits until exactly these members answer the clients.
-func (e *Example) Answered(ctx context.Context, load *Load, names ...string) error {
-	err := load.AnsweredBy(ctx, names...)
+func (e *Example) Answered(ctx context.Context, l *load.Load, names ...string) error {
+	err := AnsweredBy(ctx, l, names...)
 	if err == nil {
 		e.Say("Clients are answered by %s.", strings.Join(names, ", "))
 	}

@@ -3,15 +3,13 @@ package harness
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
 	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 // Web is a web service that returns its name.
@@ -35,20 +33,11 @@ func Get(ctx context.Context, addr string) (string, error) { return GetPath(ctx,
 
 // GetPath is like Get, for another path.
 func GetPath(ctx context.Context, addr, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
-	if err != nil {
-		return "", err
+	r := load.Request{URL: "http://" + addr + path}.Send(ctx, client)
+	if r.Err != nil && r.Status != 0 {
+		return r.Body, fmt.Errorf("GET http://%s%s: %w", addr, path, r.Err)
 	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET http://%s%s: %s", addr, path, resp.Status)
-	}
-	return strings.TrimSpace(string(body)), err
+	return r.Body, r.Err
 }
 
 // Answers waits until the pages at http://addr/ have these bodies, sorted, and no others.
@@ -70,65 +59,18 @@ func Answers(ctx context.Context, addr string, want ...string) error {
 	})
 }
 
-// Load is a set of clients that request a page until they are stopped.
-type Load struct {
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	total  atomic.Int64
-
-	mu       sync.Mutex
-	failures []error
-	answers  map[string]int
-}
-
 // StartLoad requests http://addr/ with several clients. Each pauses between two requests.
-func StartLoad(addr string, clients int, pause time.Duration) *Load {
-	ctx, cancel := context.WithCancel(context.Background())
-	l := &Load{cancel: cancel, answers: map[string]int{}}
+func StartLoad(addr string, clients int, pause time.Duration) *load.Load {
+	ctx := context.Background()
+	l, page := load.New(ctx), load.Request{URL: "http://" + addr + "/"}
 	for range clients {
-		l.wg.Go(func() {
-			tick := time.NewTicker(pause)
-			defer tick.Stop()
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case <-tick.C:
-				}
-				// Without ctx, so that a started request is completed.
-				body, err := Get(context.Background(), addr)
-				l.record(body, err)
-			}
-		})
+		l.Every(pause, pause, func() { l.Record("GET to "+addr, page.Send(ctx, client)) })
 	}
 	return l
 }
 
-func (l *Load) record(body string, err error) {
-	l.total.Add(1)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		l.failures = append(l.failures, err)
-		return
-	}
-	l.answers[body]++
-}
-
-// Total returns the number of requests so far, including failed ones.
-func (l *Load) Total() int64 { return l.total.Load() }
-
-// Answers returns the number of responses for each body since the last call.
-func (l *Load) Answers() map[string]int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	answers := l.answers
-	l.answers = map[string]int{}
-	return answers
-}
-
-// AnsweredBy waits until exactly these Web servers respond.
-func (l *Load) AnsweredBy(ctx context.Context, names ...string) error {
+// AnsweredBy waits until exactly these Web servers respond to a load.
+func AnsweredBy(ctx context.Context, l *load.Load, names ...string) error {
 	var want []string
 	for _, name := range names {
 		want = append(want, "hello from "+name)
@@ -147,11 +89,4 @@ func (l *Load) AnsweredBy(ctx context.Context, names ...string) error {
 		}
 		return nil
 	})
-}
-
-// Stop stops the clients, waits for their requests, and returns the errors of all requests.
-func (l *Load) Stop() []error {
-	l.cancel()
-	l.wg.Wait()
-	return l.failures
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/cookiejar"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 const (
@@ -88,8 +90,8 @@ SITE}
 
 // balancer is HAProxy or nginx on the host edge, with gossip-lbsync and a client.
 type balancer struct {
-	proxy, sync  *harness.Process
-	stopRequests func()
+	proxy, sync *harness.Process
+	users       *load.Load
 }
 
 // installBalancer sets up the load balancer from nothing, and starts it with its users.
@@ -196,19 +198,15 @@ func (d *drill) openBalancer() {
 // startRequests starts the users. For deploys, they send POST requests that take 2 s or more: so
 // each host always has one in progress, and no load balancer hides its loss by a retry.
 func (d *drill) startRequests(ns *namespace) {
-	var stops []func()
+	users := load.New(context.Background())
+	d.balancer.users = users
 	user := func(interval time.Duration, client *http.Client, method, path string) {
-		stops = append(stops, every(interval, func() { go d.request(client, method, path) }))
-	}
-	d.balancer.stopRequests = func() {
-		for _, stop := range stops {
-			stop()
-		}
+		users.Every(0, interval, func() { go d.request(client, method, path) })
 	}
 	switch {
 	case d.fleet.shares: // each user waits for its answer: at this rate, requests pile up on a busy machine
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
-			stops = append(stops, every(shareInterval, func() { d.request(ns.client(), method, "/") }))
+			users.Every(0, shareInterval, func() { d.request(ns.client(), method, "/") })
 		}
 	case d.fleet.way == "":
 		user(requestInterval, ns.client(), http.MethodGet, "/")
@@ -246,16 +244,15 @@ func (d *drill) restartSync() {
 
 // killBalancer ends the programs of edge after it has lost power.
 func (d *drill) killBalancer() {
-	d.balancer.stopRequests()
+	d.balancer.users.Stop()
 	d.balancer.sync.Kill()
 	d.balancer.proxy.Kill()
 }
 
 func (d *drill) request(client *http.Client, method, path string) {
-	start := time.Now()
-	status, body, err := send(client, method, balancerAddr, path, "")
-	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("status %d: %.20q", status, body)
+	r := load.Request{Method: method, URL: "http://" + balancerAddr + path}.Send(context.Background(), client)
+	if errors.Is(r.Err, load.StatusError(r.Status)) {
+		r.Err = fmt.Errorf("%w: %.20q", r.Err, r.Body)
 	}
-	d.judge(d.oracle.Request(start, time.Now(), body, err))
+	d.judge(d.oracle.Request(r.Start, r.End, r.Body, r.Err))
 }

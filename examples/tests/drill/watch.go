@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/gossip/gossip/examples/internal/load"
 	"github.com/gossip/gossip/examples/tests/drill/oracle"
 )
 
@@ -40,21 +39,11 @@ func (n *namespace) get(addr, path string) (status int, body string, err error) 
 }
 
 func (n *namespace) send(method, addr, path, content string) (status int, body string, err error) {
-	return send(n.client(), method, addr, path, content)
-}
-
-func send(client *http.Client, method, addr, path, content string) (status int, body string, err error) {
-	req, err := http.NewRequest(method, "http://"+addr+path, strings.NewReader(content))
-	if err != nil {
-		return 0, "", err
+	r := load.Request{Method: method, URL: "http://" + addr + path, Body: content}.Send(context.Background(), n.client())
+	if errors.Is(r.Err, load.StatusError(r.Status)) {
+		r.Err = nil // the caller judges the status
 	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return 0, "", err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	return resp.StatusCode, strings.TrimSpace(string(text)), err
+	return r.Status, r.Body, r.Err
 }
 
 // getJSON reads a list from the agent. The status 404 stands for an empty one.
@@ -200,22 +189,7 @@ func (d *drill) survey() []oracle.Finding {
 
 // every calls f now and then in each interval. stop waits for a call in progress.
 func every(interval time.Duration, f func()) (stop func()) {
-	var running sync.WaitGroup
-	stopped := make(chan struct{})
-	running.Go(func() {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
-		for {
-			f()
-			select {
-			case <-stopped:
-				return
-			case <-tick.C:
-			}
-		}
-	})
-	return sync.OnceFunc(func() {
-		close(stopped)
-		running.Wait()
-	})
+	l := load.New(context.Background())
+	l.Every(0, interval, f)
+	return func() { l.Stop() }
 }

@@ -141,7 +141,7 @@ func TestServiceDiscovery(t *testing.T) {
 	answeredBy("web-1", "web-2")
 	stops["web-3"]()
 	answeredBy("web-1", "web-2")
-	if failed := load.Stop(); len(failed) > 0 {
+	if failed := load.Stop().Failures; len(failed) > 0 {
 		t.Errorf("%d of %d requests failed while a member left, the first: %v", len(failed), load.Total(), failed[0])
 	}
 	t.Logf("%d requests while a member left", load.Total())

@@ -110,8 +110,8 @@ func TestHAProxyFailsOver(t *testing.T) {
 	check(harness.Answers(ctx, addr, "hello from eu"))
 	load := harness.StartLoad(addr, 2, 10*time.Millisecond)
 	defer func() {
-		if failed := load.Stop(); len(failed) > 0 {
-			t.Errorf("%d of %d requests failed: %v", len(failed), load.Total(), failed[0])
+		if err := load.Stop().Err(); err != nil {
+			t.Error(err)
 		}
 	}()
 
@@ -122,10 +122,10 @@ func TestHAProxyFailsOver(t *testing.T) {
 		return err
 	})
 	prints("it is a backup, and a better priority serves", "why", "web", "us-1@us")
-	check(load.AnsweredBy(ctx, "eu"))
+	check(harness.AnsweredBy(ctx, load, "eu"))
 
 	local.Kill()
-	check(load.AnsweredBy(ctx, "us"))
+	check(harness.AnsweredBy(ctx, load, "us"))
 	prints("site us has the traffic", "status")
 	_, localBackend, _ := strings.Cut(string(must(os.ReadFile(s.Path("backend.cfg")))(t)), "backend local")
 	if strings.Count(localBackend, " server ") != 1 || strings.Contains(localBackend, " backup") {
@@ -143,8 +143,8 @@ func TestHAProxyFailsOver(t *testing.T) {
 		return err
 	})
 	must(s.Start("gossip-lbsync-2", "gossip-lbsync", "run", "-config", "lbsync.hcl"))(t)
-	check(load.AnsweredBy(ctx, "ap"))
+	check(harness.AnsweredBy(ctx, load, "ap"))
 
 	startAgent(ctx, t, s, localConfig)
-	check(load.AnsweredBy(ctx, "eu"))
+	check(harness.AnsweredBy(ctx, load, "eu"))
 }

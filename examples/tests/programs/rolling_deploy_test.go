@@ -59,7 +59,7 @@ provider "gossip" { address = "` + f.LB.RPC + `" }`))(t)
 	apply(fleet.Answers500, 1, "500 Internal Server Error")
 
 	result := load.Stop()
-	if t.Logf("%d requests: %v", result.Requests, result.Releases); result.Err() != nil {
+	if t.Logf("%d requests: %v", result.Requests, result.Answers); result.Err() != nil {
 		t.Error(result.Err())
 	}
 	for i, want := range [][]string{{"v1", "v2", fleet.Answers500}, {"v1", "v2"}, {"v1", "v2"}, {"v1"}} {

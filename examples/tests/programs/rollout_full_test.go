@@ -17,7 +17,7 @@ func TestFullRolloutByCommand(t *testing.T) {
 	for _, release := range []string{fleet.Answers500, fleet.DoesNotStart, fleet.InstallFails} {
 		d.withoutFailure(ctx, d.command(ctx, "-timeout=10s"), release, causes[release])
 	}
-	if r := d.run(ctx, d.command(ctx, "-watch=15s"), fleet.BreaksLater, causes[fleet.BreaksLater]); r.Releases[fleet.BreaksLater] == 0 {
+	if r := d.run(ctx, d.command(ctx, "-watch=15s"), fleet.BreaksLater, causes[fleet.BreaksLater]); r.Answers[fleet.BreaksLater] == 0 {
 		t.Error("the release got no requests before it broke")
 	}
 }

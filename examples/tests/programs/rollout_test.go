@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
@@ -79,19 +80,19 @@ resource "gossip_entry" "release" {
 
 // run deploys under load, and checks the result. Without a cause, all hosts must end with the
 // release. Otherwise only the first wave may have started it, and all must end with the stable one.
-func (d *deploys) run(ctx context.Context, deploy deployer, release, cause string) fleet.Result {
+func (d *deploys) run(ctx context.Context, deploy deployer, release, cause string) load.Summary {
 	t, began := d.t, time.Now()
 	t.Helper()
 	before := map[*fleet.Host]int{}
 	for _, h := range d.Hosts {
 		before[h] = len(h.Releases())
 	}
-	load := d.StartLoad(ctx, d.perSecond)
-	defer load.Stop()
+	clients := d.StartLoad(ctx, d.perSecond)
+	defer clients.Stop()
 	r := must(deploy(release))(t)
-	result := load.Stop()
+	result := clients.Stop()
 	t.Logf("%s: %.1f s, %d requests, %d failed, responses %v\n%s%s", release, time.Since(began).Seconds(),
-		result.Requests, len(result.Failures), result.Releases, r.Stdout, r.Stderr)
+		result.Requests, len(result.Failures), result.Answers, r.Stdout, r.Stderr)
 
 	code := 1
 	if cause == "" {
@@ -130,8 +131,8 @@ func (d *deploys) run(ctx context.Context, deploy deployer, release, cause strin
 // withoutFailure is run for a release with which no request may fail.
 func (d *deploys) withoutFailure(ctx context.Context, deploy deployer, release, cause string) {
 	d.t.Helper()
-	if r := d.run(ctx, deploy, release, cause); r.Err() != nil || r.Releases[d.stable] == 0 {
-		d.t.Errorf("%s: %v; responses: %v", release, r.Err(), r.Releases)
+	if r := d.run(ctx, deploy, release, cause); r.Err() != nil || r.Answers[d.stable] == 0 {
+		d.t.Errorf("%s: %v; responses: %v", release, r.Err(), r.Answers)
 	}
 }
 

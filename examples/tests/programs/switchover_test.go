@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/service"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 // TestSwitchover moves the primary of three instances under load. Replicas keep answering, so only
@@ -132,21 +133,19 @@ func (r *reachLog) last(server string) time.Time {
 // startReaders repeats a request with four clients until the test ends.
 func startReaders(t *testing.T, request func() (reached []string)) *reachLog {
 	r := &reachLog{began: map[string]time.Time{}}
-	var clients sync.WaitGroup
-	t.Cleanup(clients.Wait)
+	clients := load.New(t.Context())
+	t.Cleanup(func() { clients.Stop() })
 	for range 4 {
-		clients.Go(func() {
-			for pace := time.Tick(5 * time.Millisecond); t.Context().Err() == nil; <-pace {
-				began := time.Now()
-				reached := append(request(), anyAnswer)
-				r.mu.Lock()
-				for _, server := range reached {
-					if began.After(r.began[server]) {
-						r.began[server] = began
-					}
+		clients.Every(0, 5*time.Millisecond, func() {
+			began := time.Now()
+			reached := append(request(), anyAnswer)
+			r.mu.Lock()
+			for _, server := range reached {
+				if began.After(r.began[server]) {
+					r.began[server] = began
 				}
-				r.mu.Unlock()
 			}
+			r.mu.Unlock()
 		})
 	}
 	return r

@@ -65,9 +65,9 @@ func TestServiceUpdateFailsNoRequest(t *testing.T) {
 	update(1, "cannot unpack", fleet.InstallFails)
 
 	result := load.Stop()
-	t.Logf("%d requests: %v", result.Requests, result.Releases)
-	if result.Err() != nil || result.Releases["v2"] == 0 {
-		t.Errorf("%v; responses: %v", result.Err(), result.Releases)
+	t.Logf("%d requests: %v", result.Requests, result.Answers)
+	if result.Err() != nil || result.Answers["v2"] == 0 {
+		t.Errorf("%v; responses: %v", result.Err(), result.Answers)
 	}
 }
 

@@ -90,9 +90,9 @@ func (t trial) run(b *testing.B) error {
 	if err != nil {
 		return err
 	}
-	load := startLoad(balancer.addr, *rate, t.kept)
+	endLoad := startLoad(balancer.addr, *rate, t.kept)
 	joins, err := balancer.churn(ctx, *length)
-	s := load.end()
+	s := endLoad()
 	if err != nil {
 		return err
 	}

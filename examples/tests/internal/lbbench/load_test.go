@@ -2,78 +2,33 @@ package lbbench
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 // clients is the number of concurrent clients.
 const clients = 20
 
-// load has the results of clients that send requests at a constant rate.
-type load struct {
-	stop context.CancelFunc
-	wg   sync.WaitGroup
-
-	mu     sync.Mutex
-	took   []time.Duration
-	failed map[string]int // by cause
-}
-
 // startLoad starts clients that send the given number of requests a second. Half of the clients
 // reuse their connection, unless kept is false. Each request is sent once: neither Go nor a load
 // balancer repeats a POST that was already sent.
-func startLoad(addr string, perSecond int, kept bool) *load {
+func startLoad(addr string, perSecond int, kept bool) (end func() seen) {
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &load{stop: cancel, failed: map[string]int{}}
+	l := load.New(ctx)
+	req := load.Request{Method: http.MethodPost, URL: "http://" + addr + "/", Body: "x", Header: http.Header{"Content-Type": {"text/plain"}}}
 	pause := time.Second * clients / time.Duration(perSecond)
 	for i := range clients {
 		client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: !kept || i%2 == 0}}
-		l.wg.Go(func() {
-			defer client.CloseIdleConnections()
-			begin := time.NewTimer(pause * time.Duration(i) / clients) // evenly
-			defer begin.Stop()
-			select {
-			case <-ctx.Done():
-				return
-			case <-begin.C:
-			}
-			tick := time.NewTicker(pause)
-			defer tick.Stop()
-			for {
-				l.ask(client, addr)
-				select {
-				case <-ctx.Done():
-					return
-				case <-tick.C:
-				}
-			}
-		})
+		context.AfterFunc(ctx, client.CloseIdleConnections)
+		l.Every(pause*time.Duration(i)/clients, pause, func() { l.Record(req.Method, req.Send(context.Background(), client)) })
 	}
-	return l
-}
-
-// ask sends one request.
-func (l *load) ask(client *http.Client, addr string) {
-	start := time.Now()
-	resp, err := client.Post("http://"+addr+"/", "text/plain", strings.NewReader("x"))
-	if err == nil {
-		_, err = io.Copy(io.Discard, resp.Body)
-		_ = resp.Body.Close() // it was read
-		if err == nil && resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("status %d", resp.StatusCode)
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.took = append(l.took, time.Since(start))
-	if err != nil {
-		cause := err.Error()
-		l.failed[cause[strings.LastIndex(cause, ": ")+1:]]++
+	return func() seen {
+		defer cancel()
+		return summarize(l.Stop())
 	}
 }
 
@@ -84,17 +39,15 @@ type seen struct {
 	p99, worst       time.Duration
 }
 
-// end stops the clients, and waits for requests in progress.
-func (l *load) end() seen {
-	l.stop()
-	l.wg.Wait()
-	s := seen{requests: len(l.took), causes: l.failed}
-	for _, n := range l.failed {
-		s.failed += n
+func summarize(all load.Summary) seen {
+	s := seen{requests: all.Requests, failed: len(all.Failures), causes: map[string]int{}}
+	for _, err := range all.Failures {
+		cause := err.Error()
+		s.causes[cause[strings.LastIndex(cause, ": ")+1:]]++
 	}
-	if len(l.took) > 0 {
-		slices.Sort(l.took)
-		s.p99, s.worst = l.took[len(l.took)*99/100], l.took[len(l.took)-1]
+	if took := all.Durations; len(took) > 0 {
+		slices.Sort(took)
+		s.p99, s.worst = took[len(took)*99/100], took[len(took)-1]
 	}
 	return s
 }

@@ -142,14 +142,14 @@ func (t trial) services(tb testing.TB) (seen, error) {
 	if err != nil {
 		return seen{}, err
 	}
-	load := startLoad(b.addr, *rate, t.kept)
+	endLoad := startLoad(b.addr, *rate, t.kept)
 	for _, i := range []*instance{all[0], all[3]} { // one on each host
 		if err = i.trouble(ctx); err != nil {
 			err = fmt.Errorf("%s on %s: %w", i.id, i.agent.Name, err)
 			break
 		}
 	}
-	s := load.end()
+	s := endLoad()
 	if err != nil || s.failed > 0 {
 		for _, p := range stage.Processes() {
 			tb.Logf("%s:\n%s", p.Name, harness.LastLines(p.Log(), 40))
