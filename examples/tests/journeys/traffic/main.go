@@ -9,17 +9,19 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 const (
@@ -33,7 +35,7 @@ func main() {
 	case len(os.Args) == 3 && os.Args[1] == "serve":
 		log.Fatal(http.ListenAndServe(os.Getenv("ADDRESS")+":8080", files(os.Args[2])))
 	case len(os.Args) > 2 && os.Args[1] == "load":
-		load(os.Args[2:])
+		printLoad(os.Args[2:])
 	default:
 		log.Fatal("usage: traffic serve DIR | traffic load URL...")
 	}
@@ -74,10 +76,11 @@ type result struct {
 	Closed bool
 }
 
-// load keeps its connections, and sends each fifth request as POST, which no client or proxy may
-// repeat. A URL that ends in "?post" or "?get" gets only that method. A slow answer delays no other
-// request. Results are printed in the order of their start.
-func load(urls []string) {
+// printLoad keeps its connections, and sends each fifth request as POST, which no client or proxy may
+// repeat. A URL that ends in "?post" or "?get" gets only that method. If it ends in "?form", each POST
+// is an order for the shop. A slow answer delays no other request. Results are printed in the order of
+// their start.
+func printLoad(urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
 	go func() {
@@ -85,28 +88,22 @@ func load(urls []string) {
 		cancel()
 	}()
 	pending := make(chan chan result, 1<<12)
-	go func() {
-		defer close(pending)
-		client := &http.Client{Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
-		for n, tick := 0, time.Tick(interval); ctx.Err() == nil; n++ {
-			<-tick
-			for _, url := range urls {
-				method := http.MethodGet
-				if n%5 == 0 && !strings.HasSuffix(url, "?get") || strings.HasSuffix(url, "?post") {
-					method = http.MethodPost
-				}
-				r, done := result{URL: url, Method: method, Start: time.Now()}, make(chan result, 1)
-				pending <- done
-				go func() {
-					if err := r.send(client); err != nil {
-						r.Error = err.Error()
-					}
-					r.End = time.Now()
-					done <- r
-				}()
-			}
+	client := &http.Client{Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
+	clients, n := load.New(ctx), 0
+	round := func() {
+		for _, target := range urls {
+			start, req, done := time.Now(), request(target, n), make(chan result, 1)
+			pending <- done
+			go func() { done <- send(client, req, start) }()
 		}
-	}()
+		n++
+	}
+	clients.Every(interval, interval, round)
+	context.AfterFunc(ctx, func() {
+		clients.Stop()
+		round() // shows the state at the end, also of a very short load
+		close(pending)
+	})
 	out := json.NewEncoder(os.Stdout)
 	for done := range pending {
 		if out.Encode(<-done) != nil {
@@ -115,31 +112,36 @@ func load(urls []string) {
 	}
 }
 
-func (r *result) send(client *http.Client) error {
-	var body io.Reader
-	if r.Method == http.MethodPost {
-		body = strings.NewReader("order=1")
+// request returns the nth request to a URL.
+func request(target string, n int) load.Request {
+	if strings.HasSuffix(target, "?get") || n%5 != 0 && !strings.HasSuffix(target, "?post") {
+		return load.Request{Method: http.MethodGet, URL: target}
 	}
+	req := load.Request{Method: http.MethodPost, URL: target, Body: "order=1"}
+	if u, err := url.Parse(target); err == nil && u.RawQuery == "form" {
+		// Django accepts any token of this length if the cookie and the header agree.
+		token := strings.Repeat("a", 32)
+		req.Body, req.Header = "item=book", http.Header{
+			"Content-Type": {"application/x-www-form-urlencoded"},
+			"Cookie":       {"csrftoken=" + token},
+			"X-CSRFToken":  {token},
+			"Origin":       {u.Scheme + "://" + u.Host},
+		}
+	}
+	return req
+}
+
+func send(client *http.Client, req load.Request, start time.Time) result {
 	var kept atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { kept.Store(info.Reused) }}
-	request, err := http.NewRequestWithContext(httptrace.WithClientTrace(context.Background(), trace), r.Method, r.URL, body)
-	if err != nil {
-		return err
+	got := req.Send(httptrace.WithClientTrace(context.Background(), trace), client)
+	r := result{URL: req.URL, Method: req.Method, Start: start, End: got.End}
+	if got.Err == nil {
+		r.Server, r.Body = got.Header.Get("X-Host"), got.Body
+		return r
 	}
-	response, err := client.Do(request)
-	if err != nil {
-		r.Closed = kept.Load() && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) ||
-			strings.Contains(err.Error(), "server closed idle connection"))
-		return err
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		return err
-	}
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("status %d", response.StatusCode)
-	}
-	r.Server, r.Body = response.Header.Get("X-Host"), strings.TrimSpace(string(text))
-	return nil
+	r.Error = got.Err.Error()
+	r.Closed = got.Status == 0 && kept.Load() && (errors.Is(got.Err, io.EOF) ||
+		errors.Is(got.Err, syscall.ECONNRESET) || strings.Contains(r.Error, "server closed idle connection"))
+	return r
 }
