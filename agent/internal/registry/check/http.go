@@ -43,7 +43,7 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	}
 	// Other parts of the URL may be secret.
 	what := fmt.Sprintf("HTTP %s %s", method, &url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path})
-	client := newClient(c, func(p *http.Protocols) { p.SetHTTP1(true) })
+	client := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) })
 	if c.DisableRedirects {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
@@ -69,10 +69,13 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 }
 
 // newClient returns a client for one request. It uses no proxy: the check is about the service, not
-// about the way to it.
-func newClient(c definition.Check, protocols func(*http.Protocols)) *http.Client {
+// about the way to it. Its connections end with ctx. net/http itself would continue to connect and to
+// wait for a handshake after the end of the request.
+func newClient(ctx context.Context, c definition.Check, protocols func(*http.Protocols)) *http.Client {
 	t := &http.Transport{
-		DialContext:            dialClientFirst,
+		DialContext: func(_ context.Context, network, addr string) (net.Conn, error) {
+			return dialClientFirst(ctx, network, addr)
+		},
 		DisableKeepAlives:      true,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeaders,
@@ -99,7 +102,9 @@ func dialClientFirst(ctx context.Context, network, addr string) (net.Conn, error
 		return nil, err
 	}
 	begun := make(chan struct{})
-	return clientFirst{conn, begun, sync.OnceFunc(func() { close(begun) })}, nil
+	c := clientFirst{conn, begun, sync.OnceFunc(func() { close(begun) })}
+	context.AfterFunc(ctx, func() { _ = c.Close() })
+	return c, nil
 }
 
 func (c clientFirst) Read(p []byte) (int, error) {
@@ -150,9 +155,7 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 	req.Header.Set(access.CheckHeader, "1")
 	req.Header.Set("Te", "trailers")
 	req.Header.Set("User-Agent", "Gossip Health Check")
-	client := newClient(c, protocols)
-	defer client.CloseIdleConnections()
-	resp, err := client.Do(req)
+	resp, err := newClient(ctx, c, protocols).Do(req)
 	if err != nil {
 		return failed(ctx, what, withoutURL(err))
 	}
