@@ -20,6 +20,7 @@ type Status struct {
 	BindPort   int
 	LastPacket time.Time // zero if none has arrived
 	Score      int       // 0 is healthy, higher means slow
+	Malformed  int64     // packets and connections that were dropped for their encryption
 	// The numbers of messages that wait to be sent.
 	Intents, Queries, Events int
 }
@@ -28,7 +29,7 @@ type Status struct {
 func (c *Cluster) Status() Status {
 	g := c.gossip
 	return Status{
-		Addr: g.Addr(), Lost: *c.lostAddress.Load(), BindPort: g.BindPort(), LastPacket: g.LastPacket(), Score: g.HealthScore(),
+		Addr: g.Addr(), Lost: *c.lostAddress.Load(), BindPort: g.BindPort(), LastPacket: g.LastPacket(), Score: g.HealthScore(), Malformed: g.Malformed(),
 		Intents: g.QueueDepth(state.QueueIntent), Queries: g.QueueDepth(state.QueueQuery), Events: g.QueueDepth(state.QueueEvent),
 	}
 }

@@ -36,14 +36,13 @@ func (s compressedConn) Write(p []byte) (int, error) {
 // shorten compresses an exchange of state. If memberlist has encrypted it, it is decrypted first, and
 // encrypted again with a new nonce.
 func (s compressedConn) shorten(msg []byte) []byte {
-	const headSize = 5 // the type and the length, which are authenticated with the label
 	switch {
 	case len(msg) > 0 && msg[0] == pushPullMessage:
 		return compress(msg)
-	case len(msg) < headSize || msg[0] != encryptMessage:
+	case len(msg) < streamHead || msg[0] != encryptMessage:
 		return msg
 	}
-	plain, ok := s.keyring.decrypt(nil, msg[headSize:], slices.Concat(msg[:headSize], []byte(s.label)))
+	plain, ok := s.keyring.decrypt(nil, msg[streamHead:], slices.Concat(msg[:streamHead], []byte(s.label)))
 	if !ok || plain[0] != pushPullMessage {
 		return msg
 	}

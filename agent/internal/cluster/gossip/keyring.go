@@ -72,7 +72,8 @@ func (k *Keyring) setCiphers() error {
 	return nil
 }
 
-// encryptionVersion is the first byte of encrypted data (Serf reference 1.3). Version 0 is left to memberlist.
+// encryptionVersion is the first byte of encrypted data (Serf reference 1.3). For version 0,
+// see ciphertext.go.
 const encryptionVersion = 1
 
 // encrypt appends the version, a random nonce, the encrypted text and its tag, which also covers extra.
@@ -82,11 +83,17 @@ func (k *Keyring) encrypt(dst, plain, extra []byte) []byte {
 
 // decrypt appends the plain text to dst, if one of the keys proves that data and extra are authentic.
 func (k *Keyring) decrypt(dst, data, extra []byte) ([]byte, bool) {
-	if len(data) > 0 && data[0] == encryptionVersion {
-		for _, c := range *k.ciphers.Load() {
-			if plain, err := c.Open(dst, nil, data[1:], extra); err == nil {
-				return plain, true
-			}
+	if len(data) == 0 || data[0] != encryptionVersion {
+		return nil, false
+	}
+	return k.open(dst, data[1:], extra)
+}
+
+// open is decrypt for the data after the version.
+func (k *Keyring) open(dst, data, extra []byte) ([]byte, bool) {
+	for _, c := range *k.ciphers.Load() {
+		if plain, err := c.Open(dst, nil, data, extra); err == nil {
+			return plain, true
 		}
 	}
 	return nil, false

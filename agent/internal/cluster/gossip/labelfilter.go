@@ -34,6 +34,7 @@ type labelFilter struct {
 	transfers       transfers
 	packetFilter    *packetFilter
 	sources         *sources
+	ciphertext      ciphertextFilter
 
 	alive   context.Context // until Shutdown
 	end     context.CancelFunc
@@ -41,8 +42,23 @@ type labelFilter struct {
 	running sync.WaitGroup
 	err     error
 
-	rejected atomic.Int64 // since the last line about it
-	nextLine atomic.Int64 // when to write the next, in Unix seconds
+	rejected, malformed dropCount
+}
+
+// dropCount counts dropped messages, and limits the lines about them in the log.
+type dropCount struct {
+	total, logged atomic.Int64
+	nextLine      atomic.Int64 // in Unix seconds
+}
+
+// add counts a message. If a line is due, it returns the number since the last one, and otherwise 0.
+func (c *dropCount) add() int64 {
+	n := c.total.Add(1)
+	now, due := time.Now().Unix(), c.nextLine.Load()
+	if now < due || !c.nextLine.CompareAndSwap(due, now+lineInterval) {
+		return 0
+	}
+	return n - c.logged.Swap(n)
 }
 
 const (
@@ -54,7 +70,7 @@ const (
 	// drainLimit is how much of a rejected stream is read. Closing a connection with unread bytes
 	// resets it, and the peer might not read the reason.
 	drainLimit = 32 << 20
-	// lineInterval is the minimum time between two log messages about other clusters, in seconds.
+	// lineInterval is the minimum time between two log messages about one kind of drop, in seconds.
 	lineInterval = 60
 )
 
@@ -67,6 +83,7 @@ func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilt
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources,
 	}
+	b.ciphertext = ciphertextFilter{cfg.Keyring, cfg.Cluster, cfg.AcceptPlaintext, b.dropMalformed}
 	b.alive, b.end = context.WithCancel(context.Background())
 	return b
 }
@@ -110,7 +127,7 @@ func (b *labelFilter) checkPackets() {
 				b.reject(p.From, cluster)
 				continue
 			}
-			if p.Buf = buf; b.packetFilter.receive(p) {
+			if p.Buf = buf; b.ciphertext.passes(buf, p.From) && b.packetFilter.receive(p) {
 				b.deliver(p)
 			}
 		case <-b.alive.Done():
@@ -152,7 +169,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 		return
 	}
 	select {
-	case b.streams <- b.wrap(b.transfers.follow(b.alive, &peekedConn{Conn: conn, r: r})): // memberlist sets the deadline anew
+	case b.streams <- b.ciphertext.guard(b.wrap(b.transfers.follow(b.alive, &peekedConn{Conn: conn, r: r}))): // memberlist sets the deadline anew
 	case <-b.alive.Done():
 		_ = conn.Close()
 	}
@@ -215,14 +232,17 @@ func describeCluster(name string) string {
 // reject counts gossip of other clusters and logs it at most once a minute.
 func (b *labelFilter) reject(peer net.Addr, cluster string) {
 	metrics.IncrCounter([]string{"gossip", "cluster", "mismatch"}, 1)
-	n := b.rejected.Add(1)
-	now, due := time.Now().Unix(), b.nextLine.Load()
-	if now < due || !b.nextLine.CompareAndSwap(due, now+lineInterval) {
-		return
+	if n := b.rejected.add(); n > 0 {
+		b.log.Warn("rejected gossip of another cluster", "peer", peer,
+			"its_cluster", describeCluster(cluster), "this_cluster", describeCluster(b.cluster), "count", n)
 	}
-	b.rejected.Add(-n)
-	b.log.Warn("rejected gossip of another cluster", "peer", peer,
-		"its_cluster", describeCluster(cluster), "this_cluster", describeCluster(b.cluster), "count", n)
+}
+
+// dropMalformed does the same for what ciphertextFilter drops.
+func (b *labelFilter) dropMalformed(peer net.Addr) {
+	if n := b.malformed.add(); n > 0 {
+		b.log.Warn("dropped gossip with malformed encryption", "peer", peer, "count", n)
+	}
 }
 
 // DialTimeout connects to a peer. If the peer rejects the connection, reading from it returns the
@@ -235,7 +255,7 @@ func (b *labelFilter) DialTimeout(addr string, timeout time.Duration) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	return newDialedConn(b.wrap(b.transfers.follow(b.alive, conn))), nil
+	return b.ciphertext.guard(newDialedConn(b.wrap(b.transfers.follow(b.alive, conn)))), nil
 }
 
 // Shutdown closes the transport and waits for the goroutines of the filter.

@@ -31,7 +31,7 @@ type Listing struct {
 
 // ListMembers is ReadState for a program that is no agent. The agent that it asks learns of no new member.
 func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration) (Listing, error) {
-	ring, err := memberlist.NewKeyring(nil, key)
+	keyring, err := NewKeyring(key)
 	if err != nil {
 		return Listing{}, err
 	}
@@ -43,11 +43,11 @@ func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key [
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		return newDialedConn(conn), nil
+		return ciphertextFilter{keyring: keyring, label: cluster, dropped: func(net.Addr) {}}.guard(newDialedConn(conn)), nil
 	}}
 	list, err := memberlist.Create(&memberlist.Config{
 		Name: "reader", Transport: r, Delegate: r, Merge: r, Alive: r,
-		Label: cluster, Keyring: ring, GossipVerifyIncoming: true, GossipVerifyOutgoing: true,
+		Label: cluster, Keyring: keyring.ring, GossipVerifyIncoming: true, GossipVerifyOutgoing: true,
 		ProtocolVersion: memberlistProtocol, TCPTimeout: timeout,
 		QueueCheckInterval: time.Hour, Logger: log.New(io.Discard, "", 0),
 	})

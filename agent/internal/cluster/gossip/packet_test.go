@@ -219,7 +219,7 @@ func TestInvalidPackets(t *testing.T) {
 	}
 	for i := range good {
 		changed := bytes.Clone(good)
-		changed[i] ^= 2 // with 1, the version would be 0, which is valid, and which the tag does not cover
+		changed[i] ^= 1
 		invalid[fmt.Sprint("changed byte ", i)], invalid[fmt.Sprint("cut at ", i)] = changed, good[:i]
 	}
 	direct := g.fastPath()

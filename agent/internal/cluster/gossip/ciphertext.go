@@ -1,0 +1,120 @@
+package gossip
+
+import (
+	"bytes"
+	"crypto/aes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+)
+
+// memberlist panics on two kinds of encrypted data, so they must not reach it:
+//
+//   - Version 0 with invalid padding. The tag does not cover the version, so a sender without the key
+//     can turn a copy of any message into that.
+//   - A stream whose plain text is empty.
+//
+// Agents and Serf send neither, nor version 0 at all. So their messages are not decrypted twice.
+
+const (
+	paddedVersion = 0
+	// streamHead is the size of the type and the length of an encrypted stream. They are authenticated
+	// with the label.
+	streamHead = 5
+	// maxStream is memberlist's limit for that length.
+	maxStream = 20 << 20
+)
+
+var errMalformed = errors.New("the message is malformed, or was changed on its way")
+
+// isPadded reports whether plain is a message, followed by the padding of PKCS #7.
+func isPadded(plain []byte) bool {
+	if len(plain) == 0 || len(plain)%aes.BlockSize != 0 {
+		return false
+	}
+	last := plain[len(plain)-1:]
+	n := int(last[0])
+	return n > 0 && n <= aes.BlockSize && n < len(plain) && bytes.HasSuffix(plain, bytes.Repeat(last, n))
+}
+
+// ciphertextFilter selects the data that memberlist can read safely. Without a keyring, that is all.
+type ciphertextFilter struct {
+	keyring         *Keyring
+	label           string
+	acceptPlaintext bool
+	dropped         func(from net.Addr)
+}
+
+// passes checks a packet without its label.
+func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
+	if f.keyring == nil || len(packet) == 0 || packet[0] != paddedVersion {
+		return true
+	}
+	plain, authentic := f.keyring.open(nil, packet[1:], []byte(f.label))
+	if isPadded(plain) || !authentic && f.acceptPlaintext { // a plain probe also begins with 0
+		return true
+	}
+	f.dropped(from)
+	return false
+}
+
+// guard returns a connection that checks the message after the label when it is first read. memberlist
+// reads only one from each connection.
+func (f ciphertextFilter) guard(conn net.Conn) net.Conn {
+	if f.keyring == nil {
+		return conn
+	}
+	return &guardedConn{Conn: conn, filter: f}
+}
+
+// checkStream reads as much of a stream as it needs for the check.
+func (f ciphertextFilter) checkStream(r io.Reader) error {
+	var head [streamHead + 1]byte
+	if _, err := io.ReadFull(r, head[:1]); err != nil || head[0] != encryptMessage {
+		return err
+	}
+	if _, err := io.ReadFull(r, head[1:]); err != nil {
+		return err
+	}
+	size := int64(binary.BigEndian.Uint32(head[1:]))
+	if size <= cryptOverhead {
+		return errMalformed
+	}
+	if head[streamHead] != paddedVersion || size > maxStream {
+		return nil
+	}
+	data, err := io.ReadAll(io.LimitReader(r, size-1))
+	if err != nil {
+		return err
+	}
+	if plain, _ := f.keyring.open(nil, data, slices.Concat(head[:streamHead], []byte(f.label))); !isPadded(plain) {
+		return errMalformed
+	}
+	return nil
+}
+
+type guardedConn struct {
+	net.Conn
+	filter  ciphertextFilter
+	checked io.Reader // the whole stream; nil before the check
+	err     error     // of the check
+}
+
+func (c *guardedConn) Read(p []byte) (int, error) {
+	if c.checked == nil {
+		var start bytes.Buffer
+		c.checked = io.MultiReader(&start, c.Conn)
+		if c.err = c.filter.checkStream(io.TeeReader(c.Conn, &start)); errors.Is(c.err, errMalformed) {
+			c.filter.dropped(c.RemoteAddr())
+		}
+	}
+	if c.err != nil {
+		return 0, c.err
+	}
+	return c.checked.Read(p)
+}
+
+// Malformed returns the number of packets and connections that were dropped by these checks.
+func (g *Gossip) Malformed() int64 { return g.filter.malformed.total.Load() }
