@@ -1,0 +1,33 @@
+name: release
+
+on:
+  push:
+    tags: ['v*']
+  # GitHub starts no workflow for a push of more than three tags. Then select the tag by hand.
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
+  release:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory '*'
+      - name: Compare the tag with the version
+        run: test "$(.ci/version)" = "$GITHUB_REF_NAME"
+      - run: make release
+      - uses: actions/upload-artifact@v4
+        with:
+          name: gossip-${{ github.ref_name }}
+          path: bin/release
+          if-no-files-found: error
