@@ -32,6 +32,10 @@ var (
 	tree     *build
 	releases []*build // oldest first
 	builds   []*build // the releases, then the tree
+
+	ends = flag.Bool("ends", false, "build and compare only the first and the last release")
+	// omitted maps the number of each release that -ends leaves out to that of the first release.
+	omitted = map[string]string{}
 )
 
 func TestMain(m *testing.M) {
@@ -65,10 +69,15 @@ func findBuilds() error {
 	if err != nil {
 		return err
 	}
-	for _, line := range contentLines(string(list)) {
+	lines := contentLines(string(list))
+	for i, line := range lines {
 		number, commit, ok := strings.Cut(line, " ")
 		if !ok {
 			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
+		}
+		if *ends && i > 0 && i < len(lines)-1 {
+			omitted[number] = releases[0].name
+			continue
 		}
 		b, err := buildRelease(root, number, commit)
 		if err != nil {
@@ -136,7 +145,7 @@ func goEnv(src string) []string {
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "MAKEFLAGS=")
 }
 
-// own returns a path in this module.
+// own returns a path in this package.
 func own(path ...string) string {
 	return filepath.Join(tree.src, "examples", "tests", "compat", filepath.Join(path...))
 }

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,7 +27,7 @@ const (
 var surfaceKinds = []string{
 	"go", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
 	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
-	"output", "lbsync-output", "stated-defaults", "defaults",
+	"output", "lbsync-output", "installer-output", "stated-defaults", "defaults",
 }
 
 // difference is something that worked with a release, and does not with the tree.
@@ -102,7 +103,9 @@ func partOf(name, parent string) bool {
 }
 
 // judge returns the differences without an exception, and the exceptions without a difference.
-func judge(kind string, found []difference, exceptions string) (faults []string) {
+// The exception of an omitted release is never stale. It applies to the first release, which may have
+// the same name.
+func judge(kind string, found []difference, exceptions string, omitted map[string]string) (faults []string) {
 	for _, line := range contentLines(exceptions) {
 		cells := strings.Split(line, " | ")
 		if len(cells) != 4 || !slices.Contains(surfaceKinds, cells[1]) {
@@ -112,13 +115,14 @@ func judge(kind string, found []difference, exceptions string) (faults []string)
 		if cells[1] != kind {
 			continue
 		}
+		release := cmp.Or(omitted[cells[0]], cells[0])
 		for pattern := range strings.SplitSeq(cells[2], ", ") {
 			prefix, open := strings.CutSuffix(pattern, "*")
 			before := len(found)
 			found = slices.DeleteFunc(found, func(d difference) bool {
-				return d.release == cells[0] && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
+				return d.release == release && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
 			})
-			if len(found) == before {
+			if len(found) == before && release == cells[0] {
 				faults = append(faults, fmt.Sprintf("stale exception %s | %s | %s: delete it", cells[0], kind, pattern))
 			}
 		}
@@ -131,7 +135,7 @@ func judge(kind string, found []difference, exceptions string) (faults []string)
 
 func report(t *testing.T, kind string, found []difference) {
 	t.Helper()
-	if faults := judge(kind, found, read(t, own("exceptions"))); len(faults) > 0 {
+	if faults := judge(kind, found, read(t, own("exceptions")), omitted); len(faults) > 0 {
 		t.Errorf("the tree differs from a release; restore these, or edit examples/tests/compat/exceptions:\n%s", strings.Join(faults, "\n"))
 	}
 }
@@ -194,10 +198,12 @@ func TestRules(t *testing.T) {
 		"added line":      {second: s{"a": exactText}, tree: s{"a": exactText + "x"}, want: `r2 | go | a: "x": added`},
 		"later text wins": {first: s{"a": exactText + "x"}, second: s{"a": exactText + "y"}, tree: s{"a": exactText + "y"}},
 		"accepted line":   {second: s{"a": exactText}, tree: s{"a": exactText + "x\ny"}, exceptions: `r2 | go | a: "x\n" | reason`, want: `r2 | go | a: "y": added`},
+		"omitted release": {first: s{"a": "x"}, second: s{"b": "x"}, exceptions: "omitted | go | a, b, c | reason", want: "r2 | go | b: removed"},
+		"unknown release": {exceptions: "r9 | go | a | reason", want: "stale exception r9 | go | a: delete it"},
 		"no reason":       {exceptions: "r1 | go | a | ", want: `invalid exception "r1 | go | a |"; want RELEASE | SURFACE | NAMES | REASON`},
 	} {
 		found := differences([]string{"r1", "r2"}, []s{c.first, c.second}, c.tree)
-		if got := strings.Join(judge("go", found, c.exceptions), "\n"); got != c.want {
+		if got := strings.Join(judge("go", found, c.exceptions, map[string]string{"omitted": "r1"}), "\n"); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
