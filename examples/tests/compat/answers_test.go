@@ -19,7 +19,7 @@ var (
 		// The driver may not have seen the last order yet. The list of rollouts has the same fields.
 		`|(rollouts/|rollout )(pause|resume)\b.*\.(reason|watch_ends)` +
 		// These return while the rollout moves, or before its driver has saved the time of the end.
-		`|/(approve|skip-watch|repeat)\?.*\.body\..*|rollout (start|promote|skip-watch|abort) .*\.ended)$`)
+		`|/(approve|skip-watch|repeat)\?.*\.body\..*|rollout (start|promote|skip-watch|abort) .*\.ended|deploy .*\.rollout\.ended)$`)
 	// keyText matches the keys of objects that are values: gossip keys and versions.
 	keyText = regexp.MustCompile(`^([\w+/]{22}==|v\d+\.\d+\.\d+.*)$`)
 )
@@ -143,6 +143,11 @@ func (h *host) prepare(line string, peer *host) {
 	case strings.Contains(line, "skip-watch"):
 		h.cli("rollout", "start", "app/watched", "v1", "-service=web", "-node=n1", "-force", "-no-drain", "-watch=1h", "-detach").ok(h.t)
 		h.await("rollout status -format=json app/watched", "watch_ends")
+	case !h.build.has(h.t, "deploy"):
+	case line == "deploy: -dry-run shop v1":
+		addShop(h, peer)
+	case strings.HasPrefix(line, "status: -timeout"), strings.HasSuffix(line, "/attention"):
+		h.addProblems()
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/examples/internal/harness"
 )
 
 // host is the address and the files of an agent. They stay when its build changes.
@@ -17,8 +19,9 @@ type host struct {
 	key           string // the first one of the cluster
 	settings      object // beyond those of configure; nil removes one of these
 	configDir     string // what setUp has written, if it has run
+	sandboxed     bool   // see newInstallerHost
 	build         *build
-	process       *os.Process
+	process       *harness.Process
 	stop          func()
 }
 
@@ -63,6 +66,7 @@ func newHost(t *testing.T, name, key string, settings object, b *build) *host {
 	write(t, h.dir, "events", "")
 	// The payload of a deploy names the host on which it fails.
 	write(t, h.dir, "deploy", `p=$(cat); echo "$p" >>events; echo deployed; [ "$p" != `+h.name+` ]`)
+	write(t, h.dir, "install", `r=$(cat); echo "$r" >>installs; [ "$r" != bad ] || { echo no such release; exit 1; }`)
 	h.start(b)
 	return h
 }
@@ -87,13 +91,14 @@ func (h *host) start(b *build) {
 	if h.configDir != "" {
 		args = append(args, "-config-dir", h.configDir)
 	}
-	h.process, h.stop = daemon(t, h.dir, b.path(gossip), args...)
+	line := h.commandLine(b, args)
+	h.process, h.stop = daemon(t, h.dir, line[0], line[1:]...)
 	h.await("members", h.name)
 }
 
 // kill ends the agent as a crash does.
 func (h *host) kill() {
-	must(h.t, h.process.Kill())
+	must(h.t, h.process.Signal(os.Kill))
 	h.stop()
 }
 
@@ -115,6 +120,9 @@ func (h *host) configure() string {
 		settings["event_handlers"] = append(settings["event_handlers"].([]string),
 			"entry:app/=echo $GOSSIP_ENTRY_KEY >>handled", "entry:bad/=test "+h.name+" != n2")
 	}
+	if b.has(t, "deploy") {
+		settings["event_handlers"] = append(settings["event_handlers"].([]string), "entry:"+shopKey+"=sh install")
+	}
 	maps.Copy(settings, h.settings)
 	maps.DeleteFunc(settings, func(_ string, value any) bool { return value == nil })
 	return write(t, h.dir, h.name+".json", encode(t, settings))
@@ -123,7 +131,15 @@ func (h *host) configure() string {
 // client runs the command line of a build against this agent.
 func (h *host) client(b *build, args ...string) result {
 	h.t.Helper()
-	return run(h.t, h.dir, []string{"GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}, b.path(gossip), args...)
+	line := h.commandLine(b, args)
+	return run(h.t, h.dir, []string{"GOSSIP_RPC_ADDR=" + h.rpc(), "GOSSIP_DNS_ADDR=" + h.dns()}, line[0], line[1:]...)
+}
+
+func (h *host) commandLine(b *build, args []string) []string {
+	if h.sandboxed {
+		return append(b.sandbox(gossip), args...)
+	}
+	return append([]string{b.path(gossip)}, args...)
 }
 
 func (h *host) cli(args ...string) result {
@@ -156,6 +172,34 @@ func (h *host) register(name string) {
 	definition := object{"name": name, "port": 19005, "tags": []string{"v2"}, "meta": object{"rack": "r1"}, "check": object{"ttl": "1h"}}
 	h.cli("service", "register", write(h.t, h.dir, "service.json", encode(h.t, object{"service": definition}))).ok(h.t)
 	h.cli("service", "check", "-output=fine", "service:"+name, "passing").ok(h.t)
+}
+
+// shopKey has the release of the service shop. Its handlers fail for the release "bad".
+const shopKey = "deploy/shop/release"
+
+// addShop registers a service that can be deployed. Its check connects to the agent.
+func addShop(hosts ...*host) {
+	for _, h := range hosts {
+		h.cli("service", "register", "-name=shop", "-port=19004", "-check-tcp=19004", "-interval=1s").ok(h.t)
+	}
+	for _, h := range hosts {
+		hosts[0].await("resolve -short shop.service", h.ip)
+	}
+}
+
+// deploy deploys a release of shop without waits.
+func (h *host) deploy(client *build, release string, options ...string) result {
+	h.t.Helper()
+	return h.client(client, append([]string{"deploy", "shop", release, "-drain=0s", "-watch=0s"}, options...)...)
+}
+
+// addProblems adds a service that is down, and a load balancer that ignores the failover rule of web.
+func (h *host) addProblems() {
+	h.t.Helper()
+	h.cli("service", "register", "-name=down", "-port=19000", "-check-tcp", nowhere).ok(h.t)
+	h.cli("failover", "set", "web", "-to=us").ok(h.t)
+	h.mustCall("x-gossip-balancer", object{"Name": "edge", "Services": []string{"web"}, "WithoutFailover": []string{"web"}})
+	awaitPage(h.t, "http://"+h.http()+"/v1/gossip/attention", `"subject":"down"`, "ignores the failover rule")
 }
 
 // follow makes this agent a gateway to a new site with one agent, and returns that agent.

@@ -31,6 +31,19 @@ func releasesWith(t *testing.T, command string) []*build {
 	return slices.DeleteFunc(slices.Clone(releases), func(b *build) bool { return !b.has(t, command) })
 }
 
+// releasesBetween returns the releases that have one command, but not yet another.
+func releasesBetween(t *testing.T, has, lacks string) []*build {
+	list := slices.DeleteFunc(releasesWith(t, has), func(b *build) bool { return b.has(t, lacks) })
+	switch {
+	case len(list) > 0:
+	case *ends:
+		t.Skipf("-ends omits the releases that have the command %s, but not %s", has, lacks)
+	default:
+		t.Fatalf("found no release that has the command %s, but not %s", has, lacks)
+	}
+	return list
+}
+
 func same(t *testing.T, what, before, after string) {
 	t.Helper()
 	// Agents print an empty value in either way, depending on whether they have restarted.
@@ -255,6 +268,65 @@ func TestApprovalAndUndo(t *testing.T) {
 			h.cli("rollout", "promote", "app/a").ok(t)
 		}
 		hosts[1].await("kv get app/a", "v1")
+	})
+}
+
+// A deploy that waits for its approval is finished by the other build, and undone in a mixed cluster.
+func TestDeploys(t *testing.T) {
+	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+		hosts := newCluster(t, nil, writer, writer)
+		h, peer := hosts[0], hosts[1]
+		addShop(hosts...)
+		h.deploy(reader, "v1").ok(t)
+		if r := h.deploy(writer, "bad"); r.code != 1 {
+			t.Fatalf("want a rollback from %v", r)
+		}
+		if r := h.deploy(writer, "v2", "-pause-after=1"); r.code != 2 {
+			t.Fatalf("want a pause from %v", r)
+		}
+		view := func() string {
+			text := h.client(releaseOf(writer, reader), "deploy", "-format=json", "shop").ok(t, `"requested": "v2"`, "no such release")
+			return encode(t, decode[struct {
+				Release   string
+				Protected bool
+				Deploys   []struct {
+					ID, Release, State, Reason, Started string
+					Options                             object
+				}
+			}](t, text)) + read(t, h.dir, "installs")
+		}
+		peer.await("deploy -format=json shop", `"needs_approval": true`)
+		before := view()
+		peer.stop()
+		for _, h := range hosts {
+			h.start(reader)
+		}
+		awaitMembers(t, hosts)
+		h.await("deploy -format=json shop", `"needs_approval": true`)
+		same(t, "the deploys and installs", before, view())
+		h.cli("rollout", "resume", shopKey).ok(t)
+		h.deploy(writer, "v2").ok(t, "shop runs v2 on 2 hosts")
+
+		peer.start(writer)
+		awaitMembers(t, hosts)
+		h.await("resolve -short shop.service", h.ip, peer.ip)
+		h.cli("deploy", "-undo", "shop").ok(t, "shop runs v1 on 2 hosts")
+		same(t, "the installs of n2", "v1\nv2\nv1\n", read(t, peer.dir, "installs"))
+
+		// After an upgrade of the package, the new program can meet the old agent at a shutdown.
+		peer.client(reader, "service", "pre-stop").ok(t)
+		h.await("service ls -all shop", "drain")
+	})
+}
+
+// The entry of a load balancer says whether it reports problems, and which failover rules it ignores.
+func TestBalancerEntries(t *testing.T) {
+	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1)
+		lb.start(reader)
+		lb.hosts[0].cli("failover", "set", "web", "-to=us").ok(t)
+		h := lb.hosts[0].add("n2", reader)
+		awaitPage(t, "http://"+h.http()+"/v1/gossip/balancers?service=web", `"reports":true`, "ignores the failover rule")
 	})
 }
 

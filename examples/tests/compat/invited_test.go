@@ -96,11 +96,8 @@ func TestInvitedUpgrade(t *testing.T) {
 func TestInvitedRollback(t *testing.T) {
 	t.Parallel()
 	newSettings := regexp.MustCompile(`(?m)^(invitation_file|cluster_tokens) .*\n`)
-	for _, release := range releases {
-		// Earlier releases also lack other settings that init writes.
-		if release.has(t, "invite") || !release.has(t, "sites") {
-			continue
-		}
+	// Earlier releases also lack other settings that init writes.
+	for _, release := range releasesBetween(t, "sites", "invite") {
 		parallel(t, release.name, func(t *testing.T) {
 			f := newInvitedFleet(t, tree)
 			r, id, written := f.hosts[0].restrict("first"), f.hosts[0].storeID(), map[*host]string{}
@@ -262,7 +259,11 @@ func TestBackups(t *testing.T) {
 		}
 		view := func(h *host) string {
 			client := releaseOf(writer, reader)
-			return h.storeID() + h.client(client, "kv", "export").ok(t, "flagged", "_failover/", "_external/") +
+			versions := ""
+			if client.has(t, "deploy") { // earlier releases restore entries with new versions
+				versions = h.client(client, "kv", "get", "-format=json", "flagged").ok(t, `"version"`)
+			}
+			return h.storeID() + versions + h.client(client, "kv", "export").ok(t, "flagged", "_failover/", "_external/") +
 				h.client(client, "token", "ls", "-format=json").ok(t, "deployer") +
 				encode(t, decode[object](t, h.client(client, "keys", "ls", "-format=json").ok(t))["keys"])
 		}

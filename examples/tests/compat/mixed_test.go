@@ -183,10 +183,7 @@ func TestMixedValues(t *testing.T) {
 // status without the definition, and external services.
 func TestMixedCatalog(t *testing.T) {
 	t.Parallel()
-	for _, release := range releases {
-		if !release.has(t, "kv") || release.has(t, "sites") {
-			continue
-		}
+	for _, release := range releasesBetween(t, "kv", "sites") {
 		parallel(t, release.name, func(t *testing.T) {
 			hosts := newCluster(t, nil, tree, tree, tree, tree, tree)
 			first, writers := hosts[0], hosts[1:]

@@ -37,7 +37,7 @@ var (
 		newMask(`(\+013\+)\d+`, "${1}TAG"),
 		newMask(`DS \d+ 13 2 [0-9A-F]{64}`, "DS TAG 13 2 DIGEST"),
 		newMask(`((?:digest|hash)(?: =)? )[0-9a-f]+`, "${1}HASH"),
-		newMask(`(^|[Rr]ollout |Started )[0-9a-f]{8}\b`, "${1}ID"),
+		newMask(`(^|[Rr]ollout |Started |\(ID )[0-9a-f]{8}\b`, "${1}ID"),
 		newMask(`process \w+@\d+`, "process ID"),
 		newMask(`\d{10,}`, "SERIAL"),
 		newMask(`rtt: [\d.]+`, "rtt: N"),
@@ -71,9 +71,11 @@ func (m mask) apply(text string) string { return m.pattern.ReplaceAllString(text
 
 // script is a file of testdata with shell commands. testdata/output describes its format.
 type script struct {
-	file, program, dir string
-	env                []string
-	steps              map[string]func() // what happens at a line with a comment
+	file, dir string
+	program   string // if set, the file must have each of its commands
+	env       []string
+	wrapper   []string          // the command that runs the shell, if any
+	steps     map[string]func() // what happens at a line with a comment
 }
 
 // run returns the exit code of each command, and what it prints into a pipe.
@@ -100,8 +102,9 @@ func (c script) run(t *testing.T, b *build) surface {
 			t.Fatalf("testdata/%s repeats %s; add a comment to it", c.file, line)
 		}
 		var r result
+		args := slices.Concat(c.wrapper, []string{"sh", "-c", line})
 		eventually(t, func() error {
-			if r = run(t, c.dir, c.env, "sh", "-c", line); marked("repeat") {
+			if r = run(t, c.dir, c.env, args[0], args[1:]...); marked("repeat") {
 				return r.shows()
 			}
 			return nil
@@ -135,6 +138,7 @@ func TestOutput(t *testing.T) {
 			env: append(h.scriptEnv(), "NOWHERE="+nowhere, "PEER="+hosts[1].bind(), "TESTDATA="+own("testdata"),
 				"FIRSTKEY="+h.key, "KEY="+newKey(), "DNSKEY="+h.cli("dns", "keygen").ok(t)),
 			steps: map[string]func(){
+				"# After n1 and n2 have got the service shop": func() { addShop(hosts...) },
 				"# After n3 and n4 have started with other stores. These files have their addresses.": func() {
 					for _, name := range []string{"n3", "n4"} {
 						write(t, h.dir, name, h.addConflict(name).rpc())

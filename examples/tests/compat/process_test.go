@@ -9,14 +9,14 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gossip/gossip/examples/internal/harness"
 )
 
 // patience limits each wait. Only failing tests use it up.
@@ -80,17 +80,9 @@ func tempDir(t *testing.T) string {
 
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after %v: %v", patience, err)
-		}
-		<-time.After(pause)
-	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	must(t, harness.Eventually(ctx, check))
 }
 
 var (
@@ -105,20 +97,14 @@ func newIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", n>>16, n>>8&255, n&255)
 }
 
-var childAttributes = syscall.SysProcAttr{Setpgid: true}
-
 func systemPath() string { return os.Getenv("PATH") + ":/usr/sbin:/sbin" }
 
-// command does not pass on the environment, so that no program finds a real agent or its files.
-func command(ctx context.Context, dir string, env []string, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.WaitDelay = dir, 5*time.Second
-	cmd.SysProcAttr = &childAttributes
-	cmd.Env = append([]string{
+// stage does not pass on the environment, so that no program finds a real agent or its files.
+func stage(dir string) *harness.Stage {
+	return &harness.Stage{Dir: dir, Grace: patience, Env: []string{
 		"PATH=" + systemPath(), "HOME=" + dir, "TMPDIR=" + dir,
 		"GOSSIP_RPC_ADDR=" + nowhere, "GOSSIP_DNS_ADDR=" + nowhere,
-	}, env...)
-	return cmd
+	}}
 }
 
 type result struct {
@@ -154,11 +140,8 @@ func run(t *testing.T, dir string, env []string, program string, args ...string)
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
-	var stdout, stderr strings.Builder
-	cmd := command(ctx, dir, env, program, args...)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err := cmd.Run()
-	r := result{cmd.String(), stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+	out, err := stage(dir).Run(ctx, env, program, args...)
+	r := result{program + " " + strings.Join(args, " "), out.Stdout, out.Stderr, out.Code}
 	if r.code < 0 {
 		t.Fatalf("%v: %v", err, r)
 	}
@@ -173,29 +156,19 @@ func (b *build) run(t *testing.T, dir, program string, args ...string) result {
 }
 
 // daemon runs a program until stop is called or the test ends.
-func daemon(t *testing.T, dir, program string, args ...string) (process *os.Process, stop func()) {
+func daemon(t *testing.T, dir, program string, args ...string) (process *harness.Process, stop func()) {
 	t.Helper()
-	log, err := os.CreateTemp(dir, "log")
+	process, err := stage(dir).Start(fmt.Sprint("daemon-", rand.Uint64()), program, args...)
 	must(t, err)
-	defer log.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	cmd := command(ctx, dir, nil, program, args...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = log, log, patience
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	must(t, cmd.Start())
-	stop = sync.OnceFunc(func() {
-		cancel()
-		_ = cmd.Wait()
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the rest of its process group
-	})
+	stop = sync.OnceFunc(process.Stop)
+	context.AfterFunc(t.Context(), stop) // the programs of a test stop side by side
 	t.Cleanup(func() {
 		stop()
 		if t.Failed() {
-			lines := contentLines(read(t, log.Name()))
-			t.Logf("end of the log of %v:\n%s", cmd, strings.Join(lines[max(0, len(lines)-5):], "\n"))
+			t.Logf("end of the log of %v:\n%s", process.Args, harness.LastLines(process.Log(), 5))
 		}
 	})
-	return cmd.Process, stop
+	return process, stop
 }
 
 var httpClient = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}

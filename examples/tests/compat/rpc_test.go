@@ -45,6 +45,16 @@ func (h *host) call(name string, body object) (failure string, next func() objec
 	return next()["Error"].(string), next
 }
 
+// mustCall is call for a command that must succeed.
+func (h *host) mustCall(name string, body object) (next func() object) {
+	h.t.Helper()
+	failure, next := h.call(name, body)
+	if failure != "" {
+		h.t.Fatalf("RPC %s: %s", name, failure)
+	}
+	return next
+}
+
 // constants returns the values of the constants of package api whose names have a prefix.
 func (b *build) constants(t *testing.T, prefix string) (values []string) {
 	scope := b.public(t)["agent/api"].Scope()
@@ -71,6 +81,10 @@ func TestRPC(t *testing.T) {
 		hosts, s := populated(t, b, acceptTokens(t, b)), surface{}
 		h := hosts[0]
 		s.addAnswers(h, hosts[1])
+		if b.has(t, "deploy") {
+			s.addDeploy(h, hosts[1])
+			s.addReport(hosts[1])
+		}
 		for filter, cause := range map[string]string{
 			"user:a": "event -coalesce=false a x", "query:a": "query -timeout=1s a x",
 			"member-update": "tags -set a=1", "x-gossip-revision": "tags -set a=2",
@@ -139,6 +153,8 @@ func (s surface) addAnswers(h, peer *host) {
 		"x-gossip-token-import": {"records": []string{"imported read " + strings.Repeat("1", 64)}},
 		"x-gossip-token-new":    {"name": "ci", "level": "write", "scope": object{"keys": []string{"a"}}},
 		"x-gossip-token-remove": {"name": "ci"},
+
+		"x-gossip-kv-restore": {"Entries": []object{{"key": "app/a", "value": []byte("old"), "version": 2, "created_version": 2, "written_by": "n9"}}},
 	}
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		s.addAnswer(h, name, requests[name])
@@ -151,6 +167,32 @@ func (s surface) addAnswer(h *host, name string, request object) {
 	} else if failure != "Unsupported command" {
 		h.t.Errorf("RPC %s: %s", name, failure)
 	}
+}
+
+// addDeploy adds the answers to the requests of a deploy.
+func (s surface) addDeploy(h, peer *host) {
+	addShop(h, peer)
+	s.addAnswer(h, "x-gossip-deploy-announce", object{"Service": "shop", "Release": "v1"})
+	h.mustCall("x-gossip-rollout-start", object{
+		"key": shopKey, "value": []byte("v1"), "options": object{"service": "shop", "deploy": true, "drain": 0, "watch": 0},
+	})
+	h.await("deploy -format=json shop", `"promoted"`, `"ended"`, `"deploy": true`, `"requested": "v1"`)
+	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "shop"})
+	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "missing"}) // with a refusal
+}
+
+// addReport adds the question for the problems of a load balancer.
+func (s surface) addReport(h *host) {
+	question := h.mustCall("x-gossip-balancer", object{"Name": "reporting", "Services": []string{"shop"}, "Reports": true})
+	question() // the header
+	asked := question()
+	if asked["Report"] != true {
+		h.t.Errorf("want a question with Report, got %v", asked)
+	}
+	s.addValue("record x-gossip-balancer with Reports", asked)
+	h.mustCall("x-gossip-balancer-answer", object{"Name": "reporting", "ID": asked["ID"], "Done": true, "Problems": object{"Items": []object{
+		{"target": "haproxy/edge", "services": []string{"shop"}, "level": "warn", "text": "it is slow", "remedy": "wait"},
+	}}})
 }
 
 // addConflict adds the answers about two stores.

@@ -33,7 +33,7 @@ func providerSchema(t *testing.T, b *build) string {
 			MagicCookieValue: "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
 		},
 		Plugins:          plugin.PluginSet{"provider": &tf6server.GRPCProviderPlugin{}},
-		Cmd:              command(t.Context(), tempDir(t), nil, b.path(provider)),
+		Cmd:              stage(tempDir(t)).Cmd(t.Context(), nil, b.path(provider)),
 		SkipHostEnv:      true,
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
 		Logger:           hclog.NewNullLogger(),

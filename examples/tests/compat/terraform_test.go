@@ -66,7 +66,7 @@ func TestTerraformState(t *testing.T) {
 		if writer != tree {
 			state := read(t, dir, "terraform.tfstate")
 			for kind := range decode[struct{ ResourceSchemas object }](t, providerSchema(t, writer)).ResourceSchemas {
-				if !strings.Contains(state+read(t, own("testdata", "cluster.tf")), `"`+kind+`"`) {
+				if !strings.Contains(state+read(t, own("testdata", "cluster.tf"))+read(t, own("testdata", "shop.tf")), `"`+kind+`"`) {
 					t.Errorf("testdata has no resource %s", kind)
 				}
 			}
@@ -100,6 +100,18 @@ func TestTerraformCluster(t *testing.T) {
 	})
 }
 
+func TestTerraformDeploy(t *testing.T) {
+	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+		h := newCluster(t, nil, writer)[0]
+		addShop(h)
+		dir := h.workspace("shop.tf")
+		writer.terraform(t, dir, "apply", "-auto-approve", "-var=release=v1").ok(t, "complete = true")
+		reader.terraform(t, dir, "plan", "-detailed-exitcode", "-var=release=v1").ok(t, "No changes")
+		reader.terraform(t, dir, "apply", "-auto-approve", "-var=release=v2").ok(t, "1 changed", "complete = true")
+		same(t, "the installs", "v1\nv2\n", read(t, h.dir, "installs"))
+	})
+}
+
 // A change of cloud_init can replace machines.
 func TestCloudInit(t *testing.T) {
 	guard(t, "bootstrap", func(t *testing.T, b *build) surface {
@@ -108,6 +120,10 @@ func TestCloudInit(t *testing.T) {
 		write(t, dir, "main.tf", read(t, own("testdata", "bootstrap.tf")))
 		if b.has(t, "invite") {
 			write(t, dir, "invited.tf", read(t, own("testdata", "bootstrap-invited.tf")))
+		}
+		if b.has(t, "deploy") {
+			must(t, os.CopyFS(dir+"/host", os.DirFS(filepath.Join(b.src, "modules", "host"))))
+			write(t, dir, "host.tf", read(t, own("testdata", "host.tf")))
 		}
 		// As docs/upgrade.md says. The module "defaults" does not follow it.
 		if strings.Contains(read(t, dir+"/module/variables.tf"), `"start_limit"`) {

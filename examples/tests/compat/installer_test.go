@@ -1,0 +1,212 @@
+package compat
+
+import (
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+// These paths are in the directory of an installerHost.
+const (
+	handlerFile = "etc/gossip/agent.d/service-shop.hcl"
+	socketUnit  = "etc/systemd/system/gossip-install-shop.socket"
+	serverUnit  = "etc/systemd/system/gossip-install-shop@.service"
+	shopSocket  = "run/gossip-install/shop"
+)
+
+// installerHost is a host for 'gossip service init'. The installer has fixed paths, so its programs
+// run in a mount namespace with the files of testdata/root. Scripts there replace systemd and Docker.
+type installerHost struct {
+	*host
+	installed atomic.Pointer[build] // the program that the units start
+}
+
+// sandbox returns the command line that runs a command on an installerHost with this build.
+func (b *build) sandbox(args ...string) []string {
+	line := []string{"unshare", "--mount", "--propagation=private"}
+	if os.Geteuid() != 0 {
+		line = append(line, "--map-root-user")
+	}
+	return append(append(line, "sh", "-ec", `
+		mount -n --bind sbin /usr/local/sbin
+		mount -n --bind "$0" /usr/local/sbin/gossip
+		for dir in etc var/lib run; do mount -n --bind $dir /$dir; done
+		PATH=/usr/local/sbin:$PATH exec "$@"`, b.path(gossip)), args...)
+}
+
+func requireSandbox(t *testing.T) {
+	t.Helper()
+	line := tree.sandbox("true")
+	if r := run(t, newRoot(t), nil, line[0], line[1:]...); r.code != 0 {
+		if os.Getenv("CI") == "true" {
+			t.Fatal(r)
+		}
+		t.Skipf("this test requires root or user namespaces: %s", r.stderr)
+	}
+}
+
+func newRoot(t *testing.T) string {
+	dir := tempDir(t)
+	must(t, os.CopyFS(dir, os.DirFS(own("testdata", "root"))))
+	for _, path := range []string{filepath.Dir(handlerFile), filepath.Dir(shopSocket), "run/systemd/system", "var/lib/images"} {
+		must(t, os.MkdirAll(filepath.Join(dir, path), 0o755))
+	}
+	write(t, dir, "sbin/gossip", "")
+	write(t, dir, "etc/passwd", "root:x:0:0::/root:/bin/sh\n")
+	return dir
+}
+
+func newInstallerHost(t *testing.T, b *build) *installerHost {
+	h := &installerHost{host: blankHost(t, "n1")}
+	h.dir, h.configDir, h.sandboxed = newRoot(t), "/"+filepath.Dir(handlerFile), true
+	write(t, h.dir+h.configDir, "addresses.json", encode(t, object{"bind": h.bind(), "rpc_addr": h.rpc()}))
+	h.change(b)
+
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(h.dir, shopSocket)})
+	must(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for conn, err := socket.AcceptUnix(); err == nil; conn, err = socket.AcceptUnix() {
+			h.serve(conn)
+		}
+	})
+	t.Cleanup(func() {
+		socket.Close()
+		serving.Wait()
+	})
+	return h
+}
+
+// change replaces the program and restarts the agent, as the package does.
+func (h *installerHost) change(b *build) {
+	h.installed.Store(b)
+	h.start(b)
+	h.awaitReady()
+}
+
+// serve runs the command line of the unit for one connection, as systemd does.
+func (h *installerHost) serve(conn *net.UnixConn) {
+	defer conn.Close()
+	file, err := conn.File()
+	if err != nil {
+		h.t.Error(err)
+		return
+	}
+	defer file.Close()
+	var log strings.Builder
+	line := h.installed.Load().sandbox("sh", "-c", `eval "exec $(sed -n 's/^ExecStart=//p' /`+serverUnit+`)"`)
+	cmd := stage(h.dir).Cmd(h.t.Context(), nil, line[0], line[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = file, file, &log
+	if err := cmd.Run(); err != nil {
+		h.t.Logf("%s: %v: %s", serverUnit, err, &log)
+	}
+}
+
+// handle runs the command of the handler file, as an agent does that has lost its data directory.
+func (h *installerHost) handle(b *build, release string) result {
+	h.t.Helper()
+	handlers := matches(`"entry:`+shopKey+`=(.*)"`, read(h.t, h.dir, handlerFile))
+	if len(handlers) != 1 {
+		h.t.Fatalf("want one handler in %s, got %q", handlerFile, handlers)
+	}
+	line := b.sandbox("sh", "-c", "printf "+release+" | "+handlers[0])
+	return run(h.t, h.dir, []string{"GOSSIP_ENTRY_KEY=" + shopKey}, line[0], line[1:]...)
+}
+
+// files returns the names and contents of the files in some directories.
+func (h *installerHost) files(dirs ...string) string {
+	var text strings.Builder
+	for _, dir := range dirs {
+		must(h.t, fs.WalkDir(os.DirFS(h.dir), dir, func(path string, file fs.DirEntry, err error) error {
+			if err == nil && !file.IsDir() {
+				fmt.Fprintln(&text, path)
+				if filepath.Ext(path) != ".lock" { // only its name counts
+					text.WriteString(read(h.t, h.dir, path))
+				}
+			}
+			return err
+		}))
+	}
+	return text.String()
+}
+
+func (h *installerHost) requireInstalls(want string) {
+	h.t.Helper()
+	if got := strings.Join(strings.Fields(read(h.t, h.dir, "run/installs")), " "); got != want {
+		h.t.Fatalf("the host has installed %s, want %s", got, want)
+	}
+}
+
+// TestInstaller runs one build on the record, the units and the handler file of the other. If it did
+// not recognise them, an upgrade of gossip would restart the application.
+func TestInstaller(t *testing.T) {
+	requireSandbox(t)
+	bothWaysWith(t, "deploy", func(t *testing.T, writer, reader *build) {
+		parallel(t, "run", func(t *testing.T) { tryInstaller(t, writer, reader, "-run=/var/lib/shop/install") })
+		parallel(t, "compose", func(t *testing.T) {
+			h := tryInstaller(t, writer, reader, "-check=/healthz", "-compose=/var/lib/shop/compose.yaml")
+			// Only the record says that an install has pulled v1 and v2.
+			same(t, "the images", "[bad v3 v4]", fmt.Sprint(matches(`shop:(\w+)`, h.files("var/lib/images"))))
+			same(t, "the file .env", "RELEASE=v4\n", read(t, h.dir, "var/lib/shop/.env"))
+		})
+	})
+}
+
+func tryInstaller(t *testing.T, writer, reader *build, options ...string) *installerHost {
+	h := newInstallerHost(t, writer)
+	setUp := func(options ...string) result {
+		return h.cli(append([]string{"service", "init", "shop", "-format=json"}, options...)...)
+	}
+	options = append(options, "-port=19004")
+	blank := h.files("etc")
+	setUp(options...).ok(t, `"changed": true`)
+	same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
+	h.handle(writer, "v1").ok(t)
+	h.handle(writer, "v2").ok(t)
+	h.deploy(writer, "v3").ok(t)
+	before := h.files("etc", "var/lib")
+
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	h.handle(reader, "v3").ok(t)
+	h.handle(writer, "v3").ok(t) // a handler that has started before the change
+	h.requireInstalls("v1 v2 v3")
+	// Tools that configure hosts repeat the command. Without options, it reads them from the unit.
+	setUp(options...).ok(t, `"changed": false`, `"release": "v3"`)
+	setUp().ok(t, `"changed": false`, `"release": "v3"`)
+	same(t, "the files", before, h.files("etc", "var/lib"))
+
+	h.deploy(reader, "v4").ok(t)
+	setUp("-reinstall", "-min-healthy=0").ok(t, `"installs": true`)
+	h.requireInstalls("v1 v2 v3 v4 v4")
+
+	// After half an install, the return to the last release must not be skipped.
+	h.installed.Store(writer)
+	if r := h.handle(reader, "bad"); r.code != 1 || !strings.Contains(r.stderr, "no such release") {
+		t.Errorf("want the error of the install from %v", r)
+	}
+	h.installed.Store(reader)
+	h.handle(reader, "v4").ok(t)
+	h.requireInstalls("v1 v2 v3 v4 v4 bad v4")
+
+	setUp("-remove").ok(t, `"changed": true`)
+	same(t, "the files without the service", blank, h.files("etc"))
+	return h
+}
+
+func TestInstallerOutput(t *testing.T) {
+	requireSandbox(t)
+	guardLatest(t, "installer-output", func(t *testing.T, b *build) surface {
+		h := newInstallerHost(t, b)
+		s := script{file: "installer-output", dir: h.dir, env: []string{"GOSSIP_RPC_ADDR=" + h.rpc()}, wrapper: b.sandbox()}.run(t, b)
+		result := h.cli("service", "init", "-format=json", "-port=19004", "-run=/var/lib/shop/install", "shop").ok(t)
+		s.addValue("(service init)", decode[object](t, result))
+		return s
+	})
+}
