@@ -3,9 +3,6 @@ package browser
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 )
@@ -13,8 +10,7 @@ import (
 // balance runs gossip-lbsync for the service web on an agent. reload is the block of its target, or "".
 func (a agent) balance(t *testing.T, reload string) {
 	t.Helper()
-	dir := t.TempDir()
-	for name, text := range map[string]string{"servers.tmpl": "servers\n", "lbsync.hcl": fmt.Sprintf(`state_dir = "state"
+	background(t, map[string]string{"servers.tmpl": "servers\n", "lbsync.hcl": fmt.Sprintf(`state_dir = "state"
 source "gossip" { address = "%s:7373" }
 service "web" {
   endpoint { allow_loopback = true }
@@ -27,24 +23,15 @@ target "template" "proxy" {
   }
   %s
 }
-`, a.host, reload)} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.CommandContext(t.Context(), filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip-lbsync"), "run", "-config", filepath.Join(dir, "lbsync.hcl"))
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // fails after a kill
+`, a.host, reload)}, "gossip-lbsync", "run", "-config", "lbsync.hcl")
 }
 
 // awaitFault returns the texts and remedies of 'gossip status' as soon as it has a fault.
 func (a agent) awaitFault(t *testing.T) (texts []string) {
 	t.Helper()
+	s := stage(t)
 	for end := time.Now().Add(time.Minute + patience); ; time.Sleep(time.Second) {
-		out, _ := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), "status", "-format=json", "-rpc-addr="+a.host+":7373").Output()
+		out, _ := s.Cmd(t.Context(), nil, "gossip", "status", "-format=json", "-rpc-addr="+a.host+":7373").Output()
 		var status struct {
 			Level     string
 			Attention []struct{ Text, Remedy string }

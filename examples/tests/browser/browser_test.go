@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // patience is far more than anything takes.
@@ -64,13 +66,6 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func skipShort(t testing.TB) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("starts real programs; run without -short")
-	}
-}
-
 // tab is a tab of the browser with the page.
 type tab struct {
 	t   testing.TB
@@ -83,7 +78,7 @@ type tab struct {
 // open opens the page of an agent in a new session.
 func open(t testing.TB, url string, setup ...chromedp.Action[chromedp.Void]) *tab {
 	t.Helper()
-	skipShort(t)
+	harnesstest.Need(t, "chromium")
 	parent, err := browser()
 	if err != nil {
 		if os.Getenv("CI") == "true" {

@@ -2,17 +2,17 @@ package browser
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
 )
 
 // malicious is the name of a member. It must appear as text.
@@ -29,11 +29,6 @@ var hosts int // so that each agent has an address of its own
 // start runs agents that know each other. args are further options of each.
 func start(t testing.TB, names []string, args ...string) []agent {
 	t.Helper()
-	skipShort(t)
-	bin := os.Getenv("GOSSIP_BIN")
-	if bin == "" {
-		t.Fatal("set GOSSIP_BIN to the directory with the gossip program")
-	}
 	var agents []agent
 	for i, name := range names {
 		hosts++
@@ -45,27 +40,11 @@ func start(t testing.TB, names []string, args ...string) []agent {
 		if i > 0 {
 			options = append(options, "-join="+agents[0].host)
 		}
-		cmd := exec.Command(filepath.Join(bin, "gossip"), options...)
-		cmd.Stderr = os.Stderr
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		a := agent{host, func() {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait() // fails after a kill
-		}}
-		t.Cleanup(a.stop)
-		agents = append(agents, a)
-		for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-			resp, err := http.Get("http://" + host + ":8500/ui/")
-			if err == nil {
-				_ = resp.Body.Close()
-				break
-			}
-			if time.Now().After(end) {
-				t.Fatalf("agent %s does not answer: %v", name, err)
-			}
-		}
+		agents = append(agents, agent{host, background(t, nil, "gossip", options...).Kill})
+		eventually(t, func() error {
+			_, err := harness.GetPath(t.Context(), host+":8500", "/ui/")
+			return err
+		})
 	}
 	if len(agents) > 1 { // an agent answers before it has joined
 		for _, a := range agents {
@@ -78,32 +57,21 @@ func start(t testing.TB, names []string, args ...string) []agent {
 // awaitMembers waits until the agent sees n members alive.
 func (a agent) awaitMembers(t testing.TB, n int) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		list := run(t, "members", "-status=alive", "-rpc-addr="+a.host+":7373")
-		if strings.Count(list, ":7946") == n {
-			return
+	eventually(t, func() error {
+		if list := run(t, "members", "-status=alive", "-rpc-addr="+a.host+":7373"); strings.Count(list, ":7946") != n {
+			return fmt.Errorf("want %d members on %s, got:\n%s", n, a.host, list)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("want %d members on %s, got:\n%s", n, a.host, list)
-		}
-	}
+		return nil
+	})
 }
 
 func (a agent) url() string { return "http://" + a.host + ":8500/" }
 
 func (a agent) put(t *testing.T, path, body string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, a.url()+"v1/"+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
-		t.Fatalf("PUT %s: %s %s", path, resp.Status, text)
+	r := load.Request{Method: http.MethodPut, URL: a.url() + "v1/" + path, Body: body}.Send(t.Context(), http.DefaultClient)
+	if r.Err != nil {
+		t.Fatalf("PUT %s: %v %s", path, r.Err, r.Body)
 	}
 }
 
@@ -244,19 +212,15 @@ func TestSingleChecks(t *testing.T) {
 }
 
 func TestAccess(t *testing.T) {
-	skipShort(t)
 	file := filepath.Join(t.TempDir(), "tokens")
-	token, err := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), "token", "new", "oncall", "-level=read", "-tokens-file="+file).Output()
-	if err != nil {
-		t.Fatalf("create a token: %v", err)
-	}
+	token := run(t, "token", "new", "oncall", "-level=read", "-tokens-file="+file)
 	agents := start(t, []string{"a"}, "-tokens-file="+file, "-default-level=none")
 	p := open(t, agents[0].url())
 	p.sees("This agent requires a token")
 	p.fill("#token", "wrong"+kb.Enter)
 	p.sees("The agent rejects this token")
 	p.shot("login")
-	p.fill("#token", strings.TrimSpace(string(token))+kb.Enter)
+	p.fill("#token", token+kb.Enter)
 	p.sees("Read-only", "This agent is the only member")
 	p.visit("#/events")
 	p.sees("This session may not send events")

@@ -3,27 +3,20 @@ package browser
 import (
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // nginx runs nginx with nothing but proxy_pass, for / and below /tools/gossip/. It returns its port.
 // The host other.test is another site.
 func nginx(t *testing.T, a agent) string {
 	t.Helper()
-	program, err := exec.LookPath("nginx")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	program := harnesstest.Need(t, "nginx")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +24,6 @@ func nginx(t *testing.T, a agent) string {
 	addr := l.Addr().String()
 	_ = l.Close()
 	_, port, _ := net.SplitHostPort(addr)
-	dir := t.TempDir()
 	config := fmt.Sprintf(`daemon off; master_process off; pid pid; events {}
 		http {
 			access_log off;
@@ -40,28 +32,15 @@ func nginx(t *testing.T, a agent) string {
 			server { listen %[1]s default_server; location /tools/gossip/ { proxy_pass http://%[2]s:8500/; } }
 			server { listen %[1]s; server_name other.test; default_type text/html; return 200 "another site"; }
 		}`, addr, a.host)
-	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(program, "-p", dir, "-c", "nginx.conf", "-e", "stderr")
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // fails after a kill
-	})
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	background(t, map[string]string{"nginx.conf": config}, program, "-p", ".", "-c", "nginx.conf", "-e", "stderr")
+	eventually(t, func() error {
 		conn, err := net.Dial("tcp", addr)
 		if err == nil {
 			_ = conn.Close()
-			return port
 		}
-		if time.Now().After(end) {
-			t.Fatalf("nginx does not listen: %v", err)
-		}
-	}
+		return err
+	})
+	return port
 }
 
 // Browsers trust 127.0.0.1 as they trust TLS, and send Sec-Fetch-Site. For other hosts they do not.

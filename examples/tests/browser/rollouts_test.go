@@ -1,8 +1,6 @@
 package browser
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,18 +8,6 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 )
-
-// run runs the gossip program, and returns its output.
-func run(t testing.TB, args ...string) string {
-	t.Helper()
-	cmd := exec.Command(filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), args...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("gossip %q: %v\n%s", args, err, out)
-	}
-	return strings.TrimSpace(string(out))
-}
 
 // rollOut starts a rollout to the members with the tag role=web.
 func (a agent) rollOut(t *testing.T, key, value, watch string, args ...string) {

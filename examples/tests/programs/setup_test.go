@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/examples/internal/harness"
 	"github.com/gossip/gossip/examples/tests/internal/fleet"
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // programs is the directory of the programs under test: GOSSIP_BIN. If it is not set, the test
@@ -55,28 +56,9 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// stage returns an environment that is cleaned up when the test ends. If the test failed, the
-// output of its programs is printed.
 func stage(t *testing.T) *harness.Stage {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts the programs")
-	}
-	s, err := harness.New(programs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			logs, _ := filepath.Glob(s.Path("*.log")) // the pattern is well formed
-			for _, path := range logs {
-				log, err := os.ReadFile(path)
-				t.Logf("%s (%v):\n%s", filepath.Base(path), err, harness.LastLines(string(log), 40))
-			}
-		}
-		s.Close()
-	})
-	return s
+	return harnesstest.Stage(t, programs)
 }
 
 // limit ends a test that hangs. It is long, because a busy machine may need several times as long
@@ -94,24 +76,7 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-// need returns the path of an external program. If it is not installed, the test is skipped. With
-// CI=true, it fails.
-func need(t *testing.T, names ...string) string {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("starts", names)
-	}
-	for _, name := range names {
-		if path, err := harness.LookPath(name); err == nil {
-			return path
-		}
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("this test needs %v, and none of them is here; `make deps` installs what Debian has", names)
-	}
-	t.Skipf("this test needs %v, and none of them is here; `make deps` installs what Debian has", names)
-	return ""
-}
+var need = harnesstest.Need
 
 // must ends the test if a step fails.
 func must[T any](v T, err error) func(*testing.T) T {
