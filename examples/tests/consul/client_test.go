@@ -11,13 +11,14 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/consul/api"
 	"github.com/hashicorp/consul/api/watch"
+
+	"github.com/gossip/gossip/examples/tests/consul/internal/process"
 )
 
 // patience is far more than anything takes.
@@ -33,10 +34,6 @@ type agents struct {
 
 func start(t *testing.T) *agents {
 	t.Helper()
-	bin := os.Getenv("GOSSIP_BIN")
-	if bin == "" {
-		t.Fatal("set GOSSIP_BIN to the directory with the gossip program")
-	}
 	a := &agents{t: t}
 	for i := range 3 {
 		host := fmt.Sprintf("127.85.%d.%d", os.Getpid()%250+1, i+1)
@@ -47,17 +44,7 @@ func start(t *testing.T) *agents {
 		if i > 0 {
 			args = append(args, fmt.Sprintf("-join=127.85.%d.1", os.Getpid()%250+1))
 		}
-		cmd := exec.Command(filepath.Join(bin, "gossip"), args...)
-		cmd.Stderr = os.Stderr
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		stop := func() {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait() // fails after a kill
-		}
-		a.stop = append(a.stop, stop)
-		t.Cleanup(stop)
+		a.stop = append(a.stop, process.Start(t, exec.Command(process.Gossip(t), args...)).Kill)
 		count := new(atomic.Int64)
 		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: host + ":8500"})
 		proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }

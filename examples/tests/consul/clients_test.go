@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/consul"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/gossip/gossip/examples/tests/consul/internal/process"
 )
 
 // register adds an instance of the service web to an agent.
@@ -62,25 +64,24 @@ func TestPrometheus(t *testing.T) {
 	}
 }
 
+func buildConsulTemplate(t *testing.T) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), "consul-template")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", program, "github.com/hashicorp/consul-template").CombinedOutput(); err != nil {
+		t.Fatalf("build consul-template: %v\n%s", err, out)
+	}
+	return program
+}
+
 // TestConsulTemplate renders the template of the example.
 func TestConsulTemplate(t *testing.T) {
 	a := start(t)
 	a.register(0, "web-1")
-	dir := t.TempDir()
-	program := filepath.Join(dir, "consul-template")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", program, "github.com/hashicorp/consul-template").CombinedOutput(); err != nil {
-		t.Fatalf("build consul-template: %v\n%s", err, out)
-	}
-	result := filepath.Join(dir, "out")
+	program := buildConsulTemplate(t)
 	in, err := filepath.Abs("../../consul-template/nginx.ctmpl")
 	must(t, err)
-	cmd := exec.Command(program, "-consul-addr", a.http[1], "-template", in+":"+result)
-	cmd.Stderr = os.Stderr
-	must(t, cmd.Start())
-	defer func() {
-		_ = cmd.Process.Signal(os.Interrupt)
-		_ = cmd.Wait() // fails after a signal
-	}()
+	result := filepath.Join(t.TempDir(), "out")
+	process.Start(t, exec.Command(program, "-consul-addr", a.http[1], "-template", in+":"+result))
 	shows := func(lines ...string) {
 		t.Helper()
 		until(t, strings.Join(lines, ", "), func() bool {

@@ -1,5 +1,5 @@
 // Tests of the HTTP API with real clients of Consul, whose dependencies conflict with those of the agent.
-module github.com/gossip/gossip/consul
+module github.com/gossip/gossip/examples/tests/consul
 
 go 1.26.7
 

@@ -16,38 +16,14 @@ import (
 	"github.com/prometheus/prometheus/discovery"
 	"github.com/prometheus/prometheus/discovery/consul"
 	"github.com/prometheus/prometheus/discovery/targetgroup"
+
+	"github.com/gossip/gossip/examples/tests/consul/internal/process"
 )
 
 var siteHosts atomic.Int32
 
 // newHost returns a loopback address that nothing else uses.
 func newHost() string { return fmt.Sprintf("127.84.%d.%d", os.Getpid()%250+1, siteHosts.Add(1)%250+1) }
-
-// process is a program that runs until stop, or the end of the test.
-type process struct {
-	log  string // path
-	stop func()
-}
-
-func background(t *testing.T, program string, args ...string) process {
-	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	must(t, err)
-	defer func() { _ = log.Close() }()
-	cmd := exec.Command(program, args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	must(t, cmd.Start())
-	p := process{log.Name(), func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // fails after a kill
-	}}
-	t.Cleanup(func() {
-		if p.stop(); t.Failed() {
-			t.Logf("%s %s:\n%s", program, args[0], content(p.log))
-		}
-	})
-	return p
-}
 
 // content returns "" for a file that does not exist yet.
 func content(path string) string {
@@ -64,7 +40,7 @@ func write(t *testing.T, name, text string) string {
 
 // site is a datacenter with one agent.
 type site struct {
-	process
+	*process.Process
 	*api.Client
 	host string
 }
@@ -73,8 +49,8 @@ func startSite(t *testing.T, name, host, settings string) site {
 	t.Helper()
 	c, err := api.NewClient(&api.Config{Address: host + ":8500"})
 	must(t, err)
-	p := background(t, filepath.Join(os.Getenv("GOSSIP_BIN"), "gossip"), "agent", "-node="+name+"-1", "-datacenter="+name, "-bind="+host,
-		"-rpc-addr="+host+":7373", "-http-addr="+host+":8500", "-dns-addr=", "-data-dir="+t.TempDir(), "-config-file="+write(t, "agent.hcl", settings))
+	p := process.Start(t, exec.Command(process.Gossip(t), "agent", "-node="+name+"-1", "-datacenter="+name, "-bind="+host,
+		"-rpc-addr="+host+":7373", "-http-addr="+host+":8500", "-dns-addr=", "-data-dir="+t.TempDir(), "-config-file="+write(t, "agent.hcl", settings)))
 	until(t, "the agent answers", func() bool { _, err := c.Agent().Self(); return err == nil })
 	return site{p, c, host}
 }
@@ -104,14 +80,11 @@ func startSites(t *testing.T) (eu, us site) {
 // TestConsulTemplateWithSites follows another site while it changes, fails and returns.
 func TestConsulTemplateWithSites(t *testing.T) {
 	t.Parallel()
-	program, result := filepath.Join(t.TempDir(), "consul-template"), filepath.Join(t.TempDir(), "out")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", program, "github.com/hashicorp/consul-template").CombinedOutput(); err != nil {
-		t.Fatalf("build consul-template: %v\n%s", err, out)
-	}
+	program, result := buildConsulTemplate(t), filepath.Join(t.TempDir(), "out")
 	eu, us := startSites(t)
 	template := write(t, "in", `{{ datacenters }} nodes:{{ range nodes "@us" }} {{ .Node }}@{{ .Datacenter }}{{ end }}`+
 		` eu:{{ range service "web" }} {{ .ID }}{{ end }} us:{{ range service "web@us" }} {{ .ID }}={{ .Address }}{{ end }}`)
-	p := background(t, program, "-consul-addr", eu.host+":8500", "-template", template+":"+result)
+	p := process.Start(t, exec.Command(program, "-consul-addr", eu.host+":8500", "-template", template+":"+result))
 	shows := func(local string, remote ...string) {
 		t.Helper()
 		want := "[eu us] nodes: us-1@us eu: " + local + " us:"
@@ -131,7 +104,7 @@ func TestConsulTemplateWithSites(t *testing.T) {
 	must(t, us.Agent().UpdateTTL("first", "", api.HealthCritical))
 	shows("local", "second")
 
-	us.stop()
+	us.Kill()
 	until(t, "us is stale", func() bool {
 		_, meta, err := eu.Catalog().Nodes(&api.QueryOptions{Datacenter: "us"})
 		return err == nil && meta.LastContact > 0
@@ -139,7 +112,7 @@ func TestConsulTemplateWithSites(t *testing.T) {
 	eu.offer(t, "stale")
 	shows("local stale", "second")
 
-	until(t, "consul-template gets an error for us", func() bool { return strings.Contains(content(p.log), "web@us|passing): Unexpected response code: 500") })
+	until(t, "consul-template gets an error for us", func() bool { return strings.Contains(p.Log(), "web@us|passing): Unexpected response code: 500") })
 	must(t, eu.Agent().ServiceDeregister("stale"))
 	shows("local", "second")
 

@@ -84,16 +84,12 @@ func TestConsulCommand(t *testing.T) {
 	}
 
 	consul(b, "leave", "Graceful leave complete")
-	until(t, "the end of n2", func() bool {
-		select {
-		case <-b.ended:
-			return true
-		default:
-			return false
-		}
-	})
+	until(t, "the end of n2", b.Ended)
 	consul(a, "members", `n2 .* left`)
-	must(t, c.Process.Kill())
+	if c.Ended() {
+		t.Fatal("n3 has ended before it was killed")
+	}
+	c.Kill()
 	consul(a, "members", `n3 .* failed`)
 	consul(a, "force-leave -- n3", "^$")
 	consul(a, "members", `n3 .* left`)
@@ -128,8 +124,8 @@ func TestIDsStayText(t *testing.T) {
 			t.Errorf("the zone %s has %q", zone, r.body)
 		}
 	}
-	until(t, "the quoted ID in the log", func() bool { return strings.Contains(a.output(), `x\"} 1 \`) })
-	if strings.Contains(a.output(), `x"}`) {
-		t.Errorf("the log has the ID without quotes:\n%s", a.output())
+	until(t, "the quoted ID in the log", func() bool { return strings.Contains(a.Log(), `x\"} 1 \`) })
+	if strings.Contains(a.Log(), `x"}`) {
+		t.Errorf("the log has the ID without quotes:\n%s", a.Log())
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/consul/internal/process"
 )
 
 // patience is far more than anything takes.
@@ -50,10 +52,7 @@ var installed = sync.OnceValues(func() (string, error) {
 func program(t *testing.T, name string) string {
 	t.Helper()
 	if name == "gossip" {
-		if os.Getenv("GOSSIP_BIN") == "" {
-			t.Fatal("set GOSSIP_BIN to the directory with the gossip program")
-		}
-		return filepath.Join(os.Getenv("GOSSIP_BIN"), name)
+		return process.Gossip(t)
 	}
 	dir, err := installed()
 	if err != nil {
@@ -70,37 +69,9 @@ func command(t *testing.T, name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// process is a program in the background.
-type process struct {
-	*exec.Cmd
-	log   string // path
-	ended chan struct{}
-}
-
-func background(t *testing.T, name string, args ...string) *process {
+func background(t *testing.T, name string, args ...string) *process.Process {
 	t.Helper()
-	p := &process{Cmd: command(t, name, args...), log: filepath.Join(t.TempDir(), "log"), ended: make(chan struct{})}
-	log, err := os.Create(p.log)
-	must(t, err)
-	defer log.Close()
-	p.Stdout, p.Stderr = log, log
-	must(t, p.Start())
-	go func() {
-		_ = p.Wait() // fails after a kill
-		close(p.ended)
-	}()
-	t.Cleanup(func() {
-		if <-p.ended; t.Failed() {
-			text := p.output()
-			t.Logf("%s ends with:\n%s", name, text[max(0, len(text)-600):])
-		}
-	})
-	return p
-}
-
-func (p *process) output() string {
-	text, _ := os.ReadFile(p.log) // empty if it cannot be read
-	return string(text)
+	return process.Start(t, command(t, name, args...))
 }
 
 var hosts atomic.Int32
@@ -110,7 +81,7 @@ func newHost() string { return fmt.Sprintf("127.86.%d.%d", os.Getpid()%250+1, ho
 
 // agent is an agent of Consul or gossip.
 type agent struct {
-	*process
+	*process.Process
 	host, http, dns string
 	config          string // path; only of gossip
 }
@@ -120,7 +91,7 @@ func startGossip(t *testing.T, node, host, settings string, args ...string) *age
 	t.Helper()
 	a := &agent{host: host, http: host + ":8501", dns: host + ":8601", config: filepath.Join(t.TempDir(), "agent.hcl")}
 	must(t, os.WriteFile(a.config, []byte(settings), 0o600))
-	a.process = background(t, "gossip", append([]string{
+	a.Process = background(t, "gossip", append([]string{
 		"agent", "-node=" + node, "-bind=" + host, "-rpc-addr=" + host + ":7373", "-http-addr=" + a.http, "-dns-addr=" + a.dns,
 		"-dns-alt-zone=consul.", "-data-dir=" + t.TempDir(), "-config-file=" + a.config,
 	}, args...)...)
@@ -143,7 +114,7 @@ func startConsul(t *testing.T, node, host, server string) *agent {
 	} else {
 		args = append(args, "-data-dir="+t.TempDir(), "-join="+server)
 	}
-	a.process = background(t, "consul", args...)
+	a.Process = background(t, "consul", args...)
 	a.await(t, "health/node/"+node, "serfHealth")
 	a.await(t, "catalog/node/"+node, "lan_ipv4") // the agent has synchronized its state
 	return a
