@@ -16,7 +16,7 @@ func TestJourneys(t *testing.T) {
 	needRoot(t, "mmdebstrap", "unshare", "ip")
 	dir := packages(t)
 	t.Run("image", func(t *testing.T) { testImage(t, dir) })
-	var parts [9]*cluster
+	var parts [10]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
@@ -33,6 +33,7 @@ func TestJourneys(t *testing.T) {
 		part(7, "terraform", (*cluster).terraformRecipe)
 		part(8, "tour", (*cluster).tour)
 	})
+	journeys.Go(func() { part(9, "shop", (*cluster).shopJourney) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
 	part(3, "invitations", (*cluster).invitations)

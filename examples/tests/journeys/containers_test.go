@@ -73,8 +73,8 @@ func (c *cluster) agentsInContainers() {
 
 	example := c.block("examples/containers/README.md", "docker compose up")
 	c.composeExample(strings.ReplaceAll(example, "docker compose", "docker-compose"))
-	if program := c.cached("docker-compose"); program != "" {
-		c.upload(edge, program, "/usr/local/lib/docker/cli-plugins/docker-compose")
+	if c.cached("docker-compose") != "" {
+		c.installCompose2(edge)
 		c.composeExample(example)
 	} else {
 		c.Log("Compose 2 is skipped: .ci/deps installs it with micromamba")

@@ -18,8 +18,8 @@ type deploys struct {
 
 // deployJourneys follows deploy.md under load. No request may fail, unless a step takes it from the load.
 func (c *cluster) deployJourneys(mode string) {
-	if mode == withCompose2 && c.cached("docker-compose") == "" {
-		c.Skip("there is no Compose 2: .ci/deps installs it with micromamba")
+	if mode == withCompose2 {
+		c.needCompose2()
 	}
 	d := &deploys{journey: &journey{cluster: c}, mode: mode, release: "v1"}
 	d.setUp()

@@ -14,8 +14,8 @@ import (
 
 const (
 	web1, web2, edge = "web-1", "web-2", "edge"
-	web3, edge2      = "web-3", "edge-2" // off at first
-	outside          = "outside"         // never a member
+	web3, edge2, db  = "web-3", "edge-2", "db" // off at first
+	outside          = "outside"               // never a member
 )
 
 var allHosts = []string{web1, web2, edge}
@@ -108,8 +108,12 @@ func (c *cluster) cached(name string) string {
 }
 
 func (c *cluster) try(host, script, want string) (string, error) {
+	return c.tryFor(2*time.Minute, host, script, want)
+}
+
+func (c *cluster) tryFor(limit time.Duration, host, script, want string) (string, error) {
 	c.executed = append(c.executed, script)
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
 	out, err := expect(exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script), want)
@@ -123,6 +127,14 @@ func (c *cluster) try(host, script, want string) (string, error) {
 func (c *cluster) run(host, script string) string {
 	c.Helper()
 	out, err := c.try(host, script, "")
+	check(c.T, err)
+	return out
+}
+
+// runLong is run for builds and deploys of a real application.
+func (c *cluster) runLong(host, script string) string {
+	c.Helper()
+	out, err := c.tryFor(6*time.Minute, host, script, "")
 	check(c.T, err)
 	return out
 }

@@ -28,8 +28,10 @@ echo secret >password`
 const startRegistry = `echo 'deploy:$2b$04$fb1bRzMQsPq7V.G8RbDNSuiITEpZh6oM0j3LmpkKeLUDpthiSr1ne' >htpasswd
 sudo systemd-run -u releases -E REGISTRY_HTTP_ADDR=:80 -E REGISTRY_AUTH=htpasswd -E REGISTRY_AUTH_HTPASSWD_REALM=test \
 	-E REGISTRY_AUTH_HTPASSWD_PATH=$PWD/htpasswd docker-registry serve /etc/docker/registry/config.yml
-curl -sS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1/v2/
-mkdir -p base/bin; cp /bin/busybox /usr/local/bin/traffic base/bin
+curl -sS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1/v2/`
+
+// importBase makes the image of the database, on which the releases build.
+const importBase = `mkdir -p base/bin; cp /bin/busybox /usr/local/bin/traffic base/bin
 for program in sh rm; do ln -s busybox base/bin/$program; done; ln -s busybox base/bin/true
 printf '#!/bin/sh\necho migrated\n' >base/bin/migrate; chmod +x base/bin/migrate
 tar -C base -c . | docker import - registry.example.com/db:1`
@@ -46,7 +48,7 @@ func (d *deploys) publish() {
 		script += "sudo systemd-run -u releases busybox httpd -f -p 80 -h $PWD/files\n"
 	} else {
 		d.startDockerOn(outside)
-		script += startRegistry + "\n" + d.script(recipes, "docker login") + "\nsudo docker push registry.example.com/db:1\n"
+		script += startRegistry + "\n" + importBase + "\n" + d.script(recipes, "docker login") + "\nsudo docker push registry.example.com/db:1\n"
 	}
 	for name, before := range releases {
 		script += fmt.Sprintf(`r=%s; mkdir -p $r; echo $r | tee $r/health >$r/index.html
@@ -63,10 +65,20 @@ func (d *deploys) publish() {
 	d.run(outside, script+"sudo systemctl stop docker.socket docker containerd")
 }
 
-func (d *deploys) startDockerOn(host string) {
-	if _, err := d.try(host, useRegistry, ""); err != nil {
-		skip(d.T, "no Docker on this machine: "+err.Error())
+func (c *cluster) startDockerOn(host string) {
+	if _, err := c.try(host, useRegistry, ""); err != nil {
+		skip(c.T, "no Docker on this machine: "+err.Error())
 	}
+}
+
+func (c *cluster) needCompose2() {
+	if c.cached("docker-compose") == "" {
+		skip(c.T, "there is no Compose 2: .ci/deps installs it with micromamba")
+	}
+}
+
+func (c *cluster) installCompose2(host string) {
+	c.upload(host, c.cached("docker-compose"), "/usr/local/lib/docker/cli-plugins/docker-compose")
 }
 
 // provide gives a host the one file of the user, and starts v1 by hand. The Compose file also has a
@@ -81,7 +93,7 @@ func (d *deploys) provide(host string) {
 	}
 	d.startDockerOn(host)
 	if d.mode == withCompose2 {
-		d.upload(host, d.cached("docker-compose"), "/usr/local/lib/docker/cli-plugins/docker-compose")
+		d.installCompose2(host)
 	}
 	d.follow(recipes, "docker login", host)
 	d.follow(recipes, "compose.yaml <<", host)

@@ -126,6 +126,7 @@ func request(target string, n int) load.Request {
 			"Cookie":       {"csrftoken=" + token},
 			"X-CSRFToken":  {token},
 			"Origin":       {u.Scheme + "://" + u.Host},
+			"Referer":      {target},
 		}
 	}
 	return req

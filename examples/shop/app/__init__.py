@@ -1,0 +1,1 @@
+"""A small shop: a form, an API and a worker."""

@@ -1,0 +1,19 @@
+"""Create the table of orders."""
+
+from django.db import migrations, models
+
+
+class Migration(migrations.Migration):
+    initial = True
+    operations = [
+        migrations.CreateModel(
+            name="Order",
+            fields=[
+                ("id", models.BigAutoField(
+                    auto_created=True, primary_key=True, serialize=False, verbose_name="ID",
+                )),
+                ("item", models.CharField(max_length=100)),
+                ("shipped_by", models.CharField(max_length=128, default="")),
+            ],
+        ),
+    ]

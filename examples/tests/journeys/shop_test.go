@@ -1,0 +1,221 @@
+package journeys
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const shopURL, apiURL = "https://shop.example.com/?form", "https://api.example.com/orders?get"
+
+// shop is examples/shop, set up as its README says. Its oracles are the answers to clients, the rows
+// of the database, and "docker ps".
+type shop struct {
+	*journey
+	releases map[string]string // that each service must run
+	orders   []string          // the numbers that clients were given
+}
+
+func (c *cluster) shopJourney() {
+	c.needCompose2()
+	s := &shop{journey: &journey{cluster: c}, releases: map[string]string{"shop": "v1", "api": "v1"}}
+	s.setUp()
+	var steps []step
+	for _, next := range []step{
+		{"order", s.order}, {"production settings", s.productionSettings},
+		{"good release", s.goodRelease}, {"crashing release", s.crashingRelease},
+	} {
+		steps = append(steps, step{next.name, func() {
+			next.run()
+			s.serves()
+			s.runs()
+			s.ships()
+		}})
+	}
+	s.take(steps)
+}
+
+// readme returns the block of the README that contains the text.
+func (s *shop) readme(text string) string {
+	s.Helper()
+	return s.block("examples/shop/README.md", text)
+}
+
+func (s *shop) inFolder(script string, hosts ...string) {
+	s.Helper()
+	for _, host := range hosts {
+		s.run(host, "cd shop\n"+script)
+	}
+}
+
+// shopCertificate stands in for an authority that the clients trust.
+const shopCertificate = `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop -keyout key -out certificate \
+	-addext subjectAltName=DNS:shop.example.com,DNS:api.example.com
+cat certificate key | ssh edge sudo install -m 600 /dev/stdin /etc/haproxy/shop.pem
+sudo tee -a /etc/ssl/certs/ca-certificates.crt <certificate
+echo 10.0.0.13 shop.example.com api.example.com | sudo tee -a /etc/hosts`
+
+func (s *shop) setUp() {
+	s.machine("start", db)
+	s.run(db, "sudo systemctl enable --now postgresql redis-server")
+	s.startCluster(func() {})
+	s.members = slices.Clone(allHosts)
+	s.follow(tutorial, "-y ./gossip_", db)
+	s.join(db)
+	for _, host := range s.members {
+		s.run(host, s.readme("cp -r"))
+	}
+	s.inFolder(s.readme("openssl rand")+"\n"+s.readme("CREATE USER"), db)
+
+	s.publish()
+	for _, host := range []string{web1, web2} {
+		s.startDockerOn(host)
+		s.installCompose2(host)
+		s.follow(recipes, "docker login", host)
+		s.inFolder(s.readme("-compose"), host)
+	}
+	s.Log(s.runLong(edge, s.readme("gossip deploy")))
+
+	s.run(outside, shopCertificate)
+	s.run(edge, strings.ReplaceAll(untidyHAProxy, "web.service.gossip:8080", "shop.service.gossip:8000"))
+	s.inFolder(`printf '\thttp-response set-header X-Host %%s\n' >>frontend.cfg`+"\n"+s.readme("gossip-lbsync init"), edge)
+	s.await(outside, s.readme("curl"), `"orders": 0`)
+	s.load = s.startLoad(shopURL, apiURL)
+}
+
+// shopMigration adds a column that the release before does not fill.
+const shopMigration = `cat >app/migrations/0002_note.py <<END
+from django.db import migrations, models
+class Migration(migrations.Migration):
+    dependencies = [("app", "0001_initial")]
+    operations = [migrations.AddField("Order", "note", models.TextField(null=True))]
+END
+echo '    note = models.TextField(null=True)' >>app/models.py`
+
+// publish builds the Containerfile, on a base image that has its packages already. v2 has a further
+// migration, and the web server of v3 crashes at its start.
+func (s *shop) publish() {
+	file, err := os.ReadFile(filepath.Join(root, "examples/shop/Containerfile"))
+	check(s.T, err)
+	m := regexp.MustCompile(`(?s)FROM (\S+).*--no-install-recommends (.*?) &&`).FindStringSubmatch(string(file))
+	_, err = expect(exec.Command(hostsScript, "base", s.dir, strings.ReplaceAll(m[2], " ", ",")), "")
+	check(s.T, err)
+	s.upload(outside, filepath.Join(s.dir, "base.tar"), "base.tar")
+	s.startDockerOn(outside)
+	s.run(outside, startRegistry+"\ndocker import base.tar "+m[1]+"; rm -f base.tar; scp -r edge:shop .")
+	s.follow(recipes, "docker login", outside)
+	for i, change := range []string{"", shopMigration, "echo 'import payments' >>app/wsgi.py"} {
+		s.runLong(outside, "cd shop\n"+change+"\n"+strings.ReplaceAll(s.readme("docker build"), "v1", fmt.Sprint("v", i+1)))
+	}
+	s.run(outside, "sudo systemctl stop docker.socket docker containerd")
+}
+
+var (
+	releaseOfAnswer = regexp.MustCompile(`release\W+(\w+)`)
+	orderOfAnswer   = regexp.MustCompile(`Order (\d+): book`)
+)
+
+// serves checks that no request has failed, and that each host now answers with the right releases.
+func (s *shop) serves() {
+	s.Helper()
+	since, total := time.Now(), 0
+	poll(s.T, func() error {
+		list := s.load.until(time.Now().Add(time.Second))
+		s.noneFailed(list)
+		total += len(list)
+		for _, r := range list.where(func(r request) bool { return r.Method == http.MethodPost && !r.failed() }) {
+			m := orderOfAnswer.FindStringSubmatch(r.Body)
+			if m == nil {
+				s.Fatalf("%s confirms no order:\n%s", r, r.Body)
+			}
+			s.orders = append(s.orders, m[1])
+		}
+		for name, url := range map[string]string{"shop": shopURL, "api": apiURL} {
+			servers := map[string]bool{}
+			for _, r := range list.to(url).after(since).where(func(r request) bool { return !r.failed() }) {
+				if m := releaseOfAnswer.FindStringSubmatch(r.Body); m == nil || m[1] != s.releases[name] {
+					s.Fatalf("%s is not from %s:\n%s", r, s.releases[name], r.Body)
+				}
+				servers[r.Server] = true
+			}
+			if got := slices.Sorted(maps.Keys(servers)); !slices.Equal(got, []string{web1, web2}) {
+				return fmt.Errorf("for %s, HAProxy uses %q", name, got)
+			}
+		}
+		return nil
+	})
+	s.Logf("%d requests", total)
+}
+
+// runs compares the releases with the containers, and with what gossip reports.
+func (s *shop) runs() {
+	s.Helper()
+	want := fmt.Sprintf("api-web-1 %[1]s%[2]s\nshop-web-1 %[1]s%[3]s\nshop-worker-1 %[1]s%[3]s", "registry.example.com/shop:", s.releases["api"], s.releases["shop"])
+	for _, host := range []string{web1, web2} {
+		if got := s.run(host, "docker ps -f status=running --format '{{.Names}} {{.Image}}' | sort"); got != want {
+			s.Errorf("%s runs:\n%s\nwant:\n%s", host, got, want)
+		}
+		for name, release := range s.releases {
+			s.await(edge, "gossip deploy "+name, host+" "+release)
+		}
+	}
+}
+
+func shopQuery(sql string) string { return `sudo -iu postgres psql -At shop <<<"` + sql + `"` }
+
+// ships checks that the workers have handled each confirmed order, and the last one with the release.
+func (s *shop) ships() {
+	s.Helper()
+	if len(s.orders) == 0 {
+		s.Fatal("the clients have ordered nothing")
+	}
+	s.await(db, shopQuery("SELECT 'shipped', count(*), 'orders' FROM app_order WHERE shipped_by <> '' AND id IN ("+strings.Join(s.orders, ",")+")"),
+		fmt.Sprintf("shipped|%d|orders", len(s.orders)))
+	s.await(db, shopQuery("SELECT shipped_by FROM app_order WHERE id = "+s.orders[len(s.orders)-1]), s.releases["shop"])
+	s.Logf("%d orders are shipped", len(s.orders))
+}
+
+// order fills in the form as a browser does.
+func (s *shop) order() {
+	page := s.run(outside, `site=https://shop.example.com/
+		token=$(curl -fsS -c cookies $site | sed -n 's/.*name="csrfmiddlewaretoken" value="\([^"]*\)".*/\1/p')
+		curl -fsS -b cookies -e $site -d csrfmiddlewaretoken=$token --data-urlencode 'item=<b>Tee für 2' -w '%{redirect_url}' $site`)
+	s.await(outside, "curl -fsS "+page, "&lt;b&gt;Tee für 2, shipped")
+}
+
+// productionSettings checks those settings that a set-up for toys gets wrong.
+func (s *shop) productionSettings() {
+	for request, want := range map[string]string{
+		"http://shop.example.com/":                             "301 https://shop.example.com/",
+		"-d item=book https://shop.example.com/":               "403",
+		"http://web-1:8000/health":                             "400",
+		"-H 'Host: shop.example.com' http://web-1:8000/health": "301 https://shop.example.com/health",
+	} {
+		s.await(outside, "curl -sS -o /dev/null -w '%{http_code} %{redirect_url}' "+request, want)
+	}
+}
+
+func (s *shop) goodRelease() {
+	s.Log(s.runLong(edge, strings.ReplaceAll(s.readme("gossip deploy"), "v1", "v2")))
+	s.releases = map[string]string{"shop": "v2", "api": "v2"}
+	s.await(db, shopQuery("SELECT name FROM django_migrations"), "0002_note")
+}
+
+func (s *shop) crashingRelease() {
+	const containers = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q)"
+	before := s.run(web2, containers)
+	out := s.runLong(edge, "status=0; sudo gossip deploy shop v3 || status=$?; [ $status = 1 ]")
+	if s.Log(out); !strings.Contains(out, "No module named 'payments'") {
+		s.Error("the deploy does not name the cause")
+	}
+	if s.run(web2, containers) != before {
+		s.Error("the release has reached the second host")
+	}
+}
