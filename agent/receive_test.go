@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -329,24 +330,50 @@ func TestDamagedPlaintext(t *testing.T) {
 	}
 }
 
-// FuzzReceive passes data to a new agent as it is, or encrypted with the agent's key.
+// mutated returns data with a few changes. Some of them write the head of a msgpack value.
+func mutated(random *rand.Rand, data []byte) []byte {
+	const heads = "\x00\x7f\x80\x90\xa0\xc0\xc3\xcf\xd3\xdb\xdd\xdf\xff"
+	data = bytes.Clone(data)
+	for n := 1 + random.IntN(3); n > 0 && len(data) > 0; n-- {
+		switch at := random.IntN(len(data)); random.IntN(6) {
+		case 0:
+			data = slices.Delete(data, at, at+1+random.IntN(len(data)-at))
+		case 1:
+			data = slices.Insert(data, at, bytes.Repeat([]byte{0xff}, 1+random.IntN(9))...)
+		case 2, 3:
+			data[at] = heads[random.IntN(len(heads))]
+		default:
+			data[at] ^= 1 << random.IntN(8)
+		}
+	}
+	return data
+}
+
+// FuzzReceive passes data to a new agent as it is, or encrypted with the agent's key. The start of the
+// agent costs as much as hundreds of messages, so variants of the data follow.
 func FuzzReceive(f *testing.F) {
 	if testing.Short() {
 		f.Skip("simulates a cluster")
 	}
+	const variants = 200
 	p := startTappedPair(f, "require")
 	for i, m := range p.record() {
-		f.Add(uint8(i%2), m.way, false, m.sealed())
-		f.Add(uint8(0), m.way, true, m.plain)
-		f.Add(uint8(2), m.way, false, m.plain)
+		receiver := uint8(i % len(receivers))
+		f.Add(receiver, m.way, receivers[receiver] != "", m.plain)
+		if m.way != asPacket || receiver == 0 {
+			f.Add(uint8(i%2), m.way, false, m.sealed())
+		}
 	}
 	p.stop()
 	f.Fuzz(func(t *testing.T, receiver, way uint8, seal bool, data []byte) {
-		if way %= ways; seal {
-			data = message{way, data}.sealed()
-		}
+		random := rand.New(rand.NewChaCha8(sha256.Sum256(data)))
 		withTappedPair(t, receivers[int(receiver)%len(receivers)], func(p *tappedPair) {
-			p.deliver(way, data)
+			for i, next := 0, data; i <= variants; i, next = i+1, mutated(random, data) {
+				if seal {
+					next = message{way % ways, next}.sealed()
+				}
+				p.deliver(way%ways, next)
+			}
 			p.survives(time.Second)
 		})
 	})
