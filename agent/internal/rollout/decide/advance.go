@@ -104,7 +104,7 @@ func (s *step) advance() (watching bool) {
 		s.admit(c)
 	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
 		p.Waits, p.WatchEnds = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()), ends
-	case s.failErrors(0), s.holdForRequests():
+	case s.failErrors(minErrors), s.holdForRequests():
 	default:
 		s.endWatch(c)
 	}

@@ -9,6 +9,9 @@ import (
 const (
 	// minRequests is how many responses a share of errors needs.
 	minRequests = 20
+	// minErrors is how many errors a verdict needs. Among the few requests of one watch, two stray
+	// ones are above 5% (TestUsualErrorsUndoNoRelease).
+	minErrors = 5
 	// earlyErrors is how many errors end a wave before its watch has. With fewer, one of the many
 	// looks at a good release would find too many by chance. So many need no minRequests.
 	earlyErrors = 10

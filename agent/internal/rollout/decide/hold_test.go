@@ -130,7 +130,8 @@ func TestErrorLimitOfDeploys(t *testing.T) {
 		each          Responses // of the three updated members
 		early, late   string    // after the watch, and after the timeout
 	}{
-		"members together":      {false, "5%", "", Responses{7, 1}, "the updated members failed: 3 of 21", ""},
+		"members together":      {false, "5%", "", Responses{7, 2}, "the updated members failed: 6 of 21", ""},
+		"stray errors":          {false, "5%", "", Responses{7, 1}, "admit de", ""},
 		"no limit":              {false, "", "", Responses{70, 10}, "admit de", ""},
 		"default of a deploy":   {true, "", "", Responses{70, 10}, "more than 5%", ""},
 		"its own limit":         {true, "20%", "", Responses{70, 10}, "admit de", ""},
