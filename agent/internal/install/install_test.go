@@ -380,3 +380,18 @@ func TestUnitsKeepTheSpec(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNamesAScriptThatCannotStart(t *testing.T) {
+	t.Parallel()
+	h := newFakeHost(t, false)
+	for text, want := range map[string]string{
+		"#!/bin/sh\nprintf '\r'\n": "<nil>", "#! /usr/bin/env python3": "<nil>", "\x7fELF\r\n": "<nil>",
+		"": "#!/bin/sh", "set -e\n": "#!/bin/sh", "\n#!/bin/sh\n": "#!/bin/sh",
+		"\uFEFF#!/bin/sh\n": "byte order mark", "\xff\xfe#\x00!\x00": "UTF-8", "#!/bin/sh\r\nset -e\r\n": "CRLF",
+	} {
+		must(t, os.WriteFile(h.Program, []byte(text), 0o755))
+		if _, err := h.Check(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+}

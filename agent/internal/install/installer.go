@@ -70,7 +70,10 @@ type state struct {
 // Check returns an error unless releases can be installed, and warnings about the Compose file.
 func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
 	if in.Compose == "" {
-		return nil, in.checkProgram()
+		if err := in.checkProgram(); err != nil {
+			return nil, err
+		}
+		return nil, checkScript(in.Program)
 	}
 	p, err := in.readProject(ctx)
 	if err != nil {

@@ -49,13 +49,22 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 	if err == nil {
 		return nil
 	}
-	_ = exec.Command("journalctl", "--sync").Run()
-	log, _ := exec.Command("journalctl", "--quiet", "--output", "cat", "--all", "--lines", "20", "--identifier", s.unit, //nolint:gosec // a checked name
-		"--since", fmt.Sprintf("@%d.%06d", began.Unix(), began.Nanosecond()/1000)).Output()
+	log := s.lastLines(began)
 	if len(bytes.TrimSpace(log)) == 0 && !bytes.HasPrefix(out, []byte("Job ")) {
 		log = out // systemd has refused the unit
 	}
 	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(string(log)))
+}
+
+// lastLines returns the end of what the unit has printed since a time. Without --reverse, systemd 252
+// returns the first lines.
+func (s systemd) lastLines(since time.Time) []byte {
+	_ = exec.Command("journalctl", "--sync").Run()
+	log, _ := exec.Command("journalctl", "--quiet", "--output", "cat", "--all", "--reverse", "--lines", "20", "--identifier", s.unit, //nolint:gosec // a checked name
+		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000)).Output()
+	lines := bytes.Split(log, []byte("\n"))
+	slices.Reverse(lines)
+	return bytes.Join(lines, []byte("\n"))
 }
 
 // stop has no context: it must finish before the lock of the service is released.

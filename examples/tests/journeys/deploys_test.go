@@ -381,10 +381,11 @@ func (d *deploys) hostOff() {
 }
 
 // worker adds a container that the check does not cover, its migration, and a sidecar in the network of
-// the web server. A program gets a failing systemctl, which writes to the journal by itself.
+// the web server. A program gets a failing systemctl, which writes to the journal by itself, after a
+// long output.
 func (d *deploys) worker() {
 	if d.mode == withProgram {
-		d.run(web1, "sudo sed -i 's/^set -e/&; [ $1 != v3 ] || systemctl start no-such-unit/' /usr/local/bin/install-release")
+		d.run(web1, "sudo sed -i 's/^set -e/&; seq 100; [ $1 != v3 ] || systemctl start no-such-unit/' /usr/local/bin/install-release")
 		d.exits(1, "gossip deploy web v3", "no-such-unit.service not found")
 		return
 	}

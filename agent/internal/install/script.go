@@ -1,0 +1,29 @@
+package install
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+// checkScript returns an error if the kernel cannot start a program because of its first line. A shell
+// runs most of these scripts, and in a unit they fail without any output.
+func checkScript(path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	start, err := io.ReadAll(io.LimitReader(file, 256)) // as much as the kernel reads
+	line, _, _ := strings.Cut(string(start), "\n")
+	switch {
+	case err != nil || strings.HasPrefix(line, "\x7fELF"):
+		return err
+	case !strings.HasPrefix(line, "#!"):
+		return fmt.Errorf("%s must begin with a line such as '#!/bin/sh', in UTF-8 without a byte order mark", path)
+	case strings.Contains(line, "\r"):
+		return fmt.Errorf("%s has the line ends of Windows (CRLF); save it with LF", path)
+	}
+	return nil
+}
