@@ -80,6 +80,8 @@ type Deploy struct {
 	Rollout
 	// Release is "" if the value is no longer kept, or if the caller may not read it.
 	Release string `json:"release"`
+	// ReturnFailed has the hosts on which the rollback has failed.
+	ReturnFailed []string `json:"return_failed,omitempty"`
 }
 
 // HostState is the state of a service on one host, as far as deploys are concerned.

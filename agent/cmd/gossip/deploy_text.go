@@ -120,6 +120,8 @@ func deployStatusText(s api.DeployStatus) string {
 		result := string(d.State)
 		if d.State == api.RolloutPromoted {
 			result = "deployed"
+		} else if d.State == api.RolloutRolledBack && len(d.ReturnFailed) > 0 {
+			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
 		}
 		if d.Undoes != "" {
 			result += " (undo)"

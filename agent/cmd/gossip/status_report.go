@@ -221,11 +221,7 @@ func (r *statusReport) addDeployed(f statusFacts) {
 		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
 		if d.Later != nil && d.Later.State == api.RolloutRolledBack {
 			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
-			for _, m := range f.rollouts.value[later].Members {
-				if m.Phase == api.PhaseReturnFailed {
-					d.ReturnFailed = append(d.ReturnFailed, m.Name)
-				}
-			}
+			d.ReturnFailed = rollout.ReturnFailed(f.rollouts.value[later])
 		}
 		if d.Size != nil || d.Later != nil {
 			r.Deployed = append(r.Deployed, d)

@@ -129,6 +129,24 @@ func (m *Manager) Values(id string) *api.RolloutValues {
 
 // List returns the rollouts of a key, or all, newest first and without their members.
 func (m *Manager) List(key string, v Viewer) ([]api.Rollout, error) {
+	list, err := m.listWithMembers(key, v)
+	for i := range list {
+		list[i].Members = nil
+	}
+	return list, err
+}
+
+// ReturnFailed returns the members on which the rollback has failed.
+func ReturnFailed(r api.Rollout) (names []string) {
+	for _, member := range r.Members {
+		if member.Phase == api.PhaseReturnFailed {
+			names = append(names, member.Name)
+		}
+	}
+	return names
+}
+
+func (m *Manager) listWithMembers(key string, v Viewer) ([]api.Rollout, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return nil, err
 	}
@@ -136,9 +154,7 @@ func (m *Manager) List(key string, v Viewer) ([]api.Rollout, error) {
 	list, snap := []api.Rollout{}, m.cfg.View.Load()
 	for _, r := range records.all(m.store) {
 		if key == "" || r.Plan.Key == key {
-			s := m.statusFor(v, r, snap)
-			s.Members = nil
-			list = append(list, s)
+			list = append(list, m.statusFor(v, r, snap))
 		}
 	}
 	return list, nil

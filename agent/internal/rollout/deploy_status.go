@@ -55,7 +55,7 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 	hosts := m.askHosts(ctx, snap, question{Deploys: names})
 	for _, name := range names {
 		key := api.DeployKey(name)
-		rollouts, err := m.List(key, v) // before the release, which a promotion changes
+		rollouts, err := m.listWithMembers(key, v) // before the release, which a promotion changes
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -68,7 +68,9 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 			s.Refusal = err.Error()
 		}
 		for _, r := range rollouts {
-			s.Deploys = append(s.Deploys, api.Deploy{Rollout: r, Release: releaseIn(m.store.Get(partKey(r.ID, partCandidate)))})
+			d := api.Deploy{Rollout: r, Release: releaseIn(m.store.Get(partKey(r.ID, partCandidate))), ReturnFailed: ReturnFailed(r)}
+			d.Members = nil
+			s.Deploys = append(s.Deploys, d)
 		}
 		list = append(list, s)
 	}

@@ -341,3 +341,14 @@ func TestFirstDeploy(t *testing.T) {
 		f.job(0, "v1").succeeds()
 	})
 }
+
+func TestDeploysNameAFailedRollback(t *testing.T) {
+	withDeploys(t, 2, func(t *testing.T, f *fleet) {
+		f.slowDown(0, 90*time.Second)
+		f.job(1, "v2").fails("web0")
+		list := f.deploys(1).Deploys
+		if !slices.Equal(list[0].ReturnFailed, []string{"web0"}) || list[1].ReturnFailed != nil {
+			t.Errorf("got %+v", list)
+		}
+	})
+}
