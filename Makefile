@@ -39,11 +39,12 @@ test: build ## Test all modules, with real agents, load balancers and DNS server
 	@.ci/test modules
 
 .PHONY: test-all
-test-all: build deps ## Run the slow tests: all seeds, load, race detector, drills, releases, go install, Consul's clients, browser, packages
-	@.ci/test simulations load race tagged benchmarks compat drill consul ui release
+test-all: build deps ## Run all tests: also all seeds, load, race detector, drills, releases, go install, Consul's clients, browser, journeys
+	@.ci/test modules slow simulations load race tagged benchmarks compat drill consul browser release journeys
 
 .PHONY: check
-check: ## Check the code without tests: gofmt, go vet, linter, pins, go mod tidy, builds for six platforms
+check: ## Check the code without tests: gofmt, go vet, linters, types, pins, go mod tidy, builds for six platforms
+	@.ci/deps check
 	@.ci/check
 
 .PHONY: pin
