@@ -128,6 +128,9 @@ func populated(t *testing.T, b *build, settings object) []*host {
 	return hosts
 }
 
+// statusWithProblems is the line of testdata/commands that shows deploys and the results of addProblems.
+const statusWithProblems = "status: -timeout 50s"
+
 // prepare brings a populated cluster into the state that a command or a route requires.
 func (h *host) prepare(line string, peer *host) {
 	h.t.Helper()
@@ -146,7 +149,7 @@ func (h *host) prepare(line string, peer *host) {
 	case !h.build.has(h.t, "deploy"):
 	case line == "deploy: -dry-run shop v1":
 		addShop(h, peer)
-	case strings.HasPrefix(line, "status: -timeout"), strings.HasSuffix(line, "/attention"):
+	case line == statusWithProblems, strings.HasSuffix(line, "/attention"):
 		h.addProblems()
 	}
 }
@@ -175,6 +178,9 @@ func TestJSON(t *testing.T) {
 			"$DNSKEY", h.cli("dns", "keygen").ok(t))
 		env, s := h.scriptEnv(), surface{}
 		for _, line := range contentLines(read(t, own("testdata", "commands"))) {
+			if line == statusWithProblems && !b.has(t, "deploy") {
+				continue // 0.4.0 would show its undo, which still waits for an approval
+			}
 			h.prepare(line, hosts[1])
 			r := run(t, h.dir, env, b.path(gossip), strings.Fields(values.Replace(line+" "))...)
 			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == releases[len(releases)-1] {
