@@ -249,7 +249,7 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if req.On {
 					state = on
 				}
-				if err := checkWaitFlags(fs, wait, waiting); err != nil {
+				if err := checkWaitFlags(fs, wait, waiting); err != nil && req.Drain { // maintenance has its own -force
 					return err
 				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
