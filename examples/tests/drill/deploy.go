@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // deployLimit ends the command of a deploy that hangs. If a release breaks before the gate of

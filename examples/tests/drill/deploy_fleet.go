@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // way is a supported way to deploy.

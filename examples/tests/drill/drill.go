@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // drill is one procedure on one fleet. It has a process of its own, which prints the steps to

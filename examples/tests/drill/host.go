@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // commandLimit ends a command, a start or a stop that hangs.

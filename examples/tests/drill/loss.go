@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 const (

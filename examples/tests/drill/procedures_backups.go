@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // forTokens gives a fleet tokens of the cluster instead of a file.

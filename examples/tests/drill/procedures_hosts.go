@@ -3,7 +3,7 @@ package main
 import (
 	"slices"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 func addHosts(d *drill) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 func changeAddress(d *drill) {

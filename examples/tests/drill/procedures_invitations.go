@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // earlierRelease is the last one without invitations.

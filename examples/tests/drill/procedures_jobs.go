@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // keptRollouts is the number of ended rollouts that the agents keep, of all keys together.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // most returns more than half of the hosts of prod. Edge and at least one instance survive.

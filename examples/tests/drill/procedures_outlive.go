@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // forOutliving has hosts with disks. No host comes later, because the invitation then has no live seed.

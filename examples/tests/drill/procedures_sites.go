@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // withSite gives a fleet HAProxy, for which the time of a failover is stated.

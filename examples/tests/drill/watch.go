@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/load"
-	"github.com/gossip/gossip/examples/tests/drill/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
 // The addresses on each host. Those of the agent are its defaults.
