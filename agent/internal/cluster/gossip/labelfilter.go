@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -160,11 +161,16 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	}
 	if cluster != b.cluster {
 		b.reject(conn.RemoteAddr(), cluster)
-		b.refusals.note(conn.RemoteAddr().String())
+		if cluster != "" || beginsWith(r, pushPullMessage, compressMessage, encryptMessage) {
+			b.refusals.note(conn.RemoteAddr().String())
+		}
 		b.explainRejection(conn, r, cluster)
 		return
 	}
-	if first, err := r.Peek(1); err == nil && first[0] == watchType {
+	if b.keyring != nil && !b.ciphertext.acceptPlaintext && beginsWith(r, pushPullMessage, compressMessage) {
+		b.refusals.note(conn.RemoteAddr().String()) // memberlist refuses it
+	}
+	if beginsWith(r, watchType) {
 		b.watchers.hold(b.alive, conn)
 		return
 	}
@@ -173,6 +179,12 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	case <-b.alive.Done():
 		_ = conn.Close()
 	}
+}
+
+// beginsWith reports whether the next message has one of some types.
+func beginsWith(r *bufio.Reader, types ...byte) bool {
+	first, err := r.Peek(1)
+	return err == nil && slices.Contains(types, first[0])
 }
 
 // wrap adds compression, if it is on.

@@ -10,7 +10,8 @@ import (
 // refusalMemory covers several attempts of an agent that has lost this one as its seed.
 const refusalMemory = 2 * time.Minute
 
-// refusals has the last connection that this agent refused for its cluster name or key.
+// refusals has the last connection that this agent refused for its cluster name or key. Only those
+// that begin like a join count: scanners and HTTP clients also have no name and no key.
 type refusals struct{ last atomic.Pointer[refusal] }
 
 type refusal struct {
@@ -27,7 +28,7 @@ func (r *refusals) note(addr string) {
 // noteMessage reads a log message of memberlist, which reports other keys in no other way.
 func (r *refusals) noteMessage(text string) {
 	reason, from, _ := strings.Cut(text, " from=")
-	if strings.HasPrefix(reason, "failed to receive: ") && strings.Contains(reason, "crypt") {
+	if strings.HasPrefix(reason, "failed to receive: ") && strings.Contains(reason, "crypt") && !strings.HasSuffix(reason, "is not encrypted") {
 		r.note(from)
 	}
 }
