@@ -21,6 +21,8 @@ var (
 	fileLink = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]^]+\]: +|\b(?:src|href)=")([^)"#:\s]+)(?:[)"#\s]|$)`)
 	// usedPath matches the paths that a page names in its text and its commands.
 	usedPath = regexp.MustCompile(manualDir + `(\w[\w./-]*)|\b((?:examples|modules)/\w[\w./-]*)`)
+	// forDevelopers matches Go code, and the files of tests.
+	forDevelopers = regexp.MustCompile(`\.go$|/go\.(mod|sum)$|^examples/(tests|internal)/`)
 )
 
 // source is the files of a repository with their permissions, by path. It has only those that git
@@ -107,10 +109,10 @@ func (s source) neededBy(page string) ([]string, error) {
 	return needed, nil
 }
 
-// contents returns a file, or the files in and below a folder except Go code.
+// contents returns a file, or the files in and below a folder except those for developers.
 func (s source) contents(name string) (files []string) {
 	for file := range s.modes {
-		if file == name || strings.HasPrefix(file, name+"/") && path.Ext(file) != ".go" {
+		if file == name || strings.HasPrefix(file, name+"/") && !forDevelopers.MatchString(file) {
 			files = append(files, file)
 		}
 	}

@@ -93,7 +93,7 @@ func TestManualSelectsFiles(t *testing.T) {
 	for name, text := range packed {
 		writeFile(t, filepath.Join(dir, name), text)
 	}
-	for _, name := range []string{"Makefile", "examples/a/a_test.go", "examples/b/other.yml", "code/code_test.go", "code/sub/data"} {
+	for _, name := range []string{"Makefile", "examples/a/a_test.go", "examples/a/go.mod", "examples/b/other.yml", "code/code_test.go", "code/sub/data"} {
 		writeFile(t, filepath.Join(dir, name), "")
 	}
 	runIn(t, dir, "sh", "-c", "chmod +x examples/a/run && git init && git add . && touch examples/a/terraform.tfstate")
