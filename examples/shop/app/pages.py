@@ -7,7 +7,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import path
 
 from app.health import health
-from app.jobs import queue, ship
+from app.jobs import ship_later
 from app.models import Order
 
 OrderForm = forms.modelform_factory(Order, fields=["item"])
@@ -17,7 +17,7 @@ def index(request: HttpRequest) -> HttpResponse:
     form = OrderForm(request.POST if request.method == "POST" else None)
     if form.is_valid():
         number = form.save().pk
-        queue.enqueue(ship, number)
+        ship_later(number)
         return redirect(order, number)
     context = {"form": form, "count": Order.objects.count(), "release": settings.RELEASE}
     return render(request, "page.html", context, status=400 if form.is_bound else 200)

@@ -20,7 +20,7 @@ DATABASES = {
         "USER": "shop",
         "PASSWORD": os.environ["DATABASE_PASSWORD"],
         "CONN_MAX_AGE": 60,
-        "OPTIONS": {"connect_timeout": 3},
+        "OPTIONS": {"connect_timeout": 3, "tcp_user_timeout": 3000},
     }
 }
 REDIS_HOST = "redis.service.gossip"
@@ -31,6 +31,7 @@ MIDDLEWARE = [
     "django.middleware.security.SecurityMiddleware",
     "django.middleware.common.CommonMiddleware",
     "django.middleware.csrf.CsrfViewMiddleware",
+    "app.database.reconnect",
 ]
 TEMPLATES = [{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True}]
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"

@@ -30,7 +30,7 @@ func (c *cluster) shopJourney() {
 	var steps []step
 	for _, next := range []step{
 		{"order", s.order}, {"production settings", s.productionSettings},
-		{"good release", s.goodRelease}, {"crashing release", s.crashingRelease},
+		{"good release", s.goodRelease}, {"crashing release", s.crashingRelease}, {"power cut of the databases", s.powerCutOfDatabases},
 	} {
 		steps = append(steps, step{next.name, func() {
 			next.run()
@@ -218,4 +218,20 @@ func (s *shop) crashingRelease() {
 	if s.run(web2, containers) != before {
 		s.Error("the release has reached the second host")
 	}
+}
+
+// powerCutOfDatabases leaves each idle process with dead connections. The next clients must not notice.
+// Their load ends with this step, so it is the last.
+func (s *shop) powerCutOfDatabases() {
+	s.noneFailed(s.load.stop())
+	s.await(outside, s.readme("curl"), `"waiting": 0`)
+	s.machine("cut", db)
+	s.await(edge, "gossip members -status failed", db)
+	s.machine("start", db)
+	s.await(db, shopQuery("SELECT 1"), "1")
+	s.green()
+	for _, host := range []string{web1, web2} {
+		s.await(host, "getent hosts postgres.service.gossip redis.service.gossip", "10.0.0.16")
+	}
+	s.load = s.startLoad(shopURL, apiURL)
 }
