@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261230034348-6bb526167c5b
+	github.com/gossip/gossip/agent v0.0.0-20261230035153-6000e325e51d
 )
 
 require (
