@@ -202,11 +202,11 @@ func (c *cluster) caddy() {
 	c.run(edge, "sudo rm /etc/gossip/caddy.tmpl")
 }
 
-// traefik uses the program that the tests in examples/tests/consul have installed, because Debian has none.
+// traefik uses the program that .ci/deps has installed, because Debian has none.
 func (c *cluster) traefik() {
 	program := c.cached("traefik")
 	if program == "" {
-		c.Log("Traefik is skipped: run .ci/test consul first")
+		c.Log("Traefik is skipped: .ci/deps installs it with micromamba")
 		return
 	}
 	c.upload(edge, program, "/usr/local/bin/traefik")
