@@ -24,19 +24,21 @@ func TestJourneys(t *testing.T) {
 			parts[i] = c
 		})
 	}
-	var journeys sync.WaitGroup
+	var journeys, short sync.WaitGroup
 	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
 	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
 		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
 	}
-	journeys.Go(func() {
+	short.Go(func() {
 		part(7, "terraform", (*cluster).terraformRecipe)
 		part(8, "tour", (*cluster).tour)
 	})
-	journeys.Go(func() { part(9, "shop", (*cluster).shopJourney) })
 	part(1, "operations", (*cluster).operations)
 	part(2, "containers", (*cluster).agentsInContainers)
 	part(3, "invitations", (*cluster).invitations)
+	// The shop needs most of a processor. Beside all other parts, it made their installs exceed 30 s.
+	short.Wait()
+	part(9, "shop", (*cluster).shopJourney)
 	journeys.Wait()
 
 	var executed, printed []string
