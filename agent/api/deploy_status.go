@@ -39,6 +39,8 @@ type DeployStatus struct {
 	Refusal string       `json:"refusal,omitempty"`
 	Hosts   []DeployHost `json:"hosts"`   // sorted by name
 	Deploys []Deploy     `json:"deploys"` // newest first
+	// Balanced means that a load balancer uses the service.
+	Balanced bool `json:"balanced,omitempty"`
 }
 
 // Unfinished returns the deploy that has not ended, or nil.
@@ -93,6 +95,7 @@ const (
 	HostInstalling HostState = "installing" // its handlers have not finished
 	HostFailed     HostState = "failed"     // a handler has failed
 	HostCritical   HostState = "critical"   // its handlers have succeeded, but its instances do not pass
+	HostDiffers    HostState = "differs"    // its handlers have succeeded, but see DeployHost.Observed
 
 	HostDown        HostState = "down" // or it does not answer
 	HostMaintenance HostState = "maintenance"
@@ -114,6 +117,9 @@ type DeployHost struct {
 	// Detail is the output of the handler or check that fails.
 	Detail string `json:"detail,omitempty"`
 	Serves bool   `json:"serves"` // an instance can take requests
+	// Observed is nil if it is not known what runs: with an agent of 0.5.0, with a handler of the user, for
+	// a program without a unit, and until an install has succeeded.
+	Observed *Observation `json:"observed,omitempty"`
 }
 
 // Runs reports whether the host has installed a release, and passes its checks.

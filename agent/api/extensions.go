@@ -257,6 +257,8 @@ type Finding struct {
 	Level  Level  `json:"level"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"` // of a warning or a fault
+	// Code names the kind of a warning or fault, and never changes. Agents up to 0.5.0 send none.
+	Code string `json:"code,omitempty"`
 }
 
 // Level is how bad a finding is.

@@ -62,6 +62,10 @@ type RolloutOptions struct {
 	Force bool `json:"force,omitempty"`
 	// Deploy applies the stricter rules of "gossip deploy". It requires Service.
 	Deploy bool `json:"deploy,omitempty"`
+	// Restart makes a deploy install the stable release again on all hosts, and Repair on those that do
+	// not run it.
+	Restart bool `json:"restart,omitempty"`
+	Repair  bool `json:"repair,omitempty"`
 }
 
 // RolloutStartRequest starts a rollout. The response is a Rollout. If one with the same value has not
@@ -159,6 +163,12 @@ type Rollout struct {
 	Reason   string `json:"reason,omitempty"`
 	Revision string `json:"revision,omitempty"` // changes with the other fields
 	Driver   string `json:"driver"`             // node name
+	// Code names the kind of the wait or pause in Reason, and never changes. Drivers up to 0.5.0 give none.
+	Code string `json:"code,omitempty"`
+	// Blamed is the member whose requests have failed the rollout.
+	Blamed string `json:"blamed,omitempty"`
+	// Untested means that too few requests were counted to test the error rate of a wave.
+	Untested bool `json:"untested,omitempty"`
 	// NeedsApproval means that it is paused only because of RolloutOptions.PauseAfter.
 	NeedsApproval bool `json:"needs_approval,omitempty"`
 	// NoDriver means that it is paused because its driver is lost, and continues if that returns.
@@ -242,4 +252,7 @@ type RolloutMember struct {
 	Note string `json:"note,omitempty"`
 	// Error names the handler or check that failed, with its output.
 	Error string `json:"error,omitempty"`
+	// Waits is what the member waits for in its phase, and Code names the kind of that wait.
+	Waits string `json:"waits,omitempty"`
+	Code  string `json:"code,omitempty"`
 }

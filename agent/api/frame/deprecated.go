@@ -176,7 +176,7 @@ func markMisread(observers []api.Observer) {
 }
 
 func toOldDoctor(v api.DoctorResponse) oldDoctor {
-	finding := func(f api.Finding) oldFinding { return oldFinding(f) }
+	finding := func(f api.Finding) oldFinding { return oldFinding{f.Check, f.Level, f.Text, f.Remedy} }
 	members := each(v.Members, func(m api.Diagnosis) oldDiagnosis {
 		return oldDiagnosis{m.Node, m.Addr, m.Status, m.Serf, each(m.Findings, finding)}
 	})
@@ -184,7 +184,7 @@ func toOldDoctor(v api.DoctorResponse) oldDoctor {
 }
 
 func fromOldDoctor(v oldDoctor) api.DoctorResponse {
-	finding := func(f oldFinding) api.Finding { return api.Finding(f) }
+	finding := func(f oldFinding) api.Finding { return api.Finding{Check: f.Check, Level: f.Level, Text: f.Text, Remedy: f.Remedy} }
 	members := each(v.Members, func(m oldDiagnosis) api.Diagnosis {
 		return api.Diagnosis{Node: m.Node, Addr: m.Addr, Status: m.Status, Serf: m.Serf, Findings: each(m.Findings, finding)}
 	})

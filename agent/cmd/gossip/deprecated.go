@@ -72,7 +72,7 @@ func hopsJSON(findings []api.Finding) []hop {
 	hops := []hop{}
 	for _, f := range findings {
 		f.Level = cmp.Or(levels[f.Level], f.Level)
-		hops = append(hops, hop(f))
+		hops = append(hops, hop{f.Check, f.Level, f.Text, f.Remedy})
 	}
 	return hops
 }

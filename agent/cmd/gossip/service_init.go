@@ -161,5 +161,7 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return install.Request(ctx, install.SocketPath(name), string(release))
+	return install.Request(ctx, install.SocketPath(name), install.Order{
+		Release: string(release), Purpose: install.Purpose(c.getenv(install.EnvPurpose)), Rollout: c.getenv(install.EnvRollout),
+	})
 }

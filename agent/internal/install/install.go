@@ -28,6 +28,11 @@ type Spec struct {
 	Compose string // absolute path of a Compose file
 	Program string // absolute path
 	Port    uint16 // of the service; 0 if it has none
+
+	// Units of 0.5.0 have none of the following.
+	Overrides []string // absolute paths of further Compose files
+	Project   string   // the name of the Compose project; with "", Compose derives it
+	Unit      string   // the systemd unit that Program starts
 }
 
 // Source returns the Compose file or the program.

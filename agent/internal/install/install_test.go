@@ -311,16 +311,16 @@ func TestRollbackWaitsForTheStoppedInstall(t *testing.T) {
 		}
 	})
 	socket := listener.Addr().String()
-	must(t, Request(t.Context(), socket, "v1"))
+	must(t, Request(t.Context(), socket, Order{Release: "v1"}))
 	candidate, kill := context.WithCancel(t.Context())
 	running.Go(func() {
 		<-began
 		kill()
 	})
-	if Request(candidate, socket, "slow") == nil {
+	if Request(candidate, socket, Order{Release: "slow"}) == nil {
 		t.Error("the stopped install has succeeded")
 	}
-	must(t, Request(t.Context(), socket, "v1"))
+	must(t, Request(t.Context(), socket, Order{Release: "v1"}))
 	if want := []string{"v1", "slow", "stopped", "v1"}; !slices.Equal(h.runs, want) {
 		t.Errorf("got %q, want %q", h.runs, want)
 	}

@@ -11,21 +11,10 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// maxMessage limits a request and its answer, in bytes.
-const maxMessage = 16 << 10
-
-type request struct {
-	Release string `json:"release"`
-}
-
-type answer struct {
-	Error string `json:"error"`
-}
-
 // Request installs a release through a socket, and waits for the result. If ctx or this process
 // ends, the install is stopped.
-func Request(ctx context.Context, socket, release string) error {
-	if err := api.CheckRelease(release); err != nil {
+func Request(ctx context.Context, socket string, order Order) error {
+	if err := api.CheckRelease(order.Release); err != nil {
 		return err
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
@@ -35,7 +24,7 @@ func Request(ctx context.Context, socket, release string) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	var a answer
-	if err = json.NewEncoder(conn).Encode(request{release}); err == nil {
+	if err = json.NewEncoder(conn).Encode(request{Order: order}); err == nil {
 		err = json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a)
 	}
 	switch {

@@ -22,8 +22,6 @@ const (
 	retryPause = 250 * time.Millisecond
 	// checkWait is how long the checks at the end of a watch may run before the rollout reports a wait.
 	checkWait = time.Second
-	// countPause is the time between two reads of the responses, for the option max-errors.
-	countPause = time.Second
 )
 
 // driver drives one rollout.
@@ -35,30 +33,6 @@ type driver struct {
 	silent   sync.Map      // names of members that are alive, but do not answer
 	answered chan struct{} // one of them does again
 	samples  chan sample   // nil without an error limit
-}
-
-// sample has the counters of the load balancers.
-type sample struct {
-	counters map[decide.Counter]decide.Responses
-	problem  string
-}
-
-// count reads the responses of a service until the driver ends.
-func (d *driver) count(service string) {
-	for {
-		list, problem := d.cfg.Responses(d.run, service)
-		s := sample{map[decide.Counter]decide.Responses{}, problem}
-		for _, r := range list {
-			s.counters[decide.Counter{Balancer: r.Balancer, Member: r.Member}] = decide.Responses{Total: r.Total, Errors: r.Errors}
-		}
-		select {
-		case d.samples <- s:
-		case <-d.run.Done():
-		}
-		if life.Sleep(d.run, countPause) != nil {
-			return
-		}
-	}
 }
 
 // drive returns when the rollout has ended, or when another agent has taken over.

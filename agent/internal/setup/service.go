@@ -341,7 +341,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		}
 		s.result.Release = release
 		s.Note("installing " + release)
-		if err := install.Request(ctx, install.SocketPath(s.Name), release); err != nil {
+		if err := install.Request(ctx, install.SocketPath(s.Name), install.Order{Release: release}); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -86,7 +87,7 @@ func TestServiceFiles(t *testing.T) {
 	if err != nil || !cfg.AwaitEntryHandlers || cfg.Services[0].Checks[0].HTTP != web.Check || !strings.HasPrefix(cfg.EventHandlers[0], "entry:deploy/web/release=") {
 		t.Errorf("got %v from\n%s", err, d.files()[all[0]])
 	}
-	if spec, _ := install.ParseServer(d.files()[all[2]]); spec != (install.Spec{Service: "web", Program: d.program, Port: 8080}) {
+	if spec, _ := install.ParseServer(d.files()[all[2]]); !reflect.DeepEqual(spec, install.Spec{Service: "web", Program: d.program, Port: 8080}) {
 		t.Errorf("the unit has %+v", spec)
 	}
 

@@ -156,6 +156,8 @@ type Progress struct {
 	PublicCause string `json:"public_cause,omitempty"`
 	PublicHalt  string `json:"public_halt,omitempty"`
 	WaitsFor    string `json:"waits_for,omitempty"`
+	// WaitsCode is api.Rollout.Code for Waits.
+	WaitsCode string `json:"waits_code,omitempty"`
 	// WatchEnds is set while Waits is a watch.
 	WatchEnds time.Time `json:"watch_ends,omitzero"`
 	// Holds name the causes of Halt that a resume overrides.
@@ -167,6 +169,7 @@ type Progress struct {
 	Retested []string `json:"retested,omitempty"`
 	Blamed   string   `json:"blamed,omitempty"` // the member with too many errors
 	Warnings []string `json:"warnings,omitempty"`
+	Untested bool     `json:"untested,omitempty"` // see api.Rollout
 
 	// Ended and Results are set at the end, because the next rollout of the key replaces the reports.
 	Ended   time.Time         `json:"ended,omitzero"`
@@ -212,7 +215,10 @@ type Report struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Hold means that Error has ended the drain before any change, and is the cause of a pause.
 	Hold   string `json:"hold,omitempty"`
-	Notice string `json:"notice,omitempty"` // the warnings of its drains
+	Notice string `json:"notice,omitempty"` // the warnings of its drains and installs
+	// Waits and WaitsCode are as in api.RolloutMember. They only inform operators.
+	Waits     string `json:"waits,omitempty"`
+	WaitsCode string `json:"waits_code,omitempty"`
 
 	Error       string `json:"error,omitempty"`
 	ReturnError string `json:"return_error,omitempty"`
@@ -304,6 +310,7 @@ func (r Rollout) Current() Progress {
 	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
 		other := r.Progress[driver]
 		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
+		p.Untested = p.Untested || other.Untested
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
 			p.State, p.Cause, p.PublicCause, p.Ended, p.Results = other.State, other.Cause, other.PublicCause, other.Ended, other.Results
 		}

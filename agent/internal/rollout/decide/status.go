@@ -105,6 +105,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	s.StartedOn, s.StartedBy, s.Services = plan.Starter, plan.Caller, slices.Sorted(maps.Keys(plan.Servers))
+	s.Blamed, s.Untested = p.Blamed, p.Untested || plan.Uncounted
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base
 	}
@@ -161,6 +162,9 @@ func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMemb
 		result.Phase = api.PhaseSkipped
 	}
 	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: result.Phase, Note: note, Error: result.Error}
+	if m.Up && report.Changing() && result.Phase == report.Phase {
+		s.Waits, s.Code = report.Waits, report.WaitsCode
+	}
 	switch {
 	case !m.Up && report.Busy() && !r.Overwritten():
 		s.Note = "does not answer, and may still have the candidate"

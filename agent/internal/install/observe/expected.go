@@ -1,0 +1,34 @@
+package observe
+
+import "time"
+
+// Expected is what the last install of a service has started.
+type Expected struct {
+	Release string `json:"release"`
+	// Began is when the install began to change the host. It is zero for an install by 0.5.0.
+	Began time.Time `json:"began,omitzero"`
+	// Lenient means that a failed one-shot is tolerated.
+	Lenient bool `json:"lenient,omitempty"`
+
+	Project  string    `json:"project,omitempty"`  // the name of the Compose project
+	Services []Service `json:"services,omitempty"` // those that a deploy replaces
+
+	Unit string `json:"unit,omitempty"` // in place of a project
+	// Portless means that the service has no port, so that its unit is a worker.
+	Portless bool `json:"portless,omitempty"`
+}
+
+// Service is a Compose service that a deploy replaces.
+type Service struct {
+	Name string `json:"name"`
+	// Image is set if it has the release. The images of other services are not compared.
+	Image    string `json:"image,omitempty"`
+	Replicas int    `json:"replicas"`
+	// OneShot means that another service awaits its completion, or that the install has seen it exit with 0
+	// without a restart.
+	OneShot bool `json:"one_shot,omitempty"`
+	// Worker means that it has the release, and that the check of the service's port does not test it.
+	Worker bool `json:"worker,omitempty"`
+	// WasUnhealthy means that its HEALTHCHECK had not passed before the install.
+	WasUnhealthy bool `json:"was_unhealthy,omitempty"`
+}
