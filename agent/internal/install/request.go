@@ -1,6 +1,8 @@
 package install
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,21 +14,17 @@ import (
 )
 
 // Request installs a release through a socket, and waits for the result. If ctx or this process
-// ends, the install is stopped.
+// ends, the install is stopped. A rollback without a release withdraws the first release.
 func Request(ctx context.Context, socket string, order Order) error {
-	if err := api.CheckRelease(order.Release); err != nil {
+	withdraws := order.Purpose == ForRollback && order.Release == ""
+	if err := api.CheckRelease(order.Release); err != nil && !withdraws {
 		return err
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
 		return fmt.Errorf("%w; run 'sudo gossip service init' again", err)
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	var a answer
-	if err = json.NewEncoder(conn).Encode(request{Order: order}); err == nil {
-		err = json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a)
-	}
+	a, err := ask(ctx, conn, request{Order: order})
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("the install was stopped")
@@ -36,6 +34,61 @@ func Request(ctx context.Context, socket string, order Order) error {
 		return errors.New(a.Error)
 	}
 	return nil
+}
+
+// Watch calls each with a fresh Report, and again when anything but an Age has changed. It returns nil
+// when each returns false. It closes conn.
+func Watch(ctx context.Context, conn net.Conn, each func(Report) bool) error {
+	type message struct {
+		Report
+		Error string `json:"error"`
+	}
+	var refused error
+	err := exchange(ctx, conn, request{Watch: true}, func(m message) bool {
+		if m.Error != "" {
+			refused = errors.New(m.Error)
+		}
+		return refused == nil && each(m.Report)
+	})
+	return errors.Join(err, refused)
+}
+
+// Log returns the end of the log of what a deploy has installed. It closes conn.
+func Log(ctx context.Context, conn net.Conn, rollout string) (string, error) {
+	a, err := ask(ctx, conn, request{Order: Order{Rollout: rollout}, Log: true})
+	if a.Error != "" {
+		return "", errors.New(a.Error)
+	}
+	return a.Log, err
+}
+
+func ask(ctx context.Context, conn net.Conn, req request) (a answer, err error) {
+	err = exchange(ctx, conn, req, func(got answer) bool {
+		a = got
+		return false
+	})
+	return a, err
+}
+
+// exchange sends req, reads messages until each returns false, and closes conn.
+func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(M) bool) error {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := json.NewEncoder(conn).Encode(req); err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	lines := bufio.NewScanner(conn)
+	lines.Buffer(nil, maxMessage)
+	for lines.Scan() {
+		var m M
+		if err := json.Unmarshal(lines.Bytes(), &m); err != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+		if !each(m) {
+			return nil
+		}
+	}
+	return cmp.Or(ctx.Err(), lines.Err(), io.EOF)
 }
 
 // Serve answers one Request. It stops the install when the client closes the connection.
