@@ -23,6 +23,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/frontend"
 	"github.com/gossip/gossip/agent/internal/host"
+	"github.com/gossip/gossip/agent/internal/install/follow"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/syslog"
 	"github.com/gossip/gossip/agent/internal/nodedir"
@@ -95,6 +96,7 @@ type Agent struct {
 	updates   *update.Updater
 	balancers *balancer.Balancers
 	rollouts  *rollout.Manager
+	installs  *follow.Installers
 	backend   *backend.Backend
 	frontend  *frontend.Frontend
 	checkRuns func() uint64

@@ -87,6 +87,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	}
 	a.logs.SetLevel(level)
 	a.handlers.Replace(specs)
+	a.followInstalls(entrySpecs)
 	a.kv.SetHandlers(entrySpecs)
 	if next.AwaitEntryHandlers && !a.awaits {
 		a.awaits = true

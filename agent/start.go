@@ -60,6 +60,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	a.startInstalls()
 	a.startServices()
 	a.openSites()
 	a.startRollouts()

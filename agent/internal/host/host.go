@@ -25,6 +25,8 @@ type Host struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialService connects the agent to the service ports of lost members.
 	DialService func(ctx context.Context, network, addr string) (net.Conn, error)
+	// DialInstaller connects the agent to the installer of a service.
+	DialInstaller func(ctx context.Context, service string) (net.Conn, error)
 	// ClockOffset is how far the wall clock is ahead.
 	ClockOffset time.Duration
 	// ClockJump returns how far the wall clock has jumped in addition.

@@ -59,6 +59,7 @@ func (u *Update) takeOut(ctx context.Context) error {
 	least := u.minimums(u.services())
 	u.lease.Drain(true)
 	u.report("draining")
+	u.waits("", "")
 	return u.whileEnough(ctx, least, func(ctx context.Context) error {
 		if err := u.confirm(ctx, false); err != nil {
 			return err
@@ -126,6 +127,7 @@ func (u *Update) ask(ctx context.Context, names []string, change func(name strin
 	}()
 	for text := range waiting {
 		u.report("waiting for the load balancer on %s", text)
+		u.waits(WaitBalancer, "the load balancer on "+text)
 	}
 	return results, errs
 }

@@ -110,7 +110,17 @@ type Request struct {
 	// Progress receives a line for the user about each step, and warnings. Calls do not overlap.
 	// Optional.
 	Progress func(text string, warning bool)
+	// Waiting receives what the update waits for, also repeatedly. Optional.
+	Waiting func(code, text string)
 }
+
+// The codes of Request.Waiting.
+const (
+	WaitUpdate   = "other-update"
+	WaitTurn     = "other-instances"
+	WaitBalancer = "load-balancer"
+	WaitChecks   = "checks"
+)
 
 // Update is an update in progress. Close may be called from any goroutine, the other methods from
 // one at a time.
@@ -191,6 +201,9 @@ func (u *Update) Share() { u.lease.Share(true) }
 func (u *Update) acquire(ctx context.Context) (err error) {
 	for start := time.Now(); ; {
 		u.lease, err = u.updater.cfg.Registry.Lease(u.ids)
+		if err != nil {
+			u.waits(WaitUpdate, err.Error())
+		}
 		if err == nil || !time.Now().Before(u.waitEnd) || life.Sleep(ctx, min(pause(start), time.Until(u.waitEnd))) != nil {
 			return err
 		}
@@ -227,6 +240,12 @@ func (u *Update) services() []registry.Service {
 func (u *Update) report(format string, args ...any) {
 	if u.req.Progress != nil {
 		u.req.Progress(fmt.Sprintf(format, args...), false)
+	}
+}
+
+func (u *Update) waits(code, text string) {
+	if u.req.Waiting != nil {
+		u.req.Waiting(code, text)
 	}
 }
 

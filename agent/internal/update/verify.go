@@ -1,6 +1,7 @@
 package update
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,6 +98,9 @@ func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.V
 		if ended := ctx.Err() != nil; ended || err == nil && !hopes {
 			u.verified, u.replaced = err == nil, v.Replaced
 			return v, err
+		}
+		if failed := cmp.Or(v.Worse, v.Critical()); failed != nil {
+			u.waits(WaitChecks, failed.Error())
 		}
 		select {
 		case <-next:

@@ -1,0 +1,28 @@
+package agent
+
+import (
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/install/follow"
+)
+
+// startInstalls connects to the installers of this host.
+func (a *Agent) startInstalls() {
+	a.installs = follow.New(a.life, a.host.DialInstaller)
+	specs, _, _ := handler.SplitEntries(a.cfg.EventHandlers) // they are validated
+	a.followInstalls(specs)
+}
+
+// followInstalls observes the services whose handler is 'gossip service install NAME'.
+func (a *Agent) followInstalls(specs []handler.EntrySpec) {
+	var names []string
+	for _, s := range specs {
+		if words := strings.Fields(s.Command); len(words) > 3 {
+			if last := words[len(words)-3:]; last[0] == "service" && last[1] == "install" {
+				names = append(names, last[2])
+			}
+		}
+	}
+	a.installs.Follow(names)
+}

@@ -1,0 +1,171 @@
+// Package follow is the agent's side of observations. The agent has no access to Docker, so it keeps
+// one connection to the installer of each service, which reports changes.
+package follow
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+const (
+	// The pause before the next connection doubles, because systemd starts a process for each.
+	firstPause, lastPause = 250 * time.Millisecond, 30 * time.Second
+	// answerTime limits a look, and the request for a log.
+	answerTime = 15 * time.Second
+)
+
+var errNoReport = errors.New("it has not reported yet")
+
+// Dial connects to the installer of a service.
+type Dial func(ctx context.Context, service string) (net.Conn, error)
+
+// Installers has the latest report about each service. Safe for concurrent use.
+type Installers struct {
+	life *life.Group
+	dial Dial
+
+	mu       sync.Mutex
+	services map[string]*followed
+	changed  chan struct{}
+}
+
+type followed struct {
+	stop   context.CancelFunc
+	report install.Report
+	at     time.Time // of report
+	lost   bool      // report is not from the installer
+}
+
+// New returns Installers that follow no service yet. With a nil dial, they use the sockets of this host.
+func New(group *life.Group, dial Dial) *Installers {
+	if dial == nil {
+		dial = func(ctx context.Context, service string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", install.SocketPath(service))
+		}
+	}
+	return &Installers{life: group, dial: dial, services: map[string]*followed{}, changed: make(chan struct{})}
+}
+
+// Follow sets the services that have an installer.
+func (in *Installers) Follow(services []string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	defer in.notify()
+	for name, f := range in.services {
+		if !slices.Contains(services, name) {
+			f.stop()
+			delete(in.services, name)
+		}
+	}
+	for _, name := range services {
+		if in.services[name] == nil {
+			ctx, stop := context.WithCancel(in.life)
+			f := &followed{stop: stop, report: unknown(errNoReport), at: time.Now(), lost: true}
+			in.services[name] = f
+			in.life.Go(func() { in.run(ctx, name, f) })
+		}
+	}
+}
+
+func (in *Installers) run(ctx context.Context, name string, f *followed) {
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		start := time.Now()
+		err := in.watch(ctx, name, func(r install.Report) bool {
+			in.set(f, r, false)
+			return true
+		})
+		if time.Since(start) > lastPause {
+			pause = firstPause
+		}
+		if in.set(f, unknown(err), true); life.Sleep(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+func (in *Installers) watch(ctx context.Context, name string, each func(install.Report) bool) error {
+	conn, err := in.dial(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return install.Watch(ctx, conn, each)
+}
+
+func (in *Installers) set(f *followed, r install.Report, lost bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !lost || !f.lost {
+		f.at = time.Now()
+	}
+	f.report, f.lost = r, lost
+	in.notify()
+}
+
+func (in *Installers) notify() {
+	close(in.changed)
+	in.changed = make(chan struct{})
+}
+
+func unknown(cause error) install.Report {
+	d := api.Difference{Code: api.DifferenceUnknown, Text: "the installer does not answer"}
+	if cause != nil {
+		d.Text += ": " + cause.Error()
+	}
+	return install.Report{Observed: &api.Observation{Differences: []api.Difference{d}}}
+}
+
+// Report returns the latest report about a service, and a channel that is closed when any report
+// changes. Without a connection, it has api.DifferenceUnknown.
+func (in *Installers) Report(service string) (r install.Report, followed bool, changed <-chan struct{}) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	f := in.services[service]
+	if f == nil {
+		return r, false, in.changed
+	}
+	if r = f.report; r.Observed != nil {
+		r.Observed = new(*r.Observed)
+		r.Observed.Differences = slices.Clone(r.Observed.Differences)
+		for i := range r.Observed.Differences {
+			r.Observed.Differences[i].Age += api.Duration(time.Since(f.at))
+		}
+	}
+	return r, true, in.changed
+}
+
+// Look returns a report that is newer than the call, also about a service that is not followed.
+// Without an answer, it has api.DifferenceUnknown.
+func (in *Installers) Look(ctx context.Context, service string) install.Report {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	var first *install.Report
+	err := in.watch(ctx, service, func(r install.Report) bool {
+		first = &r
+		return false
+	})
+	if first == nil {
+		return unknown(err)
+	}
+	return *first
+}
+
+// Log returns the end of the log of what a deploy has installed.
+func (in *Installers) Log(ctx context.Context, service, rollout string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	conn, err := in.dial(ctx, service)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return install.Log(ctx, conn, rollout)
+}
