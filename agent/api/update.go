@@ -94,6 +94,8 @@ type BalancerRequest struct {
 	Reports bool
 	// WithoutFailover has the services for which it would ignore a failover rule.
 	WithoutFailover []string
+	// Rates means that it answers questions with Rates.
+	Rates bool
 }
 
 // BalancerPart selects the instances of a service that meet all its conditions.
@@ -133,6 +135,9 @@ type BalancerQuestion struct {
 
 	// With Report, the question is instead for the present Problems. The agent repeats it every few seconds.
 	Report bool
+
+	// With Count and Rates, the question is for the Rates of Service in place of its Responses.
+	Rates bool
 }
 
 // BalancerAnswer answers a BalancerQuestion.
@@ -147,6 +152,8 @@ type BalancerAnswer struct {
 	Responses *List[BalancerResponses]
 	// Problems answer a question with Report.
 	Problems *List[BalancerProblem]
+	// Rates answer a question with Rates. The agent adds up those of one instance.
+	Rates *List[InstanceRequests]
 }
 
 // BalancerProblem is something that is wrong with a load balancer now. The agent shows it to the
@@ -159,6 +166,10 @@ type BalancerProblem struct {
 	Level    Level    `json:"level"` // LevelOK is a note
 	Text     string   `json:"text"`
 	Remedy   string   `json:"remedy,omitempty"` // on the host of the load balancer
+	// Code names the kind of the problem, and never changes. Releases up to 0.5.0 give none.
+	Code string `json:"code,omitempty"`
+	// Node is the host of the instance, with CodeInstanceRequestsFail.
+	Node string `json:"node,omitempty"`
 }
 
 // BalancerResponses counts the responses that clients got from the instances of a service on one
@@ -167,6 +178,11 @@ type BalancerResponses struct {
 	Node   string `json:"node"`
 	Total  uint64 `json:"total"`
 	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
+
+	// Tracked means that Sent and Waiting are current. Releases up to 0.5.0 have neither.
+	Tracked bool   `json:"tracked,omitempty"`
+	Sent    uint64 `json:"sent,omitempty"`    // requests, also open and abandoned ones
+	Waiting uint64 `json:"waiting,omitempty"` // no counter: at most so many await their response now
 }
 
 // List is an optional list in a type that programs may compare with ==. nil is empty.

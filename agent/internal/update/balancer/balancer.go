@@ -106,6 +106,7 @@ type announcement struct {
 	Services []string `json:"services"`
 	Entries  []string `json:"entries,omitempty"`
 	Counts   bool     `json:"counts,omitempty"` // see api.BalancerRequest
+	Rates    bool     `json:"rates,omitempty"`
 	// Parts are backends with only some instances of a service.
 	Parts []api.BalancerPart `json:"parts,omitempty"`
 	// Reports and WithoutFailover are those of api.BalancerRequest.
@@ -185,7 +186,7 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
 	announced := announcement{Services: set(req.Services), Entries: set(req.Entries), Counts: req.Counts, Parts: req.Parts,
-		Reports: req.Reports, WithoutFailover: set(req.WithoutFailover), Watched: true}
+		Rates: req.Rates, Reports: req.Reports, WithoutFailover: set(req.WithoutFailover), Watched: true}
 	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
 		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
@@ -313,8 +314,8 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	if _, repeated := l.answers[a.ID]; !repeated {
 		l.recorded++
 	}
-	l.recorded += len(a.Responses.All())
-	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text), Responses: a.Responses}
+	l.recorded += len(a.Responses.All()) + len(a.Rates.All())
+	l.answers[a.ID] = api.BalancerAnswer{Done: a.Done, Text: printable(a.Text), Responses: a.Responses, Rates: a.Rates}
 	return nil
 }
 
@@ -328,6 +329,7 @@ type question struct {
 	Serving  bool                  `json:"serving,omitempty"`
 	// Count asks for counters instead. Its answer is a list of counts.
 	Count bool `json:"count,omitempty"`
+	Rates bool `json:"rates,omitempty"` // with Count; see api.BalancerQuestion
 	// Presence only asks which processes are gone. It has no Service, so earlier releases reject it.
 	Presence bool `json:"presence,omitempty"`
 	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
@@ -357,7 +359,7 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 		return json.Marshal(b.presence())
 	}
 	if q.Count {
-		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true}))
+		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true, Rates: q.Rates}))
 	}
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)

@@ -1,17 +1,28 @@
 package balancer
 
-import (
-	"slices"
-
-	"github.com/gossip/gossip/agent/api"
-)
+import "github.com/gossip/gossip/agent/api"
 
 const cannotCount = "gossip-lbsync is of an earlier release, which counts no responses"
 
-// knowsCounts reports whether a member has announced that it counts the responses of a service. An
-// agent of release 478d30e4 would take the question for that of a drain.
-func (b *Balancers) knowsCounts(member, service string) bool {
-	return slices.ContainsFunc(b.keys(key(member, ""), api.BalancerQuestion{Service: service}), func(key string) bool {
-		return announcementOf(b.cfg.Store.Get(key)).Counts
-	})
+// tooOld returns why a load balancer of an earlier release cannot answer a question with Count, or "".
+func (a announcement) tooOld(rates bool) string {
+	switch {
+	case !a.Counts:
+		return cannotCount
+	case rates && !a.Rates:
+		return "gossip-lbsync is of an earlier release, which counts responses only in a rollout"
+	}
+	return ""
+}
+
+// tooOld returns why no load balancer of a member can answer a question with Count, or "". An agent of
+// release 478d30e4 would take the question for that of a drain.
+func (b *Balancers) tooOld(member string, q question) string {
+	why := cannotCount
+	for _, key := range b.keys(key(member, ""), api.BalancerQuestion{Service: q.Service}) {
+		if why = announcementOf(b.cfg.Store.Get(key)).tooOld(q.Rates); why == "" {
+			break
+		}
+	}
+	return why
 }

@@ -19,12 +19,16 @@ type Responses struct {
 	Balancer      string // identifies the counters, together with Member
 	Member        string
 	Total, Errors uint64 // all responses, and those with 5xx
+	// These are as in api.BalancerResponses.
+	Tracked       bool
+	Sent, Waiting uint64
 }
 
 // counts is the answer of one load balancer.
 type counts struct {
 	Name    string                  `json:"name,omitempty"`
 	Members []api.BalancerResponses `json:"members,omitempty"`
+	Rates   []api.InstanceRequests  `json:"rates,omitempty"`
 	Problem string                  `json:"problem,omitempty"`
 	Pending bool                    `json:"pending,omitempty"` // ask again
 }
@@ -46,9 +50,26 @@ func (b *Balancers) Uncounted(ctx context.Context, service string) string {
 }
 
 func (b *Balancers) responses(ctx context.Context, service string) (list []Responses, counted bool, problem string) {
-	members := b.members(service)
+	answers, problem := b.survey(ctx, question{Service: service, Count: true})
+	for _, c := range answers {
+		counted = counted || len(c.Members) > 0 || c.Problem == "" || c.Pending
+		for _, m := range c.Members {
+			list = append(list, Responses{Balancer: c.Name, Member: m.Node, Total: m.Total, Errors: m.Errors,
+				Tracked: m.Tracked, Sent: m.Sent, Waiting: m.Waiting})
+		}
+	}
+	if len(list) == 0 && problem == "" {
+		problem = "no load balancer counts the responses of " + service
+	}
+	return list, counted, problem
+}
+
+// survey asks all load balancers of a service a question with Count. The names in the answers are
+// MEMBER/NAME.
+func (b *Balancers) survey(ctx context.Context, q question) (all []counts, problem string) {
+	members := b.members(q.Service)
 	answers := make([][]counts, len(members))
-	q := question{ID: rand.Uint64(), Service: service, Count: true}
+	q.ID = rand.Uint64()
 	peer.AskAll(ctx, members, peer.Survey{Timeout: countTime, Again: pause}, func(ctx context.Context, i int, member string) (done bool) {
 		answers[i], done = b.count(ctx, member, q, answers[i])
 		return done
@@ -56,20 +77,13 @@ func (b *Balancers) responses(ctx context.Context, service string) (list []Respo
 	var problems []string
 	for i, member := range members {
 		for _, c := range answers[i] {
-			id := member + "/" + c.Name
-			counted = counted || len(c.Members) > 0 || c.Problem == "" || c.Pending
-			for _, m := range c.Members {
-				list = append(list, Responses{Balancer: id, Member: m.Node, Total: m.Total, Errors: m.Errors})
-			}
-			if c.Problem != "" {
+			c.Name = member + "/" + c.Name
+			if all = append(all, c); c.Problem != "" {
 				problems = append(problems, "load balancer on "+member+": "+printable(c.Problem))
 			}
 		}
 	}
-	if len(list) == 0 && len(problems) == 0 {
-		return nil, counted, "no load balancer counts the responses of " + service
-	}
-	return list, counted, enumerate(slices.Compact(problems))
+	return all, enumerate(slices.Compact(problems))
 }
 
 // count asks a member, and reports whether all its load balancers have answered. last is the result of
@@ -80,8 +94,9 @@ func (b *Balancers) count(ctx context.Context, member string, q question, last [
 		return []counts{{Problem: why}}, true
 	case down:
 		return nil, true
-	case !b.knowsCounts(member, q.Service):
-		return []counts{{Problem: "its agent or " + cannotCount}}, true
+	}
+	if why := b.tooOld(member, q); why != "" {
+		return []counts{{Problem: "its agent or " + why}}, true
 	}
 	var next []counts
 	switch err := b.call(ctx, member, q, &next); {
@@ -103,10 +118,11 @@ func (b *Balancers) countLocal(q api.BalancerQuestion) (list []counts) {
 		switch l := b.local[key]; {
 		case l == nil || l.questions == nil:
 			c.Problem = "gossip-lbsync is not connected to its agent"
-		case !l.Counts:
-			c.Problem = cannotCount
+		case l.tooOld(q.Rates) != "":
+			c.Problem = l.tooOld(q.Rates)
 		case l.answers[q.ID].Done:
-			c.Members, c.Problem = l.answers[q.ID].Responses.All(), l.answers[q.ID].Text
+			a := l.answers[q.ID]
+			c.Members, c.Rates, c.Problem = a.Responses.All(), a.Rates.All(), a.Text
 		default:
 			c.Problem, c.Pending = notAnswered, true
 			l.pass(q)
