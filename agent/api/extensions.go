@@ -259,6 +259,8 @@ type Finding struct {
 	Remedy string `json:"remedy,omitempty"` // of a warning or a fault
 	// Code names the kind of a warning or fault, and never changes. Agents up to 0.5.0 send none.
 	Code string `json:"code,omitempty"`
+	// Subject is the service, if the finding is about exactly one.
+	Subject string `json:"subject,omitempty"`
 }
 
 // Level is how bad a finding is.

@@ -11,6 +11,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
+const hiddenDetails = "the details need a token without a scope"
+
 // BalancerForget deletes the load balancers of a member that are gone for good.
 func (s Session) BalancerForget(_ context.Context, req api.BalancerForgetRequest) (api.BalancerForgetResponse, error) {
 	if err := s.allow(access.Change, access.Members, req.Node); err != nil {
@@ -39,7 +41,7 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool { return len(p.Services) > 0 && !has(p.Services) })
 		for j, p := range b.Problems {
 			if !s.sees(access.Diagnoses, "") {
-				b.Problems[j] = api.BalancerProblem{Level: p.Level, Text: "the details need a token without a scope"}
+				b.Problems[j] = api.BalancerProblem{Level: p.Level, Code: p.Code, Text: hiddenDetails}
 			}
 		}
 	}

@@ -9,8 +9,12 @@ import (
 
 // Requests asks the load balancers for the recent requests of each instance of a service.
 func (s Session) Requests(ctx context.Context, req api.RequestsRequest) (api.RequestsResponse, error) {
-	if err := s.allow(access.See, access.Services, req.Service); err != nil {
+	if err := s.SeeServices(req.Service); err != nil {
 		return api.RequestsResponse{}, err
 	}
-	return s.b.cfg.Balancers.Requests(ctx, req.Service), nil
+	resp := s.b.cfg.Balancers.Requests(ctx, req.Service)
+	if resp.Balanced && resp.Uncounted != "" && !s.sees(access.Diagnoses, "") { // see Balancers
+		resp.Uncounted = "a load balancer does not count them; " + hiddenDetails
+	}
+	return resp, nil
 }

@@ -198,6 +198,7 @@ var rpcRules = map[string]rule{
 		return api.RolloutControlRequest{Key: n + "/key", Action: api.RolloutPause}
 	}},
 
+	api.CommandRequests:     {access: named, request: func(n string) any { return api.RequestsRequest{Service: n} }},
 	api.CommandDeployStatus: {access: named, request: func(n string) any { return api.DeployStatusRequest{Service: n} }},
 	api.CommandDeployAnnounce: {access: named, logs: "deploy-announce", request: func(n string) any {
 		return api.DeployAnnounceRequest{Service: n, Release: "v1"}

@@ -76,6 +76,7 @@ type Backend interface {
 	ClusterMerge(context.Context, api.ClusterRequest) (api.ClusterMergeResponse, error)
 	RolloutStart(context.Context, api.RolloutStartRequest) (api.Rollout, error)
 	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
+	Requests(context.Context, api.RequestsRequest) (api.RequestsResponse, error)
 	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
 	DeployAnnounce(context.Context, api.DeployAnnounceRequest) (api.Done, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
@@ -157,6 +158,7 @@ var commands = map[string]command{
 	api.CommandRolloutStatus:  call(Backend.RolloutStatus),
 	api.CommandRolloutList:    call(Backend.RolloutList),
 	api.CommandRolloutControl: call(Backend.RolloutControl),
+	api.CommandRequests:       call(Backend.Requests),
 	api.CommandDeployStatus:   call(Backend.DeployStatus),
 	api.CommandDeployAnnounce: call(Backend.DeployAnnounce),
 

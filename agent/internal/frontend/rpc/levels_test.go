@@ -23,6 +23,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 			api.CommandStop, api.CommandWhy, api.CommandDoctor, api.CommandVersions, api.CommandServices, api.CommandKVList, api.CommandKVWatch,
 			api.CommandKVHistory, api.CommandKVStatus, api.CommandRolloutStatus, api.CommandRolloutList, api.CommandBalancer, api.CommandBalancerAnswer,
 			api.CommandSites, api.CommandSiteIdentity, api.CommandFailoverList, api.CommandFailoverCheck, api.CommandKVProtected, api.CommandDeployStatus,
+			api.CommandRequests,
 		},
 		access.Write: {
 			api.CommandRolloutStart, api.CommandRolloutUndo, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
