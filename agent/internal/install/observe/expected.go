@@ -7,6 +7,8 @@ type Expected struct {
 	Release string `json:"release"`
 	// Began is when the install began to change the host. It is zero for an install by 0.5.0.
 	Began time.Time `json:"began,omitzero"`
+	// Ended is when it ended, or zero. Earlier crashes of a unit may be those of the release before.
+	Ended time.Time `json:"ended,omitzero"`
 	// Lenient means that a failed one-shot is tolerated.
 	Lenient bool `json:"lenient,omitempty"`
 

@@ -1,0 +1,105 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+var (
+	errStopped = errors.New("the Docker daemon does not run")
+	errSilent  = errors.New("the Docker daemon does not answer")
+)
+
+// daemon connects to the daemon of root's docker command.
+type daemon struct{ service, socket unit }
+
+func newDaemon(run Run) *daemon {
+	return &daemon{unit{name: "docker.service", run: run}, unit{name: "docker.socket", run: run}}
+}
+
+func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
+	path, local := strings.CutPrefix(dockerHost(), "unix://")
+	if !local {
+		return dialCommand(), nil
+	}
+	file, err := os.Stat(path)
+	if err != nil {
+		return nil, errStopped
+	}
+	if err := d.checkActivation(ctx, file); err != nil {
+		return nil, err
+	}
+	return (&net.Dialer{Timeout: answerTimeout}).DialContext(ctx, "unix", path)
+}
+
+// checkActivation returns an error if a connection to a socket could make systemd start Docker.
+func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
+	socket, err := d.socket.show(ctx)
+	if err != nil || unitPhase(socket) == Exited || !slices.ContainsFunc(strings.Fields(socket["Listen"]), func(path string) bool {
+		listens, err := os.Stat(path)
+		return err == nil && os.SameFile(file, listens)
+	}) {
+		return err
+	}
+	service, err := d.service.show(ctx)
+	if err != nil {
+		return err
+	}
+	if unitPhase(service) != Running {
+		return errStopped
+	}
+	if d.service.expire(); hasJob(service) { // the beginning of a stop leaves no sign
+		return errStopped
+	}
+	return nil
+}
+
+// dockerHost reads the files of the docker command, because that command may connect to the daemon.
+func dockerHost() string {
+	dir := cmp.Or(os.Getenv("DOCKER_CONFIG"), "/root/.docker")
+	read := func(v any, path ...string) {
+		data, _ := os.ReadFile(filepath.Join(path...))
+		_ = json.Unmarshal(data, v) // without the file, the default applies
+	}
+	var config struct{ CurrentContext string }
+	read(&config, dir, "config.json")
+	name := cmp.Or(os.Getenv("DOCKER_CONTEXT"), config.CurrentContext)
+	var meta struct {
+		Endpoints map[string]struct{ Host string }
+	}
+	read(&meta, dir, "contexts", "meta", fmt.Sprintf("%x", sha256.Sum256([]byte(name))), "meta.json")
+	return cmp.Or(os.Getenv("DOCKER_HOST"), meta.Endpoints["docker"].Host, "unix:///var/run/docker.sock")
+}
+
+// dialCommand leaves TCP, TLS and SSH to the docker command.
+func dialCommand() net.Conn {
+	ctx, kill := context.WithCancel(context.Background())
+	near, far := net.Pipe()
+	cmd := exec.CommandContext(ctx, "docker", "system", "dial-stdio")
+	cmd.Stdin, cmd.Stdout = far, far
+	go func() {
+		_ = cmd.Run()
+		far.Close()
+	}()
+	return commandConn{near, kill}
+}
+
+type commandConn struct {
+	net.Conn
+	kill func()
+}
+
+func (c commandConn) Close() error {
+	c.kill()
+	return c.Conn.Close()
+}

@@ -1,0 +1,194 @@
+package observe
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"time"
+)
+
+// maxEvents limits the events that are kept for each container.
+const maxEvents = 64
+
+// dockerSource is the Source for a Compose project. Each Read asks for the events since the last one,
+// and inspects the containers only if there are any. Unlike a stream of events, that notices a daemon
+// that hangs, and leaves no request open for which a stopping daemon would wait.
+type dockerSource struct {
+	expected Expected
+	client   dockerClient
+
+	polled, listed time.Time
+	answer         []dockerEvent      // the last one
+	events         map[string][]Event // by the ID of the container
+	facts          Facts
+}
+
+// labels are those of a container. Events add their details.
+type labels struct {
+	Service  string `json:"com.docker.compose.service"`
+	OneOff   string `json:"com.docker.compose.oneoff"`
+	ExitCode string `json:"exitCode"`
+	Signal   string `json:"signal"`
+}
+
+type dockerEvent struct {
+	Action   string
+	TimeNano int64
+	Actor    struct {
+		ID         string
+		Attributes labels
+	}
+}
+
+type dockerContainer struct {
+	Name         string
+	Created      time.Time
+	RestartCount int
+	Config       struct {
+		Image  string
+		Labels labels
+	}
+	HostConfig struct{ RestartPolicy struct{ Name string } }
+	State      struct {
+		Status                string
+		ExitCode              int
+		StartedAt, FinishedAt time.Time
+		Health                struct{ Status string }
+	}
+}
+
+func (s *dockerSource) Close() { s.client.close() }
+
+func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
+	err := s.update(ctx)
+	if err == nil {
+		return s.facts, nil
+	}
+	if s.Close(); !errors.Is(err, errStopped) {
+		err = errSilent
+	}
+	return Facts{}, err
+}
+
+func (s *dockerSource) update(ctx context.Context) error {
+	if s.events == nil {
+		s.events, s.facts.Removed = map[string][]Event{}, map[string]time.Time{}
+	}
+	if s.client.conn == nil {
+		if err := s.client.connect(ctx); err != nil {
+			return err
+		}
+		s.listed = time.Time{}
+	}
+	if err := s.poll(ctx); err != nil || time.Since(s.listed) < refresh {
+		return err
+	}
+	containers, err := s.list(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(s.events, func(id string, _ []Event) bool { return containers[id] == nil })
+	s.listed, s.facts.Instances = time.Now(), nil
+	err = s.poll(ctx) // a state can be judged only with the events that have led to it
+	for _, id := range slices.Sorted(maps.Keys(containers)) {
+		s.facts.Instances = append(s.facts.Instances, containers[id].instance(s.events[id]))
+	}
+	return err
+}
+
+func (s *dockerSource) filters(by map[string][]string) string {
+	by["label"] = []string{"com.docker.compose.project=" + s.expected.Project}
+	text, _ := json.Marshal(by)
+	return "filters=" + url.QueryEscape(string(text))
+}
+
+// concerns leaves out the containers of other services, and those of "compose run".
+func (s *dockerSource) concerns(l labels) bool {
+	return l.OneOff == "False" && slices.ContainsFunc(s.expected.Services, func(e Service) bool { return e.Name == l.Service })
+}
+
+// poll records the new events. The periods overlap, because an event gets its time before it is listed.
+func (s *dockerSource) poll(ctx context.Context) error {
+	now := time.Now()
+	since := max(1, min(s.polled.Unix(), now.Unix())-1)
+	answer, err := get[dockerEvent](ctx, &s.client, fmt.Sprintf("/events?since=%d&until=%d.%09d&%s", since, now.Unix(), now.Nanosecond(),
+		s.filters(map[string][]string{"event": {"create", "start", "kill", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status"}})))
+	if err != nil {
+		return err
+	}
+	for _, e := range answer {
+		if !s.concerns(e.Actor.Attributes) || slices.Contains(s.answer, e) {
+			continue
+		}
+		s.listed = time.Time{}
+		at := time.Unix(0, e.TimeNano)
+		if kind, ok := e.kind(); ok {
+			events := append(s.events[e.Actor.ID], Event{kind, at})
+			s.events[e.Actor.ID] = events[max(0, len(events)-maxEvents):]
+		} else if e.Action == "destroy" {
+			s.facts.Removed[e.Actor.Attributes.Service] = at
+		}
+	}
+	s.polled, s.answer = now, answer
+	return nil
+}
+
+func (e dockerEvent) kind() (kind EventKind, ok bool) {
+	switch e.Action {
+	case "start":
+		return Start, true
+	case "kill": // SIGINT, SIGQUIT, SIGKILL and SIGTERM; other signals usually ask for a reload
+		return StopRequest, slices.Contains([]string{"2", "3", "9", "15"}, e.Actor.Attributes.Signal)
+	case "stop":
+		return StopRequest, true
+	case "die":
+		if e.Actor.Attributes.ExitCode == "0" {
+			return CleanExit, true
+		}
+		return FailedExit, true
+	}
+	return Unhealthy, e.Action == "health_status: unhealthy"
+}
+
+// list returns the containers by their IDs.
+func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, error) {
+	type summary struct {
+		ID     string
+		Labels labels
+	}
+	all, err := get[[]summary](ctx, &s.client, "/containers/json?all=1&"+s.filters(map[string][]string{}))
+	if err != nil {
+		return nil, err
+	}
+	containers := map[string]*dockerContainer{}
+	for _, c := range slices.Concat(all...) {
+		if !s.concerns(c.Labels) {
+			continue
+		}
+		found, err := get[dockerContainer](ctx, &s.client, "/containers/"+url.PathEscape(c.ID)+"/json")
+		if err != nil && !errors.Is(err, errNotFound) {
+			return nil, err
+		}
+		if len(found) > 0 {
+			containers[c.ID] = &found[0]
+		}
+	}
+	return containers, nil
+}
+
+func (c *dockerContainer) instance(events []Event) Instance {
+	return Instance{
+		Part: c.Config.Labels.Service, Image: c.Config.Image, State: c.State.Status, Health: c.State.Health.Status,
+		Phase:  map[string]Phase{"running": Running, "restarting": Restarting, "exited": Exited, "removing": Exited}[c.State.Status],
+		Policy: map[string]Policy{"": Never, "no": Never, "on-failure": OnFailure}[c.HostConfig.RestartPolicy.Name],
+		Failed: c.State.ExitCode != 0, Restarts: c.RestartCount, Temporary: temporaryName.MatchString(c.Name),
+		Created: c.Created, Started: c.State.StartedAt, Finished: c.State.FinishedAt, Events: events,
+	}
+}
+
+var temporaryName = regexp.MustCompile(`^/[0-9a-f]{12}_`)
