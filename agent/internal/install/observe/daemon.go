@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 var (
@@ -21,10 +22,13 @@ var (
 )
 
 // daemon connects to the daemon of root's docker command.
-type daemon struct{ service, socket unit }
+type daemon struct {
+	service, socket unit
+	bound           time.Time // when the file of the socket was created
+}
 
 func newDaemon(run Run) *daemon {
-	return &daemon{unit{name: "docker.service", run: run}, unit{name: "docker.socket", run: run}}
+	return &daemon{service: unit{name: "docker.service", run: run}, socket: unit{name: "docker.socket", run: run}}
 }
 
 func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
@@ -44,6 +48,10 @@ func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
 
 // checkActivation returns an error if a connection to a socket could make systemd start Docker.
 func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
+	if !file.ModTime().Equal(d.bound) {
+		d.bound = file.ModTime()
+		d.socket.expire()
+	}
 	socket, err := d.socket.show(ctx)
 	if err != nil || unitPhase(socket) == Exited || !slices.ContainsFunc(strings.Fields(socket["Listen"]), func(path string) bool {
 		listens, err := os.Stat(path)
