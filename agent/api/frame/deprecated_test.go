@@ -99,3 +99,13 @@ func TestHistoryThatTheAgentMisread(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingsKeepTheirCodes(t *testing.T) {
+	t.Parallel()
+	findings := []api.Finding{{Check: "udp", Level: api.LevelFault, Code: "udp-blocked"}}
+	sent := api.DoctorResponse{Local: findings, Members: []api.Diagnosis{{Findings: findings}}}
+	var got api.DoctorResponse
+	if err := transcode(t, sent, &got); err != nil || !reflect.DeepEqual(got, sent) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

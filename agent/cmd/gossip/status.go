@@ -33,8 +33,9 @@ func statusCommand() *command {
 		synopsis: "Show the state of the cluster, and what needs attention",
 		help: `Show the cluster on one screen, as this agent sees it: members, services, deployed values, rollouts,
 sites, and what needs attention, with the command that helps. Deployed values are those of keys that
-are protected or have been rolled out. A problem of a load balancer appears on all hosts after 30
-seconds. To test the network, run 'gossip doctor'.
+are protected or have been rolled out. A problem of a load balancer, or a container that differs from
+its release, appears on all hosts after 30 seconds. Failing requests appear after a minute. Only
+HAProxy counts them: behind nginx, they are not counted. To test the network, run 'gossip doctor'.
 
 Exit codes:
 

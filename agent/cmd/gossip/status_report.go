@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -52,6 +53,16 @@ type serviceStatus struct {
 	Instances int                   `json:"instances"`
 	Available int                   `json:"available"` // active ones and backups
 	States    map[service.State]int `json:"states"`
+	// RequestsFail means that a load balancer reports failing requests, whatever the checks say.
+	RequestsFail bool `json:"requests_fail,omitempty"`
+}
+
+// troubled returns how many instances may not serve their clients.
+func (s serviceStatus) troubled() int {
+	if s.RequestsFail {
+		return s.Instances
+	}
+	return s.Instances - s.States[service.StateServing]
 }
 
 type deployedValue struct {
@@ -67,6 +78,9 @@ type deployedValue struct {
 	Later    *api.Rollout `json:"later_rollout,omitempty"`
 	// ReturnFailed has the members on which the rollback of Later has failed.
 	ReturnFailed []string `json:"return_failed,omitempty"`
+	// Differs has the hosts that are seen not to run their release.
+	Differs []string `json:"differs,omitempty"`
+	NoHosts bool     `json:"no_hosts,omitempty"`
 }
 
 type runningRollout struct {
@@ -171,6 +185,11 @@ func (r *statusReport) addServices(f statusFacts) {
 		r.Unread[partServices] = cmp.Or(r.Unread[partServices], "this agent knows no external services")
 	}
 	instances := problems.Instances(f.nodes.value.Members)
+	for _, s := range f.deploys.value {
+		if _, listed := instances[s.Service]; !listed && problems.WithoutHosts(s) {
+			instances[s.Service] = nil
+		}
+	}
 	r.Services = []serviceStatus{}
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		s := serviceStatus{Name: name, Instances: len(instances[name]), States: map[service.State]int{}}
@@ -179,10 +198,13 @@ func (r *statusReport) addServices(f statusFacts) {
 				s.Available++
 			}
 		}
+		s.RequestsFail = slices.ContainsFunc(r.Attention, func(p problems.Problem) bool {
+			return strings.EqualFold(p.Subject, name) && (p.Code == api.CodeRequestsFail || p.Code == api.CodeInstanceRequestsFail)
+		})
 		r.Services = append(r.Services, s)
 	}
 	slices.SortStableFunc(r.Services, func(a, b serviceStatus) int {
-		return cmp.Or(min(a.Available, 1)-min(b.Available, 1), (b.Instances-b.States[service.StateServing])-(a.Instances-a.States[service.StateServing]))
+		return cmp.Or(min(a.Available, 1)-min(b.Available, 1), b.troubled()-a.troubled())
 	})
 }
 
@@ -223,7 +245,12 @@ func (r *statusReport) addDeployed(f statusFacts) {
 			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
 			d.ReturnFailed = rollout.ReturnFailed(f.rollouts.value[later])
 		}
-		if d.Size != nil || d.Later != nil {
+		for _, s := range f.deploys.value {
+			if api.DeployKey(s.Service) == e.Key {
+				d.Differs, d.NoHosts = problems.Differing(s), problems.WithoutHosts(s)
+			}
+		}
+		if d.Size != nil || d.Later != nil && !problems.Retired(f.rollouts.value, e.Key) {
 			r.Deployed = append(r.Deployed, d)
 		}
 	}

@@ -135,6 +135,45 @@ func TestStatusTellsHowALaterRolloutHasEnded(t *testing.T) {
 	}
 }
 
+func TestStatusClaimsNothingAgainstWhatIsSeen(t *testing.T) {
+	t.Parallel()
+	key := api.DeployKey("web")
+	deleted := func(last api.Rollout) func(*statusFacts) {
+		return func(f *statusFacts) {
+			f.deploys.value, f.deployed.value = nil, []api.Entry{{Key: key, Deleted: true}}
+			f.rollouts.value = []api.Rollout{last, {Key: key, State: api.RolloutRolledBack}}
+		}
+	}
+	for _, tt := range []struct {
+		want   string
+		level  api.Level
+		change func(*statusFacts)
+	}{
+		{"; differs on m0\n", api.LevelOK, func(f *statusFacts) {
+			f.deploys.value[0].Hosts[0].Observed = &api.Observation{Differences: []api.Difference{{Code: api.DifferenceImage}}}
+		}},
+		{"web  1 of 1 available  requests fail\n", api.LevelFault, func(f *statusFacts) {
+			f.doctor.value.Local = []api.Finding{{Check: "balancers", Level: api.LevelFault, Code: api.CodeRequestsFail, Subject: "web"}}
+		}},
+		{"web  0 of 0 available", api.LevelFault, func(f *statusFacts) {
+			f.nodes.value.Members[0].Tags, f.deploys.value[0].Hosts = nil, nil
+		}},
+		{"Deployed  none", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutPromoted, Version: 1})},
+		{"Deployed  none", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutRolledBack, StableVersion: 1})},
+		{"(no value)  later deploy: rolled-back", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutRolledBack})},
+	} {
+		f := healthyFacts()
+		f.nodes.value.Members[0].Tags = map[string]string{"svc:web": "80"}
+		f.deployed.value = []api.Entry{{Key: key, Value: []byte("v2"), Version: 1}}
+		f.deploys.value = []api.DeployStatus{{Service: "web", Release: "v2", Balanced: true, Hosts: []api.DeployHost{{Name: "m0"}}}}
+		tt.change(&f)
+		r := f.report()
+		if text := r.text(time.Now(), false); r.Level != tt.level || !strings.Contains(text, tt.want) {
+			t.Errorf("level %s, want %s and %q in:\n%s", r.Level, tt.level, tt.want, text)
+		}
+	}
+}
+
 func TestWhyMarksTheServicesOfAFailedMember(t *testing.T) {
 	t.Parallel()
 	resp := api.WhyResponse{Known: true, Status: api.StatusFailed, Services: []service.Instance{{}}}

@@ -40,7 +40,11 @@ func (r statusReport) text(now time.Time, all bool) string {
 				others[string(state)] = n
 			}
 		}
-		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), s.counts(others, "%[2]d %[1]s")}
+		notes := s.counts(others, "%[2]d %[1]s")
+		if v.RequestsFail {
+			notes = strings.TrimPrefix(notes+", requests fail", ", ")
+		}
+		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), notes}
 	})
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
 		return []string{s.name(cmp.Or(phrase.Service(d.Key), d.Key)), s.name(valueText(d)), deployedText(d, now)}
@@ -158,6 +162,11 @@ func deployedText(d deployedValue, now time.Time) string {
 		parts = append(parts, fmt.Sprintf("rolled out to %d of %s%s %s", r.Updated, counted(r.Total, "member"), target, agoText(now.Sub(r.Ended))))
 	} else if d.Size != nil {
 		parts = append(parts, "written for all members "+agoText(now.Sub(d.Time)))
+	}
+	if d.NoHosts {
+		parts = append(parts, "no host")
+	} else if len(d.Differs) > 0 {
+		parts = append(parts, "differs on "+phrase.Some(d.Differs))
 	}
 	if d.Later != nil {
 		later, result := "later rollout: ", string(d.Later.State)

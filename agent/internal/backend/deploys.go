@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/backend/problems"
 	"github.com/gossip/gossip/agent/internal/entries/kvhandler"
 	"github.com/gossip/gossip/agent/internal/rollout"
 )
@@ -36,6 +37,10 @@ type Deploy struct {
 	// CanUndo and CanRepeat mean that the state of the key allows this, and that it would change the value.
 	CanUndo   bool `json:"can_undo,omitempty"`
 	CanRepeat bool `json:"can_repeat,omitempty"`
+	// ReturnFailed has the members on which the rollback has failed, and Failed those that have failed in
+	// a rollout that was promoted, as an undo can be.
+	ReturnFailed []string `json:"return_failed,omitempty"`
+	Failed       []string `json:"failed,omitempty"`
 }
 
 // Deployed is the stable value of a key that has rollouts.
@@ -89,7 +94,7 @@ func (s Session) deploys() (Deploys, error) {
 			d.Later = later.ID
 		}
 		first := slices.IndexFunc(list, func(other api.Rollout) bool { return other.Key == r.Key }) == i
-		if first && (d.Release != nil || later != nil) {
+		if first && (d.Release != nil || later != nil && !problems.Retired(list, r.Key)) {
 			all.Deployed = append(all.Deployed, d)
 		}
 		deploy := Deploy{Rollout: r}

@@ -34,8 +34,9 @@ func (s Session) collect(p *monitoring.Page) {
 	}
 	snap := s.view().Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", one(1, "version", b.cfg.Version, "go", runtime.Version()))
-	collectMembers(p, snap)
-	p.Traffic(snap)
+	released := slices.DeleteFunc(b.cfg.Rollouts.Deployed(), func(name string) bool { return !s.seesService(name) })
+	collectMembers(p, snap, released)
+	p.Traffic(snap, released...)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))
 	p.Gauge("gossip_view_isolated", "1 if the agent appears isolated, so that failures may be wrong.", monitoring.Bool(snap.Confidence.Isolated))
 	network := b.cfg.Cluster.Status()
@@ -99,9 +100,12 @@ func (s Session) collect(p *monitoring.Page) {
 	p.Gauge("go_memstats_heap_inuse_bytes", "Memory in use.", monitoring.Value(memory.HeapInuse))
 }
 
-func collectMembers(p *monitoring.Page, snap *view.Snapshot) {
+func collectMembers(p *monitoring.Page, snap *view.Snapshot, released []string) {
 	members := map[view.Status]int{}
 	services := map[[2]string]int{} // by name and status
+	for _, name := range released {
+		services[[2]string{name, string(service.Passing)}] = 0
+	}
 	for _, m := range snap.Nodes() {
 		if m.External == nil {
 			members[m.Status]++

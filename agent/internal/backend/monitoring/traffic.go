@@ -9,10 +9,18 @@ import (
 )
 
 // Traffic adds the numbers of instances by service, state and traffic.
-func (p *Page) Traffic(snap *view.Snapshot) {
-	counts := map[[3]string]int{}
+// A service in released has a series also without instances. It is not that of active ones, because
+// alerts test whether that is absent.
+func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
+	counts, listed := map[[3]string]int{}, map[string]bool{}
 	for _, d := range service.SelectEach(snap.Candidates(service.Selector{})) {
 		counts[[3]string{d.Instance.Name, string(d.State), string(d.Traffic)}]++
+		listed[d.Instance.Name] = true
+	}
+	for _, name := range released {
+		if !listed[name] {
+			counts[[3]string{name, string(service.StateDown), string(service.TrafficNone)}] = 0
+		}
 	}
 	samples := make([]Sample, 0, len(counts))
 	for _, key := range slices.SortedFunc(maps.Keys(counts), func(a, b [3]string) int { return slices.Compare(a[:], b[:]) }) {

@@ -1,15 +1,22 @@
 package problems
 
 import (
+	"slices"
+
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 const checkDeploys = "deploys"
 
-// addDeploys warns of hosts that serve a deployed service, but may answer with another release.
+// addDeploys adds the services that do not run their release, or may answer with another one.
 func (l *list) addDeploys(services []api.DeployStatus) {
 	for _, s := range services {
+		if WithoutHosts(s) {
+			l.addWithoutHosts(s)
+		}
+		l.addDifferences(s)
 		if s.Unfinished() != nil {
 			continue
 		}
@@ -19,19 +26,46 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 			case !h.Serves, h.State.LeftOut(), h.State == api.HostOutdated: // the last two cannot report their release
 			case h.State == api.HostNoHandler:
 				unhandled = append(unhandled, h.Name)
-			case h.Release != s.Release, h.State == api.HostInstalling, h.State == api.HostFailed:
+			case h.Release != s.Release, h.State == api.HostInstalling, h.State == api.HostFailed, installedOther(h):
 				behind = append(behind, h.Name)
 			}
 		}
 		if len(unhandled) > 0 {
-			l.add("service "+s.Service+" has hosts without its handler", s.Service, finding(api.LevelWarn, checkDeploys,
+			l.add("service "+s.Service+" has hosts without its handler", s.Service, finding(api.LevelWarn, codes.HandlerMissing, checkDeploys,
 				"run `sudo gossip service init "+phrase.Argument(s.Service, "NAME")+" ...` there",
 				"%s gets traffic on %s, but has no handler for its deploys there", s.Service, phrase.Some(unhandled)))
 		}
 		if len(behind) > 0 {
-			l.add("service "+s.Service+" has hosts without its release", s.Service, finding(api.LevelWarn, checkDeploys,
+			l.add("service "+s.Service+" has hosts without its release", s.Service, finding(api.LevelWarn, codes.ReleaseMissing, checkDeploys,
 				runAdvice("deploy", s.Service, "NAME"),
 				"%s gets traffic on %s, but its release %s is not installed there", s.Service, phrase.Some(behind), phrase.Release(s.Release)))
 		}
 	}
+}
+
+// installedOther reports whether the last install of a host runs, but is not that of its agent.
+func installedOther(h api.DeployHost) bool {
+	return h.Observed != nil && h.Observed.Failure() == nil && h.Observed.Release != "" && h.Observed.Release != h.Release
+}
+
+// WithoutHosts reports whether a service has a release that no host can run.
+func WithoutHosts(s api.DeployStatus) bool { return s.Release != "" && len(s.Hosts) == 0 }
+
+func (l *list) addWithoutHosts(s api.DeployStatus) {
+	name := phrase.Argument(s.Service, "NAME")
+	f := finding(api.LevelWarn, codes.NoHosts, checkDeploys,
+		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; if it is no longer needed, run `gossip deploy "+name+" -retire`",
+		"%s has the release %s, but no host", s.Service, phrase.Release(s.Release))
+	if s.Balanced {
+		f.Level, f.Text = api.LevelFault, f.Text+", and a load balancer uses it"
+	}
+	l.add("service "+s.Service+" has no host", s.Service, f)
+}
+
+// Retired reports whether a key without a value is that of a service whose release was deleted after
+// its last deploy. The list has the newest rollout first.
+func Retired(list []api.Rollout, key string) bool {
+	i := slices.IndexFunc(list, func(r api.Rollout) bool { return r.Key == key })
+	return i >= 0 && phrase.Service(key) != "" && list[i].State.Ended() &&
+		(list[i].StableVersion != 0 || list[i].State != api.RolloutRolledBack)
 }

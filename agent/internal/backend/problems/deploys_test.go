@@ -35,3 +35,15 @@ func TestDeployWarnings(t *testing.T) {
 		t.Errorf("during a deploy: %+v", found)
 	}
 }
+
+func TestReleaseWithoutHosts(t *testing.T) {
+	for balanced, want := range map[bool]api.Level{true: api.LevelFault, false: api.LevelWarn} {
+		found := Find(Facts{
+			Nodes:   api.MembersResponse{Members: []api.Member{{Name: "gone", Status: api.StatusLeft, Tags: map[string]string{"svc:web": "80"}}}},
+			Deploys: []api.DeployStatus{{Service: "web", Release: "v1", Balanced: balanced}},
+		})
+		if len(found) != 1 || found[0].Level != want || found[0].Code != "no-hosts" || !strings.Contains(found[0].Remedy, "`gossip deploy web -retire`") {
+			t.Errorf("balanced %v: %+v", balanced, found)
+		}
+	}
+}

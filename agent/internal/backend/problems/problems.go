@@ -14,8 +14,8 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/doctor"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
-	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -40,14 +40,14 @@ type Stores struct {
 	Busy bool // the entries of the agent changed meanwhile
 }
 
-// Problem is a fault or a warning.
+// Problem is a fault or a warning. Its Subject is the name of the service or member, the key of the entry
+// or the ID of the rollout, as Check implies. It is empty if there is none, or more than one.
 type Problem struct {
 	api.Finding
 	// Title is a short clause, such as "service web is down".
 	Title string `json:"title"`
-	// Subject is the name of the service or member, the key of the entry or the ID of the rollout, as
-	// Check implies. It is empty if there is none, or more than one.
-	Subject string `json:"subject,omitempty"`
+	// Local means that the problem is about the agent that has answered.
+	Local bool `json:"local,omitempty"`
 }
 
 // Values of Check that this package adds to those of package doctor.
@@ -69,8 +69,12 @@ func Find(f Facts) []Problem {
 	l.addRollouts(f.Rollouts)
 	l.addDeploys(f.Deploys)
 	l.addSites(f)
+	known := f.Stores.byName().Examine(f.Stats["agent"]["name"]) // not those of other members
+	for _, p := range l {
+		known = append(known, p.Finding)
+	}
 	l.addStores(f.Stores)
-	l.addOwn(f)
+	l.addOwn(f, known)
 	return byImportance(l)
 }
 
@@ -90,13 +94,18 @@ func Level(problems []Problem, complete bool) api.Level {
 func (l *list) add(title, subject string, findings ...api.Finding) {
 	for _, f := range findings {
 		if f.Level != api.LevelOK {
-			*l = append(*l, Problem{f, title, subject})
+			f.Subject = subject
+			*l = append(*l, Problem{Finding: f, Title: title})
 		}
 	}
 }
 
-func finding(level api.Level, check, remedy, format string, args ...any) api.Finding {
-	return api.Finding{Check: check, Level: level, Text: fmt.Sprintf(format, args...), Remedy: remedy}
+func (l *list) addLocal(title string, f api.Finding) {
+	*l = append(*l, Problem{Finding: f, Title: title, Local: true})
+}
+
+func finding(level api.Level, code, check, remedy, format string, args ...any) api.Finding {
+	return api.Finding{Check: check, Level: level, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy}
 }
 
 // runAdvice returns the remedy that is one command, with an argument from the cluster.
@@ -132,10 +141,10 @@ func (l *list) addWaits(f Facts) {
 	}
 	distrust, waits := f.Nodes.Confidence.Distrust(), f.Stats[api.StatsWaits]
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
-		l.add(title, "", finding(api.LevelFault, checkReady, remedy, "%s, and waits for %s: %s", title, name, waits[name]))
+		l.addLocal(title, finding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy, "%s, and waits for %s: %s", title, name, waits[name]))
 	}
 	if len(waits) == 0 && (distrust != "" || !*ready) {
-		l.add(title, "", finding(api.LevelFault, checkReady, remedy, "%s", cmp.Or(distrust, title)))
+		l.addLocal(title, finding(api.LevelFault, codes.NotReady, checkReady, remedy, "%s", cmp.Or(distrust, title)))
 	}
 }
 
@@ -158,7 +167,7 @@ func (l *list) addMembers(members []api.Member) {
 	}
 	if slices.Sort(flapping); len(flapping) > 0 {
 		l.addAbout(flapping, "is flapping", "are flapping",
-			finding(api.LevelWarn, checkMembers, runAdvice("why", flapping[0], "NAME"), "flapping: %s", phrase.Some(flapping)))
+			finding(api.LevelWarn, codes.MembersFlapping, checkMembers, runAdvice("why", flapping[0], "NAME"), "flapping: %s", phrase.Some(flapping)))
 	}
 }
 
@@ -200,13 +209,13 @@ func (l *list) addServices(members []api.Member) {
 		case !slices.ContainsFunc(instances[name], func(d service.Decision) bool { return d.Traffic != service.TrafficNone }):
 			first := slices.Concat(troubled, instances[name])[0]
 			l.add("service "+name+" is down", name,
-				finding(api.LevelFault, checkServices, remedy, "%s has no healthy instance; on %s, %s", name, first.Node.Name, Explain(first)))
+				finding(api.LevelFault, codes.ServiceDown, checkServices, remedy, "%s has no healthy instance; on %s, %s", name, first.Node.Name, Explain(first)))
 		case len(troubled) > 0:
 			where := troubled[0].Node.Name
 			if len(troubled) > 1 {
 				where += fmt.Sprintf(" (and %d more)", len(troubled)-1)
 			}
-			l.add("service "+name+" is degraded", name, finding(api.LevelWarn, checkServices, remedy, "%s on %s: %s", name, where, Explain(troubled[0])))
+			l.add("service "+name+" is degraded", name, finding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy, "%s on %s: %s", name, where, Explain(troubled[0])))
 		}
 	}
 }
@@ -220,10 +229,12 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 		if r.Options.Deploy {
 			title, remedy = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State), runAdvice("deploy", r.Options.Service, "NAME")
 		}
+		code := codes.RollingBack
 		if r.State == api.RolloutPaused {
+			code = codes.RolloutPaused
 			remedy += ", then `gossip rollout resume` or `abort` with the ID " + r.ID
 		}
-		l.add(title, r.ID, finding(api.LevelWarn, checkRollouts, remedy, "%s: %s", title, r.Reason))
+		l.add(title, r.ID, finding(api.LevelWarn, code, checkRollouts, remedy, "%s: %s", title, r.Reason))
 	}
 }
 
@@ -239,7 +250,7 @@ func (l *list) addSites(f Facts) {
 		}
 	}
 	for _, a := range f.Failover.Active {
-		l.add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", finding(api.LevelWarn, "failover",
+		l.add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", finding(api.LevelWarn, codes.FailedOver, "failover",
 			runAdvice("why -service", a.Service, "NAME"), "the clients of %s get the instances in %s", a.Service, a.Site))
 	}
 	l.add("a failover rule has a problem", "", doctor.ExamineRules(f.Failover.Checks)...)
@@ -255,16 +266,23 @@ func (s Stores) Silent() (names []string) {
 	return names
 }
 
-// addStores adds one finding for all members with the same problem.
-func (l *list) addStores(s Stores) {
+func (s Stores) byName() doctor.Stores {
 	stores := doctor.Stores{Members: map[string]api.KVMember{}, Busy: s.Busy}
 	if s.Store != nil {
 		stores.Own = *s.Store
 	}
+	for _, m := range s.Members {
+		stores.Members[m.Name] = m
+	}
+	return stores
+}
+
+// addStores adds one finding for all members with the same problem.
+func (l *list) addStores(s Stores) {
+	stores := s.byName()
 	var findings []api.Finding
 	names := map[api.Finding][]string{}
 	for _, m := range s.Members {
-		stores.Members[m.Name] = m
 		for _, f := range stores.Examine(m.Name) {
 			f.Remedy = strings.Replace(f.Remedy, "status KEY", "status "+phrase.Argument(m.FailingKey, "KEY"), 1)
 			if names[f] == nil {
@@ -285,26 +303,7 @@ func (l *list) addStores(s Stores) {
 	}
 	if silent := s.Silent(); len(silent) > 0 {
 		l.addAbout(silent, "does not answer", "do not answer",
-			finding(api.LevelWarn, checkMembers, runAdvice("doctor", silent[0], "NAME"), "alive, but without an answer: %s", phrase.Some(silent)))
-	}
-}
-
-// addOwn adds what 'gossip doctor' finds about the agent itself, unless another part has reported it.
-func (l *list) addOwn(f Facts) {
-	for _, own := range f.Own {
-		same := slices.IndexFunc(*l, func(p Problem) bool { return strings.Contains(p.Text, own.Text) })
-		switch {
-		case own.Level == api.LevelOK:
-		case same >= 0 && (*l)[same].Check == checkReady: // the doctor has the better remedy
-			(*l)[same].Text, (*l)[same].Remedy = "this agent is not ready: "+own.Text, own.Remedy
-		case own.Check == balancer.Check && own.Level == api.LevelFault: // it names its own member
-			l.add("a load balancer has a fault", "", own)
-		case own.Check == balancer.Check:
-			l.add("a load balancer has a warning", "", own)
-		case same < 0 && own.Check != "view" && own.Check != checkReady:
-			own.Text = f.Stats["agent"]["name"] + ": " + own.Text
-			l.add("this agent: "+own.Check, "", own)
-		}
+			finding(api.LevelWarn, codes.MembersSilent, checkMembers, runAdvice("doctor", silent[0], "NAME"), "alive, but without an answer: %s", phrase.Some(silent)))
 	}
 }
 

@@ -123,7 +123,7 @@ func TestFindingsOfTheUnreachable(t *testing.T) {
 		m    doctor.Member
 		want string
 	}{
-		{doctor.Member{TCPOut: doctor.No, TCPError: "dial tcp: connection refused"}, "no program listens on"},
+		{doctor.Member{TCPOut: doctor.No, TCPRefused: true}, "no program listens on"},
 		{doctor.Member{TCPOut: doctor.No, TCPError: "no route"}, "this agent cannot connect to it: no route"},
 		{doctor.Member{TCPOut: doctor.No}, "data does not arrive"},
 		{doctor.Member{TCPOut: doctor.Yes}, "no answer arrives"},

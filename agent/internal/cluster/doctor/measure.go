@@ -13,6 +13,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
+	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -158,7 +159,7 @@ func (e *memberTest) testSerf(ctx context.Context) {
 		defer cancel()
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", e.Addr.String())
 		if err != nil {
-			e.TCPOut, e.TCPError = No, err.Error()
+			e.TCPOut, e.TCPError, e.TCPRefused = No, err.Error(), errors.Is(err, errno.ConnRefused)
 			return
 		}
 		e.TCPOut = Yes
@@ -208,7 +209,7 @@ func (e *memberTest) testGossip(ctx context.Context) {
 			return
 		}
 	}
-	t.ConnectError = connectError(errs[1])
+	t.ConnectError, e.TCPRefused = connectError(errs[1]), errors.Is(errs[1], errno.ConnRefused)
 	e.Deduce(t)
 	if !t.UDPUDP && !t.TCPTCP && !t.UDPTCP && !t.TCPUDP {
 		e.oneWay(ctx)

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
 // sharedAddress returns a finding if another agent has the member's address.
 func (m *Member) sharedAddress() (api.Finding, bool) {
-	f := api.Finding{Check: "address", Level: api.LevelFault}
+	f := api.Finding{Check: "address", Level: api.LevelFault, Code: codes.AddressShared}
 	switch {
 	case m.Answered != "":
 		f.Text = fmt.Sprintf("%s answers at %s, not %s", m.Answered, m.Addr, m.Name)
@@ -38,7 +39,7 @@ func (m *Member) OneWay() string {
 }
 
 func (m *Member) udp(self Local) api.Finding {
-	f := api.Finding{Check: "udp", Level: api.LevelFault}
+	f := api.Finding{Check: "udp", Level: api.LevelFault, Code: codes.UDPBlocked}
 	port := fmt.Sprintf("UDP port %d", m.Addr.Port())
 	switch {
 	case m.UDPOut == Yes && m.UDPIn == Yes:
@@ -46,12 +47,12 @@ func (m *Member) udp(self Local) api.Finding {
 		if m.Sent > 0 {
 			share = float64(m.Lost) / float64(m.Sent)
 		}
-		f.Level, f.Text = api.LevelOK, fmt.Sprintf("passes both ways in %v", m.RTT.Round(10*time.Microsecond))
+		f.Level, f.Code, f.Text = api.LevelOK, "", fmt.Sprintf("passes both ways in %v", m.RTT.Round(10*time.Microsecond))
 		if m.Lost > 0 {
 			f.Text += fmt.Sprintf(", %d of %d packets lost", m.Lost, m.Sent)
 		}
 		if share > forgiven {
-			f.Level, f.Remedy = api.LevelWarn, "look for overload and for faulty links between the hosts"
+			f.Level, f.Code, f.Remedy = api.LevelWarn, codes.PacketLoss, "look for overload and for faulty links between the hosts"
 		}
 		if share >= lossFault {
 			f.Level = api.LevelFault
@@ -75,15 +76,15 @@ func (m *Member) udp(self Local) api.Finding {
 }
 
 func (m *Member) tcp(self Local) api.Finding {
-	f := api.Finding{Check: "tcp", Level: api.LevelFault}
+	f := api.Finding{Check: "tcp", Level: api.LevelFault, Code: codes.TCPFailing}
 	port := fmt.Sprintf("TCP port %d", m.Addr.Port())
 	switch {
 	case m.TCPOut == Yes && (m.TCPIn == Yes || m.Serf):
-		f.Level, f.Text = api.LevelOK, "connects both ways"
+		f.Level, f.Code, f.Text = api.LevelOK, "", "connects both ways"
 		if m.Serf {
 			f.Text = "connects from here; a Serf agent cannot be asked to connect back"
 		}
-	case m.TCPOut == No && strings.Contains(m.TCPError, "refused"):
+	case m.TCPOut == No && m.TCPRefused:
 		f.Text = "the host answers, but no program listens on " + m.Addr.String()
 		f.Remedy = "start the agent there; if it runs, set its -advertise to the address that it listens on"
 	case m.TCPOut == No && m.TCPIn == Yes:
@@ -101,7 +102,7 @@ func (m *Member) tcp(self Local) api.Finding {
 		f.Text = "the connection is accepted, but no answer arrives"
 		f.Remedy = "check whether the agent there hangs, and read its log; it may use another gossip key"
 	default:
-		f.Level, f.Text = api.LevelUnknown, "could not be tried"
+		f.Level, f.Code, f.Text = api.LevelUnknown, "", "could not be tried"
 	}
 	return f
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
 // Seed is an address of a seed at which an agent answers that is no member.
@@ -40,7 +41,7 @@ func (l *Local) seeds() (found []api.Finding) {
 			last = "; if this is the last host, run `gossip cluster found -force`"
 		}
 		found = append(found, api.Finding{
-			Check: checkSeeds, Level: lost,
+			Check: checkSeeds, Level: lost, Code: codes.SeedsSilent,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
 			Remedy: l.remedy("check those hosts and the firewall; if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
@@ -48,7 +49,7 @@ func (l *Local) seeds() (found []api.Finding) {
 		})
 	case l.SeedsGone:
 		found = append(found, api.Finding{
-			Check: checkSeeds, Level: lost, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
+			Check: checkSeeds, Level: lost, Code: codes.SeedsGone, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
 			Remedy: "run `gossip invite`, and use the new invitation for new hosts" + l.remedy("", "; on this host, list live members in retry_join"),
 		})
 	}
@@ -56,10 +57,10 @@ func (l *Local) seeds() (found []api.Finding) {
 }
 
 func (s Seed) finding(l *Local) api.Finding {
-	f := api.Finding{Check: checkSeeds, Level: api.LevelFault}
+	f := api.Finding{Check: checkSeeds, Level: api.LevelFault, Code: codes.SeedApart}
 	switch {
 	case s.Refusal != "":
-		f.Text = fmt.Sprintf("the seed %s refuses this agent: %s", s.Addr, s.Refusal)
+		f.Code, f.Text = codes.SeedRefuses, fmt.Sprintf("the seed %s refuses this agent: %s", s.Addr, s.Refusal)
 		f.Remedy = l.remedy(inviteAgain+"; if the seed belongs to another cluster, "+otherSeeds,
 			"give both agents the same cluster name and key, and restart the one that you have changed; "+
 				"if the seed belongs to another cluster, remove it from -join and -retry-join")
@@ -76,7 +77,7 @@ func (s Seed) finding(l *Local) api.Finding {
 
 func (l *Local) refusedPeer() api.Finding {
 	return api.Finding{
-		Check: checkSeeds, Level: api.LevelWarn,
+		Check: checkSeeds, Level: api.LevelWarn, Code: codes.PeerRefused,
 		Text:   fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ", l.RefusedPeer),
 		Remedy: l.remedy(inviteAgain, "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed"),
 	}

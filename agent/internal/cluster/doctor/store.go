@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -28,28 +29,28 @@ type Stores struct {
 func (s Stores) Examine(name string) []api.Finding {
 	m := s.Members[name]
 	var found []api.Finding
-	add := func(check string, level api.Level, text, remedy string) {
-		found = append(found, api.Finding{Check: check, Level: level, Text: text, Remedy: remedy})
+	add := func(check string, level api.Level, code, text, remedy string) {
+		found = append(found, api.Finding{Check: check, Level: level, Code: code, Text: text, Remedy: remedy})
 	}
 	differs := fmt.Sprintf("its store (%d entries) differs from that of this agent", m.Entries)
 	switch {
 	case m.Conflict != "":
-		add(checkEntries, api.LevelFault, m.Conflict, "on that host, run `gossip cluster adopt` or `gossip cluster merge`; -check shows what each would do")
+		add(checkEntries, api.LevelFault, codes.StoreConflict, m.Conflict, "on that host, run `gossip cluster adopt` or `gossip cluster merge`; -check shows what each would do")
 	case m.OtherStore != nil:
-		add(checkEntries, api.LevelFault, fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries", m.OtherStore, s.Own), api.StoreRemedy)
+		add(checkEntries, api.LevelFault, codes.TwoStores, fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries", m.OtherStore, s.Own), api.StoreRemedy)
 	case m.Status == api.KVOther && s.Busy:
-		add(checkEntries, api.LevelWarn, differs+", while entries are changing", "run `gossip kv verify -wait 1m`")
+		add(checkEntries, api.LevelWarn, codes.EntriesDiffer, differs+", while entries are changing", "run `gossip kv verify -wait 1m`")
 	case m.Status == api.KVOther:
-		add(checkEntries, api.LevelFault, differs, "look into the logs of both for lines with \"kv:\", and compare their kv_limit")
+		add(checkEntries, api.LevelFault, codes.EntriesDiffer, differs, "look into the logs of both for lines with \"kv:\", and compare their kv_limit")
 	}
 	if m.Unsaved != "" {
-		add(checkEntries, api.LevelFault, "cannot save entries: "+m.Unsaved, "free space in data_dir, or repair it or its disk")
+		add(checkEntries, api.LevelFault, codes.EntriesUnsaved, "cannot save entries: "+m.Unsaved, "free space in data_dir, or repair it or its disk")
 	}
 	for _, problem := range m.Problems {
-		add(checkEntries, api.LevelWarn, problem, "look into the log of that agent for lines with \"kv:\"")
+		add(checkEntries, api.LevelWarn, codes.StoreProblem, problem, "look into the log of that agent for lines with \"kv:\"")
 	}
 	if name := phrase.Service(m.FailingKey); m.Failing == 1 && name != "" {
-		add(checkHandlers, api.LevelFault, "the install of "+name+" fails",
+		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+name+" fails",
 			"run `gossip deploy "+phrase.Argument(name, "NAME")+"` for the error; the agent repeats the install until it succeeds")
 	} else if m.Failing > 0 {
 		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
@@ -60,7 +61,7 @@ func (s Stores) Examine(name string) []api.Finding {
 		if m.Failing == 1 && s.Plain[m.FailingKey] { // a rollback changes all members at once
 			remedy = "`gossip kv rollback KEY` restores the earlier value"
 		}
-		add(checkHandlers, api.LevelFault, text, "run `gossip kv status KEY` for their output; "+remedy)
+		add(checkHandlers, api.LevelFault, codes.HandlerFailing, text, "run `gossip kv status KEY` for their output; "+remedy)
 	}
 	return found
 }
@@ -68,7 +69,7 @@ func (s Stores) Examine(name string) []api.Finding {
 func (s Stores) examineOwn(name string) []api.Finding {
 	found := s.Examine(name)
 	if s.Frozen {
-		found = append(found, api.Finding{Check: checkEntries, Level: api.LevelWarn, Text: "the store is frozen", Remedy: "run `gossip kv thaw` to allow writes"})
+		found = append(found, api.Finding{Check: checkEntries, Level: api.LevelWarn, Code: codes.StoreFrozen, Text: "the store is frozen", Remedy: "run `gossip kv thaw` to allow writes"})
 	}
 	return found
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -76,8 +77,8 @@ type check struct {
 	largest  service      // none if every service fits into one packet
 }
 
-func (c *check) add(name string, level api.Level, remedy, format string, args ...any) {
-	c.findings = append(c.findings, api.Finding{Check: name, Level: level, Text: fmt.Sprintf(format, args...), Remedy: remedy})
+func (c *check) add(name string, level api.Level, code, remedy, format string, args ...any) {
+	c.findings = append(c.findings, api.Finding{Check: name, Level: level, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 // agent asks the agent's DNS over UDP and TCP.
@@ -86,28 +87,28 @@ func (c *check) agent(ctx context.Context) (code int) {
 	a, err := c.cfg.Ask(ctx, q)
 	switch {
 	case err != nil:
-		c.add(agentCheck, api.LevelFault, "start an agent with DNS on this host (see the section dns of 'gossip info'), or set its address with -dns-addr",
+		c.add(agentCheck, api.LevelFault, codes.DNSDown, "start an agent with DNS on this host (see the section dns of 'gossip info'), or set its address with -dns-addr",
 			"nothing answers at %s: %v", c.cfg.Server, cause(err))
 		return CodeNoAgent
 	case a.Rcode == "SERVFAIL":
-		c.add(agentCheck, api.LevelFault, "run 'gossip doctor' for the cause; on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
+		c.add(agentCheck, api.LevelFault, codes.NotReady, "run 'gossip doctor' for the cause; on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
 			"%s answers, but the agent has not joined its cluster yet%s", c.cfg.Server, because(a))
 		return CodeNotReady
 	case a.Rcode == "REFUSED":
-		c.add(agentCheck, api.LevelFault, "set the agent's zone with -dns-zone, or its address with -dns-addr",
+		c.add(agentCheck, api.LevelFault, codes.DNSWrongZone, "set the agent's zone with -dns-zone, or its address with -dns-addr",
 			"%s answers, but not for %s%s", c.cfg.Server, c.cfg.Zone, because(a))
 		return CodeNotReady
 	case a.Rcode != "NOERROR" || soaOf(a) == "":
-		c.add(agentCheck, api.LevelFault, "set the address of the agent's DNS with -dns-addr: another server answers there",
+		c.add(agentCheck, api.LevelFault, codes.DNSOtherServer, "set the address of the agent's DNS with -dns-addr: another server answers there",
 			"%s does not know %s (%s)%s", c.cfg.Server, c.cfg.Zone, a.Rcode, because(a))
 		return CodeNotReady
 	}
 	c.soa = soaOf(a)
 	q.TCP = true
 	if _, err := c.cfg.Ask(ctx, q); err != nil {
-		c.add(agentCheck, api.LevelWarn, "allow TCP to the DNS port: long answers need it", "%s answers over UDP, but not over TCP: %v", c.cfg.Server, cause(err))
+		c.add(agentCheck, api.LevelWarn, codes.DNSWithoutTCP, "allow TCP to the DNS port: long answers need it", "%s answers over UDP, but not over TCP: %v", c.cfg.Server, cause(err))
 	} else {
-		c.add(agentCheck, api.LevelOK, "", "%s answers for %s over UDP and TCP", c.cfg.Server, c.cfg.Zone)
+		c.add(agentCheck, api.LevelOK, "", "", "%s answers for %s over UDP and TCP", c.cfg.Server, c.cfg.Zone)
 	}
 	c.refusedClients(ctx)
 	if code = c.pickHost(ctx); code == CodeOK {
@@ -121,7 +122,7 @@ func (c *check) refusedClients(ctx context.Context) {
 	a, _ := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: "status." + c.cfg.Zone, Type: "TXT"}) // it answered just now
 	for _, r := range a.Records {
 		if network, ok := strings.CutPrefix(strings.Trim(r.Data, `"`), "refused_network="); ok {
-			c.add(agentCheck, api.LevelWarn, "add this network to dns_recursor_clients, and restart the agent",
+			c.add(agentCheck, api.LevelWarn, codes.DNSRefusesClients, "add this network to dns_recursor_clients, and restart the agent",
 				"%s refuses outside names to local clients in %s", c.cfg.Server, network)
 		}
 	}
@@ -144,7 +145,7 @@ func (c *check) pickHost(ctx context.Context) (code int) {
 		}
 	}
 	if len(c.addrs) == 0 && c.cfg.Host != "" {
-		c.add(agentCheck, api.LevelFault, "choose another name with -name", "%s has no address for %s", c.cfg.Server, c.host)
+		c.add(agentCheck, api.LevelFault, codes.NameUnknown, "choose another name with -name", "%s has no address for %s", c.cfg.Server, c.host)
 		return CodeNotReady
 	}
 	return CodeOK
@@ -153,7 +154,7 @@ func (c *check) pickHost(ctx context.Context) (code int) {
 // resolvers checks each resolver of the host.
 func (c *check) resolvers(ctx context.Context) {
 	if len(c.cfg.Resolvers) == 0 {
-		c.add(resolverCheck, api.LevelUnknown, "", "the resolvers of this host are not known: %s", c.cfg.Unknown)
+		c.add(resolverCheck, api.LevelUnknown, "", "", "the resolvers of this host are not known: %s", c.cfg.Unknown)
 		return
 	}
 	for i, server := range c.cfg.Resolvers {
@@ -182,7 +183,7 @@ func (c *check) mixed(ctx context.Context, stub string) bool {
 	if len(agents) == 0 || len(others) == 0 {
 		return false
 	}
-	c.add(resolverCheck, api.LevelFault, "remove "+strings.Join(agents, " ")+" from DNS= in resolved.conf and resolved.conf.d, then "+c.forward(stub),
+	c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "remove "+strings.Join(agents, " ")+" from DNS= in resolved.conf and resolved.conf.d, then "+c.forward(stub),
 		"%s (systemd-resolved) also sends queries for %s to %s, which does not know the zone: names are found only at times",
 		stub, c.cfg.Zone, strings.Join(others, " and "))
 	return true
@@ -193,25 +194,25 @@ func (c *check) resolver(ctx context.Context, server string, place int) {
 	a, err := c.cfg.Ask(ctx, q)
 	switch {
 	case err != nil && place == 0:
-		c.add(resolverCheck, api.LevelFault, "start it, or remove it from resolv.conf", "%s, the first resolver of this host, does not answer: %v", server, cause(err))
+		c.add(resolverCheck, api.LevelFault, codes.ResolverDown, "start it, or remove it from resolv.conf", "%s, the first resolver of this host, does not answer: %v", server, cause(err))
 	case err != nil:
-		c.add(resolverCheck, api.LevelWarn, "start it, or remove it from resolv.conf: it is used when the resolvers before it fail", "%s does not answer: %v", server, cause(err))
+		c.add(resolverCheck, api.LevelWarn, codes.ResolverDown, "start it, or remove it from resolv.conf: it is used when the resolvers before it fail", "%s does not answer: %v", server, cause(err))
 	case soaOf(a) == c.soa:
 		if c.findsLargest(ctx, server) {
-			c.add(resolverCheck, api.LevelOK, "", "%s leads to the agent", server)
+			c.add(resolverCheck, api.LevelOK, "", "", "%s leads to the agent", server)
 		}
 	case soaOf(a) != "":
-		c.add(resolverCheck, api.LevelFault, "choose another name for the zone, or let the resolver forward this one to "+c.cfg.Server,
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "choose another name for the zone, or let the resolver forward this one to "+c.cfg.Server,
 			"%s knows another zone %s, of %s", server, c.cfg.Zone, first(soaOf(a)))
 	case a.Rcode == "NXDOMAIN" || a.Rcode == "NOERROR":
-		c.add(resolverCheck, api.LevelFault, c.forward(server), "%s does not know %s (%s): it does not forward the zone", server, c.cfg.Zone, a.Rcode)
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, c.forward(server), "%s does not know %s (%s): it does not forward the zone", server, c.cfg.Zone, a.Rcode)
 	case a.Rcode == "REFUSED":
-		c.add(resolverCheck, api.LevelFault, "allow queries from this host, and forward the zone: "+c.forward(server), "%s refuses to answer%s", server, because(a))
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "allow queries from this host, and forward the zone: "+c.forward(server), "%s refuses to answer%s", server, because(a))
 	case c.bogus(ctx, q):
-		c.add(resolverCheck, api.LevelFault, "exempt the zone from validation, or add its key: 'gossip dns snippet' prints the configuration",
+		c.add(resolverCheck, api.LevelFault, codes.ResolverValidates, "exempt the zone from validation, or add its key: 'gossip dns snippet' prints the configuration",
 			"%s forwards %s, but rejects the answer, because DNSSEC validation fails%s", server, c.cfg.Zone, because(a))
 	default:
-		c.add(resolverCheck, api.LevelFault, "check that it forwards to "+c.cfg.Server+" and can reach this address: "+c.forward(server),
+		c.add(resolverCheck, api.LevelFault, codes.ResolverFailing, "check that it forwards to "+c.cfg.Server+" and can reach this address: "+c.forward(server),
 			"%s fails to get an answer about %s (%s)%s", server, c.cfg.Zone, a.Rcode, because(a))
 	}
 }
@@ -243,7 +244,7 @@ func (c *check) forward(server string) string {
 // system looks up a name as programs do.
 func (c *check) system(ctx context.Context) {
 	if len(c.addrs) == 0 {
-		c.add(systemCheck, api.LevelUnknown, "", "the agent knows no address of %s; choose another name with -name", c.host)
+		c.add(systemCheck, api.LevelUnknown, "", "", "the agent knows no address of %s; choose another name with -name", c.host)
 		return
 	}
 	host := strings.TrimSuffix(c.host, ".")
@@ -256,11 +257,11 @@ func (c *check) system(ctx context.Context) {
 	}
 	switch {
 	case good:
-		c.add(systemCheck, api.LevelOK, "", "programs on this host find %s", host)
+		c.add(systemCheck, api.LevelOK, "", "", "programs on this host find %s", host)
 	case err != nil:
-		c.add(systemCheck, api.LevelFault, remedy, "programs on this host do not find %s: %v", host, err)
+		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy, "programs on this host do not find %s: %v", host, err)
 	default:
-		c.add(systemCheck, api.LevelFault, remedy, "programs on this host find %s at %v, but the agent knows it at %v", host, found, c.addrs)
+		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy, "programs on this host find %s at %v, but the agent knows it at %v", host, found, c.addrs)
 	}
 }
 

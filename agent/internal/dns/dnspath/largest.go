@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
@@ -49,11 +50,11 @@ func (c *check) pickService(ctx context.Context) {
 	a, err := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: c.largest.query, Type: "SRV", UDPSize: longSize})
 	switch {
 	case err != nil:
-		c.add(agentCheck, api.LevelWarn, overTCP+", or set dns_udp_size = 1232 on the agents",
+		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge, overTCP+", or set dns_udp_size = 1232 on the agents",
 			"the network between this host and %s loses long UDP answers, such as the one for the service %s with %d members: %v",
 			c.cfg.Server, c.largest.name, c.largest.members, cause(err))
 	case a.Truncated:
-		c.add(agentCheck, api.LevelWarn, "if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 8192 on the agents",
+		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge, "if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 8192 on the agents",
 			"a UDP answer of %s has room for %d of the %d members of the service %s",
 			c.cfg.Server, len(a.Records), c.largest.members, c.largest.name)
 	}
@@ -73,7 +74,7 @@ func (c *check) findsLargest(ctx context.Context, server string) bool {
 	if err != nil {
 		result = cause(err).Error()
 	}
-	c.add(resolverCheck, api.LevelFault, "set dns_answers to 100 or less on the agents, or raise the resolver's limit (BIND: max-records-per-type)",
+	c.add(resolverCheck, api.LevelFault, codes.AnswerTooLarge, "set dns_answers to 100 or less on the agents, or raise the resolver's limit (BIND: max-records-per-type)",
 		"%s leads to the agent, but finds nothing for the largest service, %s with %d members (%s)",
 		server, c.largest.name, c.largest.members, result)
 	return false

@@ -1,0 +1,105 @@
+package problems
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// differenceGrace is how long a difference is no problem, so that a restart of a container raises no alarm.
+const differenceGrace = 30 * time.Second
+
+// differenceCodes has the code of the problem for each difference that is not codes.PartDown.
+var differenceCodes = map[api.DifferenceCode]string{
+	api.DifferenceImage:     codes.WrongImage,
+	api.DifferenceOneShot:   codes.OneShotFailed,
+	api.DifferenceTolerated: codes.Tolerated,
+	api.DifferenceUnknown:   codes.NotKnown,
+}
+
+// lasting is one problem of a service, on all hosts that have it.
+type lasting struct {
+	code  string
+	first api.Difference
+	hosts []string
+	alike []string // the hosts that the text of first describes
+}
+
+// Differing returns the hosts that are seen not to run their release, however briefly.
+func Differing(s api.DeployStatus) (names []string) {
+	for _, h := range s.Hosts {
+		if !h.State.LeftOut() && (h.Observed.Failure() != nil || h.State == api.HostReady && installedOther(h)) {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+// addDifferences also applies during a deploy, because each host is compared with its own last install.
+func (l *list) addDifferences(s api.DeployStatus) {
+	included := slices.DeleteFunc(slices.Clone(s.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
+	repair := "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " + phrase.Argument(s.Release, "RELEASE") + "` to repair it"
+	if s.Unfinished() != nil { // that command would replace the deploy
+		repair = runAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
+	}
+	for _, g := range lastingDifferences(included) {
+		readLog := "read the log of " + g.first.Part + " on " + g.hosts[0]
+		f := finding(api.LevelWarn, g.code, checkDeploys, repair+"; for the cause, "+readLog,
+			"%s on %s: %s", s.Service, phrase.Some(g.alike), g.first.Text)
+		if others := slices.DeleteFunc(slices.Clone(g.hosts), func(name string) bool { return slices.Contains(g.alike, name) }); len(others) > 0 {
+			f.Text += "; also affected: " + phrase.Some(others)
+		}
+		title, where := "has a problem with "+g.first.Part, phrase.Some(g.hosts)
+		switch g.code {
+		case codes.WrongImage:
+			title, f.Level, f.Remedy = "runs another release", api.LevelFault, repair
+		case codes.NotKnown:
+			title, f.Text = "cannot be observed", "it is not known what runs for "+f.Text
+			f.Remedy = "on " + g.hosts[0] + ", run `systemctl status docker 'gossip-install-*'`"
+		case codes.Tolerated: // a deploy leaves such a host alone
+			f.Remedy = readLog
+		case codes.PartDown:
+			if !slices.ContainsFunc(included, func(h api.DeployHost) bool { return mayHave(h, g.first.Part) && !slices.Contains(g.hosts, h.Name) }) {
+				where, f.Level = "all hosts", api.LevelFault
+			}
+		}
+		l.add("service "+s.Service+" "+title+" on "+where, s.Service, f)
+	}
+}
+
+// mayHave reports whether a part belongs to the release on a host, or whether that is not known. With
+// profiles of Compose, only some hosts have a worker.
+func mayHave(h api.DeployHost, part string) bool {
+	return h.Observed == nil || len(h.Observed.Parts) == 0 ||
+		slices.ContainsFunc(h.Observed.Parts, func(p api.Part) bool { return p.Name == part })
+}
+
+// lastingDifferences groups differences by code and part. Wrong images are one group, because the parts
+// of a release change together.
+func lastingDifferences(hosts []api.DeployHost) (groups []lasting) {
+	for _, h := range hosts {
+		if h.Observed == nil {
+			continue
+		}
+		for _, d := range h.Observed.Differences {
+			if d.Code == api.DifferenceStarting || time.Duration(d.Age) < differenceGrace {
+				continue
+			}
+			code := cmp.Or(differenceCodes[d.Code], codes.PartDown)
+			i := slices.IndexFunc(groups, func(g lasting) bool { return g.code == code && (g.first.Part == d.Part || code == codes.WrongImage) })
+			if i < 0 {
+				i, groups = len(groups), append(groups, lasting{code: code, first: d})
+			}
+			if g := &groups[i]; !slices.Contains(g.hosts, h.Name) {
+				if g.hosts = append(g.hosts, h.Name); d.Text == g.first.Text {
+					g.alike = append(g.alike, h.Name)
+				}
+			}
+		}
+	}
+	return groups
+}

@@ -1,0 +1,116 @@
+// Package codes has the values of api.Finding.Code, except those of load balancers. Programs of users
+// depend on them, so a value never changes. docs/troubleshooting.md lists them.
+package codes
+
+// WaitsFor and the name of a wait are the code for an agent that is not ready.
+const WaitsFor = "waits-for-"
+
+// Other is a problem that an earlier release has reported without a code.
+const Other = "other"
+
+// Services and deploys.
+const (
+	ServiceDown       = "service-down"
+	ServiceDegraded   = "service-degraded"
+	LoopbackInstances = "loopback-instances"
+	NoHosts           = "no-hosts"
+	WrongImage        = "wrong-image"
+	PartDown          = "part-down"
+	OneShotFailed     = "one-shot-failed"
+	Tolerated         = "tolerated"
+	NotKnown          = "not-known"
+	HandlerMissing    = "handler-missing"
+	ReleaseMissing    = "release-missing"
+	InstallFailing    = "install-failing"
+	RolloutPaused     = "rollout-paused"
+	RollingBack       = "rolling-back"
+)
+
+// Members and seeds.
+const (
+	MembersFailed   = "members-failed"
+	MembersFlapping = "members-flapping"
+	MembersSilent   = "members-silent"
+	ViewUnreliable  = "view-unreliable"
+	ViewDiffers     = "view-differs"
+	SeedsSilent     = "seeds-silent"
+	SeedsGone       = "seeds-gone"
+	SeedApart       = "seed-apart"
+	SeedRefuses     = "seed-refuses"
+	PeerRefused     = "peer-refused"
+)
+
+// The network.
+const (
+	UDPBlocked         = "udp-blocked"
+	PacketLoss         = "packet-loss"
+	TCPFailing         = "tcp-failing"
+	PathMTU            = "path-mtu"
+	QueryUnanswered    = "query-unanswered"
+	ClockSkew          = "clock-skew"
+	AddressMismatch    = "address-mismatch"
+	AddressTranslated  = "address-translated"
+	AddressShared      = "address-shared"
+	AddressUnreachable = "address-unreachable"
+	AddressLost        = "address-lost"
+	AddressFamilies    = "address-families"
+)
+
+// An agent and its host.
+const (
+	NotReady          = "not-ready"
+	Overloaded        = "overloaded"
+	EventsDropped     = "events-dropped"
+	ChecksSkipped     = "checks-skipped"
+	DiskSlow          = "disk-slow"
+	FileDamaged       = "file-damaged"
+	DataUnused        = "data-unused"
+	RestartNeeded     = "restart-needed"
+	KeyringFile       = "keyring-file"
+	OpenAccess        = "open-access"
+	OpenRPC           = "open-rpc"
+	CredentialFile    = "credential-file"
+	CredentialExpires = "credential-expires"
+)
+
+// Entries.
+const (
+	Unfounded      = "unfounded"
+	StoreConflict  = "store-conflict"
+	TwoStores      = "two-stores"
+	EntriesDiffer  = "entries-differ"
+	EntriesUnsaved = "entries-unsaved"
+	StoreProblem   = "store-problem"
+	StoreFrozen    = "store-frozen"
+	HandlerFailing = "handler-failing"
+)
+
+// Other sites.
+const (
+	SiteDown          = "site-down"
+	GatewayProblem    = "gateway-problem"
+	SiteAddresses     = "site-addresses"
+	SiteTokenless     = "site-tokenless"
+	WANIgnored        = "wan-ignored"
+	DatacenterDiffers = "datacenter-differs"
+	FailedOver        = "failed-over"
+	FailoverRule      = "failover-rule"
+)
+
+// DNS.
+const (
+	DNSDown               = "dns-down"
+	DNSWaiting            = "dns-waiting"
+	DNSRefusesClients     = "dns-refuses-clients"
+	RecursorsFailing      = "recursors-failing"
+	DNSWrongZone          = "dns-wrong-zone"
+	DNSOtherServer        = "dns-other-server"
+	DNSWithoutTCP         = "dns-without-tcp"
+	NameUnknown           = "name-unknown"
+	AnswerTooLarge        = "answer-too-large"
+	ResolverDown          = "resolver-down"
+	ResolverMisconfigured = "resolver-misconfigured"
+	ResolverValidates     = "resolver-validates"
+	ResolverFailing       = "resolver-failing"
+	LookupFailing         = "lookup-failing"
+)
