@@ -40,7 +40,7 @@ const (
 	Passing     Status = "passing"
 	Warning     Status = "warning"     // gets traffic like a passing one
 	Critical    Status = "critical"    // gets no new requests
-	Maintenance Status = "maintenance" // an operator has taken it out of service
+	Maintenance Status = "maintenance" // out of service; see MaintenanceCode
 )
 
 // Worse reports whether s is worse than other.
@@ -76,6 +76,8 @@ type Instance struct {
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
+	// MaintenanceCode is set with the status Maintenance. Read it with [Instance.WhyMaintenance].
+	MaintenanceCode MaintenanceCode `json:"maintenance_code,omitempty"`
 
 	// Detail and Results are known only to agents: RPC and JSON leave them out. Both may be nil.
 	Detail  *Detail  `json:"-"`
@@ -114,6 +116,7 @@ func (i Instance) Equal(o Instance) bool {
 	return i.ID == o.ID && i.Name == o.Name && i.Address == o.Address && i.Port == o.Port && i.Weight == o.Weight &&
 		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
 		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && i.Updating == o.Updating && slices.Equal(i.Resolved, o.Resolved) &&
+		i.MaintenanceCode == o.MaintenanceCode &&
 		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
 		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta) && i.Detail.Equal(o.Detail) && i.Results.Equal(o.Results)
 }

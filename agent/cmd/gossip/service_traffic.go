@@ -12,7 +12,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
-	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -142,7 +141,7 @@ func stillOutText(list []memberService, id, order string) string {
 		}
 		fmt.Fprintf(&b, "%s still gets no traffic: %s\n", clean(s.ID), s.explanation())
 		switch ordered := order == "drain" && s.Drain || order == "maintenance" && s.Status == service.Maintenance; {
-		case s.Status == service.Maintenance && strings.HasPrefix(s.Output, entries.HoldReason): // no command ends it
+		case s.Status == service.Maintenance && s.WhyMaintenance() != service.ByOperator: // no command ends it
 		case ordered && id != "":
 			fmt.Fprintf(&b, "This applies to the whole node. To end it, run 'gossip service %s off'.\n", order)
 		case ordered:

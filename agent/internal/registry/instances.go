@@ -226,11 +226,17 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	if r.leases[s.ID].evict() && i.Status != service.Critical {
 		i.Status, i.Output = service.Critical, "the candidate of a rollout has failed"
 	}
-	for _, order := range []state{r.hold, r.held[s.Name], r.states[""], r.states[s.ID]} {
+	maintain := func(order state, code service.MaintenanceCode) {
 		if order.Maintenance {
-			i.Status, i.Output = service.Maintenance, check.Shorten(order.Reason, maxOutput)
+			i.Status, i.MaintenanceCode, i.Output = service.Maintenance, code, check.Shorten(order.Reason, maxOutput)
 		}
 	}
+	maintain(r.hold, service.AwaitsHandlers)
+	if s.ID != "" { // a service may be named like the record of the node
+		maintain(r.held[s.Name], service.AwaitsRelease)
+	}
+	maintain(r.states[""], service.ByOperator)
+	maintain(r.states[s.ID], service.ByOperator)
 	if i.Since = last.Since; !known || last.Status != i.Status {
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}

@@ -129,7 +129,7 @@ func withStoppedTags(registered []service.Instance, tags map[string]string, node
 		}
 		i.Status, i.Since, i.Output, i.Drain = node.Status, node.Since, node.Output, i.Drain || node.Drain
 		if i.Status == service.Maintenance {
-			i.Results = &service.Results{NodeMaintenance: true}
+			i.MaintenanceCode, i.Results = node.MaintenanceCode, &service.Results{NodeMaintenance: true}
 		}
 		all = append(all, i)
 	}
