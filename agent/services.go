@@ -3,15 +3,11 @@ package agent
 import (
 	"context"
 	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/go-metrics"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
-	"github.com/gossip/gossip/agent/internal/entries"
-	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -43,6 +39,7 @@ func (a *Agent) startServices() {
 			a.services.Changed(id, result)
 		},
 		Alias:    func(id string) service.Status { return a.services.Status(id) },
+		Worker:   a.checkWorker,
 		NodeName: a.cfg.NodeName,
 		Life:     a.life,
 		Simulate: a.host.Check,
@@ -53,7 +50,7 @@ func (a *Agent) startServices() {
 	defer a.holdUninstalled(a.cfg, cfg.Before)()
 	if a.awaits = a.cfg.AwaitEntryHandlers; a.awaits {
 		published := len(cfg.Before) > 0
-		a.catchUp = a.kv.NewCatchUp(a.services, published, !published && a.services.HasServices())
+		a.catchUp = a.kv.NewCatchUp(holds{a.services, a}, published, !published && a.services.HasServices())
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
 	}
 	a.services.Start(checks)
@@ -65,31 +62,14 @@ func (a *Agent) startServices() {
 	a.startUpdates()
 }
 
-// holdUninstalled keeps each new instance of a deployed service out of traffic until its release is
-// installed: the image of a new host may run an older one. await_entry_handlers does not cover a
-// reload, and would take the other services of the host out, too. before are the instances so far.
-// Call the result when the handlers of cfg run.
-func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
-	const reason = entries.HoldReason + ": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
-	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
-	var names []string
-	for _, s := range cfg.Services {
-		deployed := slices.ContainsFunc(specs, func(h handler.EntrySpec) bool { return slices.Contains(h.Prefixes, api.DeployKey(s.Name)) })
-		known := slices.ContainsFunc(before, func(i service.Instance) bool { return i.Name == s.Name && i.Output != reason })
-		if deployed && !known {
-			a.services.HoldService(s.Name, reason)
-			names = append(names, s.Name)
-		}
+// checkWorker is check.Config.Worker. It reads the latest report, which costs nothing. The gate needs a
+// fresh look, and so does a new status: the report may be older than the last look.
+func (a *Agent) checkWorker(ctx context.Context, name string, last service.Status) (service.Status, string) {
+	report, _, _ := a.installs.Report(name)
+	if status, output := report.Check(); status == last {
+		return status, output
 	}
-	return func() {
-		for _, name := range names {
-			a.life.Go(func() {
-				if a.kv.AwaitCaughtUp(a.life, api.DeployKey(name)) {
-					a.services.EndHoldService(name)
-				}
-			})
-		}
-	}
+	return a.installs.Look(ctx, name).Check()
 }
 
 // publisher returns registry.Config.Publish. It logs each new instance that only this host can use,

@@ -28,13 +28,16 @@ const (
 	catchUpPause = 20 * time.Millisecond
 )
 
-// HoldReason is how each reason of a CatchUp begins.
+// HoldReason is how each reason of a CatchUp begins. Agents up to 0.5.0 decide by these words.
 const HoldReason = "waits for its entry handlers"
 
-// Traffic takes the services of this agent out of traffic, and back. See package registry.
+// Traffic takes the services of this agent out of traffic, and back.
 type Traffic interface {
 	Hold(reason string)
 	EndHold(recheck bool)
+	// HoldAlone reports whether one service waits for the handlers of a key, so that the host need
+	// not. If the host has missed the entry, it begins that wait where possible.
+	HoldAlone(key string, missed bool) bool
 }
 
 // CatchUp keeps a host out of traffic from the start of its agent until its handlers have succeeded
@@ -169,6 +172,9 @@ func (c *CatchUp) awaited() (list []kvhandler.Open) {
 	for _, o := range c.store.handlers.Open() {
 		stamp := c.store.Get(o.Key).Stamp()
 		missed := !stamp.Matches(c.had[o.Key]) || behind && stamp.Version >= oldest
+		if c.traffic.HoldAlone(o.Key, missed) {
+			continue
+		}
 		if missed && (!c.behind || stamp.Version < c.oldest) {
 			c.behind, c.oldest = true, stamp.Version
 		}

@@ -28,19 +28,30 @@ func (r *Registry) EndHold(recheck bool) {
 	r.Hold("")
 }
 
-// HoldService is Hold for the instances of one service, before Configure adds them.
-func (r *Registry) HoldService(name, reason string) {
+// HoldService is Hold for the instances of one service, also before Configure adds them. It reports
+// false if the service is held already.
+func (r *Registry) HoldService(name, reason string) bool {
+	r.mu.Lock()
+	_, held := r.held[name]
+	r.held[name] = state{Maintenance: true, Reason: reason}
+	started := r.checks != nil
+	r.mu.Unlock()
+	if started && !held {
+		r.Refresh()
+	}
+	return !held
+}
+
+// HoldsService reports whether a HoldService has not ended.
+func (r *Registry) HoldsService(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held[name] = state{Maintenance: true, Reason: reason}
+	return r.held[name].Maintenance
 }
 
 // EndHoldService ends HoldService. The checks of the service are critical until they have new results.
 func (r *Registry) EndHoldService(name string) {
-	r.mu.Lock()
-	_, held := r.held[name]
-	r.mu.Unlock()
-	if !held {
+	if !r.HoldsService(name) {
 		return
 	}
 	for _, s := range r.Services() {

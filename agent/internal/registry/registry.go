@@ -167,6 +167,7 @@ func (r *Registry) Configure(services []definition.Service, checks []definition.
 		r.configured = make(map[string]definition.Service, len(services))
 		r.nodeChecks, checks = checks, slices.Clone(checks)
 		for _, s := range services {
+			s = s.WithWorkerCheck()
 			r.configured[s.ID] = s
 			delete(r.registered, s.ID)
 			checks = append(checks, s.Checks...)

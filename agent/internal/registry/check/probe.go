@@ -56,6 +56,9 @@ func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 		return r.runScript(ctx, c)
 	case definition.TypeAlias:
 		return r.alias(c.AliasService)
+	case definition.TypeWorker:
+		status, output := r.cfg.Worker(ctx, c.Worker, r.Result(c.ID).Raw)
+		return outcome{status, output}
 	}
 	return outcome{service.Critical, fmt.Sprintf("checks of type %q are not supported", c.Type)}
 }

@@ -64,6 +64,8 @@ type Config struct {
 	// Alias returns the status of another local service for alias checks, and "" if there is no
 	// such service.
 	Alias func(serviceID string) service.Status
+	// Worker runs the check of a worker. last is Result.Raw.
+	Worker func(ctx context.Context, name string, last service.Status) (status service.Status, output string)
 	// NodeName is GOSSIP_SELF_NAME for scripts.
 	NodeName string
 	// Life ends when the agent begins to stop; it may be nil. Later results do not count, because a

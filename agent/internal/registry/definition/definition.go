@@ -60,6 +60,7 @@ const (
 	TypeTTL       = "ttl"
 	TypeScript    = "script"
 	TypeAlias     = "alias"
+	TypeWorker    = "worker"     // see Service.IsWorker
 	TypeDocker    = "docker"     // not supported
 	TypeOSService = "os_service" // not supported
 )
@@ -98,6 +99,7 @@ type Check struct {
 	TTL          time.Duration `json:"ttl,omitempty"`
 	Args         []string      `json:"args,omitempty"`          // command and arguments of a script check
 	AliasService string        `json:"alias_service,omitempty"` // ID of another service of the agent
+	Worker       string        `json:"-"`                       // name of the observed service; users cannot set it
 
 	AliasNode         string `json:"alias_node,omitempty"`          // not supported
 	DockerContainerID string `json:"docker_container_id,omitempty"` // not supported
