@@ -123,6 +123,7 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 			if first {
 				u.report("waiting, because %v", err)
 			}
+			u.waits(WaitTurn, err.Error())
 			if life.Sleep(ctx, min(max(pause(start), turnPause), time.Until(until))) != nil {
 				return err
 			}
