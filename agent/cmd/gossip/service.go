@@ -249,8 +249,10 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if req.On {
 					state = on
 				}
-				if err := checkWaitFlags(fs, wait, waiting); err != nil && req.Drain { // maintenance has its own -force
-					return err
+				if req.Drain {
+					if err := checkWaitFlags(fs, wait, waiting); err != nil {
+						return err
+					}
 				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
 					if err := c.order(ctx, cl, req, wait, waiting); err != nil {
