@@ -15,6 +15,7 @@ package install
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -70,11 +71,27 @@ WantedBy=sockets.target
 `, Head, s.Service, SocketPath(s.Service), User)
 }
 
+// EnvProject is the variable in which ServerUnit has Spec.Project. It is no option, so that a service
+// with one file still deploys after a downgrade: 0.5.0 lets Compose derive the name.
+const EnvProject = "GOSSIP_COMPOSE_PROJECT"
+
 // ServerText returns the content of ServerUnit. program is the path of gossip.
+//
+// 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use the
+// last -compose. New options come last, where its 'service init' fails before it changes anything.
 func (s Spec) ServerText(program string) string {
-	option := "-run"
+	options, env := `-run "`+s.Program+`"`, ""
 	if s.Compose != "" {
-		option = "-compose"
+		options = `-compose "` + s.Compose + `"`
+	}
+	for _, path := range s.Overrides {
+		options += ` -override "` + path + `"`
+	}
+	if s.Unit != "" {
+		options += ` -unit "` + s.Unit + `"`
+	}
+	if s.Project != "" {
+		env = "Environment=" + EnvProject + "=" + s.Project + "\n"
 	}
 	return fmt.Sprintf(`%s[Unit]
 Description=gossip, request to install a release of %s
@@ -83,25 +100,65 @@ CollectMode=inactive-or-failed
 [Service]
 # Unlike the default, this sets HOME, where Docker has the login of its registry.
 User=root
-ExecStart="%s" service install %[2]s -port %[4]d %s "%s"
-StandardInput=socket
+ExecStart="%s" service install %[2]s -port %[4]d %s
+%sStandardInput=socket
 StandardError=journal
-`, Head, s.Service, program, s.Port, option, s.Source())
+`, Head, s.Service, program, s.Port, options, env)
 }
 
 // ParseServer reverses ServerText.
 func ParseServer(text string) (s Spec, ok bool) {
-	m := regexp.MustCompile(`(?m)^ExecStart=".*" service install (\S+) -port (\d+) (-run|-compose) "(.*)"$`).FindStringSubmatch(text)
+	const option = ` -(run|compose|override|unit) "([^"]*)"`
+	m := regexp.MustCompile(`(?m)^ExecStart="[^"]*" service install (\S+) -port (\d+)((?:` + option + `)+)$`).FindStringSubmatch(text)
 	if m == nil {
 		return s, false
 	}
 	port, err := strconv.ParseUint(m[2], 10, 16)
-	if s.Service, s.Port = m[1], uint16(port); m[3] == "-run" {
-		s.Program = m[4]
-	} else {
-		s.Compose = m[4]
+	s.Service, s.Port = m[1], uint16(port)
+	for _, o := range regexp.MustCompile(option).FindAllStringSubmatch(m[3], -1) {
+		switch o[1] {
+		case "run":
+			s.Program = o[2]
+		case "compose":
+			s.Compose = o[2]
+		case "override":
+			s.Overrides = append(s.Overrides, o[2])
+		case "unit":
+			s.Unit = o[2]
+		}
 	}
+	_, project, _ := strings.Cut(text, "\nEnvironment="+EnvProject+"=")
+	s.Project, _, _ = strings.Cut(project, "\n")
 	return s, err == nil
+}
+
+// Validate returns an error unless ServerText can have the paths and names of s.
+func (s Spec) Validate() error {
+	paths := append([]string{s.Source()}, s.Overrides...)
+	for i, path := range paths {
+		if err := CheckPath(path); err != nil {
+			return err
+		}
+		if slices.Contains(paths[:i], path) {
+			return fmt.Errorf("the Compose file %s is named twice", path)
+		}
+	}
+	if !regexp.MustCompile(`^[\w.-]*$`).MatchString(s.Project) {
+		return fmt.Errorf("the Compose project %q needs a name of letters, digits, - and _", s.Project)
+	}
+	return nil
+}
+
+// ServiceUnit returns the full name of a systemd service. Patterns, templates and other types of
+// units have no one process to observe.
+func ServiceUnit(name string) (string, error) {
+	const maxLength = 255
+	unit := strings.TrimSuffix(name, ".service") + ".service"
+	otherType := regexp.MustCompile(`\.(socket|target|timer|path|mount|automount|swap|device|slice|scope)$`).MatchString(name)
+	if otherType || len(unit) > maxLength || !regexp.MustCompile(`^\w[\w:.-]*(@[\w:.-]+)?\.service$`).MatchString(unit) {
+		return "", fmt.Errorf("-unit takes the name of one systemd service, such as web or jobs@1.service, not %q", name)
+	}
+	return unit, nil
 }
 
 // CheckPath returns an error if systemd or a shell would not take a path in double quotes as it is.
