@@ -57,6 +57,7 @@ func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	// These fields never change, and 0.3.0 lacks them. So an upgrade alone changes no revision.
 	hashed := s
 	hashed.StartedOn, hashed.StartedBy, hashed.Services = "", "", nil
+	hashed.Code, hashed.Blamed, hashed.Untested = "", "", false // 0.5.0 lacks these, which change with Reason or Warnings
 	sum := fnv.New64a()
 	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
 	s.Revision = strconv.FormatUint(sum.Sum64(), 36)

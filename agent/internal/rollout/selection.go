@@ -215,6 +215,15 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 	return list
 }
 
+// addLastReports sets decide.Selected.Last.
+func (m *Manager) addLastReports(key string, selected []decide.Selected) {
+	records, _ := m.load()
+	last := records.reports[slot(key)]
+	for i, s := range selected {
+		selected[i].Last = last[s.Name]
+	}
+}
+
 // bystanders has the instances of other services that passed before the change of their member, by
 // member and ID. The gate does not cover them, but the candidate may break them.
 type bystanders map[[2]string]bool

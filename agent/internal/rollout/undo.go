@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 const undoRemedy = "find the value with 'gossip kv history', and use 'gossip rollout start'"
@@ -22,10 +23,17 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 		return Request{}, err
 	}
 	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
-	at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == last.Stable })
-	var promoted *decide.Plan
-	if at >= 0 {
-		promoted = all[at].Plan
+	if at := slices.IndexFunc(all, func(r decide.Rollout) bool { return !r.Plan.Options.Repair }); at >= 0 && !active(last) {
+		last = all[at]
+	}
+	promoted := m.broughtBy(all, last.Stable)
+	if promoted != nil && slices.ContainsFunc(all, func(r decide.Rollout) bool {
+		return r.Plan.ID == req.ID && r.Current().State == api.RolloutPromoted && m.broughtBy(all, r.Plan.Version) == promoted
+	}) {
+		req.ID = promoted.ID // the ID of a later repair or restart stands for it
+	}
+	if last.Plan.Options.Restart && !active(last) && promoted != nil && req.ID == "" {
+		return Request{}, m.afterRestart(all, promoted)
 	}
 	if err := undoable(last, promoted, req.ID); err != nil {
 		return Request{}, err
@@ -34,8 +42,52 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	u.Options = m.withoutLostMembers(promoted.Options)
 	// An undo is for emergencies: it waits for no approval, and the errors of an outage do not stop it.
 	u.Options.Force, u.Options.PauseAfter, u.Options.MaxErrors = req.Force, 0, ""
+	if u.Options.Deploy {
+		// OnFailure is for agents up to 0.5.0, which would otherwise bring the bad release back.
+		u.Options.Members, u.Options.Tags, u.Options.OnFailure = nil, nil, api.OnFailurePause
+	}
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
 	return u, err
+}
+
+// reinstalls reports whether a rollout installs the stable value again, which is no step to undo.
+func reinstalls(plan *decide.Plan) bool { return plan.Options.Repair || plan.Options.Restart }
+
+// broughtBy returns the rollout that has brought the value of a version, or nil. It looks past repairs
+// and restarts, not all of which may be kept. all are the rollouts of the key, newest first.
+func (m *Manager) broughtBy(all []decide.Rollout, version uint64) *decide.Plan {
+	at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == version })
+	if at < 0 {
+		return nil
+	}
+	plan := all[at].Plan
+	if !reinstalls(plan) {
+		return plan
+	}
+	for _, r := range all[at:] {
+		if reinstalls(r.Plan) || r.Plan.Version != plan.Base && r.Current().State != api.RolloutPromoted {
+			continue
+		}
+		if a, b := candidate(plan, m.store), candidate(r.Plan, m.store); a != nil && b != nil && bytes.Equal(a.Value, b.Value) {
+			return r.Plan
+		}
+		break // a plain write has followed it
+	}
+	return nil
+}
+
+// afterRestart refuses an undo whose user may expect the files from before the restart.
+func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) error {
+	const refusal = "the last deploy was a restart, and an undo restores no files"
+	value, _, err := m.valueBefore(all, promoted)
+	if err != nil {
+		return fmt.Errorf("%s; %w", refusal, err)
+	}
+	release := "the previous value"
+	if api.CheckRelease(string(value)) == nil {
+		release = phrase.Release(string(value))
+	}
+	return fmt.Errorf("%s; to install %s, repeat the command with -id %s", refusal, release, promoted.ID)
 }
 
 // undoable returns why the rollout that has brought the present value, which may be nil, cannot be
@@ -71,14 +123,14 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 		return values.Stable, plan.StableFlags, nil
 	}
 	// A repeated job has rolled the same value out again, which is no step to undo.
-	if at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == plan.Base }); at >= 0 {
-		return m.valueBefore(all, all[at].Plan)
+	if before := m.broughtBy(all, plan.Base); before != nil {
+		return m.valueBefore(all, before)
 	}
 	return nil, 0, fmt.Errorf("rollout %s has not changed the value of %q; %s", plan.ID, plan.Key, undoRemedy)
 }
 
 // Repeating returns the request that rolls out the candidate of a past rollout again, with its
-// options except force. version is api.RolloutStartRequest.If.
+// options except force, repair and restart. version is api.RolloutStartRequest.If.
 func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return Request{}, err
@@ -98,7 +150,10 @@ func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 		return Request{}, fmt.Errorf("the values of rollout %s are no longer kept; %s", r.Plan.ID, undoRemedy)
 	}
 	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, If: version, Options: m.withoutLostMembers(r.Plan.Options)}
-	req.Options.Force = false
+	req.Options.Force, req.Options.Repair, req.Options.Restart = false, false, false
+	if r.Plan.Undoes != "" && req.Options.Deploy {
+		req.Options.OnFailure = "" // Undoing has set it
+	}
 	return Request{RolloutStartRequest: req}, nil
 }
 

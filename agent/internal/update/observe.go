@@ -81,17 +81,25 @@ func (up *Updater) RecheckFailed(selected Selection, ignore []string) {
 	up.eachFailed(selected, ignore, func(_ gate.Instance, c gate.Check) { up.cfg.Registry.Recheck(c.ID) })
 }
 
-// Repeat is Recheck for a check that has had some worse runs. It does nothing and returns false if
-// these have reached its failures_before_critical, or if the agent cannot run it.
-func (up *Updater) Repeat(worse *gate.CheckError, runs int) bool {
+// Repeat is Recheck for a check that has had some worse runs, and reports whether the caller must wait
+// for its next result. The first is always repeated, and further ones up to failures_before_critical.
+// It returns false for a check that the agent cannot run.
+func (up *Updater) Repeat(worse *gate.CheckError, runs int) (open bool) {
 	for _, c := range up.cfg.Registry.Checks() {
-		if c.ServiceID == worse.Instance && cmp.Or(c.Name, c.ID) == worse.Check && c.Raw.Worse(service.Passing) &&
-			!c.IsTTL() && c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical {
+		switch {
+		case c.ServiceID != worse.Instance || cmp.Or(c.Name, c.ID) != worse.Check:
+		case c.IsTTL():
+			return false
+		case !c.Raw.Worse(service.Passing): // it runs again or has passed, while its status may still be critical
+			open = worse.Status != ""
+		case runs == 1 || c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical:
 			up.cfg.Registry.Recheck(c.ID)
 			return true
+		default:
+			return false
 		}
 	}
-	return false
+	return open
 }
 
 // eachFailed calls do for the checks that can run again, have not passed, and are not ignored.

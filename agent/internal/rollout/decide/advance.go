@@ -18,6 +18,11 @@ type census struct {
 	drained         map[string]int // by service: members that are out, but still listed as serving
 	proven          bool           // the candidate has passed the checks of a member
 	retest          bool           // the next member is a canary, because others have left
+
+	// Only a rollout that restores a release continues with failed members.
+	failed []string
+	broken []string // served before their failure, and count against the limit
+	again  []Member // have failed in an earlier attempt, and follow all others
 }
 
 func (s *step) census() census {
@@ -36,6 +41,8 @@ func (s *step) census() census {
 		case !m.Up && (out || r.Phase == api.PhaseUpdated):
 			c.silent = append(c.silent, m.Name)
 		case out || !m.Up:
+		case r.failed() && s.Plan.restores():
+			s.setAside(&c, m)
 		case r.Phase == api.PhaseUpdated:
 			c.updated, c.proven = append(c.updated, m.Name), c.proven || s.proves(r)
 		default:
@@ -43,6 +50,9 @@ func (s *step) census() census {
 				c.due = append(c.due, m)
 			}
 		}
+	}
+	if len(c.remaining) == 0 {
+		c.due, c.remaining = c.again, c.again
 	}
 	retested := s.Decision.Progress.Retested
 	c.retest = len(c.remaining) > 0 && len(extend(retested, c.left...)) > len(retested)
@@ -72,25 +82,27 @@ func (s *step) advance() (watching bool) {
 	waves := s.Plan.lastWave(s.Members)
 	switch {
 	case len(c.silent) > 0:
-		p.Waits = "waiting for " + phrase.Some(c.silent) + ": no answer"
+		p.Wait(codeNoAnswer, "waiting for "+phrase.Some(c.silent)+": no answer")
 		return false
 	case s.Blocked != "":
-		p.Waits, p.WaitsFor = s.Blocked, s.BlockedBy
+		p.Wait(codeOtherRollout, s.Blocked)
+		p.WaitsFor = s.BlockedBy
 		return false
-	case s.holdForLeaves(c.left), s.holdForBystanders():
+	case s.failRestore(c), s.holdForLeaves(c.left), s.holdForBystanders():
 		return false
 	case c.out == 0 && slices.Contains(c.updated, p.Canary):
+	case c.out == 0 && s.onTrial() && c.proven && len(c.updated) > 0:
 	case len(c.due) > 0 || c.out > 0:
 		s.admit(c)
 		return false
 	case len(c.updated) == 0 && p.Wave >= waves:
-		p.Halt = "no selected member is up, so none has tested the candidate"
+		p.pause(codeNoMembers, plain("no selected member is up, so none has tested the candidate"))
 		return false
 	case !c.proven && p.Wave >= waves:
 		s.fail(plain(s.unproven(c.updated)))
 		return false
 	case len(c.updated) > 0 && len(s.Cluster.Away) > 0 && !s.Plan.Away && !s.passed(d.away, s.Plan.Timeout()):
-		p.Waits = "waiting for the traffic to return from another site, so that requests test the candidate"
+		p.Wait(codeTrafficAway, "waiting for the traffic to return from another site, so that requests test the candidate")
 		return false
 	}
 	if d.watching.IsZero() || d.wave != p.Wave {
@@ -103,7 +115,8 @@ func (s *step) advance() (watching bool) {
 		c.due = c.remaining[:1]
 		s.admit(c)
 	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
-		p.Waits, p.WatchEnds = fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()), ends
+		p.Wait(codeWatch, fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()))
+		p.WatchEnds = ends
 	case s.failErrors(minErrors), s.holdForRequests():
 	default:
 		s.endWatch(c)
@@ -139,6 +152,14 @@ func (s *step) endWatch(c census) {
 	if slices.Contains(c.updated, p.Canary) {
 		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
 		return
+	}
+	if s.onTrial() && c.proven {
+		p.Proven = true
+		p.Attempt = s.attempt()
+		if c = s.census(); len(c.due) > 0 {
+			s.admit(c)
+			return
+		}
 	}
 	if c.due = untilProven(c.remaining, p.Wave+1); !c.proven && c.due != nil {
 		s.admit(c)
@@ -179,9 +200,14 @@ func (s *step) admit(c census) {
 		p.Canary, c.due = c.due[next].Name, c.due[next:next+1]
 	}
 	var last []string // services
+	full := false
 	for _, m := range c.due {
-		if c.out >= s.Plan.Limit {
+		if c.out >= s.Plan.Limit || c.out > 0 && s.onTrial() {
 			return
+		}
+		if len(m.Serves) > 0 && !slices.Contains(c.broken, m.Name) && c.out+len(c.broken) >= s.Plan.Limit {
+			full = true
+			continue
 		}
 		alone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool { return s.Servers[name]-c.drained[name] > 1 })
 		if len(alone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
@@ -198,7 +224,13 @@ func (s *step) admit(c census) {
 			p.Back = union(p.Back, []string{m.Name})
 		}
 	}
-	if len(last) > 0 && c.out == 0 {
+	switch {
+	case c.out > 0:
+	case full:
+		s.holdForBroken(c.broken, c.updated)
+	case len(last) > 0 && len(c.failed) > 0 && s.Plan.Options.Repair:
+		s.holdForBroken(c.failed, c.updated)
+	case len(last) > 0:
 		s.holdForCapacity(last)
 	}
 }

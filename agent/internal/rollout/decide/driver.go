@@ -69,7 +69,7 @@ type Driver struct {
 	changing map[string]time.Time    // since when a member is out
 	watching time.Time               // since when the wave is complete
 	wave     int                     // that is watched
-	starved  time.Time               // since when the next member is the last that serves
+	starved  time.Time               // since when the next member cannot be spared
 	away     time.Time               // since when traffic is in another site
 	harmed   map[Bystander]time.Time // since when each is critical
 	errors   errorCount
@@ -96,13 +96,17 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		*d = Driver{}
 		return s.Decision
 	case p.Seq != r.Order.Seq:
-		if p.Attempt != r.Order.Attempt || r.Order.Action == api.RolloutAbort {
+		if p.Attempt != s.attempt() || r.Order.Action == api.RolloutAbort {
 			p.Back = nil
 		}
-		p.Seq, p.Attempt = r.Order.Seq, r.Order.Attempt
-		p.pause(text{})
+		if p.Attempt != s.attempt() {
+			p.Blamed = ""
+		}
+		p.Seq, p.Attempt = r.Order.Seq, s.attempt()
+		p.unpause()
 	}
-	p.Waits, p.WaitsFor, p.WatchEnds, s.starved, d.starved = "", "", time.Time{}, d.starved, time.Time{}
+	p.Wait("", "")
+	s.starved, d.starved = d.starved, time.Time{}
 	s.track()
 	if p.State == api.RolloutRunning {
 		s.judge()
@@ -221,23 +225,32 @@ func (s *step) judge() {
 		s.fail(failure)
 	case s.failErrors(earlyErrors):
 	case s.Frozen:
-		s.halt("the entries are frozen; 'gossip kv thaw' allows a resume")
+		if p.Halt == "" {
+			p.pause(codeFrozen, plain("the entries are frozen; 'gossip kv thaw' allows a resume"))
+		}
 	default:
 		s.holdForMembers()
 	}
 }
 
 // fail rolls back, or pauses. In an outage, a rollback would stop the only members that serve.
+// That of a repair changes no value.
 func (s *step) fail(cause text) {
-	repaired := s.repaired()
-	if len(repaired) > 0 {
+	p, pauses := &s.Decision.Progress, s.Plan.pauses()
+	switch repaired := s.repaired(); {
+	case s.Plan.Options.Repair:
+		pauses = false
+	case len(repaired) > 0:
 		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that was critical there"))
+		pauses = true
+	case s.Plan.restores():
+		pauses = p.Proven
 	}
-	switch p := &s.Decision.Progress; {
-	case !s.Plan.pauses() && len(repaired) == 0:
+	switch {
+	case !pauses:
 		p.conclude(api.RolloutRollingBack, cause)
 	case p.Halt == "" || p.Holds != nil:
-		p.pause(cause)
+		p.pause(codeFailed, cause)
 	}
 }
 
@@ -246,7 +259,8 @@ func (s *step) fail(cause text) {
 func (s *step) repaired() (names []string) {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if m.Up && r.Down && !r.Unhealthy && !r.Retired && !r.Withheld && (r.Phase == api.PhaseUpdated || r.Phase == api.PhaseUndraining) {
+		passes := !r.Unhealthy && (r.Phase == api.PhaseUpdated || r.Phase == api.PhaseUndraining) && m.Name != s.Decision.Progress.Blamed
+		if m.Up && r.Down && passes && !r.Retired && !r.Withheld {
 			names = append(names, m.Name)
 		}
 	}
@@ -256,7 +270,7 @@ func (s *step) repaired() (names []string) {
 func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if r.Error != "" && r.Hold == "" && s.reported(r) {
+		if r.failed() && s.reported(r) && !s.Plan.restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
 		}
 		if s.Plan.Options.Deploy && r.Phase == api.PhaseUpdated && r.Unhealthy { // it has joined with an earlier release
@@ -281,6 +295,7 @@ func (s *step) rollBack() {
 		switch r := s.Report(m.Name); {
 		case s.out(m):
 			out += count(s.lost(m) == "")
+		case r.Phase == api.PhaseReturnFailed && s.Plan.Options.Repair: // the others already run that value
 		case r.Phase == api.PhaseReturnFailed && (r.Broken || len(m.Serves) == 0) && !r.Down && !slices.Contains(s.Order.Excused, m.Name):
 			broken = append(broken, m.Name)
 		case !m.Up:
@@ -294,12 +309,12 @@ func (s *step) rollBack() {
 	}
 	due = slices.Concat(worse, failed, due)
 	free := min(len(due), s.Plan.Limit-out-len(broken))
-	switch p.pause(text{}); {
+	switch p.unpause(); {
 	case free > 0:
 		p.Return, s.Confirm = append(p.Return, due[:free]...), due[:free]
 	case out > 0:
 	case len(due) > 0:
-		p.pause(plain("the rollback has stopped, because the stable value fails on " + phrase.Some(broken) + "; the cause was: ").then(p.cause()))
+		p.pause(codeStableFails, plain("the rollback has stopped, because the stable value fails on "+phrase.Some(broken)+"; the cause was: ").then(p.cause()))
 	default:
 		s.end(api.RolloutRolledBack)
 	}
@@ -323,6 +338,7 @@ func (s *step) end(state api.RolloutState) {
 			}
 		}
 	}
-	p.State, p.Admit, p.Return, p.Waits, p.WaitsFor, p.WatchEnds, s.Wake = state, nil, nil, "", "", time.Time{}, time.Time{}
-	p.pause(text{})
+	p.State, p.Admit, p.Return, s.Wake = state, nil, nil, time.Time{}
+	p.Wait("", "")
+	p.unpause()
 }

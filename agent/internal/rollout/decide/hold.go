@@ -16,9 +16,10 @@ const (
 	holdApproval  = "approval"
 	holdRequests  = "requests"
 	HoldBalancers = "balancers"
-	HoldLast      = "last:"  // and the service
-	holdLeft      = "left:"  // and the member
-	holdBystander = "other:" // and the service
+	HoldLast      = "last:"   // and the service
+	holdLeft      = "left:"   // and the member
+	holdBroken    = "broken:" // and the member
+	holdBystander = "other:"  // and the service
 )
 
 // capacityWait is how long the last server waits for others before the rollout pauses. The report of a
@@ -32,10 +33,10 @@ func (r Rollout) overrides(hold string) bool {
 // AcceptsUnconfirmed reports whether members go on if load balancers do not confirm their drain.
 func (r Rollout) AcceptsUnconfirmed() bool { return !r.Plan.Holds || r.overrides(HoldBalancers) }
 
-// halt pauses a rollout that is not paused yet.
+// halt pauses a rollout that is not paused yet, for at least one hold.
 func (s *step) halt(reason string, holds ...string) {
 	if p := &s.Decision.Progress; p.Halt == "" {
-		p.pause(plain(reason), holds...)
+		p.pause(holdCode(holds[0]), plain(reason), holds...)
 	}
 }
 
@@ -105,7 +106,7 @@ func (s *step) holdForCapacity(services []string) {
 		wait, reason = max(wait, s.Plan.Timeout()), reason+", and others are being updated"
 	}
 	if s.timers.starved = cmp.Or(s.starved, s.Now); !s.passed(s.timers.starved, wait) {
-		s.Decision.Progress.Waits = "waiting, because " + reason
+		s.wait(codeLastInstance, "waiting, because "+reason)
 		return
 	}
 	s.halt(reason+"; a resume without another server interrupts the service", prefixed(HoldLast, services)...)
@@ -122,7 +123,7 @@ func (s *step) holdForLeaves(left []string) bool {
 	if slices.ContainsFunc(left, func(name string) bool {
 		return !s.member(name).Up && !s.passed(s.timers.silent[name], s.Plan.Patience())
 	}) {
-		s.Decision.Progress.Waits = "waiting, because " + reason
+		s.wait(codeLeft, "waiting, because "+reason)
 	} else {
 		s.halt(reason+"; resume if the candidate is not the cause", prefixed(holdLeft, left)...)
 	}
@@ -146,7 +147,7 @@ func (s *step) holdForBystanders() bool {
 	if reason := "services that are not selected have become critical after the change: " + phrase.Some(names); lasting {
 		s.halt(reason+"; abort, or resume if that is expected", prefixed(holdBystander, services)...)
 	} else {
-		s.Decision.Progress.Waits = "waiting, because " + reason
+		s.wait(codeBystanders, "waiting, because "+reason)
 	}
 	return true
 }

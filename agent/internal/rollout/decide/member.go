@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -21,6 +22,8 @@ type Host struct {
 	Error string
 	// PublicError is as in Report.
 	PublicError string
+	// Differs means that Error is an observation, which takes no member out of traffic.
+	Differs bool
 	// The other results of the work have the meaning of the fields of Report.
 	Before                       *gate.Baseline
 	Down, Broken, Idle, Withheld bool
@@ -42,7 +45,7 @@ type Host struct {
 // changes. old must belong to the rollout.
 func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	m := &member{Report: old, rollout: r, plan: r.Plan, progress: r.Current(), host: h}
-	if m.Notice = cmp.Or(m.Notice, h.Notice); h.Waited > 0 {
+	if m.Report = m.WithNotice(h.Notice); h.Waited > 0 {
 		m.Deadline = m.Deadline.Add(h.Waited)
 	}
 	switch {
@@ -64,6 +67,23 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 		m.begin()
 	}
 	return m.Report, m.wake
+}
+
+// maxNotice limits Report.Notice, which goes to all agents.
+const maxNotice = 2000
+
+// WithNotice appends the clauses that Notice lacks. Beyond maxNotice, the oldest give way.
+func (r Report) WithNotice(added string) Report {
+	const separator, omitted = "; ", "..."
+	if r.Notice == "" || added == "" {
+		r.Notice += added
+	} else {
+		r.Notice = strings.Join(extend(strings.Split(r.Notice, separator), strings.Split(added, separator)...), separator)
+	}
+	if over := len(r.Notice) - maxNotice; over > 0 {
+		r.Notice = omitted + strings.ToValidUTF8(r.Notice[over+len(omitted):], "")
+	}
+	return r
 }
 
 // Restored returns the report of a member whose agent has restarted. A return gets new time. Other
@@ -162,7 +182,7 @@ func (m *member) stepForward() {
 		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
 		m.Error, m.PublicError, m.Hold, m.Attempt = h.Error, h.PublicError, h.Hold, m.progress.Attempt
-		if m.Touched && m.plan.pauses() && !m.undone() && h.Isolated.IsZero() {
+		if m.Touched && m.keepsCandidate() && h.Isolated.IsZero() {
 			m.rest(api.PhaseFailed)
 		} else {
 			m.giveUp()
@@ -222,16 +242,16 @@ func (m *member) hold() {
 		m.Retired = h.Error != ""
 		m.Unhealthy = m.Unhealthy && (m.Retired || h.Down) // a later pass is proof, too
 	default:
-		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, true, false
+		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, !h.Differs, false
 		m.host.Failed = h.Now
 	}
-	returns := m.Phase == api.PhaseFailed && (!m.plan.pauses() || m.undone())
+	returns := m.Phase == api.PhaseFailed && !m.keepsCandidate()
 	m.Drain = returns && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
 	switch {
 	case m.cutOff():
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
 		fallthrough
-	case m.undone() && m.turn(), returns && m.orphanTurn():
+	case m.undone() && m.turn(), returns && m.plan.restores() && !m.undone(), returns && m.orphanTurn():
 		m.Drain, m.Broken = !m.plan.Options.NoDrain, m.Broken || m.progress.Blamed == m.host.Name
 		m.enter(api.PhaseReturnDraining)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():

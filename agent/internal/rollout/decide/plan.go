@@ -20,10 +20,15 @@ type Selected struct {
 	Passing int    // number of its checks that pass
 	Idle    bool   // see Report
 	Notes   []string
+	// Last is its report of the rollout before, if it has one.
+	Last Report
 }
 
 // Arrange puts the members, sorted by name, into waves. The options must be complete.
 func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
+	if o.Repair { // its release is already approved, and it may have fewer waves
+		o.PauseAfter = 0
+	}
 	p := &Plan{Options: o, Holds: true}
 	var members []Selected
 	for _, m := range selected {
@@ -51,7 +56,9 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	for i := range members {
 		members[i].Idle = members[i].Idle && p.Handled
 	}
-	sortMembers(members)
+	if sortMembers(members); o.Deploy {
+		unrecoveredFirst(members)
+	}
 	for i, m := range members {
 		if i == 0 || slices.Contains(ends, i) || m.Group != members[i-1].Group {
 			p.Waves++
@@ -106,6 +113,29 @@ func sortMembers(members []Selected) {
 		copy(members[1:], members[:best])
 		members[0] = canary
 	}
+}
+
+// unrecoveredFirst moves the members whose last rollback has failed to the front, with their groups.
+// A repeated job then breaks no further one. The only member that serves keeps its place.
+func unrecoveredFirst(members []Selected) {
+	serving := 0
+	for _, m := range members {
+		serving += min(m.Serves, 1)
+	}
+	rank := func(m Selected) int {
+		failed := m.Last.Phase == api.PhaseReturnFailed
+		if m.Serves > 0 {
+			return count(failed && serving > 1)
+		}
+		return count(failed || m.Last.failed()) // in the second job it was critical before, so its rollback has passed
+	}
+	groups := map[string]int{}
+	for _, m := range members {
+		groups[m.Group] = max(groups[m.Group], rank(m))
+	}
+	slices.SortStableFunc(members, func(a, b Selected) int {
+		return cmp.Or(groups[b.Group]-groups[a.Group], cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), rank(b)-rank(a))
+	})
 }
 
 func count(b bool) int {

@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"maps"
 	"regexp"
 	"strings"
@@ -33,15 +32,6 @@ type text struct{ all, public string }
 
 func plain(s string) text { return text{s, s} }
 
-// stored returns the text of two fields of a record. Releases up to 0.4.0 write only the first, with
-// this wording for handlers.
-func stored(all, public string) text {
-	if before, _, found := strings.Cut(all, `handler "`); found && public == "" {
-		public = before + HandlerFailed
-	}
-	return text{all, cmp.Or(public, all)}
-}
-
 // fields is the reverse of stored.
 func (t text) fields() (all, public string) {
 	if t.public == t.all {
@@ -61,11 +51,13 @@ func (p *Progress) conclude(state api.RolloutState, cause text) {
 	p.Cause, p.PublicCause = cause.fields()
 }
 
-// pause sets why the rollout is paused. The zero text ends the pause.
-func (p *Progress) pause(reason text, holds ...string) {
+// pause sets why the rollout is paused.
+func (p *Progress) pause(code string, reason text, holds ...string) {
 	p.Halt, p.PublicHalt = reason.fields()
-	p.Holds = holds
+	p.HaltCode, p.Holds = code, holds
 }
+
+func (p *Progress) unpause() { p.pause("", text{}) }
 
 // WithoutHandlers returns the records with the public forms of their texts.
 func (r Rollout) WithoutHandlers() Rollout {
@@ -83,14 +75,4 @@ func (r Rollout) WithoutHandlers() Rollout {
 		r.Reports[name] = report
 	}
 	return r
-}
-
-// Awaited returns the other key that Progress.Waits names, or "".
-func (r Rollout) Awaited() string {
-	p := r.Current()
-	// Releases up to 0.4.0 write only this sentence.
-	if key, found := strings.CutPrefix(p.Waits, "waiting for the rollout of "); found && p.WaitsFor == "" {
-		return strings.TrimSuffix(key, ", which changes the same members")
-	}
-	return p.WaitsFor
 }

@@ -148,6 +148,8 @@ type Progress struct {
 	Return []string `json:"return,omitempty"`
 	// Back has the excused members that were admitted since. Their silence counts again.
 	Back []string `json:"back,omitempty"`
+	// Proven means that a member has passed its watch in a repair, or in the undo of a deploy.
+	Proven bool `json:"proven,omitempty"`
 
 	Cause string `json:"cause,omitempty"` // of the rollback, or of the end
 	Halt  string `json:"halt,omitempty"`  // the failure that pauses the rollout until the next Order
@@ -156,7 +158,8 @@ type Progress struct {
 	PublicCause string `json:"public_cause,omitempty"`
 	PublicHalt  string `json:"public_halt,omitempty"`
 	WaitsFor    string `json:"waits_for,omitempty"`
-	// WaitsCode is api.Rollout.Code for Waits.
+	// WaitsCode and HaltCode are api.Rollout.Code for Waits and Halt.
+	HaltCode  string `json:"halt_code,omitempty"`
 	WaitsCode string `json:"waits_code,omitempty"`
 	// WatchEnds is set while Waits is a watch.
 	WatchEnds time.Time `json:"watch_ends,omitzero"`
@@ -310,7 +313,7 @@ func (r Rollout) Current() Progress {
 	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
 		other := r.Progress[driver]
 		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
-		p.Untested = p.Untested || other.Untested
+		p.Untested, p.Proven = p.Untested || other.Untested, p.Proven || other.Proven
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
 			p.State, p.Cause, p.PublicCause, p.Ended, p.Results = other.State, other.Cause, other.PublicCause, other.Ended, other.Results
 		}

@@ -15,6 +15,8 @@ func (r Rollout) result(report Report, m Member, state api.RolloutState) Result 
 	switch {
 	case report.Hold != "" && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
+	case state == api.RolloutPromoted && report.failed() && r.Plan.restores():
+		result.Phase = api.PhaseFailed
 	case state == api.RolloutPromoted && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
 	case report.Touched && report.Busy() && report.Error == "" && (m.Left && !report.updating() || report.Retired),
@@ -46,19 +48,23 @@ func (r Report) result(state api.RolloutState) Result {
 // Paused returns why a rollout that has not ended makes no progress, or "". lost is why its driver
 // cannot decide.
 func (r Rollout) Paused(lost string) string {
+	_, reason := r.paused(lost)
+	return reason
+}
+
+func (r Rollout) paused(lost string) (code, reason string) {
 	switch p := r.Current(); {
 	case p.State.Ended():
-		return ""
 	case p.halted(r.Order) && lost != "":
-		return p.Halt + "; " + lost
+		return p.HaltCode, p.Halt + "; " + lost
 	case lost != "":
-		return lost
+		return codeNoDriver, lost
 	case p.halted(r.Order):
-		return p.Halt
+		return p.HaltCode, p.Halt
 	case r.Order.Action == api.RolloutPause && p.State == api.RolloutRunning:
-		return "paused on " + r.Order.By
+		return codeOperator, "paused on " + r.Order.By
 	}
-	return ""
+	return "", ""
 }
 
 func (p Progress) halted(o Order) bool { return p.Halt != "" && p.Seq == o.Seq }
@@ -77,7 +83,7 @@ func (r Rollout) watchEnds() time.Time {
 	return p.WatchEnds
 }
 
-// notices returns the warnings of the drains of members.
+// notices returns the warnings of the drains and installs of members.
 func (r Rollout) notices(members []Member) (list []string) {
 	more := 0
 	for _, m := range members {
@@ -90,7 +96,7 @@ func (r Rollout) notices(members []Member) (list []string) {
 		}
 	}
 	if more > 0 {
-		list = append(list, "the drains of further members have warnings, too; see their logs")
+		list = append(list, "further members have warnings, too; see their logs")
 	}
 	return list
 }
@@ -109,17 +115,17 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base
 	}
-	switch paused := r.Paused(lost); {
+	switch code, paused := r.paused(lost); {
 	case paused != "":
-		s.State, s.Reason = api.RolloutPaused, paused
+		s.State, s.Code, s.Reason = api.RolloutPaused, code, paused
 		s.NeedsApproval = r.needsApproval()
 		s.NoDriver = r.Paused("") == ""
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:
 		s.State, s.Reason = api.RolloutRollingBack, "aborted on "+r.Order.By
-	default:
-		s.WatchEnds = r.watchEnds()
+	case p.Cause == "":
+		s.Code, s.WatchEnds = p.WaitsCode, r.watchEnds()
 	}
 	notes, listed := map[string]string{}, map[string]bool{}
 	for _, m := range plan.Members {
@@ -137,7 +143,9 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		s.Updated += count(status.Phase == api.PhaseUpdated)
 		s.Unchanged += count(status.Phase == api.PhaseUnchanged)
 	}
-	s.Total = len(s.Members)
+	if s.Total = len(s.Members); p.State == api.RolloutPromoted && plan.restores() {
+		addFailures(&s)
+	}
 	var skipped []api.RolloutMember
 	for _, m := range plan.Members {
 		if !listed[m.Name] {

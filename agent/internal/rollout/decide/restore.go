@@ -1,0 +1,98 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// This file has the rules for the undo of a deploy, and for a repair. Both restore a release that has
+// worked, so a failure is more likely that of one host, and must not keep the release from the others.
+
+// maxTrials is how many members may fail before any has passed.
+const maxTrials = 2
+
+// restores reports whether these rules apply. The clients of other undos take a promotion to mean
+// that all members have passed. Those of a deploy also ask the hosts.
+func (p *Plan) restores() bool { return p.Options.Repair || p.Options.Deploy && p.Undoes != "" }
+
+func (r Report) failed() bool { return r.Error != "" && r.Hold == "" }
+
+// onTrial reports whether members go one at a time, because none has passed its watch.
+func (s *step) onTrial() bool { return s.Plan.restores() && !s.Decision.Progress.Proven }
+
+// attempt returns Progress.Attempt. The end of the trial counts as a resume: a member that has failed
+// and returned would otherwise get the candidate at the promotion, without a drain.
+func (s *step) attempt() int { return s.Order.Attempt + count(s.Decision.Progress.Proven) }
+
+// setAside sorts a member that has failed.
+func (s *step) setAside(c *census, m Member) {
+	r := s.Report(m.Name)
+	if c.failed = append(c.failed, m.Name); s.onTrial() {
+		return
+	}
+	if !s.reported(r) {
+		c.again = append(c.again, m)
+	}
+	if r.Touched && !r.Down && !r.Withheld && (r.Broken || len(m.Serves) == 0) && !s.overrides(holdBroken+m.Name) {
+		c.broken = append(c.broken, m.Name)
+	}
+}
+
+// failRestore reports whether the failures of members stop the rollout.
+func (s *step) failRestore(c census) bool {
+	exhausted := len(c.failed) > 0 && len(c.remaining) == 0 && c.out == 0 && !c.proven
+	if !exhausted && (!s.onTrial() || len(c.failed) < maxTrials) {
+		return false
+	}
+	cause := plain(c.failed[0] + " failed: ").then(s.Report(c.failed[0]).failure())
+	if len(c.failed) > 1 {
+		cause = cause.then(plain("; it has also failed on " + phrase.Some(c.failed[1:])))
+	}
+	s.fail(cause)
+	return true
+}
+
+// holdForBroken stops when broken members leave no other to spare. They first have time to serve again,
+// because the view may still show their drains. A repair ends without the remaining members, which
+// already have its value: a pause would keep the next deploy waiting.
+func (s *step) holdForBroken(broken, updated []string) {
+	reason := "it has failed on " + phrase.Some(broken) + ", and no further member may be out of traffic"
+	switch s.timers.starved = cmp.Or(s.starved, s.Now); {
+	case !s.passed(s.timers.starved, s.Plan.Patience()):
+		s.wait(codeBroken, "waiting for "+phrase.Some(broken)+" to serve again")
+	case !s.Plan.Options.Repair:
+		s.halt(reason+"; a resume continues with the others", prefixed(holdBroken, broken)...)
+	case len(updated) == 0:
+		s.fail(plain(reason))
+	default:
+		s.Confirm, s.Promote = updated, true
+		s.Decision.Progress.Warnings = extend(s.Decision.Progress.Warnings, "the repair has ended early: "+reason)
+	}
+}
+
+// keepsCandidate reports whether the member has the candidate after its own failure.
+func (m *member) keepsCandidate() bool {
+	switch {
+	case m.undone():
+		return false
+	case m.plan.restores():
+		return m.progress.Proven || m.plan.Options.Repair
+	}
+	return m.plan.pauses()
+}
+
+// addFailures gives a promoted rollout the reason why it is no full success.
+func addFailures(s *api.Rollout) {
+	var names []string
+	for _, m := range s.Members {
+		if m.Phase == api.PhaseFailed {
+			names = append(names, m.Name)
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		s.Reason, s.Code = "it has failed on "+phrase.Some(names), codeFailed
+	}
+}
