@@ -1,171 +1,173 @@
 package install
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/gossip/gossip/agent/internal/system/life"
-	"github.com/gossip/gossip/agent/safefile"
 )
 
-const (
-	// keptReleases is the number of releases whose images stay, so that an undo needs no registry.
-	keptReleases = 3
-	// startWatch limits the wait for containers that crash at their start. Checks notice a later crash,
-	// but cannot show its log.
-	startWatch = 10 * time.Second
-
-	// containerState leaves out those of "compose run". One that cannot start, as with a port in use,
-	// stays "created", and has no log.
-	containerState = `{{if eq (index .Config.Labels "com.docker.compose.oneoff") "False"}}` +
-		`{{.Id}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.Running}} {{ne .State.Status "created"}} ` +
-		`{{.RestartCount}} {{.State.ExitCode}}{{end}}`
-)
-
-// images are those of a release that an install has pulled. Others belong to the user.
-type images struct {
-	Release string   `json:"release"`
-	Pulled  []string `json:"pulled,omitempty"`
+// replacement is one install with Compose.
+type replacement struct {
+	project
+	order    Order
+	state    *state
+	saved    *settings  // if they apply in place of the files
+	inFiles  services   // of all profiles; nil if they are not known
+	before   containers // of the project
+	orphans  containers
+	warnings []string
 }
 
-// replace recreates the containers of a release, and starts the others if they do not run.
-func (p project) replace(ctx context.Context, release string, s *state) error {
-	if err := p.storeRelease(release); err != nil {
-		return err
+func (r *replacement) warn(format string, args ...any) {
+	r.warnings = append(r.warnings, shorten(fmt.Sprintf(format, args...)))
+}
+
+// prepareCompose changes no container.
+func (in Installer) prepareCompose(ctx context.Context, order Order, s *state) (r *replacement, err error) {
+	r = &replacement{order: order, state: s}
+	if err = r.selectFiles(ctx, in); err != nil {
+		return nil, err
 	}
-	up := func(services []string, options ...string) error {
-		return p.System.Run(ctx, p.compose(release, slices.Concat([]string{"up", "--detach"}, options, services)...))
+	if err = r.pull(ctx); err != nil {
+		return nil, err
 	}
-	var failure error
-	replaced := p.replaced()
-	others := namesOf(slices.DeleteFunc(slices.Clone(p.all), func(s service) bool { return s.optional || slices.Contains(replaced, s.name) }))
-	if len(others) > 0 {
-		// Only an "up" of all services waits until a new database is healthy. Later, it would also wait for
-		// the containers of the last release, which may be broken.
-		if ids, _ := p.containers(ctx, release); len(ids) == 0 {
-			failure = up(nil, "--no-recreate")
-		} else if err := up(others, "--no-recreate"); err != nil {
-			return err
+	if r.before, err = r.list(ctx); err != nil {
+		return nil, err
+	}
+	if len(r.before.of(r.all.replaced().names()...)) > 0 {
+		if err = r.checkVersions(ctx); err != nil {
+			return nil, err
 		}
 	}
-	if failure == nil { // unlike "rm", a recreation keeps anonymous volumes
-		failure = up(replaced, "--no-deps", "--force-recreate")
+	if !s.changedBy(order.Rollout) {
+		r.noteWhatRuns()
 	}
-	if err := p.watch(ctx, release, failure); err != nil {
+	r.orphans = where(r.before, r.isOrphan)
+	s.Released = append(r.all.released().names(), r.orphans.services()...)
+	return r, nil
+}
+
+// selectFiles takes the saved settings for a rollback, if there are any that Compose accepts.
+func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error) {
+	before := r.state.Attempt.Before
+	if r.order.Purpose == ForRollback && r.state.changedBy(r.order.Rollout) && before != nil && before.Order.Release == r.order.Release {
+		if r.project, err = in.savedProject(ctx, *before); err == nil {
+			r.saved = before.Saved
+			return nil
+		}
+		fmt.Fprintln(in.Log, "cannot use the saved settings:", err)
+	}
+	if r.project, err = in.readProject(ctx); err != nil {
 		return err
 	}
-	p.prune(ctx, s)
+	if list, err := r.ofAllProfiles(ctx); err == nil { // an inactive profile may be broken
+		r.inFiles = list
+	}
 	return nil
 }
 
-// pull takes tags as immutable, so that a rollback works while the registry is down.
-func (p project) pull(ctx context.Context, release string, s *state) error {
-	own := images{Release: release}
-	at := slices.IndexFunc(s.Images, func(i images) bool { return i.Release == release })
-	if at >= 0 {
-		own = s.Images[at]
-	}
-	for _, service := range p.released {
-		image := strings.ReplaceAll(service.image, marker, release)
-		if _, err := p.System.Output(ctx, docker("image", "inspect", "--format", "{{.Id}}", "--", image)); err == nil {
-			continue
+// noteWhatRuns keeps what the rest of a deploy must know about the time before it.
+func (r *replacement) noteWhatRuns() {
+	s, verdicts := r.state, map[string]bool{}
+	for _, name := range r.all.names() {
+		if verdict, ok := s.Healthy[name]; ok {
+			verdicts[name] = verdict
 		}
-		if err := p.System.Run(ctx, docker("pull", "--quiet", "--", image)); err != nil {
+	}
+	for _, health := range []string{unhealthy, healthy} { // one healthy replica shows that the check can pass
+		for _, c := range where(r.before, func(c container) bool { return c.is(health) }) {
+			verdicts[c.service()] = health == healthy
+		}
+	}
+	s.Healthy = verdicts
+	if r.order.Rollout != "" && r.order.Purpose != ForRollback {
+		s.Attempt = attempt{Project: r.Project}
+		if last := s.Last; last.Saved.run(r.before) {
+			s.Attempt.Before = &last
+		}
+	}
+}
+
+// isOrphan reports whether a container has a release in its image, and has left the files.
+func (r *replacement) isOrphan(c container) bool {
+	switch name := c.service(); {
+	case len(r.all.named(name)) > 0 || !c.runs() && !restartsAlways(c.HostConfig.RestartPolicy.Name):
+		return false
+	case slices.Contains(r.state.Released, name):
+		return true
+	case r.inFiles == nil || len(r.inFiles.named(name)) > 0 || len(without(c.files(), r.composeFiles())) > 0:
+		return false // the user may have started it with a profile, or from another file
+	}
+	return slices.ContainsFunc(r.state.Images, func(i images) bool {
+		return slices.Contains(i.Pulled, c.Config.Image) ||
+			slices.ContainsFunc(r.all.released(), func(s service) bool { return s.image(i.Release) == c.Config.Image })
+	})
+}
+
+// run recreates the containers of a release, and starts the others if they do not run.
+func (r *replacement) run(ctx context.Context, done *installed) error {
+	env, err := r.storeRelease(r.order.Release)
+	if err != nil {
+		return err
+	}
+	if done.Saved, err = r.settingsToSave(ctx, env); err != nil {
+		return err
+	}
+	if err := r.stopOrphans(ctx); err != nil { // first, because a renamed service needs their ports
+		return err
+	}
+	if err := r.startAll(ctx); err != nil {
+		return err
+	}
+	if r.order.Purpose == "" {
+		if err := r.watchStart(ctx); err != nil {
 			return err
 		}
-		if !slices.Contains(own.Pulled, image) {
-			own.Pulled = append(own.Pulled, image)
+	}
+	now, err := r.list(ctx)
+	if err != nil {
+		return err
+	}
+	r.nameChanged(now)
+	done.Services, done.Warnings, done.Expected.Project = r.all, r.warnings, r.Project
+	done.Expected.Services = r.all.expected(r.order.Release, r.Port, now, r.state.Healthy)
+	for _, s := range done.Expected.Services {
+		if done.Saved != nil && !s.OneShot {
+			done.Saved.Containers = append(done.Saved.Containers, now.of(s.Name).ids()...)
 		}
 	}
-	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == release }), 0, own)
+	r.prune(ctx, r.state)
 	return nil
 }
 
-// storeRelease lets a later "docker compose up" by hand find the release.
-func (p project) storeRelease(release string) error {
-	old, err := os.ReadFile(p.envFile())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return safefile.Write(p.envFile(), []byte(withRelease(string(old), release)), safefile.Options{NewMode: 0o644})
+func (p project) list(ctx context.Context) (containers, error) {
+	return p.containers(ctx, projectLabel, p.Project)
 }
 
-// containers returns the IDs of those whose image has a release.
-func (p project) containers(ctx context.Context, release string) ([]string, error) {
-	ids, err := p.System.Output(ctx, p.compose(release, append([]string{"ps", "--all", "--quiet"}, namesOf(p.released)...)...))
-	return strings.Fields(ids), err
-}
-
-// watch returns an error with the log of a container of the release if none runs, or if one has crashed.
-// An open port ends the watch only for a single service: it says nothing about a worker. failure is
-// the result of their start.
-func (p project) watch(ctx context.Context, release string, failure error) error {
-	listens := func() bool { return failure == nil && len(p.released) == 1 && p.System.Listens(ctx, p.Port) }
-	if listens() {
+// stopOrphans does not remove them, because they may have data.
+func (r *replacement) stopOrphans(ctx context.Context) error {
+	if len(r.orphans) == 0 {
 		return nil
 	}
-	ids, err := p.containers(ctx, release)
-	for end := time.Now().Add(startWatch); err == nil && len(ids) > 0 && !listens(); err = life.Sleep(ctx, 2*pollPause) {
-		runs, crashed, last, err := p.inspect(ctx, ids)
-		switch over := failure != nil || time.Now().After(end); {
-		case err != nil:
-			return cmp.Or(failure, err)
-		case crashed.id != "" && (over || !runs): // also a migration on which the others depend
-			return p.exited(ctx, crashed)
-		case over:
-			return failure
-		case !runs:
-			return p.exited(ctx, last)
+	for _, args := range [][]string{{"update", "--restart=no"}, {"stop"}} {
+		if err := r.System.Run(ctx, docker(append(args, r.orphans.ids()...)...)); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(failure, err)
+	r.warn("stopped %s, which the Compose project no longer has", strings.Join(r.orphans.services(), ", "))
+	return nil
 }
 
-type container struct{ id, service string }
-
-// inspect reports whether any of some containers runs, and returns one that has crashed, and the last.
-func (p project) inspect(ctx context.Context, ids []string) (runs bool, crashed, last container, err error) {
-	text, err := p.System.Output(ctx, docker(append([]string{"inspect", "--format", containerState}, ids...)...))
-	for line := range strings.Lines(text) {
-		var running, started bool
-		var restarts, code int
-		_, _ = fmt.Sscan(line, &last.id, &last.service, &running, &started, &restarts, &code)
-		if runs = runs || running; started && (restarts > 0 || code != 0) {
-			crashed = last
-		}
-	}
-	return runs, crashed, last, err
-}
-
-// exited describes a container that does not run. The rollback deletes its log, so the end of that
-// also goes to the journal.
-func (p project) exited(ctx context.Context, c container) error {
-	logs := docker("logs", "--tail", "50", c.id)
-	logs.Stderr = true
-	text, _ := p.System.Output(ctx, logs) // without a log, the cause is still true
-	fmt.Fprint(p.Log, text)
-	return fmt.Errorf("the container of %s has exited: %s", c.service, tail(text))
-}
-
-// prune removes the images that installs have pulled, except the latest. One that Docker refuses to
-// remove is in use, and is tried again after the next install.
-func (p project) prune(ctx context.Context, s *state) {
-	for i := keptReleases; i < len(s.Images); i++ {
-		s.Images[i].Pulled = slices.DeleteFunc(s.Images[i].Pulled, func(image string) bool {
-			_, _ = p.System.Output(ctx, docker("image", "rm", "--", image))
-			_, err := p.System.Output(ctx, docker("image", "inspect", "--format", "{{.Id}}", "--", image))
-			return err != nil && ctx.Err() == nil
-		})
-	}
-	if len(s.Images) > keptReleases {
-		old := slices.DeleteFunc(s.Images[keptReleases:], func(i images) bool { return len(i.Pulled) == 0 })
-		s.Images = s.Images[:keptReleases+len(old)]
+// nameChanged warns about the services whose definition has changed, and whose containers have not.
+func (r *replacement) nameChanged(now containers) {
+	last := r.state.Last
+	changed := where(r.all, func(s service) bool {
+		old := last.Services.named(s.Name)
+		return len(old) > 0 && old[0].Hash != s.Hash &&
+			slices.ContainsFunc(now.of(s.Name), func(c container) bool { return !c.Created.After(last.Expected.Ended) })
+	})
+	if names := without(changed.names(), r.all.replaced().names()); len(names) > 0 && r.saved == nil {
+		r.warn("the definition of %s has changed, but no deploy replaces it; apply it with Compose, or add the label gossip.replace: \"true\"", strings.Join(names, ", "))
 	}
 }

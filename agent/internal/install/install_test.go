@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/observe"
 )
 
 // configOutput is what both versions of Compose print, with a value that looks like a service.
@@ -141,13 +143,15 @@ func (h *fakeHost) Trust(path string) error {
 	return nil
 }
 
+func (h *fakeHost) Observe(observe.Expected) observe.Source { return nil }
+
 func (h *fakeHost) Listens(context.Context, uint16) bool { return !h.closed }
 
 // expect installs a release, and checks the error and the commands that have run.
 func (h *fakeHost) expect(t *testing.T, release, fault string, runs ...string) {
 	t.Helper()
 	h.runs = nil
-	err := h.Install(t.Context(), release)
+	err := h.Install(t.Context(), Order{Release: release})
 	if (err != nil) != (fault != "") || !strings.Contains(fmt.Sprint(err), fault) || !slices.Equal(h.runs, runs) {
 		t.Fatalf("%q: got %v and %q, want %q and %q", release, err, h.runs, fault, runs)
 	}
@@ -274,7 +278,7 @@ func TestContainersThatCrash(t *testing.T) {
 				}
 				return nil
 			}
-			err := h.Install(t.Context(), "v1")
+			err := h.Install(t.Context(), Order{Release: "v1"})
 			if took := time.Since(start).Truncate(time.Second); took != tt.took || (err == nil) != (tt.fault == "") || !strings.Contains(fmt.Sprint(err), tt.fault) {
 				t.Errorf("%s: got %v after %v, want %q after %v", tt.name, err, took, tt.fault, tt.took)
 			}

@@ -1,27 +1,22 @@
 package install
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/filelock"
-	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/install/observe"
 	"github.com/gossip/gossip/agent/internal/system/life"
-	"github.com/gossip/gossip/agent/safefile"
 )
 
-const (
-	stateFormat = 1
-	pollPause   = 100 * time.Millisecond
-)
+const pollPause = 100 * time.Millisecond
 
 // System is what an Installer does on its host. Tests replace it.
 type System interface {
@@ -34,6 +29,8 @@ type System interface {
 	Trust(path string) error
 	// Listens reports whether a port accepts connections at an address other than loopback.
 	Listens(ctx context.Context, port uint16) bool
+	// Observe opens Docker or systemd for reading. Unlike a command, it does not start a stopped Docker.
+	Observe(e observe.Expected) observe.Source
 }
 
 // Command is a program with its arguments. No shell reads them.
@@ -41,6 +38,7 @@ type Command struct {
 	Args    []string
 	Dir     string
 	Release string // the value of RELEASE
+	Stdin   string // only for Output
 	Stderr  bool   // Output also returns standard error
 }
 
@@ -57,31 +55,6 @@ func New(s Spec) Installer {
 	return Installer{s, systemd{Unit(s.Service)}, "/var/lib/gossip-install", os.Stderr}
 }
 
-// state is the file of a service in Installer.StateDir.
-type state struct {
-	Format int `json:"format"`
-	// Release and Source are those of the last install, if it has succeeded.
-	Release string `json:"release,omitempty"`
-	Source  string `json:"source,omitempty"`
-	// Images has the images of each release that was installed or pulled, the latest first.
-	Images []images `json:"images,omitempty"`
-}
-
-// Check returns an error unless releases can be installed, and warnings about the Compose file.
-func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
-	if in.Compose == "" {
-		if err := in.checkProgram(); err != nil {
-			return nil, err
-		}
-		return nil, checkScript(in.Program)
-	}
-	p, err := in.readProject(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return p.warnings(ctx), nil
-}
-
 func (in Installer) checkProgram() error {
 	info, err := os.Stat(in.Program)
 	if err != nil {
@@ -93,61 +66,148 @@ func (in Installer) checkProgram() error {
 	return in.System.Trust(in.Program)
 }
 
-// Install installs a release, unless the last install was that one, and has succeeded.
-func (in Installer) Install(ctx context.Context, release string) error {
-	if err := api.CheckRelease(release); err != nil {
+// lenient reports whether a failed one-shot only warns: an old migration can reject a new schema.
+func (o Order) lenient() bool {
+	return o.Purpose == ForRollback || o.Purpose == ForUndo || o.Purpose == ForRepair
+}
+
+// Install carries out an order, unless the host already has its result. A rollback without a release
+// only forgets the last install.
+func (in Installer) Install(ctx context.Context, order Order) error {
+	withdrawn := order.Purpose == ForRollback && order.Release == ""
+	if err := api.CheckRelease(order.Release); err != nil && !withdrawn {
 		return err
 	}
 	return in.locked(ctx, func(s *state) error {
-		if in.has(*s, release) {
+		if order.Purpose == ForRollback && s.changedBy(order.Rollout) {
+			in.keepLog(ctx, s)
+		}
+		switch {
+		case withdrawn:
+			return in.forget(s)
+		case in.skips(ctx, order, *s):
 			return nil
 		}
-		steps, err := in.prepare(ctx, release, s)
-		if err != nil {
-			return err
-		}
-		// After half an install, the rollback to the last release must not be skipped.
-		s.Release, s.Source = "", ""
-		if err := in.save(*s); err != nil {
-			return err
-		}
-		if err = steps(); err == nil {
-			s.Release, s.Source = release, in.Source()
-		}
-		return errors.Join(err, in.save(*s))
+		return in.install(ctx, order, s)
 	})
+}
+
+func (in Installer) skips(ctx context.Context, order Order, s state) bool {
+	switch {
+	case !in.has(s.record, order.Release):
+		return false
+	case order.Purpose == "" || s.current() && s.Last.Order == order:
+		return true
+	case order.Purpose == ForRollback:
+		return !s.changedBy(order.Rollout)
+	case order.Purpose == ForRestart || order.Purpose == ForRepair:
+		return false
+	}
+	last, err := in.lastOf(ctx, s)
+	if err != nil || last.Expected == nil {
+		return err == nil
+	}
+	seen := in.look(ctx, *last.Expected)
+	return seen.Failure() == nil
+}
+
+func (in Installer) install(ctx context.Context, order Order, s *state) error {
+	defer in.removeSaved()
+	steps, err := in.prepare(ctx, order, s)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	done := installed{ID: rand.Text(), Order: order, Expected: observe.Expected{
+		Release: order.Release, Began: time.Now(), Lenient: order.lenient(), Unit: in.Unit,
+	}}
+	attempts := order.Rollout != "" && order.Purpose != ForRollback
+	if attempts {
+		s.Attempt.Rollout, s.Attempt.Began, s.Attempt.Log = order.Rollout, done.Expected.Began, nil
+		s.Attempt.Replaces = s.Install
+	}
+	// After half an install, the rollback to the last release must not be skipped.
+	s.record = record{Images: s.Images}
+	if err := in.save(*s); err != nil {
+		return err
+	}
+	if err := steps(&done); err != nil {
+		if attempts {
+			in.keepLog(ctx, s)
+		}
+		return err
+	}
+	done.Expected.Ended = time.Now()
+	s.Release, s.Source, s.Install, s.Last = order.Release, in.Source(), done.ID, done
+	return in.save(*s)
 }
 
 // prepare does all that leaves the service running, and returns the rest. So the rollback of a release
 // that does not exist restarts nothing.
-func (in Installer) prepare(ctx context.Context, release string, s *state) (steps func() error, err error) {
-	if in.Compose == "" {
-		run := Command{Args: []string{in.Program, release}, Dir: "/", Release: release}
-		return func() error { return in.System.Run(ctx, run) }, in.checkProgram()
+func (in Installer) prepare(ctx context.Context, order Order, s *state) (steps func(*installed) error, err error) {
+	if in.Compose != "" {
+		r, err := in.prepareCompose(ctx, order, s)
+		return func(done *installed) error { return r.run(ctx, done) }, err
 	}
-	p, err := in.readProject(ctx)
-	if err == nil {
-		err = p.pull(ctx, release, s)
-	}
-	return func() error { return p.replace(ctx, release, s) }, err
+	return func(done *installed) error {
+		if order.Purpose == ForRollback || order.Purpose == ForUndo {
+			done.Warnings = []string{presentFiles}
+		}
+		return in.System.Run(ctx, Command{Args: []string{in.Program, order.Release}, Dir: "/", Release: order.Release})
+	}, in.checkProgram()
 }
 
-// Has reports whether Install would skip a release.
+// Last is the last install of a service. It is zero unless that has succeeded.
+type Last struct {
+	Order    Order
+	Warnings []string
+	Expected *observe.Expected // nil if there is nothing to observe
+}
+
+// Last takes no lock. After an install by 0.5.0 it asks Docker; if that fails, the result still has
+// its Order.
+func (in Installer) Last(ctx context.Context) (Last, error) {
+	s, err := in.load()
+	if err != nil || !in.has(s.record, s.Release) {
+		return Last{}, err
+	}
+	return in.lastOf(ctx, s)
+}
+
+func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
+	last.Order.Release = s.Release
+	if s.current() {
+		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected}
+	}
+	switch {
+	case in.Compose == "" && in.Unit == "":
+		last.Expected = nil
+	case in.Compose == "":
+		if last.Expected == nil || last.Expected.Unit != in.Unit { // -unit came after the install
+			last.Expected = &observe.Expected{Release: s.Release, Unit: in.Unit}
+		}
+		last.Expected.Portless = in.Port == 0
+	case last.Expected == nil:
+		last.Expected, err = in.expectedOfEarlier(ctx, s.Release)
+	}
+	return last, err
+}
+
+// Has reports whether Install would skip a release outside a deploy.
 func (in Installer) Has(release string) bool {
 	s, err := in.load()
-	return err == nil && in.has(s, release)
+	return err == nil && in.has(s.record, release)
 }
 
-func (in Installer) has(s state, release string) bool {
-	return s.Release == release && s.Source == in.Source()
+func (in Installer) has(r record, release string) bool {
+	return r.Release == release && r.Source == in.Source()
 }
 
-// Forget makes the next Install run, whatever its release is.
-func (in Installer) Forget(ctx context.Context) error {
-	return in.locked(ctx, func(s *state) error {
-		s.Release, s.Source = "", ""
-		return in.save(*s)
-	})
+// Forget makes the next Install run, whatever its release is. It deletes the saved settings.
+func (in Installer) Forget(ctx context.Context) error { return in.locked(ctx, in.forget) }
+
+func (in Installer) forget(s *state) error {
+	s.record, s.Last.Saved, s.Attempt.Before = record{Images: s.Images}, nil, nil
+	return in.save(*s)
 }
 
 // locked waits until no other install of the service runs. One whose client is gone stops by itself.
@@ -169,32 +229,4 @@ func (in Installer) locked(ctx context.Context, do func(*state) error) error {
 		return err
 	}
 	return do(&s)
-}
-
-func (in Installer) path(extension string) string {
-	return filepath.Join(in.StateDir, in.Service+extension)
-}
-
-// load takes a damaged file for an empty one: the release is then installed again.
-func (in Installer) load() (s state, err error) {
-	data, err := os.ReadFile(in.path(".json"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = format.CheckJSON(in.path(".json"), data, stateFormat)
-	}
-	if err == nil && json.Unmarshal(data, &s) != nil {
-		s = state{}
-	}
-	return s, err
-}
-
-func (in Installer) save(s state) error {
-	s.Format = stateFormat
-	data, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return safefile.Write(in.path(".json"), data, safefile.Options{})
 }

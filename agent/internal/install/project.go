@@ -5,152 +5,212 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/agent/safefile"
 )
 
-// marker is the value of RELEASE that shows which images depend on it.
-const marker = "gossip-release-marker"
-
-// project is a Compose file.
+// project is the Compose project of a service. Its Spec has the name.
 type project struct {
 	Installer
-	tool     []string // docker compose, or docker-compose
-	all      []service
-	released []service // those whose image has the release
+	tool    []string // docker compose, or docker-compose
+	v1      bool     // the tool is Compose 1
+	options []string // select the files and the name
+	config  tree     // resolved, with the marker
+	all     services // without those of inactive profiles
 }
 
-// service is a service of a Compose file.
-type service struct {
-	name, image, restart string
-	optional             bool     // it has profiles, so "up" does not start it
-	needs                []string // the services that it depends on
-}
+func (in Installer) composeFiles() []string { return append([]string{in.Compose}, in.Overrides...) }
 
-func (p project) envFile() string { return filepath.Join(filepath.Dir(p.Compose), ".env") }
+func (in Installer) folder() string { return filepath.Dir(in.Compose) }
+
+func (in Installer) envFile() string { return filepath.Join(in.folder(), ".env") }
+
+func absolute(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(dir, path)
+}
 
 func (p project) compose(release string, args ...string) Command {
-	return Command{Args: slices.Concat(p.tool, []string{"-f", p.Compose}, args), Dir: filepath.Dir(p.Compose), Release: release}
+	return Command{Args: slices.Concat(p.tool, p.options, args), Dir: p.folder(), Release: release}
 }
 
-func docker(args ...string) Command {
-	return Command{Args: append([]string{"docker"}, args...), Dir: "/"}
-}
-
-// readProject lets Compose read its file, so that anchors, "extends" and variables work.
-func (in Installer) readProject(ctx context.Context) (project, error) {
-	p := project{Installer: in}
-	if _, err := os.Stat(p.Compose); err != nil {
-		return p, err
-	}
-	if err := cmp.Or(p.System.Trust(p.Compose), p.System.Trust(p.envFile())); err != nil {
-		return p, err
-	}
-	for _, extension := range []string{".yaml", ".yml"} {
-		override := strings.TrimSuffix(p.Compose, filepath.Ext(p.Compose)) + ".override" + extension
-		if _, err := os.Stat(override); err == nil {
-			return p, fmt.Errorf("a deploy reads only one file; move the content of %s into %s", override, p.Compose)
+// findCompose returns a project that has only its tool.
+func (in Installer) findCompose(ctx context.Context) (project, error) {
+	for _, file := range append(in.composeFiles(), in.envFile()) {
+		if err := in.System.Trust(file); err != nil {
+			return project{}, err
 		}
 	}
 	for _, tool := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
-		if _, err := p.System.Output(ctx, Command{Args: append(tool, "version", "--short"), Dir: "/"}); err == nil {
-			p.tool = tool
-			break
+		if version, err := in.System.Output(ctx, Command{Args: append(tool, "version", "--short"), Dir: "/"}); err == nil {
+			return project{Installer: in, tool: tool, v1: strings.HasPrefix(version, "1.")}, nil
 		}
 	}
-	if p.tool == nil {
-		return p, errors.New("neither 'docker compose' nor 'docker-compose' runs on this host; install Docker and Compose")
+	return project{}, errors.New("neither 'docker compose' nor 'docker-compose' runs on this host; install Docker and Compose")
+}
+
+// readProject lets Compose read its files, so that anchors, "extends", profiles and variables work.
+func (in Installer) readProject(ctx context.Context) (project, error) {
+	for _, file := range in.composeFiles() {
+		if _, err := os.Stat(file); err != nil {
+			return project{}, err
+		}
 	}
-	text, err := p.System.Output(ctx, p.compose(marker, "config"))
+	p, err := in.findCompose(ctx)
 	if err != nil {
 		return p, err
 	}
-	p.all = parseServices(text)
-	p.released = slices.DeleteFunc(slices.Clone(p.all), func(s service) bool { return s.optional || !strings.Contains(s.image, marker) })
-	if len(p.released) == 0 {
+	for _, file := range in.composeFiles() {
+		p.options = append(p.options, "-f", file)
+	}
+	if in.Project != "" {
+		p.options = append(p.options, "--project-name="+in.Project)
+	}
+	if p.config, err = p.readConfig(ctx, p.compose(marker, "config")); err != nil {
+		return p, err
+	}
+	p.all, p.Project = servicesOf(p.config), cmp.Or(in.Project, textAt(p.config, "name"))
+	if p.v1 || p.Project == "" {
+		if err := p.applyVariables(ctx); err != nil {
+			return p, err
+		}
+	}
+	if len(p.all.released()) == 0 {
 		return p, fmt.Errorf("no image in %s has the release; write it like 'image: registry.example.com/%s:${RELEASE}'", p.Compose, p.Service)
 	}
 	return p, nil
 }
 
-// parseServices reads the output of "compose config". Compose 1 prints only YAML, but both versions
-// print it in one form: keys have a fixed indentation, and further lines of a value a deeper one.
-func parseServices(text string) (list []service) {
-	section, field := "", ""
-	for line := range strings.Lines(text) {
-		rest := strings.TrimLeft(line, " ")
-		item, listed := strings.CutPrefix(strings.TrimSpace(rest), "- ")
-		key, value, _ := strings.Cut(item, ":")
-		key, value = strings.Trim(key, `'"`), strings.Trim(value, ` '"`)
-		switch depth, last := len(line)-len(rest), len(list)-1; {
-		case key == "":
-		case depth == 0:
-			section = key
-		case section != "services":
-		case depth == 2:
-			list = append(list, service{name: key})
-		case last < 0:
-		case depth == 4 && !listed:
-			field = key
-			list[last].set(key, value)
-		case depth <= 6 && (field == "depends_on" || field == "links"):
-			list[last].needs = append(list[last].needs, key)
-		}
+func (p project) readConfig(ctx context.Context, c Command) (tree, error) {
+	text, err := p.System.Output(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return list
+	return parseConfig(text)
 }
 
-func (s *service) set(field, value string) {
-	switch field {
-	case "image":
-		s.image = value
-	case "restart":
-		s.restart = value
-	case "profiles":
-		s.optional = true
-	case "network_mode":
-		if name, ok := strings.CutPrefix(value, "service:"); ok {
-			s.needs = append(s.needs, name)
-		}
-	}
+// applyVariables is for Compose 1, which prints no name, and the services of all profiles.
+func (p *project) applyVariables(ctx context.Context) error {
+	vars, err := p.variables(ctx)
+	name := cmp.Or(p.Project, textAt(vars, "COMPOSE_PROJECT_NAME"), filepath.Base(p.folder()))
+	p.Project = regexp.MustCompile(`[^-_a-z0-9]`).ReplaceAllString(strings.ToLower(name), "")
+	active := strings.Split(textAt(vars, "COMPOSE_PROFILES"), ",")
+	p.all = where(p.all, func(s service) bool {
+		profiles := listAt(p.config, "services", s.Name, "profiles")
+		return len(profiles) == 0 || slices.ContainsFunc(profiles, func(name any) bool { return slices.Contains(active, textAt(name)) })
+	})
+	return err
 }
 
-func namesOf(list []service) (names []string) {
-	for _, s := range list {
-		names = append(names, s.name)
+// variables returns Compose's own settings in .env. Compose reads them, because the syntax of that
+// file depends on its version.
+func (p project) variables(ctx context.Context) (tree, error) {
+	if env, err := p.readEnv(); !strings.Contains(env, "COMPOSE_") {
+		return nil, err
 	}
-	return names
+	p.options = []string{"-f", "-", "--env-file", p.envFile(), "--project-directory", p.folder()}
+	probe := p.compose(marker, "config")
+	probe.Stdin = `{version: "2.1", services: {probe: {image: probe, environment:
+  [COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, COMPOSE_PROFILES, COMPOSE_PROJECT_NAME]}}}`
+	config, err := p.readConfig(ctx, probe)
+	return treeAt(config, "services", "probe", "environment"), err
 }
 
-// replaced returns the services that have the release, and those that depend on them. A proxy would
-// otherwise keep the address of the old container, and a sidecar its network.
-func (p project) replaced() []string {
-	names := namesOf(p.released)
-	for i := 0; i < len(names); i++ {
-		for _, s := range p.all {
-			if !s.optional && slices.Contains(s.needs, names[i]) && !slices.Contains(names, s.name) {
-				names = append(names, s.name)
-			}
-		}
+// ofAllProfiles returns the services in the files, active or not.
+func (p project) ofAllProfiles(ctx context.Context) (services, error) {
+	if p.v1 {
+		return servicesOf(p.config), nil
 	}
-	return names
+	profiles, err := p.System.Output(ctx, p.compose(marker, "config", "--profiles"))
+	var args []string
+	for name := range strings.FieldsSeq(profiles) {
+		args = append(args, "--profile="+name)
+	}
+	if err != nil || len(args) == 0 {
+		return p.all, err
+	}
+	config, err := p.readConfig(ctx, p.compose(marker, append(args, "config")...))
+	return servicesOf(config), err
 }
 
-// warnings leaves containers without a service to the user: they may be of another file in the folder.
-func (p project) warnings(ctx context.Context) (list []string) {
-	if !slices.ContainsFunc(p.released, func(s service) bool { return s.restart == "always" || s.restart == "unless-stopped" }) {
-		list = append(list, fmt.Sprintf("%s stays down after a reboot; add 'restart: unless-stopped' to it in %s", p.released[0].name, p.Compose))
+// Resolve returns the Spec with the name of its project. If it has one file, and COMPOSE_FILE in .env
+// begins with that, the others become its Overrides.
+func (in Installer) Resolve(ctx context.Context) (Spec, error) {
+	if in.Compose == "" {
+		return in.Spec, nil
 	}
-	running, _ := p.System.Output(ctx, docker("ps", "--format", `{{.Label "com.docker.compose.service"}} {{.Names}}`,
-		"--filter", "label=com.docker.compose.project.working_dir="+filepath.Dir(p.Compose))) // Docker need not run yet
-	for line := range strings.Lines(running) {
-		if name, container, _ := strings.Cut(strings.TrimSpace(line), " "); !slices.Contains(namesOf(p.all), name) {
-			list = append(list, fmt.Sprintf("%s runs, but is not in %s, so no deploy replaces it; to remove it, run 'docker rm -f %s'", name, p.Compose, container))
+	if _, err := os.Stat(in.Compose); err != nil {
+		return in.Spec, err
+	}
+	p, err := in.findCompose(ctx)
+	if err != nil {
+		return in.Spec, err
+	}
+	files, err := p.listedFiles(ctx)
+	switch at := slices.Index(files, in.Compose); {
+	case err != nil:
+		return in.Spec, err
+	case len(in.Overrides) > 0 || len(files) < 2:
+	case at == 0:
+		in.Overrides = files[1:]
+	case at > 0:
+		return in.Spec, fmt.Errorf("COMPOSE_FILE in %s has several files; use '-compose %s'", in.envFile(), strings.Join(files, " -compose "))
+	}
+	if p, err = in.readProject(ctx); err != nil {
+		return in.Spec, err
+	}
+	return p.Spec, nil
+}
+
+// listedFiles returns those of COMPOSE_FILE.
+func (p project) listedFiles(ctx context.Context) (files []string, err error) {
+	vars, err := p.variables(ctx)
+	for file := range strings.SplitSeq(textAt(vars, "COMPOSE_FILE"), cmp.Or(textAt(vars, "COMPOSE_PATH_SEPARATOR"), ":")) {
+		if file != "" {
+			files = append(files, absolute(p.folder(), file))
 		}
 	}
-	return list
+	return files, err
+}
+
+// checkVersions refuses a Compose that would stop a container, and then fail with "KeyError:
+// 'ContainerConfig'".
+func (p project) checkVersions(ctx context.Context) error {
+	if !p.v1 {
+		return nil
+	}
+	version, _ := p.System.Output(ctx, docker("version", "--format", "{{.Server.Version}}")) // Docker need not run yet
+	var major int
+	if _, _ = fmt.Sscanf(version, "%d", &major); major >= 26 {
+		return fmt.Errorf("docker-compose 1 cannot replace containers of Docker %d; install Compose 2 (docker-compose-v2 or docker-compose-plugin)", major)
+	}
+	return nil
+}
+
+func (in Installer) readEnv() (string, error) {
+	data, err := os.ReadFile(in.envFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(data), err
+}
+
+// storeRelease lets a later "docker compose up" by hand find the release. It returns the new .env.
+func (in Installer) storeRelease(release string) (string, error) {
+	old, err := in.readEnv()
+	env := withRelease(old, release)
+	if err != nil || env == old {
+		return env, err
+	}
+	return env, safefile.Write(in.envFile(), []byte(env), safefile.Options{NewMode: 0o644})
 }
 
 // withRelease returns the content of an .env file in which RELEASE has a value. All other bytes stay.

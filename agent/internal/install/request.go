@@ -104,7 +104,7 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		cancel()
 	}()
 	var a answer
-	err := in.Install(ctx, req.Release)
+	err := in.Install(ctx, req.Order)
 	if err != nil {
 		a.Error = err.Error()
 	}

@@ -40,8 +40,8 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 		"--property", "TimeoutStopSec=10", "--property", "Before=gossip-pre-stop.service",
 		"--setenv", "PATH=" + path, "--setenv", "RELEASE=" + c.Release,
 		"--setenv", "SYSTEMD_LOG_TARGET=console", // or the errors of systemctl have another identifier in the journal
-		"--", lookPath(c.Args[0]),
-	}, c.Args[1:]...)...)
+		"--",
+	}, withPipe(c.Args)...)...)
 	out, err := start.CombinedOutput()
 	if ctx.Err() != nil {
 		return cmp.Or(s.stop(), ctx.Err())
@@ -49,22 +49,22 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 	if err == nil {
 		return nil
 	}
-	log := s.lastLines(began)
-	if len(bytes.TrimSpace(log)) == 0 && !bytes.HasPrefix(out, []byte("Job ")) {
-		log = out // systemd has refused the unit
+	log := journal(ctx, s, "--identifier="+s.unit, began)
+	if strings.TrimSpace(log) == "" && !bytes.HasPrefix(out, []byte("Job ")) {
+		log = string(out) // systemd has refused the unit
 	}
-	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(string(log)))
+	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(log))
 }
 
-// lastLines returns the end of what the unit has printed since a time. Without --reverse, systemd 252
-// returns the first lines.
-func (s systemd) lastLines(since time.Time) []byte {
-	_ = exec.Command("journalctl", "--sync").Run()
-	log, _ := exec.Command("journalctl", "--quiet", "--output", "cat", "--all", "--reverse", "--lines", "20", "--identifier", s.unit, //nolint:gosec // a checked name
-		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000)).Output()
-	lines := bytes.Split(log, []byte("\n"))
-	slices.Reverse(lines)
-	return bytes.Join(lines, []byte("\n"))
+// withPipe gives a command a pipe for its output. The journal's socket cannot be opened by a path, so
+// "echo >/dev/stderr" would fail. cat ends with the last process that has the pipe, and loses no line.
+func withPipe(args []string) []string {
+	const script = `trap "" TERM; exec > >(cat <&0 &) 2>&1; trap - TERM; exec "$@"`
+	args = append([]string{lookPath(args[0])}, args[1:]...)
+	if bash := lookPath("bash"); filepath.IsAbs(bash) {
+		return append([]string{bash, "--norc", "-c", script, "gossip"}, args...)
+	}
+	return args
 }
 
 // stop has no context: it must finish before the lock of the service is released.
@@ -80,6 +80,7 @@ func (s systemd) stop() error {
 func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	cmd := exec.CommandContext(ctx, lookPath(c.Args[0]), c.Args[1:]...) //nolint:gosec // Docker or Compose
 	var out, errs bytes.Buffer
+	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Dir, cmd.Env = c.Dir, []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
 	if cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Second; c.Stderr {
 		cmd.Stderr = &out

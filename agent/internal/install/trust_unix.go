@@ -11,6 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxLinks ends a loop of symbolic links.
@@ -75,3 +78,11 @@ func (a account) owns(info fs.FileInfo) bool {
 }
 
 func groupOf(info fs.FileInfo) string { return fmt.Sprint(info.Sys().(*syscall.Stat_t).Gid) }
+
+// changeTime returns when a file or its link was last changed. Unlike the time of modification, rsync
+// and tar cannot set it.
+func changeTime(path string) (time.Time, error) {
+	var file, link unix.Stat_t
+	err := errors.Join(unix.Stat(path, &file), unix.Lstat(path, &link))
+	return time.Unix(0, max(file.Ctim.Nano(), link.Ctim.Nano())), err
+}

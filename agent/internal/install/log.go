@@ -1,0 +1,108 @@
+package install
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	logLines = 20
+	logBytes = 4 << 10
+	// logTime limits how long a log delays a rollback.
+	logTime = 5 * time.Second
+	// logContainers is the number of containers that share the lines.
+	logContainers = 4
+)
+
+// LogOf returns the end of the log of what a deploy has installed, or "".
+func (in Installer) LogOf(ctx context.Context, rollout string) string {
+	switch s, err := in.load(); {
+	case err != nil || !s.changedBy(rollout):
+	case s.Attempt.Log != nil:
+		return *s.Attempt.Log
+	case s.current() && s.Last.Order.Rollout == rollout:
+		return in.readLog(ctx, s)
+	}
+	return ""
+}
+
+// keepLog saves the log of the attempt once, also if that was stopped. The rollback deletes the
+// containers that have it.
+func (in Installer) keepLog(ctx context.Context, s *state) {
+	if s.Attempt.Log == nil {
+		text := in.readLog(context.WithoutCancel(ctx), *s)
+		s.Attempt.Log = &text
+		_ = in.save(*s) // the next save reports a full disk
+	}
+}
+
+func (in Installer) readLog(ctx context.Context, s state) string {
+	ctx, cancel := context.WithTimeout(ctx, logTime)
+	defer cancel()
+	if in.Compose != "" {
+		return in.logOfProject(ctx, s)
+	}
+	text := ""
+	if in.Unit != "" {
+		text = journal(ctx, in.System, "--unit="+in.Unit, s.Attempt.Began)
+	}
+	if text == "" || !s.current() {
+		text += journal(ctx, in.System, "--identifier="+Unit(in.Service), s.Attempt.Began)
+	}
+	return endOfLog(text, "", 1)
+}
+
+// logOfProject prefers the containers that have failed.
+func (in Installer) logOfProject(ctx context.Context, s state) string {
+	all, _ := in.containers(ctx, projectLabel, s.Attempt.Project) // without Docker, there is no log
+	all = where(all, func(c container) bool { return c.started() && !c.Created.Before(s.Attempt.Began) })
+	list := where(all, func(c container) bool { return c.crashed() || c.is(unhealthy) && s.Healthy[c.service()] })
+	if len(list) == 0 {
+		list = all.of(s.Released...)
+	}
+	list = slices.CompactFunc(list, func(a, b container) bool { return a.service() == b.service() })
+	list = list[:min(len(list), logContainers)]
+	var text strings.Builder
+	for _, c := range list {
+		text.WriteString(endOfLog(in.logOfContainer(ctx, c), c.service()+" | ", len(list)))
+	}
+	return text.String()
+}
+
+func (in Installer) logOfContainer(ctx context.Context, c container) string {
+	logs := docker("logs", "--tail", "50", c.ID)
+	logs.Stderr = true
+	text, _ := in.System.Output(ctx, logs) // the text then has the cause
+	return text
+}
+
+// journal returns the last lines since a time. Without --reverse, systemd 252 returns the first ones.
+func journal(ctx context.Context, system System, filter string, since time.Time) string {
+	_, _ = system.Output(ctx, Command{Args: []string{"journalctl", "--sync"}})
+	text, _ := system.Output(ctx, Command{Args: []string{
+		"journalctl", "--quiet", "--output", "cat", "--all", "--reverse", "--lines", strconv.Itoa(logLines), filter,
+		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000),
+	}})
+	lines := slices.Collect(strings.Lines(text))
+	slices.Reverse(lines)
+	return strings.Join(lines, "")
+}
+
+// endOfLog returns the last lines of one of several logs that share the limits. It removes colors and
+// other control characters.
+func endOfLog(log, prefix string, shares int) (text string) {
+	log = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]|[^\P{Cc}\t\r\n]`).ReplaceAllString(strings.ToValidUTF8(log, "?"), "")
+	lines := strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
+	for _, line := range slices.Backward(lines[max(0, len(lines)-logLines/shares):]) {
+		if line = prefix + shorten(line) + "\n"; len(line)+len(text) > logBytes/shares {
+			break
+		}
+		text = line + text
+	}
+	return text
+}

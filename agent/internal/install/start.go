@@ -1,0 +1,215 @@
+package install
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// startWatch limits the wait for containers that crash at their start, outside a deploy.
+const startWatch = 10 * time.Second
+
+const (
+	keep     = "--no-recreate"
+	recreate = "--force-recreate" // unlike "rm", this keeps anonymous volumes
+)
+
+// startAll starts the services that stay, and then replaces the others. One "up" cannot do both.
+func (r *replacement) startAll(ctx context.Context) error {
+	if _, err := r.removeLeftovers(ctx); err != nil {
+		return err
+	}
+	replaced := r.all.replaced()
+	others := r.all.named(without(r.all.names(), replaced.names())...)
+	// The corrected file counts for a container that has never started.
+	unused := without(r.before.services(), where(r.before, container.started).services())
+	if err := r.up(ctx, others.named(unused...), "--no-start"); err != nil {
+		return err
+	}
+	if err := r.start(ctx, others, keep); err != nil {
+		return err
+	}
+	if err := r.awaitOthers(ctx, others, replaced); err != nil {
+		return err
+	}
+	return r.start(ctx, replaced, recreate)
+}
+
+// up lets Compose wait only for the dependencies among a list.
+func (r *replacement) up(ctx context.Context, list services, options ...string) error {
+	if len(list) == 0 {
+		return nil
+	}
+	if !r.v1 && slices.ContainsFunc(list, func(s service) bool { return s.Pulls }) {
+		options = append(options, "--pull=missing")
+	}
+	up := r.compose(r.order.Release, slices.Concat([]string{"up", "--no-deps"}, options, list.names())...)
+	err := r.System.Run(ctx, up)
+	if err != nil {
+		// Docker may have completed a request of an interrupted install since the last look.
+		if removed, _ := r.removeLeftovers(ctx); removed {
+			return r.System.Run(ctx, up)
+		}
+	}
+	return err
+}
+
+func (r *replacement) removeLeftovers(ctx context.Context) (removed bool, err error) {
+	now, err := r.awaitNone(ctx, r.all, func(c container) bool { return c.State.Status == "removing" })
+	if ids := now.leftovers().ids(); len(ids) > 0 {
+		return true, r.System.Run(ctx, docker(append([]string{"rm"}, ids...)...))
+	}
+	return false, err
+}
+
+// awaitNone returns the containers of some services when none of them is busy.
+func (r *replacement) awaitNone(ctx context.Context, list services, busy func(container) bool) (containers, error) {
+	for {
+		now, err := r.list(ctx)
+		if now = now.of(list.names()...); err != nil || !slices.ContainsFunc(now, busy) {
+			return now, err
+		}
+		if err := life.Sleep(ctx, 5*pollPause); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// wasUnhealthy is false for a service whose HEALTHCHECK has had no verdict.
+func (r *replacement) wasUnhealthy(name string) bool {
+	passed, known := r.state.Healthy[name]
+	return known && !passed
+}
+
+// start does not wait for a HEALTHCHECK that failed before the deploy: by default, its next verdict
+// takes 90 s.
+func (r *replacement) start(ctx context.Context, list services, mode string) error {
+	broken := where(list.names(), r.wasUnhealthy)
+	later := list.withDependents(func(s service) bool {
+		return slices.ContainsFunc(broken, func(name string) bool { return s.Needs[name] == whenHealthy })
+	})
+	if len(later) == 0 || len(later) == len(list) {
+		return r.startTogether(ctx, list, mode)
+	}
+	first := list.named(without(list.names(), later.names())...)
+	if err := r.startTogether(ctx, first, mode); err != nil {
+		return err
+	}
+	if err := r.awaitOthers(ctx, first, later); err != nil {
+		return err
+	}
+	return r.start(ctx, later, mode)
+}
+
+// startTogether continues without a dependency whose failure is tolerated.
+func (r *replacement) startTogether(ctx context.Context, list services, mode string) error {
+	failure := r.up(ctx, list, "--detach", mode)
+	if failure == nil {
+		return nil
+	}
+	now, _ := r.list(ctx) // without it, Compose has named the cause
+	now = where(now.of(list.names()...), func(c container) bool { return mode == keep || r.isNew(c) })
+	blockers, err := r.judgeDependencies(ctx, now, list)
+	if err != nil {
+		return err
+	}
+	if len(blockers) == 0 {
+		return r.explain(ctx, now, failure)
+	}
+	if !r.v1 { // Compose 2 creates all containers before it starts the first
+		mode = keep
+	}
+	ended := append(blockers, where(now, container.finished)...)
+	return r.startTogether(ctx, list.named(without(list.names(), ended.services())...), mode)
+}
+
+func (r *replacement) isNew(c container) bool { return !slices.Contains(r.before.ids(), c.ID) }
+
+// awaitOthers waits for the dependencies of some services on others that have started.
+func (r *replacement) awaitOthers(ctx context.Context, started, waiting services) error {
+	if len(started) == 0 {
+		return nil
+	}
+	now, err := r.awaitNone(ctx, started, func(c container) bool {
+		return waiting.await(c.service(), whenHealthy) && c.is(starting) && !r.wasUnhealthy(c.service()) ||
+			waiting.await(c.service(), whenCompleted) && c.State.Status == "running"
+	})
+	if err == nil {
+		_, err = r.judgeDependencies(ctx, now, waiting)
+	}
+	return err
+}
+
+// judgeDependencies returns the containers for which some services would wait in vain, or an error if
+// that fails the install. A container that the install has not created is no fault of the release.
+func (r *replacement) judgeDependencies(ctx context.Context, now containers, waiting services) (tolerated containers, err error) {
+	for _, c := range now {
+		switch name := c.service(); {
+		case waiting.await(name, whenCompleted) && c.failed():
+			if r.isNew(c) && !r.order.lenient() {
+				return nil, r.describe(ctx, c, "has exited")
+			}
+			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)
+		case waiting.await(name, whenHealthy) && c.is(unhealthy):
+			if r.isNew(c) && r.state.Healthy[name] {
+				return nil, r.describe(ctx, c, "is unhealthy")
+			}
+			r.warn("%s is unhealthy; the other containers were started anyway", name)
+		default:
+			continue
+		}
+		tolerated = append(tolerated, c)
+	}
+	return tolerated, nil
+}
+
+// explain prefers the cause in a container to the last words of Compose.
+func (r *replacement) explain(ctx context.Context, now containers, failure error) error {
+	if list := where(now, func(c container) bool { return c.State.Error != "" }); len(list) > 0 {
+		return fmt.Errorf("the container of %s cannot start: %s", list[0].service(), tail(list[0].State.Error))
+	}
+	if list := where(now, func(c container) bool { return r.isNew(c) && c.crashed() }); len(list) > 0 {
+		return r.describe(ctx, list[0], "has exited")
+	}
+	return failure
+}
+
+// watchStart returns an error if no container of the release runs, or if one has crashed. An open port
+// ends the watch only for a single service: it says nothing about a worker.
+func (r *replacement) watchStart(ctx context.Context) error {
+	released := r.all.released().names()
+	codes := map[string]int{} // of the last exit that was seen
+	for end := time.Now().Add(startWatch); len(released) > 1 || !r.System.Listens(ctx, r.Port); {
+		now, err := r.list(ctx)
+		if now = now.of(released...); err != nil || len(now) == 0 {
+			return err
+		}
+		crashed := where(now, func(c container) bool {
+			if c.State.Status != "running" {
+				codes[c.ID] = c.State.ExitCode
+			}
+			code, seen := codes[c.ID]
+			return code != 0 || !seen && c.RestartCount > 1
+		})
+		switch over := time.Now().After(end); {
+		case !slices.ContainsFunc(now, container.runs) || over && len(crashed) > 0:
+			return r.describe(ctx, append(crashed, now...)[0], "has exited")
+		case over:
+			return nil
+		}
+		if err := life.Sleep(ctx, 2*pollPause); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describe returns an error with the last words of a container. More of its log goes to the journal.
+func (r *replacement) describe(ctx context.Context, c container, what string) error {
+	text := r.logOfContainer(ctx, c)
+	fmt.Fprint(r.Log, text)
+	return fmt.Errorf("the container of %s %s: %s", c.service(), what, tail(text))
+}

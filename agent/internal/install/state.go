@@ -1,0 +1,138 @@
+package install
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+const (
+	stateFormat = 1
+
+	// The extensions of the files of a service in Installer.StateDir.
+	recordFile  = ".json"
+	detailsFile = ".details"
+)
+
+// state is what the installer has saved about a service.
+type state struct {
+	record
+	details
+}
+
+// record is the file that 0.5.0 also reads and writes.
+type record struct {
+	Format int `json:"format"`
+	// Release and Source are those of the last install, if it has succeeded.
+	Release string `json:"release,omitempty"`
+	Source  string `json:"source,omitempty"`
+	// Install is the ID of that install. 0.5.0 drops it, which marks details.Last as outdated.
+	Install string `json:"install,omitempty"`
+	// Images has the images of each release that was installed or pulled, the latest first.
+	Images []images `json:"images,omitempty"`
+}
+
+// details is the other file. It has secrets.
+type details struct {
+	Last    installed `json:"last,omitzero"`
+	Attempt attempt   `json:"attempt,omitzero"`
+	// Released has the Compose services that an install has started with the release in their image.
+	Released []string `json:"released,omitempty"`
+	// Healthy has the last verdict of the HEALTHCHECK of each Compose service before a deploy.
+	Healthy map[string]bool `json:"healthy,omitempty"`
+}
+
+// installed is an install that has succeeded.
+type installed struct {
+	ID       string           `json:"id"`
+	Order    Order            `json:"order"`
+	Warnings []string         `json:"warnings,omitempty"`
+	Expected observe.Expected `json:"expected"`
+	Services services         `json:"services,omitempty"`
+	Saved    *settings        `json:"saved,omitempty"` // only with Compose 2
+}
+
+// attempt is the last deploy that has begun to change this host.
+type attempt struct {
+	Rollout string    `json:"rollout"`
+	Began   time.Time `json:"began"`
+	Project string    `json:"project,omitempty"`
+	// Replaces is the ID of the install before it. While the record has that, nothing has changed.
+	Replaces string `json:"replaces,omitempty"`
+	// Before is the install whose containers ran at that time, if its settings are saved.
+	Before *installed `json:"before,omitempty"`
+	Log    *string    `json:"log,omitempty"` // nil until it fails or is rolled back
+}
+
+// current reports whether Last is the install of the record.
+func (s state) current() bool { return s.Install != "" && s.Install == s.Last.ID }
+
+// changedBy reports whether a deploy has begun to change this host.
+func (s state) changedBy(rollout string) bool {
+	return rollout != "" && s.Attempt.Rollout == rollout && (!s.current() || s.Install != s.Attempt.Replaces)
+}
+
+func (in Installer) path(extension string) string {
+	return filepath.Join(in.StateDir, in.Service+extension)
+}
+
+// load needs no lock: it reads again if the record has changed meanwhile.
+func (in Installer) load() (state, error) {
+	for {
+		first, err := readState[record](in.path(recordFile))
+		if err != nil {
+			return state{}, err
+		}
+		d, err := readState[details](in.path(detailsFile))
+		if err != nil {
+			return state{}, err
+		}
+		if r, err := readState[record](in.path(recordFile)); err != nil || r.Install == first.Install {
+			return state{r, d}, err
+		}
+	}
+}
+
+// readState takes a damaged file for an empty one.
+func readState[T any](path string) (T, error) {
+	var value, empty T
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return empty, nil
+	}
+	if err == nil {
+		err = format.CheckJSON(path, data, stateFormat)
+	}
+	if err == nil && json.Unmarshal(data, &value) != nil {
+		value = empty
+	}
+	return value, err
+}
+
+// save writes the record last, so that it never names an install without details.
+func (in Installer) save(s state) error {
+	err := writeState(in.path(detailsFile), struct {
+		Format int `json:"format"`
+		details
+	}{stateFormat, s.details})
+	if err != nil {
+		return err
+	}
+	s.Format = stateFormat
+	return writeState(in.path(recordFile), s.record)
+}
+
+func writeState(path string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return safefile.Write(path, data, safefile.Options{Mode: 0o600})
+}
