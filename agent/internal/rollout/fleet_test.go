@@ -60,6 +60,7 @@ type server struct {
 	runs    []string
 	slow    time.Duration    // its handler waits so long before the restart
 	broken  bool             // its handler fails with every release but v1
+	full    bool             // its handler fails before it changes anything
 	dead    bool             // it passes with no release
 	probed  bool             // blips replace the checks that its agent runs
 	blips   []service.Status // their next results; then they pass
@@ -230,8 +231,11 @@ func (f *fleet) change(i int, do func(*server)) {
 // install is the handler.
 func (f *fleet) install(s *server, release string) error {
 	f.mu.Lock()
-	slow := s.slow
+	slow, full := s.slow, s.full
 	f.mu.Unlock()
+	if full {
+		return errors.New("no space left on device")
+	}
 	time.Sleep(slow)
 	f.mu.Lock()
 	if slices.ContainsFunc(f.hosts, func(at *server) bool {

@@ -88,6 +88,34 @@ func TestWorseRunIsRepeated(t *testing.T) {
 	}
 }
 
+func TestWorseRunIsRepeatedWithoutAThreshold(t *testing.T) {
+	for _, repaired := range []bool{false, true} {
+		for runs, state := range map[int]api.RolloutState{1: api.RolloutPromoted, 2: api.RolloutRolledBack} {
+			for _, interval := range []string{"1s", "1h"} { // during the watch, and at its end
+				t.Run(fmt.Sprint(runs, " ", interval, " repaired=", repaired), func(t *testing.T) {
+					withFleet(t, 1, "v1", func(_ *testing.T, f *fleet) {
+						f.add(false, func(s *server) { s.probed = true })
+						fail := func(n int) {
+							f.change(1, func(s *server) { s.blips = slices.Repeat([]service.Status{service.Critical}, n) })
+						}
+						if repaired {
+							fail(1000)
+						}
+						f.register(1, `{"name":"web","port":80,"check":{"tcp":"127.0.0.1:80","interval":"`+interval+`"}}`)
+						time.Sleep(10 * time.Second)
+						f.start(1, "v2")
+						f.await(1, inPhase(1, api.PhaseApplying))
+						fail(0)
+						f.await(1, inPhase(1, api.PhaseUpdated))
+						fail(runs)
+						f.result(1, state, "")
+					})
+				})
+			}
+		}
+	}
+}
+
 func TestUndoAfterRolloutsOfOtherKeys(t *testing.T) {
 	withFleet(t, 1, "v1", func(_ *testing.T, f *fleet) {
 		quick := func(o *api.RolloutOptions) { o.Watch, o.NoDrain = seconds(0), true }

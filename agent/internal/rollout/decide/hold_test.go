@@ -20,6 +20,10 @@ func settle(d *Driver, r *Rollout, c *Cluster) (last Decision) {
 func TestHolds(t *testing.T) {
 	t.Parallel()
 	const others = " c=waiting,down d=waiting,down e=waiting,down"
+	codes := map[string]string{
+		"last server": "last-instance", "load balancer": "balancers", "second leave": "members-left",
+		"approval": "approval", "last wave's approval": "approval",
+	}
 	for name, c := range map[string]struct {
 		wave                    int
 		members                 string
@@ -46,6 +50,9 @@ func TestHolds(t *testing.T) {
 				continue
 			}
 			status := r.Status(cluster.Members, "")
+			if status.Code != codes[name] {
+				t.Errorf("%s: got the code %q, want %q", name, status.Code, codes[name])
+			}
 			if c.halt != "" && (!strings.Contains(status.Reason, c.halt) || len(got.Progress.Admit) > 0 || got.Promote) ||
 				status.NeedsApproval != (c.pauseAfter > 0) || (status.State == api.RolloutPaused) != (c.halt != "") {
 				t.Errorf("%s: got %q and %+v, want a pause with %q", name, got, status, c.halt)

@@ -19,7 +19,7 @@ import (
 func TestPromise(t *testing.T) {
 	t.Parallel()
 	ends := map[api.RolloutState]int{}
-	for seed := range uint64(300) {
+	for seed := range uint64(400) {
 		state, err := newWorld(seed).run()
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -76,6 +76,12 @@ func newWorld(seed uint64) *world {
 	}.Complete()
 	w.plan, _ = Arrange(options, selected)
 	w.plan.ID, w.plan.Starter, w.plan.Base, w.plan.Version = "id", w.pick().name, 10, 20
+	switch seed % 5 {
+	case 0:
+		w.plan.Options.Deploy, w.plan.Undoes = true, "earlier"
+	case 1:
+		w.plan.Options.Deploy, w.plan.Options.Repair = true, true
+	}
 	return w
 }
 

@@ -152,7 +152,11 @@ func TestDriver(t *testing.T) {
 		var d Driver
 		d.Decide(r, cluster)
 		cluster.Now = start.Add(c.after)
-		if got := d.Decide(r, cluster).String(); got != c.want {
+		decision := d.Decide(r, cluster)
+		if p := decision.Progress; (p.Waits == "") != (p.WaitsCode == "") || (p.Halt == "") != (p.HaltCode == "") {
+			t.Errorf("%s: the codes do not match in %+v", name, p)
+		}
+		if got := decision.String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -240,5 +244,26 @@ func TestShortTimeoutLeavesTimeForLoadBalancers(t *testing.T) {
 			t.Errorf("%s may take %v, want %v", report.Phase, report.Deadline.Sub(start), want)
 		}
 		host.Done = true
+	}
+}
+
+func TestObservationEvictsNoMember(t *testing.T) {
+	t.Parallel()
+	r, _ := situation(Progress{State: api.RolloutRunning}, "c=updated")
+	next, _ := Next(r.Report("c"), r, Host{Name: "c", Done: true, Error: "crashes", Differs: true, Up: func(string) bool { return true }})
+	if next.Phase != api.PhaseFailed || next.Broken || next.Drain {
+		t.Errorf("got %+v", next)
+	}
+}
+
+func TestNoticesAddUp(t *testing.T) {
+	t.Parallel()
+	r := Report{}.WithNotice("a; b").WithNotice("").WithNotice("b; c").WithNotice("a")
+	if r.Notice != "a; b; c" {
+		t.Errorf("got %q", r.Notice)
+	}
+	r = r.WithNotice(strings.Repeat("ä", maxNotice)).WithNotice("last")
+	if len(r.Notice) > maxNotice || !strings.HasPrefix(r.Notice, "...ä") || !strings.HasSuffix(r.Notice, "; last") || r.WithNotice("last") != r {
+		t.Errorf("got %q", r.Notice)
 	}
 }
