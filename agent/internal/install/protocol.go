@@ -1,6 +1,10 @@
 package install
 
-import "github.com/gossip/gossip/agent/api"
+import (
+	"encoding/json"
+
+	"github.com/gossip/gossip/agent/api"
+)
 
 // The messages on the socket of a service. Each is one line of JSON.
 
@@ -52,8 +56,44 @@ type Report struct {
 	Order Order `json:"order"`
 	// Warnings are those of that install, as clauses. They have no output of programs.
 	Warnings []string `json:"warnings,omitempty"`
-	// Observed is nil without an Order, and for a program without a unit.
+	// Observed is nil for a program without a unit. Without an Order, it is nil or "not known".
 	Observed *api.Observation `json:"observed,omitempty"`
 	// Settling means that a worker has not yet run for 30 s since the install, or since its last crash.
 	Settling bool `json:"settling,omitempty"`
+}
+
+func encode(message any) []byte {
+	line, _ := json.Marshal(message) // no message has a type that can fail
+	return append(line, '\n')
+}
+
+// message keeps as much of the beginning of an error, and of the end of a log, as fits.
+func (a answer) message() []byte {
+	for len(encode(a)) > maxMessage {
+		a.Error, a.Log = a.Error[:len(a.Error)*3/4], a.Log[len(a.Log)/4:]
+	}
+	return encode(a)
+}
+
+// message shortens the lists of a report that is too long. The worst differences stay.
+func (r Report) message() []byte {
+	var o api.Observation
+	if r.Observed != nil {
+		o, r.Observed = *r.Observed, &o
+	}
+	const share = maxMessage / 4
+	if len(encode(r)) > maxMessage {
+		r.Warnings, o.Parts, o.Differences = fitting(r.Warnings, share), fitting(o.Parts, share), fitting(o.Differences, share)
+	}
+	return encode(r)
+}
+
+// fitting returns the first items of a list that fit into a number of bytes.
+func fitting[T any](list []T, room int) []T {
+	for i, item := range list {
+		if room -= len(encode(item)); room < 0 {
+			return list[:i]
+		}
+	}
+	return list
 }

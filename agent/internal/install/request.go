@@ -91,7 +91,7 @@ func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(
 	return cmp.Or(ctx.Err(), lines.Err(), io.EOF)
 }
 
-// Serve answers one Request. It stops the install when the client closes the connection.
+// Serve answers one Request, Watch or Log. It stops that when the client closes the connection.
 func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
 	var req request
 	if err := json.NewDecoder(io.LimitReader(from, maxMessage)).Decode(&req); err != nil {
@@ -104,9 +104,18 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		cancel()
 	}()
 	var a answer
-	err := in.Install(ctx, req.Order)
-	if err != nil {
-		a.Error = err.Error()
+	var err error
+	switch {
+	case req.Watch:
+		in.serveWatch(ctx, to)
+		return nil
+	case req.Log:
+		a.Log = in.LogOf(ctx, req.Rollout)
+	default:
+		if err = in.Install(ctx, req.Order); err != nil {
+			a.Error = err.Error()
+		}
 	}
-	return errors.Join(err, json.NewEncoder(to).Encode(a))
+	_, unsent := to.Write(a.message())
+	return errors.Join(err, unsent)
 }

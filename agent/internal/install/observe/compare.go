@@ -145,13 +145,15 @@ func (m moment) settling(i Instance, h history) bool {
 	return m.now.Sub(later(m.installed(), i.Created)) < settleTime || !h.steady(settleTime, m.now)
 }
 
-// completed reports whether an instance is a one-shot that has succeeded. The install does not know
-// those that end after it. The server of the port is never one, and neither is the last container.
+// completed reports whether an instance is a one-shot that has succeeded.
 func (m moment) completed(s Service, i Instance, h history) bool {
-	if i.Phase != Exited || i.Failed {
-		return false
-	}
-	return s.OneShot || i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") &&
+	return i.Phase == Exited && !i.Failed && (s.OneShot || m.endedLikeOneShot(s, i, h))
+}
+
+// endedLikeOneShot finds the one-shots that end after the install. The server of the port is never
+// one, and neither is the last container.
+func (m moment) endedLikeOneShot(s Service, i Instance, h history) bool {
+	return i.Phase == Exited && i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") &&
 		slices.ContainsFunc(m.Instances, func(other Instance) bool { return !other.down() })
 }
 
@@ -163,7 +165,7 @@ func (m moment) stale(i Instance) bool {
 // judge returns the worst difference of an instance that has not completed, or zero.
 func (m moment) judge(s Service, i Instance, h history) finding {
 	switch {
-	case s.OneShot && (i.down() || h.crashing(m.now)):
+	case s.OneShot && (i.down() || h.crashing(m.now)), m.Lenient && m.endedLikeOneShot(s, i, h):
 		d := finding{api.DifferenceOneShot, "has ended with an error", i.Finished}
 		if i.Phase == Halted {
 			d.text = "has not run to its end"
@@ -191,8 +193,10 @@ func (m moment) judge(s Service, i Instance, h history) finding {
 		return finding{code: api.DifferenceStarting, text: "is " + i.State}
 	case m.stale(i):
 		return finding{api.DifferenceStale, "was not restarted by the install", m.installed()}
-	case s.WasUnhealthy && (i.Health == "unhealthy" || i.Health == "starting"):
+	case s.WasUnhealthy && !h.passed && (i.Health == "unhealthy" || i.Health == "starting"):
 		return finding{api.DifferenceTolerated, "does not pass its HEALTHCHECK, as before the install", later(i.Started, h.unhealthy)}
+	case s.Untested && i.Health == "unhealthy" && !h.passed:
+		return finding{api.DifferenceTolerated, "does not pass its new HEALTHCHECK", h.unhealthy}
 	case i.Health == "unhealthy":
 		return finding{api.DifferenceUnhealthy, "is unhealthy", h.unhealthy}
 	case i.Health == "starting":

@@ -43,7 +43,10 @@ func lived(steps string) Instance {
 		case "unhealthy":
 			event(Unhealthy)
 			i.Health = what
-		case "starting", "healthy":
+		case "healthy":
+			event(Healthy)
+			i.Health = what
+		case "starting":
 			i.Health = what
 		case "paused":
 			i.Phase = Halted
@@ -99,6 +102,7 @@ func TestCompare(t *testing.T) {
 	oneShot := func(e *Expected) { e.Services[0].OneShot = true }
 	lenient := func(e *Expected) { e.Services[0].OneShot, e.Lenient = true, true }
 	wasUnhealthy := func(e *Expected) { e.Services[0].WasUnhealthy = true }
+	untested := func(e *Expected) { e.Services[0].Untested = true }
 	server := func(e *Expected) { e.Services[0].Worker = false }
 	sidecar := func(e *Expected) { e.Services[0] = Service{Name: "worker", Replicas: 1} }
 	replicas := func(n int) func(*Expected) { return func(e *Expected) { e.Services[0].Replicas = n } }
@@ -151,6 +155,9 @@ func TestCompare(t *testing.T) {
 		{"no verdict", nil, "starting", 50, "starting 50"},
 		{"unhealthy as before", wasUnhealthy, "unhealthy@40", 50, "tolerated 10"},
 		{"no verdict as before", wasUnhealthy, "starting", 50, "tolerated 50"},
+		{"first verdict", untested, "starting", 50, "starting 50"},
+		{"never healthy", untested, "unhealthy@40", 50, "tolerated 10"},
+		{"healthy for a while", untested, "healthy@5 unhealthy@40", 50, "unhealthy 10"},
 		{"healthy at last", wasUnhealthy, "healthy", 50, ""},
 
 		{"one-shot runs", oneShot, "", 5, "starting 5"},
@@ -160,6 +167,7 @@ func TestCompare(t *testing.T) {
 		{"one-shot keeps failing", oneShot, "crash@1 start@1 crash@2", 5, "one-shot-failed 3"},
 		{"one-shot in a rollback", lenient, "fail@1", 5, "tolerated 4"},
 		{"one-shot ends after the install", nil, "never exit@20", 21, ""},
+		{"one-shot fails after a rollback", func(e *Expected) { e.Lenient = true }, "never fail@20", 21, "tolerated 1"},
 		{"a stopped worker is no one-shot", nil, "never stop@20 exit@20", 900, "stopped 880"},
 		{"a server is no one-shot", server, "never exit@20", 21, "stopped 1"},
 

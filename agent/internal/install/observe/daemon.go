@@ -18,7 +18,8 @@ import (
 
 var (
 	errStopped = errors.New("the Docker daemon does not run")
-	errSilent  = errors.New("the Docker daemon does not answer")
+	// ErrSilent stands for each other failure to ask Docker.
+	ErrSilent = errors.New("the Docker daemon does not answer")
 )
 
 // daemon connects to the daemon of root's docker command.

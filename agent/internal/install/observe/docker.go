@@ -70,7 +70,7 @@ func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 		return s.facts, nil
 	}
 	if s.Close(); !errors.Is(err, errStopped) {
-		err = errSilent
+		err = ErrSilent
 	}
 	return Facts{}, err
 }
@@ -144,6 +144,8 @@ func (e dockerEvent) kind() (kind EventKind, ok bool) {
 		return Start, true
 	case "kill": // SIGINT, SIGQUIT, SIGKILL and SIGTERM; other signals usually ask for a reload
 		return StopRequest, slices.Contains([]string{"2", "3", "9", "15"}, e.Actor.Attributes.Signal)
+	case "health_status: healthy":
+		return Healthy, true
 	case "stop":
 		return StopRequest, true
 	case "die":

@@ -31,6 +31,8 @@ type Service struct {
 	OneShot bool `json:"one_shot,omitempty"`
 	// Worker means that it has the release, and that the check of the service's port does not test it.
 	Worker bool `json:"worker,omitempty"`
-	// WasUnhealthy means that its HEALTHCHECK had not passed before the install.
+	// WasUnhealthy means that its HEALTHCHECK had failed before the install.
 	WasUnhealthy bool `json:"was_unhealthy,omitempty"`
+	// Untested means that its HEALTHCHECK had no verdict before the install.
+	Untested bool `json:"untested,omitempty"`
 }

@@ -96,6 +96,7 @@ const (
 	StopRequest           // by an operator, or at a shutdown
 	CleanExit
 	FailedExit
+	Healthy
 	Unhealthy
 )
 

@@ -29,6 +29,7 @@ type history struct {
 	crashes   []crash   // the oldest first
 	resumed   time.Time // the first start after the last crash; zero if there is none
 	stopped   bool      // the end of the last run was requested
+	passed    bool      // its HEALTHCHECK, at any time
 	unhealthy time.Time
 }
 
@@ -48,6 +49,8 @@ func historyOf(i Instance, since time.Time) (h history) {
 			if exited = e.At; e.Kind == FailedExit && !h.stopped {
 				crashed(started, e.At)
 			}
+		case Healthy:
+			h.passed = true
 		case Unhealthy:
 			h.unhealthy = e.At
 		}

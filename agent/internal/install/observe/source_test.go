@@ -85,7 +85,7 @@ func TestDockerSource(t *testing.T) {
 
 		d.hangs = true
 		began := time.Now()
-		if _, err := s.Read(t.Context()); !errors.Is(err, errSilent) || time.Since(began) != answerTimeout {
+		if _, err := s.Read(t.Context()); !errors.Is(err, ErrSilent) || time.Since(began) != answerTimeout {
 			t.Fatalf("a daemon that hangs: %v after %v", err, time.Since(began))
 		}
 		synctest.Wait()
