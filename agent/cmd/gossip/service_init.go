@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -26,6 +27,7 @@ func serviceInitCommand() *command {
 'gossip deploy' can then install its releases on this host.
 
     sudo gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml
+    sudo gossip service init jobs -worker -run /usr/local/bin/install-jobs -unit jobs
 
 If the cluster has a release, the command installs it. An instance that gets traffic is drained for
 that, and hosts take turns. Running the command again changes nothing.
@@ -35,11 +37,15 @@ To give the service tags or further checks, define it in a file, and use only -c
 			o, form := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}, formatFlag(fs)
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health (default: only connect to the port)")
-			fs.StringVar(&o.Compose, "compose", "", "`FILE`: Compose file in which an image has the tag ${RELEASE}")
+			fs.BoolVar(&o.Worker, "worker", false, "set up a service without a port; its check is that its containers or its unit run")
+			var files stringList
+			fs.Var(&files, "compose", "`FILE`: Compose file in which an image has the tag ${RELEASE}; may be repeated")
 			fs.StringVar(&o.Program, "run", "", "`PROGRAM`: run this as root to install a release, which is its argument")
-			fs.BoolVar(&o.Reinstall, "reinstall", false, "install the release again, as after a change of the Compose file or of a secret")
+			fs.StringVar(&o.Unit, "unit", "", "`NAME`: with -run: systemd unit that the program restarts, and that must keep running")
+			fs.BoolVar(&o.Force, "force", false, "accept that an install changes the mounts, environment or name of a running Compose project")
+			fs.BoolVar(&o.Reinstall, "reinstall", false, "install the release again on this host; for all hosts, use 'gossip deploy NAME -restart'")
 			fs.BoolVar(&o.Remove, "remove", false, "remove the service and its handler; its programs keep running")
-			fs.IntVar(&o.MinHealthy, "min-healthy", 1, "`N`: number of other instances that must serve during an install (default 1)")
+			minHealthy := fs.Int("min-healthy", 0, "`N`: number of other instances that must serve during an install (default: three quarters of all, at least 1)")
 			fs.DurationVar(&o.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: maximum time of an install, with the wait for other hosts (default 10m)")
 			fs.BoolVar(&o.DryRun, "dry-run", false, "print the files and change nothing")
 			fs.BoolVar(&o.NoStart, "no-start", false, "only write the files")
@@ -47,6 +53,14 @@ To give the service tags or further checks, define it in a file, and use only -c
 			fs.StringVar(&o.ConfigDir, "config-dir", "", "`DIR`: directory for the settings (default /etc/gossip/agent.d)")
 			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
 			return func(ctx context.Context, args []string) error {
+				if len(files) > 0 {
+					o.Compose, o.Overrides = files[0], files[1:]
+				}
+				fs.Visit(func(f *flag.Flag) {
+					if f.Name == "min-healthy" {
+						o.MinHealthy = minHealthy
+					}
+				})
 				switch {
 				case len(args) != 1:
 					return usagef("give the service one name, such as web")
@@ -54,11 +68,15 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return usagef("-port must be from 1 to 65535")
 				case o.Compose != "" && o.Program != "":
 					return usagef("-compose and -run exclude each other")
-				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program != "" || o.Reinstall):
+				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program+o.Unit != "" || o.Worker || o.Reinstall):
 					return usagef("-remove takes only the name of the service")
+				case o.Unit != "" && o.Program == "":
+					return usagef("-unit needs -run")
+				case o.Worker && (*port != 0 || o.Check != ""):
+					return usagef("a worker has no port; leave out -worker, or -port and -check")
 				case o.Reinstall && o.NoStart:
 					return usagef("-reinstall needs a running agent, so it does not work with -no-start")
-				case o.Timeout <= 0 || o.MinHealthy < 0:
+				case o.Timeout <= 0 || *minHealthy < 0:
 					return usagef("-timeout must be positive, and -min-healthy must not be negative")
 				}
 				cfg, err := (&rpcOptions{cli: c}).config()
@@ -111,6 +129,8 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	}
 	if state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance); state.Usable() {
 		fmt.Fprintf(&b, "%s is set up, and passes its check.\n", name)
+	} else if r.Worker {
+		fmt.Fprintf(&b, "%s is set up, but does not pass its check yet: %s\n", name, clean(cmp.Or(r.Instance.Output, why)))
 	} else {
 		fmt.Fprintf(&b, "%s is set up, but gets no traffic yet: %s\n", name, clean(why))
 	}
@@ -126,7 +146,7 @@ func serviceInstallCommand() *command {
 		args:     "[options] NAME",
 		synopsis: "Install a release; only for the files of 'service init'",
 		help: `This is the entry handler that 'gossip service init' sets up. To install a release, use
-'gossip deploy'; to repeat an install, 'gossip service init NAME -reinstall'.
+'gossip deploy'; to repeat an install, 'gossip deploy NAME -restart'.
 
 Without options, it passes the release on standard input to the socket of the service. With them, it
 answers one request on that socket, as root.`,
@@ -134,12 +154,15 @@ answers one request on that socket, as root.`,
 			var spec install.Spec
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			fs.StringVar(&spec.Compose, "compose", "", "`FILE`: Compose file of the service")
+			fs.Var((*stringList)(&spec.Overrides), "override", "`FILE`: further Compose file; may be repeated")
+			fs.StringVar(&spec.Unit, "unit", "", "`NAME`: systemd unit that the program restarts")
 			fs.StringVar(&spec.Program, "run", "", "`PROGRAM`: program that installs a release")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || *port > math.MaxUint16 || spec.Compose != "" && spec.Program != "" {
 					return usagef("name one service, and at most one of -compose and -run")
 				}
 				if spec.Service, spec.Port = args[0], uint16(*port); spec.Source() != "" {
+					spec.Project = c.getenv(install.EnvProject)
 					return install.New(spec).Serve(ctx, c.stdin, c.stdout)
 				}
 				return c.handleRelease(ctx, spec.Service)
@@ -148,20 +171,24 @@ answers one request on that socket, as root.`,
 	}
 }
 
-// handleRelease ignores deletions, and longer keys that the prefix of the handler also matches.
+// handleRelease ignores longer keys that the prefix of the handler also matches. A deletion counts
+// only in a rollback, which withdraws the first release.
 func (c *cli) handleRelease(ctx context.Context, name string) error {
 	key := c.getenv("GOSSIP_ENTRY_KEY")
 	if key == "" {
 		return usagef("only the agent runs this command; use 'gossip deploy'")
 	}
-	if key != api.DeployKey(name) || c.getenv("GOSSIP_ENTRY_DELETED") == "true" {
+	order := install.Order{Purpose: install.Purpose(c.getenv(install.EnvPurpose)), Rollout: c.getenv(install.EnvRollout)}
+	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
+	if key != api.DeployKey(name) || deleted && order.Purpose != install.ForRollback {
 		return nil
 	}
-	release, err := io.ReadAll(io.LimitReader(c.stdin, 1<<10))
-	if err != nil {
-		return err
+	if !deleted {
+		release, err := io.ReadAll(io.LimitReader(c.stdin, 1<<10))
+		order.Release = string(release)
+		if err = cmp.Or(err, api.CheckRelease(order.Release)); err != nil {
+			return err
+		}
 	}
-	return install.Request(ctx, install.SocketPath(name), install.Order{
-		Release: string(release), Purpose: install.Purpose(c.getenv(install.EnvPurpose)), Rollout: c.getenv(install.EnvRollout),
-	})
+	return install.Request(ctx, install.SocketPath(name), order)
 }

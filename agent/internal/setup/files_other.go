@@ -11,3 +11,5 @@ func ownerOf(fs.FileInfo) owner { return owner{} }
 func agentOwner(string) owner { return owner{} }
 
 func lockDir(string) (unlock func(), err error) { return func() {}, nil }
+
+func lockService(dir, _ string) (unlock func(), err error) { return lockDir(dir) }

@@ -8,8 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"github.com/gossip/gossip/agent/filelock"
 )
 
 func ownerOf(info fs.FileInfo) owner {
@@ -39,12 +42,41 @@ func agentOwner(dataDir string) owner {
 }
 
 // lockDir keeps two runs from mixing their keys. It creates no file.
-func lockDir(dir string) (unlock func(), err error) {
+func lockDir(dir string) (unlock func(), err error) { return flockDir(dir, syscall.LOCK_EX) }
+
+// lockService excludes lockDir, and other runs for one service. It does not exclude those for other
+// services, because a run may wait minutes for its turn.
+func lockService(dir, name string) (unlock func(), err error) {
+	unlockDir, err := flockDir(dir, syscall.LOCK_SH)
+	if err != nil {
+		return nil, err
+	}
+	for path := filepath.Join(dir, ".service-"+name+".lock"); ; {
+		lock, err := filelock.Open(path)
+		if errors.Is(err, filelock.ErrHeld) {
+			unlockDir()
+			return nil, fmt.Errorf("another command is setting up %s; wait until it has ended", name)
+		}
+		if err != nil {
+			return unlockDir, nil //nolint:nilerr // dir is new, or writing the settings reports the error
+		}
+		locked, _ := lock.Stat()
+		if present, _ := os.Stat(path); os.SameFile(locked, present) {
+			return func() {
+				_, _ = os.Remove(path), lock.Release()
+				unlockDir()
+			}, nil
+		}
+		_ = lock.Release() // the last run has just removed this file
+	}
+}
+
+func flockDir(dir string, mode int) (unlock func(), err error) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return func() {}, nil //nolint:nilerr // it is new, or reading the settings reports the error
 	}
-	if errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) { //nolint:gosec // a descriptor
+	if errors.Is(syscall.Flock(int(f.Fd()), mode|syscall.LOCK_NB), syscall.EWOULDBLOCK) { //nolint:gosec // a descriptor
 		_ = f.Close()
 		return nil, fmt.Errorf("another command is setting up %s; wait until it has ended", dir)
 	}

@@ -26,12 +26,16 @@ type ServiceOptions struct {
 	Port             uint16
 	Check            string // the path of an HTTP check; "" checks the port
 	Compose, Program string // at most one; see install.Spec
+	Overrides        []string
+	Unit             string
+	Worker           bool // in place of Port and Check
 
 	ConfigDir, UnitDir string
 
 	Remove     bool
 	Reinstall  bool // install the release even if it runs
-	MinHealthy int  // other instances that must serve during an install
+	Force      bool // accept a change of a running Compose project
+	MinHealthy *int // other instances that must serve during an install; nil is defaultMinHealthy
 	DryRun     bool
 	NoStart    bool // only write files
 	NoWait     bool // leave the install of a new instance to the agent
@@ -46,7 +50,8 @@ type ServiceOptions struct {
 type ServiceResult struct {
 	// Files has the new text of each file that differs; "" for a removed one.
 	Files   map[string]string
-	Deploys bool   // the service has the handler
+	Deploys bool // the service has the handler
+	Worker  bool
 	Release string // of the cluster; "" if it has none, or if that is unknown
 	// Installs means that the command has installed Release, or would.
 	Installs bool
@@ -62,7 +67,7 @@ func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 		return ServiceResult{}, unchanged(err)
 	}
 	o.ConfigDir, o.NoStart = opts.ConfigDir, opts.NoStart
-	unlock, err := lockDir(o.ConfigDir)
+	unlock, err := lockService(o.ConfigDir, o.Name)
 	if err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
@@ -92,7 +97,15 @@ func (o *ServiceOptions) complete() (err error) {
 		return errors.New("-compose and -run need systemd; on this system, write an entry handler for " + api.DeployKey(o.Name))
 	}
 	o.UnitDir = cmp.Or(o.UnitDir, packageUnitDir)
-	for _, path := range []*string{&o.Compose, &o.Program, &o.UnitDir} {
+	if o.Unit != "" {
+		o.Unit, err = install.ServiceUnit(o.Unit)
+	}
+	paths := []*string{&o.Compose, &o.Program, &o.UnitDir}
+	o.Overrides = slices.Clone(o.Overrides)
+	for i := range o.Overrides {
+		paths = append(paths, &o.Overrides[i])
+	}
+	for _, path := range paths {
 		if *path != "" && err == nil {
 			*path, err = filepath.Abs(*path)
 		}
@@ -100,7 +113,7 @@ func (o *ServiceOptions) complete() (err error) {
 	return err
 }
 
-// inspectService reads the files of the service, and the units of the others.
+// inspectService reads the files of the service.
 func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serviceHost, err error) {
 	if h.host, err = inspect(ctx, opts); err != nil {
 		return h, err
@@ -111,15 +124,7 @@ func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serv
 			return h, withSudo(err)
 		}
 	}
-	units, _ := os.ReadDir(o.UnitDir) // it may be new
-	for _, unit := range units {
-		if match, _ := filepath.Match(install.ServerUnit("*"), unit.Name()); match {
-			text, _ := readOptional(filepath.Join(o.UnitDir, unit.Name()))
-			if spec, ok := install.ParseServer(text); ok && spec.Service != o.Name {
-				h.others = append(h.others, spec)
-			}
-		}
-	}
+	h.resolve = composeResolver(ctx)
 	h.program, err = os.Executable()
 	return h, err
 }
@@ -144,17 +149,13 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 		return err
 	}
 	s.settings, s.units = s.plan.changes(s.host.present, s.paths())
-	s.result = ServiceResult{Files: map[string]string{}, Deploys: s.plan.spec != nil}
+	s.result = ServiceResult{Files: map[string]string{}, Deploys: s.plan.spec != nil, Worker: s.plan.own != nil && s.plan.own.IsWorker()}
 	for _, f := range slices.Concat(s.settings, s.units) {
 		s.result.Files[f.path] = string(f.data)
 	}
 	if s.plan.spec != nil {
-		warnings, err := s.installer().Check(ctx)
-		if err = cmp.Or(err, install.Trust(s.host.program, install.User)); err != nil {
+		if err := s.checkInstaller(ctx); err != nil {
 			return err
-		}
-		for _, text := range warnings {
-			s.Note("Warning: " + text + ".")
 		}
 	} else if s.Reinstall {
 		return fmt.Errorf("%s has nothing to install on this host; add -compose or -run", s.Name)
@@ -185,7 +186,11 @@ func (s *serviceRun) decideInstall(ctx context.Context) error {
 		case unknown != nil && (s.Reinstall || serves && changed):
 			return fmt.Errorf("the release is unknown: %w", unknown)
 		case s.result.Release == "" && s.Reinstall:
-			return fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
+			err := fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
+			if !s.DryRun { // that deploy must not skip a release whose first deploy has failed
+				err = errors.Join(err, s.installer().Forget(ctx))
+			}
+			return err
 		}
 		// If nothing has changed and the instance is out of traffic, its handler may be at work.
 		missing := s.result.Release != "" && (changed || serves) && !s.installer().Has(s.result.Release)
@@ -209,9 +214,13 @@ func (s *serviceRun) carryOut(ctx context.Context) (err error) {
 		}
 		return err
 	}
+	minimum := defaultMinHealthy(s.agent.all, len(s.agent.instances))
+	if s.MinHealthy != nil {
+		minimum = *s.MinHealthy
+	}
 	began := false
 	err = s.agent.ServiceUpdate(ctx, api.ServiceUpdateRequest{
-		Service: s.Name, MinHealthy: s.MinHealthy, Wait: s.Timeout, Drain: api.DefaultRolloutDrain, Timeout: s.Timeout,
+		Service: s.Name, MinHealthy: minimum, Wait: s.Timeout, Drain: api.DefaultRolloutDrain, Timeout: s.Timeout,
 	}, func(ctx context.Context) error {
 		began = true
 		return s.change(ctx)
@@ -220,6 +229,9 @@ func (s *serviceRun) carryOut(ctx context.Context) (err error) {
 			s.Note(r.Text)
 		}
 	})
+	if err != nil && !began && minimum > 1 {
+		return fmt.Errorf("the install needs a drain: %w. If fewer instances can take the load, lower -min-healthy", err)
+	}
 	if err != nil && !began {
 		return fmt.Errorf("the install needs a drain: %w. If requests may fail, add -min-healthy 0", err)
 	}
@@ -237,6 +249,9 @@ func (s *serviceRun) change(ctx context.Context) error {
 	var err error
 	if s.plan.spec != nil {
 		err = s.changeUnits(steps)
+	}
+	if err == nil { // again, because another service may have been set up meanwhile
+		err = s.checkOtherProjects()
 	}
 	if err == nil && s.result.Installs {
 		if err = s.install(ctx); err != nil {
@@ -351,6 +366,11 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		if next := s.agent.probe(ctx, s.plan.own); next == nil || inTime(ctx) {
 			err = next
 		}
+	}
+	if err != nil { // or the next attempt would skip the install, and ignore a corrected file
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+		defer cancel()
+		err = errors.Join(err, s.installer().Forget(ctx))
 	}
 	return err
 }

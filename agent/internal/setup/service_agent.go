@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/install/follow"
 	checks "github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	svc "github.com/gossip/gossip/agent/service"
@@ -18,6 +19,7 @@ type localAgent struct {
 	*client.Client
 	address   string
 	instances []api.LocalService // of the service, before the command
+	all       []svc.Candidate    // its instances in the cluster
 }
 
 // connect waits for an agent that is starting, as in a boot script.
@@ -49,7 +51,7 @@ func (a *localAgent) read(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	members, err := a.Members(ctx)
+	members, _, err := a.Nodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,6 +60,7 @@ func (a *localAgent) read(ctx context.Context, name string) error {
 			a.address = m.Addr.String()
 		}
 	}
+	a.all = api.Candidates(members, svc.Selector{Name: name})
 	a.instances, err = a.named(ctx, name)
 	return err
 }
@@ -93,6 +96,12 @@ func (a *localAgent) reload(ctx context.Context) error {
 
 // probe runs the check of a service that the agent need not have yet. s may be nil.
 func (a *localAgent) probe(ctx context.Context, s *definition.Service) error {
+	if s != nil && s.IsWorker() {
+		if status, output := follow.New(nil, nil).Look(ctx, s.Name).Check(); status != svc.Passing {
+			return errors.New(output)
+		}
+		return ctx.Err()
+	}
 	if s == nil || len(s.Checks) == 0 {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/install"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
+	svc "github.com/gossip/gossip/agent/service"
 )
 
 const (
@@ -35,9 +36,9 @@ func (o ServiceOptions) paths() serviceFiles {
 // serviceHost is what the plan of a service depends on.
 type serviceHost struct {
 	host
-	present serviceFiles   // texts; "" if there is no file
-	others  []install.Spec // of the other services
-	program string         // the path of gossip
+	present serviceFiles // texts; "" if there is no file
+	resolve resolver
+	program string // the path of gossip
 }
 
 // servicePlan is the files of a service after the command.
@@ -45,10 +46,15 @@ type servicePlan struct {
 	texts serviceFiles
 	own   *definition.Service // nil if another file defines the service
 	spec  *install.Spec       // nil without a handler
+
+	newProject bool // the unit had other Compose files than spec, or another project
+	warnings   []string
 }
 
 // describes reports whether the options say what the service is. Otherwise it stays as it is.
-func (o ServiceOptions) describes() bool { return o.Port != 0 || o.Check+o.Compose+o.Program != "" }
+func (o ServiceOptions) describes() bool {
+	return o.Port != 0 || o.Worker || o.Check+o.Compose+o.Program != ""
+}
 
 // planService returns an error if the options contradict the host.
 func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
@@ -71,6 +77,8 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		}
 		if spec, ok := install.ParseServer(h.present.server); ok {
 			p.spec = &spec
+		} else if h.present.server != "" {
+			return p, fmt.Errorf("%s was edited, or is of a later release; run the command with all options of the service", paths.server)
 		}
 		return p, nil
 	}
@@ -79,9 +87,11 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	}
 	p.texts.settings = install.Head
 	switch {
+	case len(defined) > 0 && o.Worker && !defined[0].IsWorker():
+		return p, fmt.Errorf(`another file in %s defines %s; remove it there, or give it no port and meta { %s = "true" }`, o.ConfigDir, o.Name, definition.WorkerMeta)
 	case len(defined) > 0 && (o.Port != 0 || o.Check != "" || !o.describes()):
 		return p, fmt.Errorf("another file in %s defines %s; remove it there, or use it with only -compose or -run", o.ConfigDir, o.Name)
-	case len(defined) == 0 && o.Port == 0:
+	case len(defined) == 0 && o.Port == 0 && !o.Worker:
 		return p, errors.New("name the port of the service with -port")
 	case len(defined) == 0:
 		var text string
@@ -91,10 +101,19 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		p.texts.settings += text
 		defined = append(defined, *p.own)
 	}
+	if defined[0].IsWorker() && o.Compose+o.Unit == "" {
+		return p, errors.New("a worker needs -compose, or -run with -unit: its check is that these containers or this unit run")
+	}
 	if o.Compose+o.Program == "" {
 		return p, nil
 	}
-	p.spec = &install.Spec{Service: o.Name, Compose: o.Compose, Program: o.Program, Port: defined[0].Port}
+	p.spec = &install.Spec{Service: o.Name, Compose: o.Compose, Overrides: o.Overrides, Program: o.Program, Unit: o.Unit, Port: defined[0].Port}
+	if err = p.spec.Validate(); err == nil && o.Compose != "" {
+		err = p.planProject(h, o.Force)
+	}
+	if err != nil {
+		return p, err
+	}
 	p.texts.socket, p.texts.server = p.spec.SocketText(), p.spec.ServerText(h.program)
 	command := h.program
 	if strings.ContainsFunc(command, func(r rune) bool { return strings.ContainsRune(" &;|<>()*?[#~", r) }) {
@@ -102,11 +121,15 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	}
 	p.texts.settings += fmt.Sprintf("event_handlers       = [%q]\nawait_entry_handlers = true\n",
 		"entry:"+api.DeployKey(o.Name)+"="+command+" service install "+o.Name)
-	return p, cmp.Or(install.CheckPath(p.spec.Source()), install.CheckPath(h.program), h.checkHandler(*p.spec))
+	return p, cmp.Or(p.spec.Validate(), install.CheckPath(h.program), h.checkHandler(*p.spec))
 }
 
 // defineService returns the service of the options, and its block.
 func defineService(o ServiceOptions) (*definition.Service, string, error) {
+	if o.Worker {
+		s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "meta": map[string]any{definition.WorkerMeta: "true"}}, true)
+		return &s, fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta), err
+	}
 	kind, target := "tcp", strconv.Itoa(int(o.Port))
 	if o.Check != "" {
 		kind, target = "http", o.Check
@@ -130,13 +153,6 @@ func (h serviceHost) checkHandler(s install.Spec) error {
 			return fmt.Errorf("the handler with the filter %q also runs for %s; remove it, or give it a longer prefix", filter, key)
 		}
 	}
-	// Compose names a project after its folder, and takes all containers of that name for its own.
-	project := func(file string) string { return strings.ToLower(filepath.Base(filepath.Dir(file))) }
-	for _, other := range h.others {
-		if s.Compose != "" && other.Compose != "" && project(s.Compose) == project(other.Compose) {
-			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name", other.Service, filepath.Dir(other.Compose), s.Service)
-		}
-	}
 	return err
 }
 
@@ -153,6 +169,19 @@ func (p servicePlan) changes(present, paths serviceFiles) (settings, units []fil
 	}
 	units = add(add(nil, paths.server, present.server, p.texts.server), paths.socket, present.socket, p.texts.socket)
 	return add(nil, paths.settings, present.settings, p.texts.settings), units
+}
+
+// defaultMinHealthy lets a quarter of the instances on live hosts be out, rounded up, but never the last
+// one. Broken instances use up that quarter, so a bad setting stops there. The own instances of this
+// host are drained together.
+func defaultMinHealthy(all []svc.Candidate, own int) int {
+	live := 0
+	for _, c := range all {
+		if c.Node.Status == api.StatusAlive {
+			live++
+		}
+	}
+	return max(1, min(live*3/4, live-own))
 }
 
 // checkRegistered returns an error if the definition of the command would replace more than a check,

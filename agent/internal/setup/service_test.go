@@ -105,7 +105,6 @@ func TestServiceFiles(t *testing.T) {
 
 func TestServiceRefusals(t *testing.T) {
 	t.Parallel()
-	other := install.Spec{Service: "api", Compose: "/opt/APP/compose.yaml"}.ServerText("/usr/bin/gossip")
 	for _, tt := range []struct {
 		o                ServiceOptions
 		file, text, want string
@@ -123,7 +122,12 @@ func TestServiceRefusals(t *testing.T) {
 		{ServiceOptions{Name: "web", Port: 80}, "conf/a.hcl", `service { name = "web" }`, "another file"},
 		{ServiceOptions{Name: "web", Port: 80, Program: "/bin/true"}, "conf/a.hcl", `event_handlers = ["entry:deploy/=x"]`, `"entry:deploy/" also runs`},
 		{ServiceOptions{Name: "web", Port: 80, Program: "/bin/true"}, "conf/z.hcl", `await_entry_handlers = false`, "z.hcl"},
-		{ServiceOptions{Name: "web", Port: 80, Compose: "/srv/app/compose.yaml"}, "units/gossip-install-api@.service", other, "another name"},
+		{o: ServiceOptions{Name: "web", Port: 80, Compose: "/a", Overrides: []string{"/$b"}}, want: "rename it"},
+		{o: ServiceOptions{Name: "web", Port: 80, Compose: "/a", Overrides: []string{"/b/../a"}}, want: "named twice"},
+		{o: ServiceOptions{Name: "web", Port: 80, Program: "/bin/true", Unit: "web*"}, want: "one systemd service"},
+		{o: ServiceOptions{Name: "web", Worker: true}, want: "a worker needs"},
+		{o: ServiceOptions{Name: "web", Worker: true, Program: "/bin/true"}, want: "a worker needs"},
+		{ServiceOptions{Name: "web", Worker: true, Program: "/bin/true", Unit: "web"}, "conf/a.hcl", `service { name = "web" }`, "gossip-worker"},
 		{ServiceOptions{Name: "web", Port: 80, Program: "/bin/true"}, "units/sockets.target.wants", "no folder", "not a directory"},
 	} {
 		d := newServiceDirs(t)
@@ -150,6 +154,52 @@ func TestRegisteredServiceLosesNothing(t *testing.T) {
 	} {
 		if err := checkRegistered("web", []api.LocalService{tt.s}); (err == nil) != tt.ok {
 			t.Errorf("%+v: got %v", tt.s, err)
+		}
+	}
+}
+
+func TestWorkerFiles(t *testing.T) {
+	t.Parallel()
+	d := newServiceDirs(t)
+	for _, o := range []ServiceOptions{{Name: "jobs", Worker: true, Program: d.program, Unit: "jobs"}, {Name: "jobs"}} {
+		if r, err := d.run(o); err != nil || !r.Worker {
+			t.Fatalf("%+v: got %+v, %v", o, r, err)
+		}
+		if spec, _ := install.ParseServer(d.files()["units/gossip-install-jobs@.service"]); spec.Unit != "jobs.service" || spec.Port != 0 {
+			t.Errorf("the unit has %+v", spec)
+		}
+	}
+}
+
+func TestInitBlocksOnlyItsService(t *testing.T) {
+	t.Parallel()
+	d := newServiceDirs(t)
+	dir := filepath.Dir(d.put("conf/a.hcl", ""))
+	unlock, err := lockService(dir, "web")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, same := d.run(ServiceOptions{Name: "web", Port: 80})
+	_, other := d.run(ServiceOptions{Name: "api", Port: 81})
+	if _, join := lockDir(dir); same == nil || other != nil || join == nil {
+		t.Errorf("the same service: %v; another: %v; a join: %v", same, other, join)
+	}
+	unlock()
+	d.expect(ServiceOptions{Name: "web", Port: 80}, 1, "conf/a.hcl", "conf/service-api.hcl", "conf/service-web.hcl")
+}
+
+func TestDefaultMinHealthy(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ passing, broken, down, own, want int }{
+		{1, 0, 0, 1, 1}, {2, 0, 0, 1, 1}, {3, 0, 0, 1, 2}, {4, 0, 0, 1, 3}, {5, 0, 0, 1, 3}, {50, 0, 0, 1, 37},
+		{3, 1, 0, 1, 3}, {2, 0, 6, 1, 1}, {4, 0, 0, 2, 2}, {2, 0, 0, 2, 1},
+	} {
+		some := func(n int, node string, status svc.Status) []svc.Candidate {
+			return slices.Repeat([]svc.Candidate{{Node: svc.Node{Status: node}, Instance: svc.Instance{Status: status}}}, n)
+		}
+		all := slices.Concat(some(tt.passing, api.StatusAlive, svc.Passing), some(tt.broken, api.StatusAlive, svc.Critical), some(tt.down, api.StatusFailed, svc.Passing))
+		if got := defaultMinHealthy(all, tt.own); got != tt.want {
+			t.Errorf("%+v: got %d", tt, got)
 		}
 	}
 }

@@ -1,0 +1,107 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/install"
+)
+
+// resolver is install.Installer.Resolve.
+type resolver func(install.Spec) (install.Spec, error)
+
+func composeResolver(ctx context.Context) resolver {
+	return func(s install.Spec) (install.Spec, error) { return install.New(s).Resolve(ctx) }
+}
+
+// planProject gives a spec the files and the name of its Compose project.
+func (p *servicePlan) planProject(h serviceHost, force bool) error {
+	present, _ := install.ParseServer(h.present.server)
+	known := present.Compose == p.spec.Compose
+	resolved, err := h.resolve(*p.spec)
+	switch {
+	case known && present.Project == "" && len(p.spec.Overrides) == 0: // a unit of 0.5.0 stays
+		if err == nil && len(resolved.Overrides) > 0 {
+			p.warnings = append(p.warnings, "deploys use only "+present.Compose+", although COMPOSE_FILE has more files; to use all, name each with -compose")
+		}
+		return nil
+	case err != nil:
+		return err
+	case known && present.Project != "" && present.Project != resolved.Project && !force:
+		return fmt.Errorf("the Compose project %s is now named %s, so it would start with empty volumes; restore its name, or stop it and add -force",
+			present.Project, resolved.Project)
+	}
+	p.spec = &resolved
+	p.newProject = !known || present.Project != resolved.Project || !slices.Equal(present.Overrides, resolved.Overrides)
+	return nil
+}
+
+// checkProject returns an error if another service has the same Compose project. Compose takes all
+// containers of one name for its own, and one folder has one RELEASE in its .env.
+func checkProject(s install.Spec, others []install.Spec, resolve resolver) error {
+	for _, other := range others {
+		dir := filepath.Dir(other.Compose)
+		if dir == filepath.Dir(s.Compose) {
+			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name", other.Service, dir, s.Service)
+		}
+		if other.Project == "" {
+			resolved, err := resolve(other)
+			if other.Project = resolved.Project; err != nil { // its broken file must not block this service
+				other.Project = strings.ToLower(filepath.Base(dir))
+			}
+		}
+		if other.Project == s.Project {
+			return fmt.Errorf("the service %s has the Compose project %s, in %s; give %s another name with 'name:' in %s, or with its folder",
+				other.Service, other.Project, dir, s.Service, s.Compose)
+		}
+	}
+	return nil
+}
+
+// checkOtherProjects is checkProject with the units that the host has now.
+func (s *serviceRun) checkOtherProjects() error {
+	if !s.plan.newProject {
+		return nil
+	}
+	var others []install.Spec
+	units, _ := os.ReadDir(s.UnitDir) // it may be new
+	for _, unit := range units {
+		if match, _ := filepath.Match(install.ServerUnit("*"), unit.Name()); match {
+			text, _ := readOptional(filepath.Join(s.UnitDir, unit.Name()))
+			if spec, ok := install.ParseServer(text); ok && spec.Service != s.Name && spec.Compose != "" {
+				others = append(others, spec)
+			}
+		}
+	}
+	return checkProject(*s.plan.spec, others, s.host.resolve)
+}
+
+// checkInstaller returns an error unless releases can be installed without a silent loss.
+func (s *serviceRun) checkInstaller(ctx context.Context) error {
+	if err := s.checkOtherProjects(); err != nil {
+		return err
+	}
+	warnings, err := s.installer().Check(ctx)
+	if err != nil {
+		return err
+	}
+	if err := install.Trust(s.host.program, install.User); err != nil {
+		return err
+	}
+	if s.plan.newProject {
+		switch err := s.installer().CheckTakeover(ctx); {
+		case err != nil && !s.Force:
+			return fmt.Errorf("%w; -force accepts the difference", err)
+		case err != nil:
+			warnings = append(warnings, err.Error())
+		}
+	}
+	for _, text := range slices.Concat(s.plan.warnings, warnings) {
+		s.Note("Warning: " + text + ".")
+	}
+	return nil
+}
