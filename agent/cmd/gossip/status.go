@@ -92,6 +92,8 @@ type statusFacts struct {
 	deploys  answer[[]api.DeployStatus]
 	sites    answer[api.SitesResponse]
 	failover answer[api.FailoverListResponse]
+
+	uncounted []string // deployed services whose load balancers count no requests
 }
 
 // ask has a connection of its own, because an agent closes it after a command that it does not know.
@@ -148,11 +150,31 @@ func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err erro
 	})
 	asking.Go(func() {
 		f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
+		f.uncounted = readUncounted(ctx, cfg, f.deploys.value)
 	})
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
 	f.deployed = readDeployed(ctx, cfg, f.rollouts)
 	asking.Wait()
 	return f, nil
+}
+
+// readUncounted delays the status no longer than the stores do. Without an answer by then, the requests
+// of a service are not known to be counted.
+func readUncounted(ctx context.Context, cfg client.Config, services []api.DeployStatus) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
+	defer cancel()
+	for _, s := range services {
+		if !s.Balanced {
+			continue
+		}
+		a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
+			return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
+		})
+		if a.err != nil || a.value.Uncounted != "" && len(a.value.Instances) == 0 {
+			names = append(names, s.Service)
+		}
+	}
+	return names
 }
 
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {

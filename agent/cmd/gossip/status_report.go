@@ -55,6 +55,7 @@ type serviceStatus struct {
 	States    map[service.State]int `json:"states"`
 	// RequestsFail means that a load balancer reports failing requests, whatever the checks say.
 	RequestsFail bool `json:"requests_fail,omitempty"`
+	Uncounted    bool `json:"uncounted,omitempty"` // see statusFacts
 }
 
 // troubled returns how many instances may not serve their clients.
@@ -198,6 +199,7 @@ func (r *statusReport) addServices(f statusFacts) {
 				s.Available++
 			}
 		}
+		s.Uncounted = slices.Contains(f.uncounted, name)
 		s.RequestsFail = slices.ContainsFunc(r.Attention, func(p problems.Problem) bool {
 			return strings.EqualFold(p.Subject, name) && (p.Code == api.CodeRequestsFail || p.Code == api.CodeInstanceRequestsFail)
 		})

@@ -155,6 +155,7 @@ func TestStatusClaimsNothingAgainstWhatIsSeen(t *testing.T) {
 		{"web  1 of 1 available  requests fail\n", api.LevelFault, func(f *statusFacts) {
 			f.doctor.value.Local = []api.Finding{{Check: "balancers", Level: api.LevelFault, Code: api.CodeRequestsFail, Subject: "web"}}
 		}},
+		{"available  requests not counted\n", api.LevelOK, func(f *statusFacts) { f.uncounted = []string{"web"} }},
 		{"web  0 of 0 available", api.LevelFault, func(f *statusFacts) {
 			f.nodes.value.Members[0].Tags, f.deploys.value[0].Hosts = nil, nil
 		}},

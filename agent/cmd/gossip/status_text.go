@@ -42,9 +42,11 @@ func (r statusReport) text(now time.Time, all bool) string {
 		}
 		notes := s.counts(others, "%[2]d %[1]s")
 		if v.RequestsFail {
-			notes = strings.TrimPrefix(notes+", requests fail", ", ")
+			notes += ", requests fail"
+		} else if v.Uncounted {
+			notes += ", requests not counted"
 		}
-		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), notes}
+		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), strings.TrimPrefix(notes, ", ")}
 	})
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
 		return []string{s.name(cmp.Or(phrase.Service(d.Key), d.Key)), s.name(valueText(d)), deployedText(d, now)}
@@ -151,7 +153,13 @@ func valueText(d deployedValue) string {
 func deployedText(d deployedValue, now time.Time) string {
 	var parts []string
 	if r := d.Promoted; r != nil && r.Options.Deploy {
-		parts = append(parts, "deployed "+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since
+		verb := "deployed "
+		if r.Options.Restart {
+			verb = "restarted "
+		} else if r.Options.Repair {
+			verb = "repaired "
+		}
+		parts = append(parts, verb+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since
 	} else if r != nil {
 		target := ""
 		if r.Options.Service != "" {

@@ -92,6 +92,8 @@ var httpRules = map[string]rule{
 	"POST /v1/gossip/doctor":       {access: whole},
 	"GET /v1/gossip/attention":     {access: open},
 	"GET /v1/gossip/balancers":     {access: named, request: "?service=NAME"},
+	"GET /v1/gossip/requests":      {access: named, request: "?service=NAME"},
+	"GET /v1/gossip/deploys":       {access: named, request: "?service=NAME"},
 	"GET /v1/gossip/entries":       {access: listed},
 	"GET /v1/gossip/checks":        {access: listed, request: "?node=n1"},
 	"GET /v1/gossip/history":       {access: named, request: "?key=NAME/key"},

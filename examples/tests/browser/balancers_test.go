@@ -51,7 +51,7 @@ func (a agent) awaitFault(t *testing.T) (texts []string) {
 func TestLoadBalancers(t *testing.T) {
 	agents := start(t, []string{"web-1", "lb-1", "lb-2"}, "-default-level=read", "-tag=svc:web=8080")
 	p := open(t, agents[0].url())
-	p.sees("All 3 members are alive, all services are healthy", "Nothing needs attention")
+	p.sees("All 3 members are alive, all services are available", "Nothing needs attention")
 	p.visit("#/services/web")
 	p.sees("3 of 3 instances")
 	p.until(`!document.body.innerText.includes('Load balancers')`)

@@ -29,6 +29,12 @@ var hosts int // so that each agent has an address of its own
 // start runs agents that know each other. args are further options of each.
 func start(t testing.TB, names []string, args ...string) []agent {
 	t.Helper()
+	return startWith(t, names, args, func(options []string) *harness.Process { return background(t, nil, "gossip", options...) })
+}
+
+// startWith is start with a function that runs the program.
+func startWith(t testing.TB, names, args []string, launch func(options []string) *harness.Process) []agent {
+	t.Helper()
 	var agents []agent
 	for i, name := range names {
 		hosts++
@@ -40,7 +46,7 @@ func start(t testing.TB, names []string, args ...string) []agent {
 		if i > 0 {
 			options = append(options, "-join="+agents[0].host)
 		}
-		agents = append(agents, agent{host, background(t, nil, "gossip", options...).Kill})
+		agents = append(agents, agent{host, launch(options).Kill})
 		eventually(t, func() error {
 			_, err := harness.GetPath(t.Context(), host+":8500", "/ui/")
 			return err
@@ -81,12 +87,12 @@ func TestViews(t *testing.T) {
 		a.put(t, "agent/service/register", `{"Name": "web", "Port": 8080, "Tags": ["v2"], "Check": {"TTL": "1h", "Status": "passing"}}`)
 	}
 	p := open(t, agents[0].url()) // which leads to /ui/
-	p.sees("All 3 members are alive, all services are healthy", "As seen by web-1", "Live")
+	p.sees("All 3 members are alive, all services are available", "As seen by web-1", "Live")
 
 	agents[1].put(t, "agent/check/update/service:web", `{"Status": "critical", "Output": "503 <i>no backend</i>"}`)
 	p.sees("Service web is degraded", "web on web-2", "503 <i>no backend</i>")
 	agents[1].put(t, "agent/check/update/service:web", `{"Status": "passing"}`)
-	p.sees("all services are healthy")
+	p.sees("all services are available")
 
 	p.click("Members")
 	p.sees("3 members", malicious, ":7946 "+version(t))

@@ -25,7 +25,7 @@ func TestSites(t *testing.T) {
 	us.put(t, "agent/service/register", web)
 	eu.put(t, "agent/service/register", web)
 	p := open(t, eu.url())
-	p.sees("This agent is the only member, all services are healthy")
+	p.sees("This agent is the only member, all services are available")
 	p.until(`!/site/i.test(document.body.innerText)`)
 
 	// The first site appears while the page is open.
@@ -55,7 +55,7 @@ func TestSites(t *testing.T) {
 	p.click("Overview")
 	p.sees("Service web is down, and 3 more problems", "Service web has failed over to us", "the clients of web get the instances in us")
 	eu.put(t, "agent/check/pass/service:web", "")
-	p.sees("All 2 members are alive, all services are healthy")
+	p.sees("All 2 members are alive, all services are available")
 
 	us.stop()
 	p.sees("Site us is stale, and 3 more problems", "A failover rule has a problem", "gateway "+malicious)

@@ -31,6 +31,8 @@ type Backend interface {
 	Doctor(context.Context, api.DoctorRequest) (api.DoctorResponse, error)
 	Attention(context.Context) (ops.Attention, error)
 	Balancers(service string) ([]balancer.State, error)
+	Requests(context.Context, api.RequestsRequest) (api.RequestsResponse, error)
+	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
 	Versions(context.Context, api.VersionsRequest) (api.VersionsResponse, error)
 	FollowEvent(context.Context, api.EventReceiptsRequest, func(api.EventReceipt)) (api.EventReceiptsResponse, error)
 	MemberChecks(ctx context.Context, member string) (ops.Checks, error)
@@ -107,12 +109,13 @@ var endpoints = map[string]endpoint{
 		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
 	}},
 	"attention": {http.MethodGet, func(s *session, r *http.Request) (any, error) { return s.backend.Attention(r.Context()) }},
-	"balancers": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		if r.FormValue("service") == "" {
-			return nil, errors.New("name a service with ?service=NAME")
-		}
-		return s.backend.Balancers(r.FormValue("service"))
-	}},
+	"balancers": {http.MethodGet, ofService(func(_ context.Context, b Backend, name string) (any, error) { return b.Balancers(name) })},
+	"requests": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
+		return b.Requests(ctx, api.RequestsRequest{Service: name})
+	})},
+	"deploys": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
+		return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
+	})},
 	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		return s.backend.KVList(r.Context(), api.KVListRequest{Key: r.FormValue("prefix"), Prefix: true, After: r.FormValue("after"), NoData: true})
 	}},
@@ -155,6 +158,16 @@ var endpoints = map[string]endpoint{
 	"level/read":    {http.MethodGet, done},
 	"level/write":   {http.MethodGet, done},
 	"level/operate": {http.MethodGet, done},
+}
+
+// ofService serves a request about one service.
+func ofService(read func(ctx context.Context, b Backend, name string) (any, error)) func(*session, *http.Request) (any, error) {
+	return func(s *session, r *http.Request) (any, error) {
+		if r.FormValue("service") == "" {
+			return nil, errors.New("name a service with ?service=NAME")
+		}
+		return read(r.Context(), s.backend, r.FormValue("service"))
+	}
 }
 
 // Routes returns the method and path of all endpoints, such as "GET view".

@@ -111,7 +111,6 @@ function banner() {
 
 /** The form for a token. */
 function login(problem) {
-  const host = problem.includes('Host header'); // the only problem that has another cause
   const token = el('input', {
     type: 'password', id: 'token', autocomplete: 'off', required: true, pattern: '[!-~]+',
     title: 'A token has no spaces',
@@ -120,7 +119,8 @@ function login(problem) {
   return el('form.card.login', {onsubmit: event => { event.preventDefault(); signIn(token.value.trim()); }},
     el('h1', null, 'Sign in'),
     signedIn() && problem ? el('p.error', {role: 'alert'}, 'The agent rejects this token.')
-      : el('p', null, host ? problem : problem ? 'This agent requires a token.' : 'Use a token that allows more. Behind a proxy without TLS, every change needs a token.'),
+      : el('p', null, problem ? 'This agent requires a token.' : 'Use a token that allows more. Behind a proxy without TLS, every change needs a token.'),
+    !signedIn() && problem && el('p.hint', null, problem),
     el('label', {for: 'token'}, 'Token'), token,
     el('div.buttons', null, el('button.primary', null, 'Sign in'),
       (signedIn() || !problem) &&

@@ -7,7 +7,9 @@ import {state} from './state.js';
 /**
  * @typedef {{name?: string, size: number}} Release only a short line of text has a name
  * @typedef {import('./rollouts.js').Rollout} Rollout
- * @typedef {Rollout & {from?: Release, to?: Release, can_undo?: boolean, can_repeat?: boolean}} Deploy
+ * @typedef {Rollout & {
+ *   from?: Release, to?: Release, can_undo?: boolean, can_repeat?: boolean, return_failed?: string[], failed?: string[],
+ * }} Deploy
  * @typedef {{key: string, release?: Release, version: number, time?: string, rollout?: string, later_rollout?: string}} Deployed
  * @typedef {{rollouts: Deploy[], deployed: Deployed[], error?: string}} Deploys
  */
@@ -26,6 +28,22 @@ export const ended = r => ['promoted', 'rolled-back', 'superseded'].includes(r.s
 /** @type {(key: string) => Deploy | undefined} */
 export const running = key => allRollouts().find(r => r.key === key && !ended(r));
 
+/**
+ * Returns the state of a rollout, unless that would hide broken members.
+ * @type {(r: Deploy) => string}
+ */
+export const outcome = r => r.return_failed ? 'rollback failed' : r.failed ? 'partly failed' : r.state;
+
+/** @type {(names: string[]) => string} */
+const some = names => names.slice(0, 3).join(', ') + (names.length > 3 ? ` and ${names.length - 3} more` : '');
+
+/** @type {(r: Deploy) => string} */
+export const failures = r => r.return_failed ? `The rollback has failed on ${some(r.return_failed)}.`
+  : r.failed ? `The undo was promoted, but has failed on ${some(r.failed)}.` : '';
+
+/** @type {(r: Rollout) => string} */
+const reinstall = r => r.options.restart ? 'restart' : r.options.repair ? 'repair' : '';
+
 /** @type {(time?: string) => boolean} */
 const inLastHour = time => Date.now() + clock.skew - Date.parse(time ?? '') < hour;
 
@@ -39,7 +57,10 @@ export const troubledRollouts = () => allRollouts().filter(r => r.state === 'rol
   : r.state === 'paused' || r.state === 'rolling-back');
 
 /** @type {Object<string, string>} */
-const verbs = {'rolled-back': 'was rolled back', promoted: 'was promoted', superseded: 'was ended by a write'};
+const verbs = {
+  'rolled-back': 'was rolled back', promoted: 'was promoted', superseded: 'was ended by a write',
+  'rollback failed': 'could not be rolled back', 'partly failed': 'was promoted with failed members',
+};
 
 /**
  * Returns the starts and ends of rollouts in the last hour.
@@ -47,7 +68,7 @@ const verbs = {'rolled-back': 'was rolled back', promoted: 'was promoted', super
  */
 export const rolloutChanges = () => allRollouts().flatMap(r => [
   {time: r.started, kind: 'update', verb: 'started'},
-  ...ended(r) ? [{time: r.ended, kind: r.state, verb: verbs[r.state]}] : [],
+  ...ended(r) ? [{time: r.ended, kind: outcome(r), verb: verbs[outcome(r)]}] : [],
 ].filter(c => inLastHour(c.time)).map(c => ({
   ...c, key: `${r.id} ${c.kind}`, time: Date.parse(c.time ?? ''), rollout: r.id, subject: `Rollout of ${r.key}`, text: transition(r),
 })));
@@ -56,10 +77,11 @@ export const rolloutChanges = () => allRollouts().flatMap(r => [
 export const releaseName = release => release ? release.name ?? `(${bytes(release.size)})` : '(no value)';
 
 /**
- * Returns "v1 → v3", or "" if the agent does not show the values.
+ * Returns "v1 → v3" or "restart of v1", or "" if the agent does not show the values.
  * @type {(r: Deploy) => string}
  */
-export const transition = r => r.to ? `${releaseName(r.from)} → ${releaseName(r.to)}` : '';
+export const transition = r => reinstall(r) ? reinstall(r) + (r.to ? ` of ${releaseName(r.to)}` : '')
+  : r.to ? `${releaseName(r.from)} → ${releaseName(r.to)}` : '';
 
 /** @type {(r: Rollout) => string} */
 export const progress = r => ended(r) && r.state !== 'promoted' ? `ended in wave ${r.wave} of ${r.waves}`
@@ -85,10 +107,10 @@ export const starter = r => [r.started_by && `by ${r.started_by}`, r.started_on 
  * @returns {HTMLElement}
  */
 export const rolloutRow = (r, release = transition(r)) => el('li', null, el('a.row.rollout', {href: link('rollouts', r.id)},
-  el('span.name.mono', {title: r.key}, r.key), el('span', null, statusLabel(r.state)),
+  el('span.name.mono', {title: r.key}, r.key), el('span', null, statusLabel(outcome(r))),
   el('span.release', {title: release}, release), el('span', null, progress(r)),
   el('span', null, ago(r.started), el('span.hint', null, ' ', starter(r))),
-  r.reason && el('span.detail.clamp', null, reason(r))));
+  failures(r) && el('span.detail', null, failures(r)), r.reason && el('span.detail.clamp', null, reason(r))));
 
 /** @type {(d: Deployed) => HTMLElement} */
 const writtenRow = d => el('li', null, el('a.row.rollout', {href: link('entries', d.key)},
@@ -113,7 +135,8 @@ export function deployCard(most) {
   const list = new List({
     key: (/** @type {Item} */ i) => i.deployed.key,
     row: (/** @type {Item} */ {deployed, later, promoted}) => later ? rolloutRow(later)
-      : promoted ? rolloutRow(promoted, releaseName(deployed.release)) : writtenRow(deployed),
+      : promoted ? rolloutRow(promoted, reinstall(promoted) ? transition(promoted) : releaseName(deployed.release))
+      : writtenRow(deployed),
   });
   const more = el('span.hint');
   const node = el('section.card.table.deploys', {hidden: true}, el('h2.split', null, 'Deploys', more), list.node);

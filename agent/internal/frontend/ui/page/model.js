@@ -32,6 +32,7 @@ const tones = {
   join: 'ok', leave: 'off', update: 'off', reap: 'off',
   suspect: 'warn', 'probe-failed': 'warn', 'declared-failed': 'bad',
   paused: 'warn', 'rolling-back': 'warn', promoted: 'ok', 'rolled-back': 'bad',
+  'rollback failed': 'bad', 'partly failed': 'bad',
   up: 'ok', stale: 'warn', failover: 'warn',
 };
 export const tone = status => tones[status] ?? 'off';

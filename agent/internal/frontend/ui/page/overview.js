@@ -2,14 +2,14 @@
 
 import {clock, clockTime, countList, el, fill, link, List, statusLabel, svg} from './dom.js';
 import {commonTag, compare, countBy, group, number, plural, services, states, statusOf, tone, versionOf} from './model.js';
-import {allRollouts, deployCard, rolloutChanges} from './deploys.js';
-import {nodes, poller, recentChanges, state} from './state.js';
+import {attentionReader, serviceProblems} from './attention.js';
+import {deployCard, rolloutChanges} from './deploys.js';
+import {nodes, recentChanges, state} from './state.js';
 import {networkTest} from './networktest.js';
 
 /**
- * A fault or a warning, as in 'gossip status'. The agent decides what is one.
- * @typedef {{check: string, level: 'warn' | 'fault', title: string, text: string, remedy?: string, subject?: string}} Problem
- * @typedef {{value?: {level: string, attention: Problem[]}, error?: string}} Attention
+ * @typedef {import('./attention.js').Problem} Problem
+ * @typedef {import('./attention.js').Attention} Attention
  */
 
 const minutes = 60;
@@ -18,7 +18,7 @@ const mostDeploys = 4;
 export function overview() {
   const head = el('section.hero'), tiles = el('div.tiles'), chart = el('div.chart');
   const problems = new List({key: p => `${p.title} ${p.text}`, row: problem, size: 15});
-  const verdict = el('p.empty'), readAttention = poller('gossip/attention');
+  const verdict = el('p.empty'), readAttention = attentionReader();
   const latest = new List({key: g => g.key, row: g => g.rollout ? rolloutChange(g) : change(g), empty: 'Nothing has changed in the last hour.', size: 15});
   const deploys = deployCard(mostDeploys);
   const node = el('div', null, head, tiles, deploys.node, el('div.columns', null,
@@ -28,15 +28,14 @@ export function overview() {
     const members = [...state.members.values()], found = [...services(nodes()).values()];
     const status = countBy(members, statusOf);
     const instances = countBy(found.flatMap(s => s.instances), i => i.status);
-    // The agent asks all members for its answer, so a large cluster gets fewer.
-    const stamp = [status, instances, state.doubt, state.waits, state.links, allRollouts().map(r => r.state)];
-    const attention = readAttention(stamp, Math.max(4000, 200 * members.length));
+    const attention = readAttention();
     const common = commonTag(members.filter(m => m.status === 'failed'), members);
     const well = found.every(s => s.instances.every(i => ['serving', 'draining'].includes(i.status)));
-    fill(head, {status, common, attention, doubt: state.doubt, healthy: found.length > 0 && well}, headline);
+    fill(head, {status, common, attention, doubt: state.doubt, available: found.length > 0 && well}, headline);
     const versions = Object.entries(countBy(members.filter(m => m.status === 'alive' && versionOf(m)), versionOf))
       .sort(([a], [b]) => compare(b, a));
-    fill(tiles, {status, instances, versions, services: found.length, node: state.node, doubt: state.doubt, waits: state.waits}, summary);
+    const failing = new Set(serviceProblems(attention).filter(p => p.level === 'fault').map(p => p.subject)).size;
+    fill(tiles, {status, instances, versions, services: found.length, failing, node: state.node, doubt: state.doubt, waits: state.waits}, summary);
     problems.update(attention.value?.attention ?? []);
     problems.node.hidden = !attention.value?.attention.length;
     verdict.textContent = verdictText(attention);
@@ -55,16 +54,13 @@ const verdictText = ({value, error}) => error ? `Unknown: ${error}` : !value ? '
 /** @type {(text: string) => string} */
 const capital = text => text.replace(/^./, first => first.toUpperCase());
 
-/** @type {(p: Problem) => boolean} */
-const aboutThisAgent = p => p.title.startsWith('this agent');
-
-function headline({status: {failed = 0, alive = 0}, common, attention: {value}, doubt, healthy}) {
-  const worst = value?.attention.find(p => p.level === 'fault' || !aboutThisAgent(p)); // the list is sorted
+function headline({status: {failed = 0, alive = 0}, common, attention: {value}, doubt, available}) {
+  const worst = value?.attention.find(p => p.level === 'fault' || !p.local); // the list is sorted
   const others = (value?.attention.length ?? 0) - 1;
   const members = failed ? `${number(alive)} of ${number(alive + failed)} members are alive`
     : alive === 1 ? 'This agent is the only member' : `All ${number(alive)} members are alive`;
   const title = worst ? capital(worst.title) + (others > 0 ? `, and ${plural(others, 'more problem')}` : '')
-    : members + (value && healthy ? ', all services are healthy' : '');
+    : members + (value && available ? ', all services are available' : '');
   return el('div.headline.' + (doubt ? 'warn' : tone(value?.level)), null,
     el('h1', null, doubt ? 'This list may be wrong' : title),
     doubt && el('p', null, `Reason: ${doubt}. Members that appear as failed may be alive. `,
@@ -87,7 +83,7 @@ function meter(counts, order) {
 /** @type {(version: string) => string} */
 const agentVersion = version => ({Serf: 'with Serf', 'earlier release': 'with an earlier release of gossip'})[version] ?? `with gossip ${version}`;
 
-function summary({status, instances, versions, services, node, doubt, waits}) {
+function summary({status, instances, versions, services, failing, node, doubt, waits}) {
   const total = counts => Object.values(counts).reduce((a, b) => a + b, 0);
   return [
     el('a.tile.card', {href: link('members'), title: versions.map(([name, n]) => `${name}: ${n}`).join(', ')},
@@ -99,7 +95,8 @@ function summary({status, instances, versions, services, node, doubt, waits}) {
       el('strong', null, number(services),
         el('small', null, ` with ${plural(total(instances), 'instance')}`)),
       services ? meter(instances, states)
-        : el('p.counts', null, 'No member offers a service.')),
+        : el('p.counts', null, 'No member offers a service.'),
+      failing > 0 && el('p.counts', null, statusLabel('fault', `${plural(failing, 'service')} with a fault`))),
     el('a.tile.card', {href: link('members', node)}, el('h2', null, 'As seen by'), el('strong', null, node),
       el('p.counts', null, doubt ? statusLabel('warn', 'Its list may be wrong') : statusLabel('ok', 'Its list is reliable')),
       waits.map(({name, reason}) => el('p.counts', {title: reason}, statusLabel('warn', `Not ready: waits for ${name}`)))),
@@ -112,7 +109,7 @@ function summary({status, instances, versions, services, node, doubt, waits}) {
  * @returns {string}
  */
 function details(p) {
-  if (aboutThisAgent(p)) return link('members', state.node);
+  if (p.local) return link('members', state.node);
   const view = {
     services: 'services', balancers: 'services', deploys: 'services', rollouts: 'rollouts', handlers: 'entries',
     sites: 'sites', failover: 'sites',

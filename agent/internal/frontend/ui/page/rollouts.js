@@ -4,16 +4,17 @@ import {ago, el, fill, link, List} from './dom.js';
 import {plural, seconds, tone, words} from './model.js';
 import {get, notify, state} from './state.js';
 import {noStableValue, rolloutControls} from './controls.js';
-import {ended, progress, reason, rolloutById, rolloutRow, starter, transition} from './deploys.js';
+import {ended, failures, outcome, progress, reason, rolloutById, rolloutRow, starter, transition} from './deploys.js';
 import {filterField, tableHead} from './members.js';
 import {warnings} from './plan.js';
 
 /**
- * @typedef {{name: string, wave: number, phase: string, note?: string, error?: string}} Member
+ * @typedef {{name: string, wave: number, phase: string, note?: string, error?: string, waits?: string}} Member
  * @typedef {{
  *   service?: string, service_tags?: string[], tags?: Object<string, string>, members?: string[],
  *   by?: string, watch_seconds?: number, no_drain?: boolean, on_failure: string,
  *   ignore_checks?: string[], pause_after?: number, max_errors?: string, force?: boolean,
+ *   restart?: boolean, repair?: boolean,
  * }} Options
  * @typedef {{
  *   id: string, key: string, state: string, reason?: string, revision: string, driver: string,
@@ -43,7 +44,7 @@ export function rollouts(params) {
     const filter = words(input.value), {rollouts: all, error} = state.rollouts;
     fill(notice, error ?? '', text => text);
     list.node.hidden = Boolean(error);
-    list.update(all.filter(r => filter.every(w => `${r.key} ${r.state} ${transition(r)}`.toLowerCase().includes(w)))
+    list.update(all.filter(r => filter.every(w => `${r.key} ${r.state} ${outcome(r)} ${transition(r)}`.toLowerCase().includes(w)))
       .sort((a, b) => ended(a) - ended(b)), restart);
   };
   return {title: 'Rollouts', update, node: el('section', null,
@@ -97,8 +98,8 @@ export function rollout(id) {
     const missing = 'This agent has no rollout with this ID. Agents keep only the latest rollouts.';
     fill(notice, state.rollouts.error ?? (listed ? problem : missing), text => text);
     body.hidden = !listed || !shown;
-    const {from, to, can_undo, can_repeat} = listed ?? {};
-    const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat} : null;
+    const {from, to, can_undo, can_repeat, return_failed, failed} = listed ?? {};
+    const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat, return_failed, failed} : null;
     fill(head, r, () => r ? heading(r) : el('h1', null, 'Rollout'));
     if (!r) return;
     view.title = `Rollout of ${shown.key}`;
@@ -112,13 +113,13 @@ export function rollout(id) {
 
 /** @type {(r: Deploy) => HTMLElement[]} */
 const heading = r => [
-  el('h1', null, r.key, ' ', r.to?.name && [el('span.release', null, transition(r)), ' '], el('span.pill.' + tone(r.state), null, r.state)),
+  el('h1', null, r.key, ' ', r.to?.name && [el('span.release', null, transition(r)), ' '], el('span.pill.' + tone(outcome(r)), null, outcome(r))),
   el('p.lead', null, `Rollout ${r.id}, started `, ago(r.started), ' ', starter(r), r.ended && [', ended ', ago(r.ended)], '. ',
     r.undoes && ['It undoes ', el('a', {href: link('rollouts', r.undoes)}, `rollout ${r.undoes}`), '. '],
     el('a', {href: link('entries', r.key)}, 'Show the entry')),
 ];
 
-/** @type {(r: Rollout) => (HTMLElement | false | undefined)[]} */
+/** @type {(r: Deploy) => (HTMLElement | string | false | undefined)[]} */
 function facts(r) {
   const o = r.options;
   const selection = [o.service && !r.services && `service ${o.service}`, ...(o.service_tags ?? []).map(tag => `service tag ${tag}`),
@@ -138,7 +139,8 @@ function facts(r) {
     Services: r.services?.length && r.services.flatMap((name, i) => [i > 0 && ', ', el('a', {href: link('services', name)}, name)]),
   };
   return [
-    r.reason && el('p.reason.' + tone(r.state), {role: !r.watch_ends && 'status'}, reason(r)),
+    failures(r) && el('p.reason.bad', null, failures(r)),
+    r.reason && el('p.reason.' + tone(outcome(r)), {role: !r.watch_ends && 'status'}, reason(r)),
     r.needs_approval && el('p.hint', null, 'The rollout continues when you approve it.'),
     !r.stable_version && ['rolling-back', 'rolled-back'].includes(r.state) && el('p.reason.warn', null, noStableValue),
     ...warnings(r),
@@ -173,6 +175,7 @@ const resting = {
 const step = m => el('li.instance.step', null,
   el('span.status.' + (m.error ? 'bad' : resting[m.phase] ?? 'busy'), null, m.phase),
   el('div', null, el('a', {href: link('members', m.name)}, m.name),
+    m.waits && el('span.detail', null, m.waits),
     m.note && el('span.detail', null, m.note), m.error && el('pre', null, m.error)));
 
 /** Limits the elements for a large value. */

@@ -3,8 +3,10 @@
 import {action, ago, countList, el, fill, link, List, statusLabel} from './dom.js';
 import {compare, countBy, dnsLabel, plural, services, states, words} from './model.js';
 import {nodes, poller, state} from './state.js';
+import {aboutRequests, attentionReader, serviceProblems} from './attention.js';
 import {deployCard, deployedFor} from './deploys.js';
 import {filterField, tableHead} from './members.js';
+import {observer, requestsCell, runsCell, troubled} from './observed.js';
 import {releaseLabel, releaseReader} from './releases.js';
 import {serviceFailover} from './sites.js';
 
@@ -17,45 +19,63 @@ export function servicesView(params) {
     key: s => s.name, row,
     empty: 'No services. Define one in the configuration of an agent, or give a member the tag svc:NAME=PORT.',
   });
+  const readAttention = attentionReader();
   const update = restart => {
     const filter = words(input.value);
-    const health = s => s.available === 0 ? 0 : s.available < s.instances.length ? 1 : 2;
-    list.update([...services(nodes()).values()]
+    const found = services(nodes()), problems = Map.groupBy(serviceProblems(readAttention()), p => p.subject);
+    for (const name of problems.keys()) if (name && !found.has(name)) found.set(name, {name, instances: [], available: 0});
+    const rank = s => ['bad', 'warn', 'ok'].indexOf(health(s));
+    list.update([...found.values()]
       .filter(s => filter.every(w => s.name.toLowerCase().includes(w)))
-      .sort((a, b) => health(a) - health(b) || compare(a.name, b.name)).map(summary), restart);
+      .map(s => ({...summary(s), worst: problems.get(s.name)?.[0]}))
+      .sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name)), restart);
   };
   return {title: 'Services', update, node: el('section', null,
     el('h1', null, 'Services'), el('div.toolbar', null, input),
     el('div.card.table', null, tableHead('service', ['Service', 'Available', 'Instances']), list.node))};
 }
 
-const health = s => s.available === 0 ? 'bad' : s.available < s.total || s.counts.critical || s.broken ? 'warn' : 'ok';
+const health = s => s.available === 0 || s.worst?.level === 'fault' ? 'bad'
+  : s.available < s.total || s.counts.critical || s.broken || s.worst || s.troubled ? 'warn' : 'ok';
 
 const row = s => el('li', null, el('a.row.service', {href: link('services', s.name)},
   el('span.name', null, s.name),
   el('span', null, el('span.status.' + health(s), null, s.available === 0 ? 'down' : `${s.available} of ${s.total}`)),
-  countList(s.counts, states)));
+  el('span.counts', null, s.total > 0 && countList(s.counts, states), s.worst && el('span.detail', null, s.worst.title))));
 
 /** Returns the page of a service. */
 export function service(name) {
   const head = el('div'), dns = el('section.card');
   const list = new List({key: i => `${i.member}/${i.id}`, row: instance, empty: 'No member offers this service.'});
-  const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('p.hint');
-  const column = el('span.hint.column', null, 'Release');
+  const deploys = deployCard(Infinity), readReleases = releaseReader(), unread = el('div');
+  const column = el('span', null, 'Assigned release'), observe = observer(name);
+  const columns = el('div.instance.deployed.titles.hint', {'aria-hidden': 'true'},
+    ['State', 'Instance', 'Requests', 'Runs'].map(text => el('span', null, text)), column);
+  const attention = el('section.card'), readAttention = attentionReader();
   const failover = el('section.card'), readFailover = poller('gossip/failover?' + new URLSearchParams({service: name}));
   const balancers = el('section.card'), readBalancers = poller('gossip/balancers?' + new URLSearchParams({service: name}));
-  const node = el('section', null, head, balancers, deploys.node, el('div.pair', null, dns, failover),
-    el('section.card', null, el('h2.split', null, 'Instances', column), unread, list.node));
+  const node = el('section', null, head, attention, balancers, deploys.node, el('div.pair', null, dns, failover),
+    el('section.card', null, el('h2', null, 'Instances'), unread, columns, list.node));
   return {title: name, node, update() {
     const found = services(nodes()).get(name) ?? {name, instances: [], available: 0};
-    const inFront = readBalancers(null, 4000);
+    const counted = readBalancers(null, 4000), seen = observe(found.instances.length);
+    // Failed requests are a problem of the service, not of the load balancer that counts them.
+    const inFront = {...counted, value: counted.value?.map(b => ({...b, problems: b.problems.filter(p => !aboutRequests(p))}))};
+    const problems = [
+      ...(counted.value ?? []).flatMap(b => b.problems.filter(aboutRequests).map(p => ({...p, text: `load balancer on ${b.node}: ${p.text}`}))),
+      ...serviceProblems(readAttention()).filter(p => p.subject === name && !aboutRequests(p)),
+    ].sort((a, b) => (b.level === 'fault') - (a.level === 'fault'));
+    attention.hidden = problems.length === 0;
+    fill(attention, problems, () => [el('h2', null, 'Needs attention'), el('ul.list', null, problems.map(problem))]);
     balancers.hidden = !inFront.value?.length && !inFront.error;
     fill(balancers, inFront, ({value, error}) => [el('h2', null, 'Load balancers'),
       el('ul.list', null, value?.map(balancer)), error && el('p.hint', null, error)]);
     const broken = inFront.value?.filter(b => balancerLevel(b) === 'fault').length ?? 0;
-    fill(head, {...summary(found), broken}, s => [el('p.crumbs', null, el('a', {href: link('services')}, 'Services')),
+    const trouble = found.instances.some(i => i.status !== 'maintenance' && troubled(seen.of(i.member.name, i.instance.id)));
+    fill(head, {...summary(found), broken, worst: problems[0], troubled: trouble}, s => [
+      el('p.crumbs', null, el('a', {href: link('services')}, 'Services')),
       el('h1', null, name, ' ',
-        el('span.pill.' + health(s), null, {ok: 'available', warn: 'degraded', bad: 'down'}[health(s)])),
+        el('span.pill.' + health(s), null, {ok: 'available', warn: 'degraded', bad: s.available ? 'fault' : 'down'}[health(s)])),
       el('p.lead', null, `${s.available} of ${plural(s.total, 'instance')} can get requests.`,
         s.broken > 0 && ` ${plural(s.broken, 'load balancer has', 'load balancers have')} a fault.`)]);
     fill(dns, [state.info.dns?.addr, state.info.dns?.zone, found.instances.some(i => i.instance.port)], address);
@@ -68,9 +88,11 @@ export function service(name) {
     const deployed = deployedFor(name), releases = readReleases(deployed);
     deploys.update(deployed);
     column.hidden = deployed.length === 0;
-    fill(unread, releases.error ?? '', error => error && `The releases are not shown: ${error}`);
+    columns.hidden = found.instances.length === 0;
+    fill(unread, [releases.error && `The releases are not shown: ${releases.error}`, ...seen.notes],
+      notes => notes.map(text => text && el('p.hint', null, text)));
     list.update(found.instances.map(({member, instance, status}) => ({
-      ...instance, member: member.name, external: member.external,
+      ...instance, member: member.name, external: member.external, ...seen.of(member.name, instance.id),
       releases: member.status === 'alive' ? releases.of(member.name, instance.id) : [],
       host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
       status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
@@ -90,9 +112,13 @@ export function service(name) {
 
 /**
  * A gossip-lbsync with its load balancers.
- * @typedef {{level: 'ok' | 'warn' | 'fault', text: string, remedy?: string}} BalancerProblem
+ * @typedef {{level: 'ok' | 'warn' | 'fault', code?: string, text: string, remedy?: string}} BalancerProblem
  * @typedef {{node: string, name: string, reports: boolean, problems: BalancerProblem[]}} Balancer
  */
+
+/** @type {(p: BalancerProblem) => HTMLElement} */
+const problem = p => el('li.finding', null, statusLabel(p.level),
+  el('div', null, p.text, p.remedy && el('span.detail', null, '→ ' + p.remedy)));
 
 /** @type {(b: Balancer) => string} */
 const balancerLevel = b => ['fault', 'warn'].find(level => b.problems.some(p => p.level === level)) ?? (b.reports ? 'ok' : 'unknown');
@@ -125,4 +151,5 @@ const instance = i => el('li.instance.deployed', null, statusLabel(i.status), el
   el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
   (i.tags ?? []).map(text => [' ', el('span.tag', null, text)]), ' ', ago(i.since),
-  i.reason && el('pre', null, i.reason)), el('div', null, i.releases.map(releaseLabel)));
+  i.reason && el('pre', null, i.reason), i.runs?.differences?.map(d => el('span.detail', null, d.text))),
+  requestsCell(i.requests), runsCell(i.runs), el('div.cell', {'data-label': 'Assigned'}, i.releases.map(releaseLabel)));

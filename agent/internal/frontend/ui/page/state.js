@@ -67,6 +67,7 @@ export const get = async path => (await send(path)).json();
 /**
  * Returns a function that returns the last answer for a path. It asks again when its stamp changes,
  * or when the answer is older than maxAge milliseconds. After an answer, it pauses for a tenth of that.
+ * A hidden tab asks nothing.
  * @param {string} path
  * @returns {(stamp: unknown, maxAge: number) => {value?: any, error?: string}}
  */
@@ -74,7 +75,7 @@ export function poller(path) {
   let answer = {}, busy = false, read = 0, seen = '';
   return (data, maxAge) => {
     const stamp = JSON.stringify(data);
-    if (!busy && state.link === 'live' && (stamp !== seen || Date.now() - read > maxAge)) {
+    if (!busy && !document.hidden && state.link === 'live' && (stamp !== seen || Date.now() - read > maxAge)) {
       busy = true;
       get(path).then(value => ({value}), error => ({error: error.message})).then(result => {
         [answer, read, seen] = [result, Date.now(), stamp];
@@ -243,6 +244,7 @@ document.addEventListener('visibilitychange', () => {
   clearTimeout(hidden);
   if (!document.hidden) {
     if (state.link === 'paused') state.link = 'connecting';
+    notify();
     return wake();
   }
   hidden = setTimeout(() => {
