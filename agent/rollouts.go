@@ -9,7 +9,7 @@ import (
 // startRollouts lets this agent drive rollouts and take part in them.
 func (a *Agent) startRollouts() {
 	a.rollouts = rollout.Start(a.life, rollout.Config{
-		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Updater: a.updates,
+		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Updater: a.updates, Installs: a.installs, Balanced: a.balancers.Uses,
 		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate, Responses: a.balancers.Responses,
 		Uncounted: a.balancers.Uncounted, FailoverWarnings: a.balancers.FailoverWarnings,
 		Failovers: func() []api.Failover { return a.sites.Load().Failovers() },

@@ -12,6 +12,8 @@ import (
 const (
 	CommandDeployStatus   = "x-gossip-deploy-status"   // which release of a service runs where
 	CommandDeployAnnounce = "x-gossip-deploy-announce" // set DeployStatus.Requested
+	CommandDeployLog      = "x-gossip-deploy-log"      // read the log of a release that has failed
+	CommandDeployRetire   = "x-gossip-deploy-retire"   // delete the release of a service without hosts
 )
 
 // DeployStatusRequest asks the hosts of a service what they run. Without a name, it asks about each
@@ -26,6 +28,18 @@ type DeployStatusResponse struct {
 // DeployAnnounceRequest makes earlier deploys of other releases give way. Hosts whose handler has
 // failed run it again at once. The response is Done.
 type DeployAnnounceRequest struct{ Service, Release string }
+
+// DeployLogRequest asks a host on which the deploy with an ID has failed. The response is a DeployLog.
+type DeployLogRequest struct{ Service, ID, Host string }
+
+// DeployLog has the last lines that a failed release has printed. They are not safe for a terminal.
+type DeployLog struct {
+	Host string `json:"host"`
+	Text string `json:"text"`
+}
+
+// DeployRetireRequest deletes the release of a service, and its protection. The response is Done.
+type DeployRetireRequest struct{ Service string }
 
 // DeployStatus is the state of the deploys of one service.
 type DeployStatus struct {
@@ -71,7 +85,9 @@ func (s DeployStatus) Complete() error {
 		more = fmt.Sprintf(" and %d more", len(behind)-1)
 	}
 	cause := strings.TrimSuffix(string(h.State)+": "+h.Detail, ": ")
-	if h.State == HostReady {
+	if d := h.Observed.Find(DifferenceUnknown); h.State == HostReady && d != nil {
+		cause = "not known: " + d.Text
+	} else if h.State == HostReady {
 		cause = "it still has " + cmp.Or(h.Release, "no release")
 	}
 	return fmt.Errorf("%s is the release of %s, but is not ready on %s%s (%s)", s.Release, s.Service, h.Name, more, cause)
@@ -95,7 +111,7 @@ const (
 	HostInstalling HostState = "installing" // its handlers have not finished
 	HostFailed     HostState = "failed"     // a handler has failed
 	HostCritical   HostState = "critical"   // its handlers have succeeded, but its instances do not pass
-	HostDiffers    HostState = "differs"    // its handlers have succeeded, but see DeployHost.Observed
+	HostDiffers    HostState = "differs"    // its handlers and checks succeed, but see DeployHost.Observed
 
 	HostDown        HostState = "down" // or it does not answer
 	HostMaintenance HostState = "maintenance"
@@ -117,10 +133,20 @@ type DeployHost struct {
 	// Detail is the output of the handler or check that fails.
 	Detail string `json:"detail,omitempty"`
 	Serves bool   `json:"serves"` // an instance can take requests
+	// Installer means that it has gossip 0.6.0 or later, and the handler of 'gossip service init'. Restarts
+	// and repairs require that.
+	Installer bool `json:"installer,omitempty"`
 	// Observed is nil if it is not known what runs: with an agent of 0.5.0, with a handler of the user, for
 	// a program without a unit, and until an install has succeeded.
 	Observed *Observation `json:"observed,omitempty"`
 }
 
-// Runs reports whether the host has installed a release, and passes its checks.
-func (h DeployHost) Runs(release string) bool { return h.State == HostReady && h.Release == release }
+// Runs reports whether the host has installed a release, and its checks and observation confirm that.
+func (h DeployHost) Runs(release string) bool {
+	return h.State == HostReady && h.Release == release && h.Observed.Find(DifferenceUnknown) == nil
+}
+
+// NeedsRepair reports whether a deploy of the stable release installs it again on the host.
+func (h DeployHost) NeedsRepair() bool {
+	return h.Installer && (h.State == HostFailed || h.State == HostDiffers || h.State == HostCritical && h.Observed.Failure() != nil)
+}

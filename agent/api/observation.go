@@ -51,9 +51,16 @@ func (c DifferenceCode) Fails() bool {
 }
 
 // Failure returns the first difference that fails, or nil. o may be nil.
-func (o *Observation) Failure() *Difference {
+func (o *Observation) Failure() *Difference { return o.first(DifferenceCode.Fails) }
+
+// Find returns the first difference with a code, or nil. o may be nil.
+func (o *Observation) Find(code DifferenceCode) *Difference {
+	return o.first(func(c DifferenceCode) bool { return c == code })
+}
+
+func (o *Observation) first(matches func(DifferenceCode) bool) *Difference {
 	for i := 0; o != nil && i < len(o.Differences); i++ {
-		if o.Differences[i].Code.Fails() {
+		if matches(o.Differences[i].Code) {
 			return &o.Differences[i]
 		}
 	}

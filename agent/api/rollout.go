@@ -79,6 +79,8 @@ type RolloutStartRequest struct {
 	If *uint64 `json:"if,omitempty"`
 	// DryRun changes nothing. The response has the state RolloutPlanned, and no ID.
 	DryRun bool `json:"dry_run,omitempty"`
+	// SudoUser is added to Rollout.StartedBy if the caller is root.
+	SudoUser string `json:"sudo_user,omitempty"`
 }
 
 // RolloutUndoRequest rolls out the value that a key had before its latest promotion, with the options
@@ -86,9 +88,10 @@ type RolloutStartRequest struct {
 type RolloutUndoRequest struct {
 	Key string `json:"key"`
 	// ID names that rollout. It is required if a later one was rolled back, or if it is itself an undo.
-	ID     string `json:"id,omitempty"`
-	Force  bool   `json:"force,omitempty"` // replaces RolloutOptions.Force
-	DryRun bool   `json:"dry_run,omitempty"`
+	ID       string `json:"id,omitempty"`
+	Force    bool   `json:"force,omitempty"` // replaces RolloutOptions.Force
+	DryRun   bool   `json:"dry_run,omitempty"`
+	SudoUser string `json:"sudo_user,omitempty"` // as in RolloutStartRequest
 }
 
 // RolloutStatusRequest reads the rollout with an ID, or else the present or latest one of a key. The

@@ -39,6 +39,8 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 		return o, errors.New("max-errors requires the name of the service")
 	case o.Deploy && o.Service == "":
 		return o, errors.New("a deploy requires the name of the service")
+	case o.Restart && o.Repair, (o.Restart || o.Repair) && !o.Deploy:
+		return o, errors.New("restart and repair exclude each other, and require a deploy")
 	case slices.Contains(o.IgnoreChecks, ""):
 		return o, errors.New("a check to ignore needs an ID or a name")
 	}

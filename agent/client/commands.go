@@ -22,7 +22,7 @@ func waits(command string) bool {
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
 		api.CommandWhy, api.CommandDoctor, api.CommandKVStatus, api.CommandKVWatch, api.CommandKVReaders,
 		api.CommandClusterFound, api.CommandRolloutStart, api.CommandRolloutStatus, api.CommandRolloutControl,
-		api.CommandDeployStatus, api.CommandDeployAnnounce:
+		api.CommandDeployStatus, api.CommandDeployAnnounce, api.CommandDeployLog, api.CommandDeployRetire:
 		return true
 	}
 	return false

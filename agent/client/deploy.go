@@ -14,13 +14,14 @@ import (
 // DeployRequest installs a release on the hosts of a service.
 type DeployRequest struct {
 	Service string
-	Release string // empty with Undo
-	// Options set the pace. Deploy sets their fields Service and Deploy. Undo uses only Force.
+	Release string // empty with Undo and Options.Restart
+	// Options set the pace. Deploy sets their fields Service, Deploy and Repair. Undo uses only Force.
 	Options api.RolloutOptions
 	// Undo returns to the previous release. UndoID is api.RolloutUndoRequest.ID.
-	Undo   bool
-	UndoID string
-	DryRun bool
+	Undo     bool
+	UndoID   string
+	DryRun   bool
+	SudoUser string // see api.RolloutStartRequest
 	// AwaitHosts is how long the service may take to appear with its handler and check, on at least
 	// MinHosts hosts that are not left out.
 	AwaitHosts time.Duration
@@ -43,6 +44,8 @@ type DeployResult struct {
 	// Rollout is nil if none was needed or started.
 	Rollout *api.Rollout     `json:"rollout,omitempty"`
 	Hosts   []api.DeployHost `json:"hosts"`
+	// Log is that of the first host on which the release has failed, if it has one.
+	Log *api.DeployLog `json:"log,omitempty"`
 }
 
 // ErrNeedsApproval is in the error of a deploy that has passed so far, and waits for a resume.
@@ -57,8 +60,13 @@ func (r DeployRequest) Check() error {
 		return errNoService
 	case r.Undo && r.Release != "":
 		return errors.New("an undo takes no release")
+	case r.Options.Restart && (r.Undo || r.Release != ""):
+		return errors.New("a restart installs the present release, so it takes no other")
 	case r.Undo:
 		return nil
+	case r.Options.Restart:
+		_, err := r.options().Complete()
+		return err
 	case r.Release == "latest":
 		return errors.New(`"latest" is no release: hosts would run different images, and a rollback would change nothing; ` +
 			"use a tag that never changes, such as a version or a commit ID")
@@ -69,7 +77,7 @@ func (r DeployRequest) Check() error {
 
 func (r DeployRequest) options() api.RolloutOptions {
 	o := r.Options
-	o.Service, o.Deploy = r.Service, true
+	o.Service, o.Deploy, o.Repair = r.Service, true, false
 	return o
 }
 
@@ -82,14 +90,20 @@ func (c *Client) DeployStatus(ctx context.Context, service string) (api.DeploySt
 	return resp.Services[0], nil
 }
 
-// DeployList is DeployStatus for each service that has a release and hosts, sorted by name.
+// DeployList is DeployStatus for each service that has a release, sorted by name.
 func (c *Client) DeployList(ctx context.Context) ([]api.DeployStatus, error) {
 	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, api.DeployStatusRequest{})
 	return resp.Services, err
 }
 
+// DeployRetire deletes the release of a service. It refuses while hosts have the service.
+func (c *Client) DeployRetire(ctx context.Context, service string) error {
+	_, err := call[api.Done](ctx, c, api.CommandDeployRetire, api.DeployRetireRequest{Service: service})
+	return err
+}
+
 // Deploy does what "gossip deploy" does. Except in a dry run, the error is nil only if each host that
-// is up and not in maintenance has the release, and passes its checks. Of several calls for a service,
+// is up and not in maintenance runs the release, and passes its checks. Of several calls for a service,
 // the last one wins. A rollout continues when ctx ends.
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
@@ -97,10 +111,14 @@ func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, e
 	if err == nil {
 		err = d.run(ctx)
 	}
+	var log *api.DeployLog
+	if err != nil && d.own != nil && ctx.Err() == nil {
+		log = d.log(ctx)
+	}
 	if d.client != nil {
 		_ = d.client.Close()
 	}
-	return DeployResult{req.Service, d.Release, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...)}, err
+	return DeployResult{req.Service, d.Release, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...), log}, err
 }
 
 const (
@@ -118,6 +136,7 @@ type deploy struct {
 	previous string
 	status   api.DeployStatus // the latest
 	own      *api.Rollout     // whose result is that of this deploy
+	repair   bool
 	retries  int
 	noted    []string
 }
@@ -128,6 +147,9 @@ func (d *deploy) run(ctx context.Context) error {
 	}
 	if d.previous = d.status.Release; d.Undo {
 		return d.undo(ctx)
+	}
+	if d.Options.Restart {
+		return d.restart(ctx)
 	}
 	if err := d.plan(ctx); err != nil || d.DryRun {
 		return err
@@ -186,6 +208,8 @@ func (d *deploy) awaitHosts(ctx context.Context) error {
 func (d *deploy) plan(ctx context.Context) error {
 	other := d.status.Unfinished()
 	switch {
+	case d.DryRun && d.status.Release == d.Release && d.repairable():
+		return d.startRepair(ctx)
 	case other == nil && d.status.Release == d.Release:
 		return nil
 	case other != nil && other.Release != d.Release:
@@ -214,8 +238,10 @@ func (d *deploy) announce(ctx context.Context) error {
 }
 
 func (d *deploy) request(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
+	req := api.RolloutStartRequest{Key: d.key, Value: []byte(d.Release), Options: d.options(), DryRun: dryRun, SudoUser: d.SudoUser}
+	req.Options.Repair = d.repair
 	err = d.with(ctx, func(c *Client) (err error) {
-		r, err = c.RolloutStart(ctx, api.RolloutStartRequest{Key: d.key, Value: []byte(d.Release), Options: d.options(), DryRun: dryRun})
+		r, err = c.RolloutStart(ctx, req)
 		return err
 	})
 	return r, err
@@ -238,7 +264,7 @@ func (d *deploy) undo(ctx context.Context) error {
 		return fmt.Errorf("no deploy of %s is known, so there is nothing to undo", d.Service)
 	}
 	err := d.with(ctx, func(c *Client) error {
-		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{Key: d.key, ID: d.UndoID, Force: d.Options.Force, DryRun: d.DryRun})
+		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{Key: d.key, ID: d.UndoID, Force: d.Options.Force, DryRun: d.DryRun, SudoUser: d.SudoUser})
 		if err != nil {
 			return err
 		}
@@ -317,7 +343,7 @@ func (d *deploy) finish(ctx context.Context) error {
 		switch d.own = &r; {
 		case err != nil:
 			return err
-		case r.State == api.RolloutPromoted:
+		case r.State == api.RolloutPromoted && len(failedHosts(r)) == 0:
 			return d.verify(ctx)
 		case r.NoDriver:
 			if err := d.takeOver(ctx, r); err != nil && !d.retry(ctx) {
@@ -335,7 +361,7 @@ func (d *deploy) finish(ctx context.Context) error {
 	}
 }
 
-// verify waits until the hosts have the stable release. A rollout is promoted without hosts that were
+// verify waits until the hosts run the stable release. A rollout is promoted without hosts that were
 // critical before, or that have just joined.
 func (d *deploy) verify(ctx context.Context) error {
 	limit := cmp.Or(time.Duration(d.Options.Timeout), api.DefaultRolloutTimeout)
@@ -347,6 +373,15 @@ func (d *deploy) verify(ctx context.Context) error {
 			}
 			if err = d.status.Complete(); err == nil {
 				return nil
+			}
+			// A host that installs may yet fail, and then belongs to the repair.
+			installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.State == api.HostInstalling })
+			if d.repairable() && (!installing || !time.Now().Before(until)) {
+				if err = d.startRepair(ctx); err == nil {
+					return d.finish(ctx)
+				} else if !d.retry(ctx) {
+					return err
+				}
 			}
 		}
 		if errors.Is(err, ErrAuth) || !time.Now().Before(until) {
@@ -360,7 +395,7 @@ func (d *deploy) verify(ctx context.Context) error {
 
 // overtaken reports whether another release was announced after this one.
 func (d *deploy) overtaken() bool {
-	return !d.Undo && d.status.Requested != "" && d.status.Requested != d.Release
+	return !d.Undo && !d.Options.Restart && d.status.Requested != "" && d.status.Requested != d.Release
 }
 
 func (d *deploy) refresh(ctx context.Context) error {

@@ -2,23 +2,37 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
-// failure describes a rollout that has stopped without a promotion. The cause is last, because it can
+// failure describes a rollout that has not succeeded on all hosts. The cause is last, because it can
 // be the output of a program.
 func (d *deploy) failure(r api.Rollout) error {
 	what := "the deploy of " + d.Release
-	switch {
+	if r.Options.Restart {
+		what = "the restart of " + d.Service
+	} else if r.Options.Repair {
+		what = "the repair of " + d.Service
+	}
+	switch failed := failedHosts(r); {
+	case r.State == api.RolloutPromoted:
+		var names []string
+		for _, m := range failed {
+			names = append(names, m.Name)
+		}
+		return fmt.Errorf("%s is the release of %s, but has failed on %s (repair that, and run 'gossip deploy %[2]s %[1]s'): %[4]s",
+			d.Release, d.Service, phrase.Some(names), failed[0].Error)
 	case r.NeedsApproval:
 		return fmt.Errorf("%s has passed wave %d, and %w; run 'gossip rollout resume %s' or 'gossip rollout abort %[4]s'",
 			what, r.Wave, ErrNeedsApproval, r.ID)
 	case r.State == api.RolloutPaused:
 		return fmt.Errorf("%s is paused until 'gossip rollout resume %s' or 'gossip rollout abort %[2]s': %s", what, r.ID, r.Reason)
-	case r.State != api.RolloutRolledBack:
+	case r.State != api.RolloutRolledBack, r.Options.Repair:
 		return fmt.Errorf("%s has failed: %s", what, r.Reason)
 	}
 	var stuck []string
@@ -37,6 +51,33 @@ func (d *deploy) failure(r api.Rollout) error {
 		state = fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.status.Release, d.Service)
 	}
 	return fmt.Errorf("%s has failed, and %s: %s", what, state, r.Reason)
+}
+
+func failedHosts(r api.Rollout) []api.RolloutMember {
+	return slices.DeleteFunc(slices.Clone(r.Members), func(m api.RolloutMember) bool { return m.Error == "" })
+}
+
+// log returns the log of the host that has failed the own rollout, or nil.
+func (d *deploy) log(ctx context.Context) *api.DeployLog {
+	req := api.DeployLogRequest{Service: d.Service, ID: d.own.ID, Host: d.own.Blamed}
+	if failed := failedHosts(*d.own); req.Host == "" && len(failed) > 0 {
+		req.Host = failed[0].Name
+	}
+	if !slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Name == req.Host && h.Installer }) {
+		return nil
+	}
+	var log api.DeployLog
+	err := d.with(ctx, func(c *Client) (err error) {
+		log, err = call[api.DeployLog](ctx, c, api.CommandDeployLog, req)
+		return err
+	})
+	if err != nil {
+		d.note("cannot read the log of %s: %v", req.Host, err)
+	}
+	if log.Text == "" {
+		return nil
+	}
+	return &log
 }
 
 func (d *deploy) overtakenError() error {

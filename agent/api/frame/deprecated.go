@@ -184,7 +184,9 @@ func toOldDoctor(v api.DoctorResponse) oldDoctor {
 }
 
 func fromOldDoctor(v oldDoctor) api.DoctorResponse {
-	finding := func(f oldFinding) api.Finding { return api.Finding{Check: f.Check, Level: f.Level, Text: f.Text, Remedy: f.Remedy} }
+	finding := func(f oldFinding) api.Finding {
+		return api.Finding{Check: f.Check, Level: f.Level, Text: f.Text, Remedy: f.Remedy}
+	}
 	members := each(v.Members, func(m oldDiagnosis) api.Diagnosis {
 		return api.Diagnosis{Node: m.Node, Addr: m.Addr, Status: m.Status, Serf: m.Serf, Findings: each(m.Findings, finding)}
 	})

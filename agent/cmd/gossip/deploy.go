@@ -24,12 +24,14 @@ func deployCommand() *command {
 gets traffic again when its checks pass. After a failure, all return to the release before. Prepare
 each host once with 'gossip service init'.
 
-The exit code is 0 only if each host that is up, and not in maintenance, has the release and passes its
-checks. The deploy continues if this command is interrupted. Repeating the command follows it, and a
-deploy of another release replaces it. Without a release, show what runs where, and the last deploys.
+The exit code is 0 only if each host that is up, and not in maintenance, runs the release and passes its
+checks. The deploy continues if this command is interrupted. Repeating the command follows it, or repairs
+the hosts that no longer run the release. A deploy of another release replaces it. Without a release, show
+what runs where, and the last deploys.
 
   gossip deploy web v2
   gossip deploy web -undo
+  gossip deploy web -restart
   gossip deploy web
 
 A token for the deploys of one service:
@@ -42,18 +44,22 @@ A token for the deploys of one service:
 				fs.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
 			}
 			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, and require HAProxy to count them (default 5% where it does)"
-			var req client.DeployRequest
+			req := client.DeployRequest{SudoUser: c.getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "continue where the deploy would refuse or pause to protect traffic")
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
 			fs.BoolVar(&req.Undo, "undo", false, "return to the previous release")
-			fs.StringVar(&req.UndoID, "id", "", "`ID`: with -undo, the deploy to undo; required after a rollback or another undo")
+			fs.StringVar(&req.UndoID, "id", "", "`ID`: with -undo, the deploy to undo; required after a rollback, a restart or another undo")
+			fs.BoolVar(&options.Restart, "restart", false, "install the present release again, to apply changed files on the hosts")
+			retire := fs.Bool("retire", false, "delete the release of a service that no host has")
 			return func(ctx context.Context, args []string) error {
-				if err := checkDeployLine(fs, args, req.Undo); err != nil {
+				if err := checkDeployLine(fs, args, req.Undo, options.Restart, *retire); err != nil {
 					return err
 				}
 				if req.Service, req.Options = args[0], *options; len(args) == 2 {
 					req.Release = args[1]
-				} else if !req.Undo {
+				} else if *retire {
+					return r.retire(ctx, req.Service)
+				} else if !req.Undo && !options.Restart {
 					return r.showDeploys(ctx, req.Service)
 				}
 				if err := req.Check(); err != nil {
@@ -67,12 +73,14 @@ A token for the deploys of one service:
 
 // checkDeployLine rejects options that would have no effect. With an unset variable in place of the
 // release, they would otherwise make a job succeed that has deployed nothing.
-func checkDeployLine(fs *flag.FlagSet, args []string, undo bool) (err error) {
+func checkDeployLine(fs *flag.FlagSet, args []string, undo, restart, retire bool) (err error) {
 	switch {
 	case len(args) == 0 || len(args) > 2:
 		return usagef("name a service and a release")
 	case len(args) == 2 && undo:
 		return usagef("give a release or -undo, not both")
+	case (restart || retire) && (len(args) == 2 || undo), restart && retire:
+		return usagef("give only one of a release, -undo, -restart and -retire")
 	}
 	fs.Visit(func(f *flag.Flag) {
 		switch pace := slices.Contains(deployOptions, f.Name); {
@@ -80,7 +88,7 @@ func checkDeployLine(fs *flag.FlagSet, args []string, undo bool) (err error) {
 			err = usagef("-id requires -undo")
 		case pace && undo:
 			err = usagef("-undo has the options of the deploy that it undoes; omit -%s", f.Name)
-		case len(args) == 1 && !undo && (pace || f.Name == "force" || f.Name == "dry-run"):
+		case len(args) == 1 && !undo && !restart && (pace || f.Name == "force" || f.Name == "dry-run"):
 			err = usagef("-%s requires a release", f.Name)
 		}
 	})
@@ -97,6 +105,12 @@ func (r request) showDeploys(ctx context.Context, service string) error {
 			return nil, "", errors.New(s.Refusal)
 		}
 		return s, deployStatusText(s), nil
+	})
+}
+
+func (r request) retire(ctx context.Context, service string) error {
+	return r.run(ctx, "Error retiring the service", func(cl *client.Client) (any, string, error) {
+		return map[string]any{"ok": true, "service": service}, "Deleted the release of " + clean(service) + ".\n", cl.DeployRetire(ctx, service)
 	})
 }
 
@@ -145,6 +159,10 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	if errors.Is(err, client.ErrNeedsApproval) {
 		fmt.Fprintln(r.cli.stderr, "Paused: "+oneLine(err))
 		return errNeedsApproval
+	}
+	if result.Log != nil && *r.format == formatText {
+		fmt.Fprintf(r.cli.stderr, "%s\n%s", oneLine(failed("Error", err)), deployLogText(*result.Log))
+		return errSilent
 	}
 	return failed("Error", err)
 }

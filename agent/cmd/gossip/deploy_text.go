@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 // deployDisplay prints the steps of a deploy.
 type deployDisplay struct {
 	cli              *cli
-	service, release string // release is empty for an undo
+	service, release string // release is empty for an undo or a restart
 	id               string // of the rollout that progress shows
 	progress         *progress
 }
@@ -43,7 +42,13 @@ func shortRelease(release string) string { return cmp.Or(clean(phrase.Release(re
 // deployPlanText describes a deploy before its first step.
 func deployPlanText(service string, d api.Deploy) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Deploy of %s %s to %s", clean(service), shortRelease(d.Release), counted(d.Total, "host"))
+	title := "Deploy of %s %s to %s"
+	if d.Options.Restart {
+		title = "Restart of %s %s on %s"
+	} else if d.Options.Repair {
+		title = "Repair of %s %s on %s"
+	}
+	fmt.Fprintf(&b, title, clean(service), shortRelease(d.Release), counted(d.Total, "host"))
 	if d.ID != "" {
 		fmt.Fprintf(&b, " (ID %s)", clean(d.ID))
 	}
@@ -51,6 +56,9 @@ func deployPlanText(service string, d api.Deploy) string {
 	waves := make([][]string, d.Waves+1)
 	var notes []string
 	for _, m := range d.Members {
+		if m.Wave == 0 && d.Options.Repair {
+			continue
+		}
 		if m.Wave == 0 {
 			notes = append(notes, "Left out: "+clean(m.Name+" "+m.Note))
 		} else if m.Note != "" {
@@ -92,13 +100,36 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	if r.Rollout == nil {
 		text = "A release is installed only once, so a new build needs a new name.\n" +
 			fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
-	} else if slices.ContainsFunc(r.Rollout.Warnings, func(w string) bool { return strings.HasPrefix(w, "the error rate ") }) {
+	} else if untested(*r.Rollout) {
 		text = "Too few requests were counted to test the error rate of each wave.\n" + text
 	}
 	if len(leftOut) > 0 {
 		text += "; left out: " + phrase.Some(leftOut)
 	}
 	return text + ".\n"
+}
+
+func deployLogText(log api.DeployLog) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "The end of the log on %s:\n", clean(log.Host))
+	for line := range strings.Lines(log.Text) {
+		fmt.Fprintf(&b, "  %s\n", clean(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
+	}
+	return b.String()
+}
+
+// hostRow shows the release that is seen, in place of the one that was installed.
+func hostRow(h api.DeployHost) []string {
+	release, detail := h.Release, h.Detail
+	if o := h.Observed; o != nil {
+		if release = o.Release; o.Find(api.DifferenceUnknown) != nil {
+			release = "not known"
+		}
+		if len(o.Differences) > 0 {
+			detail = cmp.Or(detail, o.Differences[0].Text)
+		}
+	}
+	return []string{clean(h.Name), shortRelease(release), clean(strings.TrimSuffix(string(h.State)+": "+detail, ": "))}
 }
 
 // deployStatusText is the output of 'deploy NAME'.
@@ -109,11 +140,17 @@ func deployStatusText(s api.DeployStatus) string {
 		text += "A deploy would be refused: " + clean(s.Refusal) + ".\n"
 	}
 	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
+	var unseen []string
 	for _, h := range s.Hosts {
-		rows = append(rows, []string{clean(h.Name), shortRelease(h.Release), clean(strings.TrimSuffix(string(h.State)+": "+h.Detail, ": "))})
+		if rows = append(rows, hostRow(h)); h.Observed == nil && h.Release != "" && h.State == api.HostReady {
+			unseen = append(unseen, h.Name)
+		}
 	}
 	if len(s.Hosts) > 0 {
 		text += "\n" + columns(rows) + "\n"
+	}
+	if len(unseen) > 0 {
+		text += "What runs is not known on " + clean(phrase.Some(unseen)) + "; the table has the last install.\n"
 	}
 	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
 	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
@@ -123,8 +160,13 @@ func deployStatusText(s api.DeployStatus) string {
 		} else if d.State == api.RolloutRolledBack && len(d.ReturnFailed) > 0 {
 			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
 		}
-		if d.Undoes != "" {
+		switch {
+		case d.Undoes != "":
 			result += " (undo)"
+		case d.Options.Restart:
+			result += " (restart)"
+		case d.Options.Repair:
+			result += " (repair)"
 		}
 		rows = append(rows, []string{
 			clean(d.ID), shortRelease(d.Release), d.Started.Format(time.RFC3339), clean(cmp.Or(d.StartedBy, d.StartedOn)),

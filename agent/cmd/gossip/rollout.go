@@ -139,7 +139,7 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 				default: // an unset variable, or a failed command in a pipe
 					return usagef("the value is empty; if that is intended, give @%s", os.DevNull)
 				}
-				req := api.RolloutStartRequest{Key: args[0], Value: value, Options: *options, DryRun: *dryRun}
+				req := api.RolloutStartRequest{Key: args[0], Value: value, Options: *options, DryRun: *dryRun, SudoUser: c.getenv("SUDO_USER")}
 				return r.rollout(ctx, rolloutCall{
 					fault: "Error starting the rollout", follow: !*detach && !*dryRun, goal: api.RolloutPromoted, intro: planText,
 					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
@@ -158,7 +158,7 @@ func rolloutUndoCommand() *command {
 except -pause-after and -max-errors. To end a rollout that still runs, use 'gossip rollout abort'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, detach := c.requestFlags(fs), detachFlag(fs)
-			var req api.RolloutUndoRequest
+			req := api.RolloutUndoRequest{SudoUser: c.getenv("SUDO_USER")}
 			fs.StringVar(&req.ID, "id", "", "`ID`: the rollout to undo; required after a rollback or another undo")
 			fs.BoolVar(&req.Force, "force", false, forceRolloutUsage)
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")

@@ -23,7 +23,8 @@ type progress struct {
 	size            func() (columns, rows int) // of the terminal; 0 if unknown
 
 	phases   map[string]api.RolloutPhase
-	warned   []string // that were printed
+	waits    map[string]string // by member: the last that was printed
+	warned   []string          // that were printed
 	headline string
 	drawn    int // lines that the next call replaces
 }
@@ -44,7 +45,7 @@ const (
 )
 
 func newProgress(out io.Writer, getenv func(string) string) *progress {
-	p := &progress{out: out, start: time.Now(), phases: map[string]api.RolloutPhase{}}
+	p := &progress{out: out, start: time.Now(), phases: map[string]api.RolloutPhase{}, waits: map[string]string{}}
 	p.size = func() (int, int) { return 0, 0 }
 	// The console of Windows obeys the sequences only on request.
 	if f, ok := out.(*os.File); ok && getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || getenv("WT_SESSION") != "") {
@@ -73,10 +74,11 @@ func (p *progress) show(r api.Rollout) {
 			m.Error = "" // the headline and the result have it
 		}
 		old, known := p.phases[m.Name]
-		switch p.phases[m.Name] = m.Phase; {
+		news := m.Waits != "" && m.Waits != p.waits[m.Name]
+		switch p.phases[m.Name], p.waits[m.Name] = m.Phase, m.Waits; {
 		case p.terminal && inProgress(m.Phase) && !over:
 			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
-		case m.Phase == old, m.Phase == api.PhaseWaiting, m.Phase == api.PhaseSkipped && (!known || over):
+		case m.Phase == old && !news, m.Phase == api.PhaseWaiting, m.Phase == api.PhaseSkipped && (!known || over):
 		default:
 			changes.WriteString(clock + p.memberLine(m, width) + "\n")
 		}
@@ -166,7 +168,9 @@ func (p *progress) memberLine(m api.RolloutMember, width int) string {
 	if p.color {
 		phase = phaseColor(m) + phase + ansiReset
 	}
-	if m.Error != "" || m.Note != "" && !inProgress(m.Phase) {
+	if m.Waits != "" {
+		phase += ", waiting: " + clean(m.Waits)
+	} else if m.Error != "" || m.Note != "" && !inProgress(m.Phase) {
 		phase += ": " + memberDetail(m)
 	}
 	return fmt.Sprintf("  %-*s  %s", width, clean(m.Name), phase)

@@ -45,6 +45,30 @@ func (s Session) DeployAnnounce(ctx context.Context, req api.DeployAnnounceReque
 	return api.Done{}, s.changed("deploy-announce", s.b.cfg.Rollouts.Announce(ctx, req), req.Service)
 }
 
+// DeployLog returns the end of the log of a release that has failed.
+func (s Session) DeployLog(ctx context.Context, req api.DeployLogRequest) (api.DeployLog, error) {
+	if err := s.allowDeploy(access.Change, req.Service); err != nil {
+		return api.DeployLog{}, err
+	}
+	text, err := s.b.cfg.Rollouts.Log(ctx, req)
+	return api.DeployLog{Host: req.Host, Text: text}, err
+}
+
+// DeployRetire deletes the release of a service that no host has.
+func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) (api.Done, error) {
+	if err := s.allowDeploy(access.Change, req.Service); err != nil {
+		return api.Done{}, err
+	}
+	key, err := api.DeployKey(req.Service), s.b.cfg.Rollouts.MayRetire(req.Service)
+	if err == nil {
+		_, err = s.b.cfg.Entries.Protect(ctx, api.KVProtectRequest{Key: key, Remove: true})
+	}
+	if err == nil {
+		_, err = s.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Delete: true}}, Warned: []string{key}})
+	}
+	return api.Done{}, s.changed("deploy-retire", err, req.Service)
+}
+
 func (s Session) allowDeploy(action access.Action, service string) error {
 	if err := s.allow(action, access.Services, service); err != nil {
 		return err

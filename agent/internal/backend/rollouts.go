@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
@@ -17,6 +18,8 @@ var ErrUnknownRollout = rollout.ErrUnknown
 
 // ErrRolloutChanged means that a rollout or its key is no longer as a request expects.
 var ErrRolloutChanged = rollout.ErrChanged
+
+var userName = regexp.MustCompile(`^[\w.@-]{1,64}$`)
 
 // RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
 func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
@@ -32,6 +35,9 @@ func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rol
 	}
 	if s.caller.Name != access.Anonymous {
 		req.Caller = s.caller.Name
+	}
+	if req.Caller == "user:root" && req.SudoUser != "root" && userName.MatchString(req.SudoUser) { // others could name any user
+		req.Caller += " (" + req.SudoUser + ")"
 	}
 	req.Viewer = s.rolloutViewer()
 	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
@@ -50,6 +56,7 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 	if err != nil {
 		return api.Rollout{}, err
 	}
+	undo.SudoUser = req.SudoUser
 	return s.startRollout(ctx, undo)
 }
 

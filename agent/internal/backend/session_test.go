@@ -21,7 +21,7 @@ func TestLevelOfEachOperation(t *testing.T) {
 			SeeAnyService SeeEvents RoundTrips UserEvents MemberChecks Sites SiteAge SiteChanges SiteView SiteIdentity FailoverList FailoverCheck FailoverView Route`,
 		access.Write: `UpdateTags KVWrite KVRoom KVProtect Register ServiceRegister ServiceDeregister ServiceMaintenance Undamp
 			ExternalRegister ExternalDeregister ChangeExternal FailoverSet FailoverDelete
-			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutUndo RolloutRepeat RolloutControl DeployAnnounce ServiceUpdate ServiceUpdateFinish`,
+			RegisterCheck DeregisterCheck CheckUpdate RolloutStart RolloutUndo RolloutRepeat RolloutControl DeployAnnounce DeployLog DeployRetire ServiceUpdate ServiceUpdateFinish`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			needs[name] = level

@@ -60,7 +60,7 @@ type Config struct {
 	// HandlerTimeout limits the scripts that an earlier run of the agent has left running.
 	HandlerTimeout time.Duration
 	// Direction tells handlers what a rollout does with an entry. It may be nil.
-	Direction func(self string, stable kv.Reader, e *kv.Entry) string
+	Direction func(self string, stable kv.Reader, e *kv.Entry) (env []string)
 	// Candidates returns what SetCandidate had set before a restart. It may be nil.
 	Candidates func(self string, stable kv.Reader) []*kv.Entry
 	View       *view.Store
@@ -154,7 +154,7 @@ func (s *Store) Start(start Start) {
 	s.record, s.admission.shared, s.admission.doubt = start.Record, start.Shared, start.Doubt
 	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Dir: cfg.Dir, Timeout: cfg.HandlerTimeout, Log: cfg.Log}
 	if cfg.Direction != nil {
-		handlers.Direction = func(e *kv.Entry) string { return cfg.Direction(cfg.Self, s.kv, e) }
+		handlers.Direction = func(e *kv.Entry) []string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
 	handlers.Paused = func() bool { // before a founding, the store may have half a backup
 		return s.admission.Usable() != nil || s.Unfounded()

@@ -202,6 +202,10 @@ var rpcRules = map[string]rule{
 
 	api.CommandRequests:     {access: named, request: func(n string) any { return api.RequestsRequest{Service: n} }},
 	api.CommandDeployStatus: {access: named, request: func(n string) any { return api.DeployStatusRequest{Service: n} }},
+	api.CommandDeployLog:    {access: named, request: func(n string) any { return api.DeployLogRequest{Service: n, ID: "1", Host: "n1"} }},
+	api.CommandDeployRetire: {access: named, logs: "deploy-retire", fails: "is still on", request: func(n string) any {
+		return api.DeployRetireRequest{Service: n}
+	}},
 	api.CommandDeployAnnounce: {access: named, logs: "deploy-announce", request: func(n string) any {
 		return api.DeployAnnounceRequest{Service: n, Release: "v1"}
 	}},

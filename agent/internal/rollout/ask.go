@@ -22,6 +22,7 @@ type question struct {
 	ID      string `json:"id,omitempty"` // without it, the question is about a start
 	Service string `json:"service,omitempty"`
 	Watch   int64  `json:"watch,omitempty"` // see decide.Decision
+	Log     bool   `json:"log,omitempty"`   // see Manager.Log
 
 	// With Deploys, the question is instead what the member runs of these services. With Retry, it
 	// first repeats their failed handlers.
@@ -40,6 +41,10 @@ type answer struct {
 	Phase api.RolloutPhase `json:"phase,omitempty"`
 	// Failing means that the member is updated, but its checks lack a result or do not pass.
 	Failing bool `json:"failing,omitempty"`
+	// Waits is set if an observation is the cause of Failing. Settling is that of install.Report.
+	Waits    wait      `json:"waits,omitzero"`
+	Settling bool      `json:"settling,omitempty"`
+	Log      logAnswer `json:"log,omitzero"`
 	// Stays means that its host does not shut down. Earlier releases cannot know that.
 	Stays bool `json:"stays,omitempty"`
 
@@ -80,7 +85,11 @@ func (m *Manager) answer(q question) answer {
 			r := records.rollout(plan, m.store)
 			report := r.Report(m.cfg.Self)
 			a.Order, a.Phase = r.Order.Seq, report.Phase
-			a.Failing = report.Phase == api.PhaseUpdated && !m.confirmWatch(plan, report, q.Watch)
+			if q.Log && plan.Key == q.Key {
+				a.Log = m.answerLog(r)
+			} else if report.Phase == api.PhaseUpdated {
+				m.confirmWatch(plan, report, q.Watch, &a)
+			}
 		}
 		return a
 	}

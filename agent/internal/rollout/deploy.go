@@ -27,7 +27,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	}
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
 	emergency := req.Undoes != ""
-	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts)); err != nil && !emergency {
+	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(o, hosts)); err != nil && !emergency {
 		return nil, err
 	}
 	included := 0
@@ -40,6 +40,9 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	}
 	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
 		o.NoDrain, o.Drain = true, nil
+	}
+	if o.Repair {
+		o = forRepair(o, selected, hosts)
 	}
 	// Only the user knows how long the requests from another site take.
 	if warnings := m.cfg.FailoverWarnings(o.Service); len(warnings) > 0 && !o.NoDrain && !req.drainStated && !o.Force && !emergency {

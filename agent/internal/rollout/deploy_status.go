@@ -35,13 +35,19 @@ func (m *Manager) Announce(ctx context.Context, req api.DeployAnnounceRequest) e
 	return nil
 }
 
-// Deployed returns the names of the services that have a release, sorted.
+// Deployed returns the names of the services that have a release, sorted. Without an instance, only the
+// protection shows that a key is that of a deploy.
 func (m *Manager) Deployed() (names []string) {
+	offered := map[string]bool{}
 	for _, c := range m.cfg.View.Load().Candidates(service.Selector{}) {
-		if name := c.Instance.Name; !slices.Contains(names, name) && releaseIn(m.store.Get(api.DeployKey(name))) != "" {
+		offered[c.Instance.Name] = true
+	}
+	m.store.Each("deploy/", "", func(e *kv.Entry) bool {
+		if name := phrase.Service(e.Key); name != "" && releaseIn(e) != "" && (offered[name] || m.cfg.Entries.Protected(e.Key)) {
 			names = append(names, name)
 		}
-	}
+		return true
+	})
 	slices.Sort(names)
 	return names
 }
@@ -61,7 +67,7 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 		}
 		s := api.DeployStatus{
 			Service: name, Release: releaseIn(m.store.Get(key)), Requested: releaseIn(m.store.Get(requestKey(name))),
-			Protected: m.cfg.Entries.Protected(key), Refusal: snap.Confidence.Distrust(),
+			Protected: m.cfg.Entries.Protected(key), Refusal: snap.Confidence.Distrust(), Balanced: m.cfg.Balanced(name),
 			Hosts: append([]api.DeployHost{}, hosts[name]...), Deploys: []api.Deploy{},
 		}
 		if err := refusal(name, s.Hosts); err != nil && s.Refusal == "" {
@@ -75,6 +81,29 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 		list = append(list, s)
 	}
 	return list, nil
+}
+
+// MayRetire returns an error unless a service has a release that no host needs.
+func (m *Manager) MayRetire(name string) error {
+	snap, err := m.trustedView()
+	if err = cmp.Or(err, m.cfg.Entries.Admits(api.DeployKey(name), nil)); err != nil {
+		return err
+	}
+	var hosts []string
+	chosen, _ := choose(snap, api.RolloutOptions{Service: name}) // the error means that there is none
+	for _, member := range chosen {
+		hosts = append(hosts, member.Name)
+	}
+	switch id := m.Keys()[api.DeployKey(name)]; {
+	case len(hosts) > 0:
+		return fmt.Errorf("%s is still on %s; run 'sudo gossip service init %s -remove' there, or 'gossip force-leave' for a host that is gone",
+			name, phrase.Some(hosts), phrase.Argument(name, "NAME"))
+	case id != "":
+		return fmt.Errorf("a deploy of %s has not ended; run 'gossip rollout abort %s'", name, id)
+	case releaseIn(m.store.Get(api.DeployKey(name))) == "":
+		return fmt.Errorf("%q has no release", name)
+	}
+	return nil
 }
 
 // releaseIn returns the value of an entry, which may be nil. A plain write can have stored any bytes.
@@ -126,9 +155,23 @@ func (m *Manager) answerDeploys(q question) answer {
 		if q.Retry {
 			m.cfg.Entries.RetryHandlers(api.DeployKey(name))
 		}
-		a.Deploys[name] = m.ownState(name)
+		a.Deploys[name] = m.withObservation(name, m.ownState(name))
 	}
 	return a
+}
+
+// withObservation corrects the state that the handlers and checks give.
+func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost {
+	r, followed, _ := m.cfg.Installs.Report(name)
+	h.Installer, h.Observed = followed, r.Observed
+	switch d := h.Observed.Failure(); {
+	case d == nil:
+	case h.State == api.HostReady:
+		h.State, h.Detail = api.HostDiffers, d.Text
+	case h.State == api.HostCritical && !strings.Contains(h.Detail, d.Text):
+		h.Detail = d.Text + "; " + h.Detail
+	}
+	return h
 }
 
 func (m *Manager) ownState(name string) api.DeployHost {

@@ -3,14 +3,41 @@ package rollout
 import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
-// Direction tells the handlers of a member why they run for an entry: "candidate" if a rollout
-// installs it, "rollback" if the member returns to it from a candidate, and otherwise "".
-func Direction(self string, store kv.Reader, e *kv.Entry) string {
+// The values of GOSSIP_ROLLOUT.
+const (
+	toCandidate = "candidate" // a rollout installs the entry
+	toStable    = "rollback"  // the member returns to the entry from a candidate
+)
+
+// Direction returns the variables that tell the handlers of a member why they run for an entry.
+func Direction(self string, store kv.Reader, e *kv.Entry) []string {
+	to, plan := direction(self, store, e)
+	env := []string{"GOSSIP_ROLLOUT=" + to}
+	if to == "" || !plan.Options.Deploy {
+		return env
+	}
+	purpose := install.ForDeploy
+	switch {
+	case to == toStable:
+		purpose = install.ForRollback
+	case plan.Undoes != "":
+		purpose = install.ForUndo
+	case plan.Options.Restart:
+		purpose = install.ForRestart
+	case plan.Options.Repair:
+		purpose = install.ForRepair
+	}
+	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID)
+}
+
+func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {
 	report := store.Get(reportKey(e.Key, self))
 	if report == nil {
-		return ""
+		return "", nil
 	}
 	known := records{}.with([]*kv.Entry{report})
 	id := known.reports[slot(e.Key)][self].ID
@@ -18,18 +45,18 @@ func Direction(self string, store kv.Reader, e *kv.Entry) string {
 		known = known.with([]*kv.Entry{plan})
 	}
 	if known.plans[id] == nil {
-		return ""
+		return "", nil
 	}
 	r := known.rollout(known.plans[id], store)
 	switch own := r.Report(self); {
 	case !own.Touched:
-		return ""
+		return "", nil
 	case uint64(e.Version) == r.Plan.Version:
 		if own.Changing() || !r.Overwritten() {
-			return "candidate"
+			return toCandidate, r.Plan
 		}
 	case !r.Overwritten() && (own.Phase == api.PhaseReturning || own.Phase == api.PhaseReturnFailed):
-		return "rollback"
+		return toStable, r.Plan
 	}
-	return ""
+	return "", nil
 }

@@ -56,24 +56,26 @@ func (m *Manager) drive(id string) {
 			d.run.Go(func() { d.count(plan.Options.Service) })
 		}
 		var retry time.Time
-		var err error
+		var waits wait
 		cluster := d.cluster(r, records, snap)
 		decision := d.timers.Decide(r, cluster)
 		if len(decision.Confirm) > 0 && !covers(confirmed, decision) {
-			if err = d.confirm(r, snap, decision); err == nil {
+			if waits = d.confirm(r, snap, decision); waits == (wait{}) {
 				confirmed = &decision
 				continue // the answers took time, so decide again
 			}
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
-			decision.Progress.Waits, decision.Progress.WaitsFor, decision.Progress.WatchEnds = err.Error(), "", time.Time{}
+			p := &decision.Progress
+			p.Waits, p.WaitsCode, p.WaitsFor, p.WatchEnds = waits.Text, waits.Code, "", time.Time{}
 		}
 		if confirmed = nil; decision.Promote {
 			last := r.Current()
-			last.Warnings = decision.Progress.Warnings // a client stops reading when it sees the promoted entry
-			_ = d.record(r, last)                      // it is repeated below
+			// A client stops reading when it sees the promoted entry.
+			last.Warnings, last.Untested = decision.Progress.Warnings, decision.Progress.Untested
+			_ = d.record(r, last) // it is repeated below
 			decision.Progress = d.promote(r, cluster, decision.Progress)
 		}
-		if err = errors.Join(err, d.record(r, decision.Progress)); err != nil {
+		if d.record(r, decision.Progress) != nil || waits != (wait{}) {
 			retry, changed = time.Now().Add(retryPause), nil
 		}
 		select {
@@ -120,16 +122,15 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 	return c
 }
 
-// confirm asks the members of a decision and a quorum. The error is what the rollout waits for.
-func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.Decision) error {
+// confirm asks the members of a decision and a quorum, and returns what the rollout waits for.
+func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.Decision) (waits wait) {
 	voters, q := newQuorum(snap, sampleSize), question{Key: r.Plan.Key, ID: r.Plan.ID, Watch: decision.Watch}
 	answers := d.askAll(d.run, slices.Concat(voters.live, decision.Confirm), q, func(answers map[string]answer) bool {
 		return len(answers) >= len(decision.Confirm) && voters.check(answers) == nil &&
 			!slices.ContainsFunc(decision.Confirm, func(name string) bool { return !answers[name].Supported })
 	})
-	err := voters.check(answers)
-	if err != nil {
-		return err
+	if err := voters.check(answers); err != nil {
+		return wait{waitQuorum, err.Error()}
 	}
 	if decision.Watch != 0 {
 		d.awaitChecks(answers, q)
@@ -137,28 +138,33 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 	for name, a := range answers {
 		if a.Order > r.Order.Seq {
 			d.cfg.Entries.Differs(name)
-			return errors.New("waiting for the latest request of an operator")
+			return wait{waitEntries, "waiting for the latest request of an operator"}
 		}
 	}
 	for _, name := range decision.Confirm {
 		switch a := answers[name]; {
 		case !a.Supported:
 			d.awaitAnswer(name, q)
-			err = errors.New("waiting for " + name + ": no answer")
+			waits = wait{waitAnswer, "waiting for " + name + ": no answer"}
 		case r.Report(name).Phase == api.PhaseUpdated && a.Phase != api.PhaseUpdated:
 			d.cfg.Entries.Differs(name)
-			err = errors.New("waiting for the latest report of " + name)
-		case a.Failing && decision.Progress.State == api.RolloutRunning:
-			err = errors.New("waiting for the checks of " + name)
+			waits = wait{waitEntries, "waiting for the latest report of " + name}
+		case decision.Progress.State != api.RolloutRunning:
+		case a.Waits != wait{}:
+			waits = wait{a.Waits.Code, "waiting for " + name + ": " + shorten(a.Waits.Text)}
+		case a.Failing:
+			waits = wait{update.WaitChecks, "waiting for the checks of " + name}
+		case a.Settling && decision.Promote && name == decision.Confirm[0]:
+			waits = wait{waitWorkers, "waiting until the workers on " + name + " have run for 30s without a crash"}
 		}
 	}
-	return err
+	return waits
 }
 
 // awaitChecks repeats a question for a short time to the members whose checks are still running.
 func (d *driver) awaitChecks(answers map[string]answer, q question) {
 	for pause, until := time.Millisecond, time.Now().Add(checkWait); time.Now().Before(until); pause *= 2 {
-		open := slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Failing })
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Failing || answers[name].Waits != wait{} })
 		if len(open) == 0 || life.Sleep(d.run, pause) != nil {
 			return
 		}
@@ -178,10 +184,7 @@ func (d *driver) awaitAnswer(name string, q question) {
 			}
 		}
 		d.silent.Delete(name)
-		select {
-		case d.answered <- struct{}{}:
-		default:
-		}
+		signal(d.answered)
 	})
 }
 

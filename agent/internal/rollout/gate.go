@@ -87,21 +87,17 @@ func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
 	}
 }
 
-// confirmWatch reports whether the checks of an updated member pass. At the end of a watch, they
-// first run again.
-func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64) bool {
+// confirmWatch answers whether an updated member passes. At the end of a watch, its checks first run
+// again, and its installer looks again.
+func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64, a *answer) {
+	sight := m.sightOf(plan.Key)
 	m.watchMu.Lock()
-	if watch != 0 && m.watches[plan.Key] != watch {
-		m.watches[plan.Key] = watch
+	if sight.ask(watch) {
 		m.cfg.Updater.Recheck(selection(plan.Options, r), gate.Watched)
 	}
 	m.watchMu.Unlock()
 	v, _ := m.judge(plan, r)
-	return v.Err() == nil
-}
-
-func (m *Manager) forgetWatch(key string) {
-	m.watchMu.Lock()
-	defer m.watchMu.Unlock()
-	delete(m.watches, key)
+	if a.Failing = v.Err() != nil; watch != 0 && m.observed(plan) {
+		sight.answer(a)
+	}
 }

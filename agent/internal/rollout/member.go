@@ -35,19 +35,22 @@ type member struct {
 	failed    time.Time // see decide.Host
 	candidate *kv.Entry // that the readers see
 
-	// update and warnings belong to the work while it runs.
-	update   *update.Update
-	warnings []string
-	cancel   context.CancelFunc
-	result   chan outcome // of the work; nil if none runs
+	news   *news
+	untold time.Time // when to report a wait
+	told   int       // waits that were reported in this phase
+
+	// update belongs to the work while it runs.
+	update *update.Update
+	cancel context.CancelFunc
+	result chan outcome // of the work; nil if none runs
 }
 
 // takePart returns when this member neither has the candidate nor is admitted.
 func (m *Manager) takePart(r decide.Rollout, restored bool) {
-	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self), failed: m.cfg.Now()}
+	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self), failed: m.cfg.Now(), news: &news{changed: make(chan struct{}, 1)}}
+	defer m.forgetSight(r.Plan.Key)
 	defer w.closeUpdate()
 	defer w.stopWork()
-	defer m.forgetWatch(r.Plan.Key)
 	w.resume(r, restored)
 	for ended := (decide.Host{}); m.life.Err() == nil; {
 		records, changed := m.loadOwn()
@@ -71,7 +74,7 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
 			w.unsent = m.cfg.Now().Add(resendPause) // a clone of this host has written it
 		}
-		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
+		if w.tell(); !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
 			w.send()
 		}
 		recovering := w.result != nil && !w.outdated(r, records)
@@ -83,7 +86,8 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			ended, w.result = w.ended(o), nil
 		case <-changed:
 		case <-next:
-		case <-after(m.cfg.Now(), wake, w.unsent):
+		case <-w.news.changed:
+		case <-after(m.cfg.Now(), wake, w.unsent, w.untold):
 		case <-m.life.Done():
 		}
 	}
@@ -118,7 +122,7 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 // ended returns the outcome of the work for package decide.
 func (w *member) ended(o outcome) decide.Host {
 	h := o.Host
-	if h.Done, h.Notice = true, shorten(h.Notice); o.err != nil {
+	if h.Done = true; o.err != nil {
 		h.Error = shorten(o.err.Error())
 	}
 	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
@@ -180,7 +184,8 @@ func peers(snap *view.Snapshot, n int) (names []string) {
 func (w *member) enter(next decide.Report, r decide.Rollout) {
 	w.stopWork()
 	old := w.report
-	w.report = next
+	w.news.wait("", "")
+	w.report, w.told = w.news.withWarnings(next), 0
 	// A member that has failed keeps its drain until it has returned.
 	held := old.Phase == api.PhaseFailed && (next.Phase == api.PhaseReturnDraining || next.Phase == api.PhaseFailed && next.Drain)
 	if !held && (!next.Changing() || next.Phase == api.PhaseReturnDraining || old.Phase == api.PhaseFailed) {
@@ -209,7 +214,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 }
 
 func (w *member) send() {
-	w.unsent = time.Time{}
+	w.report, w.unsent = w.news.withWait(w.report), time.Time{}
 	if err := w.write(reportKey(w.plan.Key, w.cfg.Self), w.report); err != nil {
 		w.cfg.Log.Error("cannot store the state of this member in a rollout", "key", w.plan.Key, "err", err)
 		w.unsent = w.cfg.Now().Add(resendPause)

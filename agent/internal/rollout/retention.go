@@ -29,12 +29,16 @@ type stay struct{ records, values, reports bool }
 // retain returns what stays of each past rollout when another one starts.
 func (r records) retain(store kv.Reader) map[string]stay {
 	past := slices.DeleteFunc(r.all(store), active)
-	stays, perKey := map[string]stay{}, map[string]int{}
+	stays, perKey, repeated := map[string]stay{}, map[string]int{}, map[string]int{}
 	var first, others []string // that claim maxPastBytes
 	keptBytes := 0
 	for i, one := range past {
 		id, recent := one.Plan.ID, i < maxPast-1
-		perKey[one.Plan.Key]++
+		if key := one.Plan.Key; again(one.Plan.Options) && repeated[key] < maxPast { // an undo goes past these
+			repeated[key]++
+		} else {
+			perKey[key]++
+		}
 		all, values := sizes(store, id)
 		kept, small := needed(one, perKey[one.Plan.Key], store), values <= smallValues
 		if kept && !small {

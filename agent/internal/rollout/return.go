@@ -46,8 +46,9 @@ func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	ctx, cancel = context.WithTimeout(phase, w.plan.BalancerWait())
 	defer cancel()
 	if err := w.update.Finish(ctx); err != nil {
-		w.warnings = append(w.warnings, "with the stable value: "+err.Error())
+		w.news.warn("with the stable value: " + err.Error())
 	}
+	w.lookBack(phase)
 	return nil
 }
 

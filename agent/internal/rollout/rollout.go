@@ -32,6 +32,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/install/follow"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update"
@@ -45,6 +46,10 @@ type Config struct {
 	Entries *entries.Store // opened with Candidates
 	View    *view.Store
 	Updater *update.Updater
+	// Installs has what runs on this host.
+	Installs *follow.Installers
+	// Balanced is balancer.Balancers.Uses.
+	Balanced func(service string) bool
 	// Templates waits until the templates of this host have applied what the agent sees of a key.
 	Templates func(ctx context.Context, key string) error
 	// HasTemplate reports whether a template of this host reads a key.
@@ -78,11 +83,11 @@ type Manager struct {
 	driving map[string]bool      // by ID
 	taking  map[string]bool      // by key: this member takes part
 	claims  map[string]string    // by key: the ID of a rollout that this agent is about to start
+	sights  map[string]*sight    // by key
+	logs    map[string]logAnswer // by key
 
 	stopping atomic.Bool // see PreStop
-
-	watchMu sync.Mutex
-	watches map[string]int64 // by key: the last decide.Decision.Watch for which the checks have run
+	watchMu  sync.Mutex  // held while the checks are started for the end of a watch
 }
 
 // Start continues the rollouts in the store, and follows new ones until ctx ends. Call it before the
@@ -92,7 +97,8 @@ func Start(ctx context.Context, cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""),
 		unread: map[string]*kv.Entry{}, changed: make(chan struct{}), ordered: make(chan struct{}),
-		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{}, watches: map[string]int64{},
+		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
+		sights: map[string]*sight{}, logs: map[string]logAnswer{},
 	}
 	m.watcher.Skip = func(key string) bool {
 		return kv.Reserved(key) && !strings.HasPrefix(key, prefix) && key != kv.FreezeKey

@@ -68,7 +68,8 @@ func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	records, _ := m.load()
 	r, err := m.find(records, req.Key, "")
-	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
+	// Hosts that a rollout has passed would miss the files of a later restart.
+	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil || req.Options.Restart {
 		return api.Rollout{}, false
 	}
 	e, s := candidate(r.Plan, m.store), m.statusFor(req.Viewer, r, m.cfg.View.Load())
@@ -128,6 +129,9 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		if plan.Base = uint64(e.Version); !e.Deleted {
 			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
 		}
+	}
+	if again(options) && !bytes.Equal(stable, req.Value) {
+		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", req.Value, options.Service)
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
 	if req.If != nil && *req.If != status.StableVersion {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -34,21 +33,19 @@ type outcome struct {
 }
 
 // work does what a phase requires. restored means that the agent was restarted in this phase.
-func (w *member) work(phase context.Context, r decide.Report, restored bool) (o outcome) {
+func (w *member) work(phase context.Context, r decide.Report, restored bool) outcome {
 	switch r.Phase {
 	case api.PhaseUpdated:
-		return w.watch(phase, r, restored)
+		return w.whileRunning(phase, r, restored, func(ctx context.Context) outcome { return w.watch(ctx, r, restored) })
 	case api.PhaseFailed:
 		return w.watchFailed(phase, r)
 	case api.PhaseReturnFailed:
 		return outcome{err: w.awaitRecovery(phase, r)}
 	case api.PhaseDraining:
-		o = w.drain(phase, r)
+		return w.drain(phase, r)
 	default:
-		o = w.change(phase, r)
+		return w.change(phase, r, restored)
 	}
-	o.Notice, w.warnings = strings.Join(w.warnings, "; "), nil
-	return o
 }
 
 // drain notes the checks, and takes the member out of traffic. Each of its steps has its own limit.
@@ -72,7 +69,7 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 }
 
 // change is the work of the phases that follow a drain.
-func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
+func (w *member) change(phase context.Context, r decide.Report, restored bool) (o outcome) {
 	if w.update == nil || r.Phase == api.PhaseReturnDraining {
 		if o.err = w.open(phase, r); o.err == nil {
 			if r.Broken && r.Drain {
@@ -101,8 +98,11 @@ func (w *member) change(phase context.Context, r decide.Report) (o outcome) {
 			w.killCandidate(errOverdue)
 		}
 	case api.PhaseVerifying:
-		v, err := w.update.VerifyWith(ctx, w.plan.Recovery())
-		o.Down, o.err = v.Down != nil, cmp.Or(w.contact(phase, r.Deadline), err)
+		o = w.whileRunning(ctx, r, restored, func(ctx context.Context) outcome {
+			v, err := w.update.VerifyWith(ctx, w.plan.Recovery())
+			return outcome{decide.Host{Down: v.Down != nil}, err}
+		})
+		o.err = cmp.Or(w.contact(phase, r.Deadline), o.err)
 	case api.PhaseUndraining:
 		o.err = w.update.Finish(ctx)
 	case api.PhaseReturning:
@@ -122,6 +122,8 @@ func (w *member) awaitTurn(phase context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
 	defer cancel()
 	start := time.Now()
+	w.news.wait(waitHandlers, "its handler is busy with other keys")
+	defer w.news.wait("", "")
 	_ = w.cfg.Entries.AwaitHandlerTurn(ctx, w.plan.Key) // after that, the timeout of the rollout runs
 	return time.Since(start)
 }
@@ -132,6 +134,8 @@ func (w *member) awaitIdle(phase context.Context) {
 	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
 	defer cancel()
 	w.awaitTurn(ctx)
+	w.news.wait(waitHandlers, "its handler still runs for an earlier value")
+	defer w.news.wait("", "")
 	_ = w.cfg.Entries.AwaitHandlerRuns(ctx, w.plan.Key) // as in awaitTurn
 }
 
@@ -178,10 +182,11 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 		NoDrain: !r.Drain, TakeTurns: w.rollout(records).Queued(r), Wait: w.plan.Timeout(), BalancerTimeout: w.plan.BalancerWait(),
 		Force: r.Phase != api.PhaseDraining, Unconfirmed: w.rollout(records).AcceptsUnconfirmed(),
 		Progress: func(text string, warning bool) {
-			if warning && !slices.Contains(w.warnings, text) {
-				w.warnings = append(w.warnings, text)
+			if warning {
+				w.news.warn(text)
 			}
 		},
+		Waiting: w.news.wait,
 	}
 	if r.Phase == api.PhaseDraining {
 		req.NotLast = w.rollout(records).Guarded()

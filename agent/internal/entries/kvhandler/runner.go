@@ -64,8 +64,8 @@ type Config struct {
 	Dir string
 	// Timeout limits the scripts that this start finds; 0 means no limit. Run limits its own.
 	Timeout time.Duration
-	// Direction returns the value of GOSSIP_ROLLOUT. It may be nil.
-	Direction func(*kv.Entry) string
+	// Direction returns the variables about a rollout of an entry. It may be nil.
+	Direction func(*kv.Entry) []string
 	Log       hclog.Logger
 
 	changes *changes

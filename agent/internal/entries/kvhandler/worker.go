@@ -399,14 +399,13 @@ func (w *worker) failing() (count int, key string) {
 }
 
 func (w *worker) environ(e *kv.Entry) []string {
-	direction := ""
+	var direction []string
 	if w.cfg.Direction != nil {
 		direction = w.cfg.Direction(e)
 	}
-	return []string{
+	return append([]string{
 		"GOSSIP_ENTRY_KEY=" + e.Key,
 		"GOSSIP_ENTRY_VERSION=" + strconv.FormatUint(uint64(e.Version), 10),
 		"GOSSIP_ENTRY_DELETED=" + strconv.FormatBool(e.Deleted),
-		"GOSSIP_ROLLOUT=" + direction,
-	}
+	}, direction...)
 }

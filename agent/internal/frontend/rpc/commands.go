@@ -78,6 +78,8 @@ type Backend interface {
 	RolloutUndo(context.Context, api.RolloutUndoRequest) (api.Rollout, error)
 	Requests(context.Context, api.RequestsRequest) (api.RequestsResponse, error)
 	DeployStatus(context.Context, api.DeployStatusRequest) (api.DeployStatusResponse, error)
+	DeployLog(context.Context, api.DeployLogRequest) (api.DeployLog, error)
+	DeployRetire(context.Context, api.DeployRetireRequest) (api.Done, error)
 	DeployAnnounce(context.Context, api.DeployAnnounceRequest) (api.Done, error)
 	RolloutStatus(context.Context, api.RolloutStatusRequest) (api.Rollout, error)
 	RolloutList(context.Context, api.RolloutListRequest) (api.RolloutListResponse, error)
@@ -160,6 +162,8 @@ var commands = map[string]command{
 	api.CommandRolloutControl: call(Backend.RolloutControl),
 	api.CommandRequests:       call(Backend.Requests),
 	api.CommandDeployStatus:   call(Backend.DeployStatus),
+	api.CommandDeployLog:      call(Backend.DeployLog),
+	api.CommandDeployRetire:   call(Backend.DeployRetire),
 	api.CommandDeployAnnounce: call(Backend.DeployAnnounce),
 
 	api.CommandServices:           call(Backend.Services),

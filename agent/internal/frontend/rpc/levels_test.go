@@ -28,7 +28,7 @@ func TestLevelOfEachCommand(t *testing.T) {
 		access.Write: {
 			api.CommandRolloutStart, api.CommandRolloutUndo, api.CommandRolloutControl, api.CommandFailoverSet, api.CommandFailoverDelete,
 			api.CommandTags, api.CommandKVWrite, api.CommandKVRoom, api.CommandKVProtect, api.CommandServiceRegister, api.CommandServiceDeregister,
-			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp, api.CommandDeployAnnounce,
+			api.CommandServiceMaintenance, api.CommandCheckUpdate, api.CommandUndamp, api.CommandDeployAnnounce, api.CommandDeployLog, api.CommandDeployRetire,
 			api.CommandServiceUpdate, api.CommandServiceUpdateFinish, api.CommandExternalRegister, api.CommandExternalDeregister,
 		},
 	} {

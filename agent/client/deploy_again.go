@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// restart installs the present release again on all hosts.
+func (d *deploy) restart(ctx context.Context) error {
+	if other := d.status.Unfinished(); other != nil {
+		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'", other.Release, other.ID)
+	}
+	if d.Release = d.status.Release; d.Release == "" {
+		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
+	}
+	r, err := d.request(ctx, true)
+	if err == nil && !r.Options.Restart {
+		err = errors.New("this agent is too old for a restart; upgrade it")
+	}
+	if err == nil && !d.DryRun {
+		r, err = d.request(ctx, false)
+	}
+	if err != nil {
+		return err
+	}
+	if d.own = &r; d.DryRun {
+		return nil
+	}
+	return d.finish(ctx)
+}
+
+// repairable reports whether the release is stable, but some hosts do not run it. Each call of Deploy
+// starts at most one rollout, so a repair that does not last is an error.
+func (d *deploy) repairable() bool {
+	return d.own == nil && d.status.Unfinished() == nil && slices.ContainsFunc(d.status.Hosts, api.DeployHost.NeedsRepair)
+}
+
+// startRepair installs the release again on these hosts.
+func (d *deploy) startRepair(ctx context.Context) error {
+	d.repair = true
+	r, err := d.request(ctx, d.DryRun)
+	if err == nil {
+		d.own = &r
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package rollout
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// This file has the plans of restarts and repairs, which install the stable release again.
+
+func again(o api.RolloutOptions) bool { return o.Restart || o.Repair }
+
+// checkAgain returns why a restart or repair cannot start.
+func checkAgain(o api.RolloutOptions, hosts []api.DeployHost) error {
+	var unable []string
+	for _, h := range hosts {
+		if !h.Installer && !h.State.LeftOut() {
+			unable = append(unable, h.Name)
+		}
+	}
+	switch {
+	case o.Restart && len(unable) > 0:
+		return fmt.Errorf("nothing would restart on %s; a restart requires gossip 0.6.0, and 'gossip service init' with -compose or -run", phrase.Some(unable))
+	case o.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
+		return errors.New("no host needs a repair")
+	}
+	return nil
+}
+
+// forRepair skips the hosts that need no repair, and drops the options that test a new release.
+func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.DeployHost) api.RolloutOptions {
+	included := 0
+	for i := range selected {
+		s := &selected[i]
+		s.Down = false
+		switch at := slices.IndexFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.NeedsRepair() }); {
+		case s.Skip != "":
+		case at < 0:
+			s.Skip = "needs no repair"
+		default:
+			included++
+			if d := hosts[at].Observed.Failure(); d != nil {
+				s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+d.Text)
+			}
+		}
+	}
+	if _, _, err := o.Sizes(included); err != nil { // the waves were chosen for all hosts
+		o.Waves = api.DefaultRolloutWaves
+	}
+	o.PauseAfter, o.MaxErrors = 0, ""
+	return o
+}

@@ -1,0 +1,72 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// A log may have secrets, so it is in no record: the failed host gives it on request.
+
+// logWait limits the wait for a log.
+const logWait = 20 * time.Second
+
+// logAnswer is the log of the last deploy of a key that has failed on this member.
+type logAnswer struct {
+	id      string
+	Pending bool   `json:"pending,omitempty"`
+	Text    string `json:"text,omitempty"`
+	Error   string `json:"error,omitempty"`
+}
+
+// Log returns the end of the log of a deploy that has failed on a host, or "" if that host has none.
+func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, logWait)
+	defer cancel()
+	for {
+		switch a, ok := m.ask(ctx, req.Host, question{Key: api.DeployKey(req.Service), ID: req.ID, Log: true}); {
+		case !ok:
+			return "", fmt.Errorf("%.64q does not answer", req.Host)
+		case a.Log.Error != "":
+			return "", errors.New(a.Log.Error)
+		case !a.Log.Pending:
+			return a.Log.Text, nil
+		}
+		if err := life.Sleep(ctx, retryPause); err != nil {
+			return "", err
+		}
+	}
+}
+
+// answerLog is the part of this agent in Log. The first question starts the request to the installer.
+func (m *Manager) answerLog(r decide.Rollout) logAnswer {
+	plan := r.Plan
+	if !m.observed(plan) || r.Report(m.cfg.Self).Error == "" && r.Current().Blamed != m.cfg.Self {
+		return logAnswer{}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if last := m.logs[plan.Key]; last.id == plan.ID {
+		return last
+	} else if !last.Pending {
+		m.logs[plan.Key] = logAnswer{id: plan.ID, Pending: true}
+		m.life.Go(func() { m.fetchLog(plan) })
+	}
+	return logAnswer{Pending: true}
+}
+
+func (m *Manager) fetchLog(plan *decide.Plan) {
+	text, err := m.cfg.Installs.Log(m.life, plan.Options.Service, plan.ID)
+	a := logAnswer{id: plan.ID, Text: text}
+	if err != nil {
+		a.Error = err.Error()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.logs[plan.Key] = a
+}
