@@ -371,7 +371,10 @@ func (d *deploy) verify(ctx context.Context) error {
 			if other := d.status.Unfinished(); d.overtaken() || d.status.Release != d.Release || other != nil && other.Release != d.Release {
 				return d.overtakenError()
 			}
-			if err = d.status.Complete(); err == nil {
+			if err = d.status.Complete(); err == nil && d.own == nil && time.Now().Before(until) {
+				err = d.starting()
+			}
+			if err == nil {
 				return nil
 			}
 			// A host that installs may yet fail, and then belongs to the repair.

@@ -48,3 +48,13 @@ func (d *deploy) startRepair(ctx context.Context) error {
 	}
 	return err
 }
+
+// starting returns an error while a container may yet turn out to need a repair.
+func (d *deploy) starting() error {
+	for _, h := range d.status.Hosts {
+		if found := h.Observed.Find(api.DifferenceStarting); found != nil && !h.State.LeftOut() {
+			return fmt.Errorf("on %s, %s", h.Name, found.Text)
+		}
+	}
+	return nil
+}

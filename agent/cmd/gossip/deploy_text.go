@@ -113,7 +113,7 @@ func deployLogText(log api.DeployLog) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "The end of the log on %s:\n", clean(log.Host))
 	for line := range strings.Lines(log.Text) {
-		fmt.Fprintf(&b, "  %s\n", clean(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
+		fmt.Fprintf(&b, "  %s\n", harmless(strings.TrimRight(line, "\r\n")))
 	}
 	return b.String()
 }

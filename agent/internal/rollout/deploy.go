@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -102,7 +100,7 @@ func refusal(name string, hosts []api.DeployHost) error {
 // inMaintenance reports whether an operator has put an instance into maintenance. An instance that
 // waits for its entry handlers has the same status, but may need the next release to start at all.
 func inMaintenance(i service.Instance) bool {
-	return i.Status == service.Maintenance && !strings.HasPrefix(i.Output, entries.HoldReason)
+	return i.WhyMaintenance() == service.ByOperator
 }
 
 // leftOut reports whether a deploy does not take a member in later. After its maintenance, it does.

@@ -54,6 +54,7 @@ type server struct {
 	agent   *agent.Agent // nil while it is down
 	sockets *simnet.Loopback
 	stop    context.CancelFunc
+	root    *installer // nil with a handler of the user
 
 	release string
 	started time.Time
@@ -133,6 +134,9 @@ func (f *fleet) boot(i int) {
 	s, cfg := f.hosts[i], agent.DefaultConfig()
 	cfg.NodeName, cfg.Bind, cfg.DataDir, cfg.LogLevel = name(i), addr(i).String(), s.dir, "ERR"
 	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/,entry:deploy/web/,entry:only/" + name(i) + "=./deploy"}
+	if s.root != nil {
+		cfg.EventHandlers = []string{"entry:deploy/web/release=gossip service install web"}
+	}
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second
 	}
@@ -146,8 +150,8 @@ func (f *fleet) boot(i int) {
 	}
 	f.must(inmemory.Boot(ctx, a, f.net, addr(i), host.Host{
 		Sockets: sockets, ClockOffset: clock + time.Duration(i)*time.Second,
-		Check: probe,
-		Shell: func(_ string, _ []string, value []byte) error { return f.install(s, string(value)) },
+		Check: probe, DialInstaller: f.dialInstaller(s),
+		Shell: func(_ string, env []string, value []byte) error { return f.handle(s, env, string(value)) },
 	}))
 	if known, _ := a.Services(ctx, api.ServicesRequest{}); len(known.Services) == 0 {
 		_, err = a.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: []byte(`{"name":"web","port":80,"check":{"ttl":"1h"}}`)})

@@ -39,6 +39,7 @@ type Installers struct {
 
 type followed struct {
 	stop   context.CancelFunc
+	wake   chan struct{} // ends the pause before the next connection
 	report install.Report
 	at     time.Time // of report
 	lost   bool      // report is not from the installer
@@ -68,7 +69,7 @@ func (in *Installers) Follow(services []string) {
 	for _, name := range services {
 		if in.services[name] == nil {
 			ctx, stop := context.WithCancel(in.life)
-			f := &followed{stop: stop, report: unknown(errNoReport), at: time.Now(), lost: true}
+			f := &followed{stop: stop, wake: make(chan struct{}, 1), report: unknown(errNoReport), at: time.Now(), lost: true}
 			in.services[name] = f
 			in.life.Go(func() { in.run(ctx, name, f) })
 		}
@@ -85,7 +86,11 @@ func (in *Installers) run(ctx context.Context, name string, f *followed) {
 		if time.Since(start) > lastPause {
 			pause = firstPause
 		}
-		if in.set(f, unknown(err), true); life.Sleep(ctx, pause) != nil {
+		in.set(f, unknown(err), true)
+		select {
+		case <-time.After(pause):
+		case <-f.wake:
+		case <-ctx.Done():
 			return
 		}
 	}
@@ -148,6 +153,7 @@ func (in *Installers) Look(ctx context.Context, service string) install.Report {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	var first *install.Report
+	start := time.Now()
 	err := in.watch(ctx, service, func(r install.Report) bool {
 		first = &r
 		return false
@@ -155,7 +161,26 @@ func (in *Installers) Look(ctx context.Context, service string) install.Report {
 	if first == nil {
 		return unknown(err)
 	}
+	in.catchUp(service, *first, start)
 	return *first
+}
+
+// catchUp keeps Report from being about an earlier install than a look that began at start. About the
+// same install, the lasting connection knows more.
+func (in *Installers) catchUp(service string, r install.Report, start time.Time) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	switch f := in.services[service]; {
+	case f == nil:
+	case f.lost:
+		select {
+		case f.wake <- struct{}{}:
+		default:
+		}
+	case r.Order.Release != "" && r.Order != f.report.Order && !f.at.After(start):
+		f.report, f.at = r, time.Now()
+		in.notify()
+	}
 }
 
 // Log returns the end of the log of what a deploy has installed.

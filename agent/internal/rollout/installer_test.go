@@ -1,0 +1,154 @@
+package rollout_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install"
+)
+
+// installer stands in for root's part of a host. The fleet's mu protects it.
+type installer struct {
+	last   install.Order
+	orders []string           // the purposes of the installs that were not skipped
+	drift  api.DifferenceCode // until the next install
+	always api.DifferenceCode
+	// settings is a difference that each install but a rollback brings.
+	settings api.DifferenceCode
+}
+
+// withInstallers is withDeploys with the handler of 'service init'.
+func withInstallers(t *testing.T, hosts int, test func(*testing.T, *fleet)) {
+	withFleet(t, 0, "", func(t *testing.T, f *fleet) {
+		for range hosts {
+			f.add(false, func(s *server) { s.root = new(installer) })
+		}
+		time.Sleep(5 * time.Second)
+		f.job(0, "v1").succeeds()
+		f.forget()
+		for i := range hosts {
+			f.change(i, func(s *server) { s.root.orders = nil })
+		}
+		test(t, f)
+	})
+}
+
+func (f *fleet) handle(s *server, env []string, release string) error {
+	if s.root == nil {
+		return f.install(s, release)
+	}
+	o := install.Order{Release: release}
+	for _, line := range env {
+		switch variable, value, _ := strings.Cut(line, "="); variable {
+		case install.EnvPurpose:
+			o.Purpose = install.Purpose(value)
+		case install.EnvRollout:
+			o.Rollout = value
+		}
+	}
+	skip := false
+	f.change(s.index, func(s *server) {
+		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release; !skip {
+			s.root.last, s.root.orders = install.Order{}, append(s.root.orders, string(o.Purpose))
+		}
+	})
+	if skip {
+		return nil
+	}
+	if err := f.install(s, release); err != nil {
+		return err
+	}
+	f.change(s.index, func(s *server) {
+		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == install.ForRollback {
+			s.root.drift = ""
+		}
+	})
+	return nil
+}
+
+// report gives each release whose name has "worker" one. That of "crashing-worker" exits every 15 s.
+func (f *fleet) report(s *server) (r install.Report) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r.Order = s.root.last; r.Order.Release == "" {
+		return r
+	}
+	age := time.Since(s.started)
+	r.Observed = &api.Observation{Release: s.release}
+	r.Settling = s.release == "crashing-worker" || s.release == "worker" && age < 30*time.Second
+	codes := []api.DifferenceCode{s.root.drift, s.root.always}
+	if s.release == "crashing-worker" && age > 31*time.Second || s.release == "500-exits" {
+		codes = append(codes, api.DifferenceCrashing)
+	}
+	for _, code := range codes {
+		if code != "" {
+			r.Observed.Differences = append(r.Observed.Differences, api.Difference{Code: code, Text: "the worker is " + string(code)})
+		}
+	}
+	if r.Order.Purpose == install.ForRollback {
+		r.Warnings = []string{"the files still have the change"}
+	}
+	return r
+}
+
+func (f *fleet) dialInstaller(s *server) func(context.Context, string) (net.Conn, error) {
+	return func(context.Context, string) (net.Conn, error) {
+		if s.root == nil {
+			return nil, errors.New("no such socket")
+		}
+		own, theirs := net.Pipe()
+		go f.serve(s, own)
+		return theirs, nil
+	}
+}
+
+func (f *fleet) serve(s *server, conn net.Conn) {
+	defer conn.Close()
+	var req struct {
+		Log     bool
+		Rollout string
+	}
+	if json.NewDecoder(conn).Decode(&req) != nil {
+		return
+	}
+	closed, out := make(chan struct{}), json.NewEncoder(conn)
+	go func() {
+		_, _ = io.Copy(io.Discard, conn)
+		close(closed)
+	}()
+	if req.Log {
+		_ = out.Encode(map[string]string{"log": "log of " + req.Rollout})
+		return
+	}
+	for sent := (*install.Report)(nil); ; {
+		if r := f.report(s); !reflect.DeepEqual(sent, &r) {
+			sent, _ = &r, out.Encode(r)
+		}
+		select {
+		case <-closed:
+			return
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
+
+// ordered checks the purposes of the installs, as "PURPOSE,PURPOSE" for each host.
+func (f *fleet) ordered(want ...string) {
+	f.t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, s := range f.hosts[:len(want)] {
+		if got := strings.Join(s.root.orders, ","); got != want[i] {
+			f.t.Errorf("%s has installed for %q, want %q", name(i), got, want[i])
+		}
+		s.root.orders = nil
+	}
+}
