@@ -1,7 +1,6 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -52,8 +51,7 @@ func (p project) fileWarnings(ctx context.Context) (list []string) {
 	}
 	lasting := where(p.all.released(), func(s service) bool { return !p.all.await(s.Name, whenCompleted) })
 	if len(lasting) > 0 && !slices.ContainsFunc(lasting, func(s service) bool {
-		def := at(p.config, "services", s.Name)
-		return restartsAlways(cmp.Or(textAt(def, "deploy", "restart_policy", "condition"), textAt(def, "restart")))
+		return restartsAlways(restartPolicy(treeAt(p.config, "services", s.Name)))
 	}) {
 		list = append(list, fmt.Sprintf("%s stays down after a reboot; add 'restart: unless-stopped' to it in %s", lasting[0].Name, p.Compose))
 	}

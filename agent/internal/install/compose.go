@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -75,11 +76,7 @@ func (r *replacement) noteWhatRuns() {
 			verdicts[name] = verdict
 		}
 	}
-	for _, health := range []string{unhealthy, healthy} { // one healthy replica shows that the check can pass
-		for _, c := range where(r.before, func(c container) bool { return c.is(health) }) {
-			verdicts[c.service()] = health == healthy
-		}
-	}
+	maps.Copy(verdicts, r.before.verdicts())
 	s.Healthy = verdicts
 	if r.order.Rollout != "" && r.order.Purpose != ForRollback {
 		s.Attempt = attempt{Project: r.Project}

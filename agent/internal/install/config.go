@@ -78,6 +78,7 @@ type service struct {
 	Ports   []string          `json:"ports,omitempty"`   // those of the host, or ranges of them
 	Replace bool              `json:"replace,omitempty"` // by its label
 	Pulls   bool              `json:"pulls,omitempty"`   // also if the host has the image
+	Retries bool              `json:"retries,omitempty"` // Docker restarts it only after a failure
 	Hash    string            `json:"hash"`              // of its definition
 }
 
@@ -90,6 +91,7 @@ func servicesOf(config tree) (list services) {
 		s := service{Name: name, Image: textAt(def, "image"), Needs: needsOf(def), Hash: hashOf(def)}
 		s.Replicas, _ = strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
 		s.Replace = strings.EqualFold(textAt(def, "labels", "gossip.replace"), "true")
+		s.Retries = strings.HasPrefix(restartPolicy(def), "on-failure")
 		s.Pulls = !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, textAt(def, "pull_policy"))
 		for _, port := range listAt(def, "ports") {
 			if parts := strings.Split(textAt(port), ":"); len(parts) > 1 {
@@ -101,6 +103,10 @@ func servicesOf(config tree) (list services) {
 		list = append(list, s)
 	}
 	return list
+}
+
+func restartPolicy(def tree) string {
+	return cmp.Or(textAt(def, "deploy", "restart_policy", "condition"), textAt(def, "restart"))
 }
 
 func needsOf(def tree) map[string]string {
@@ -190,7 +196,8 @@ func (list services) expected(release string, port uint16, now containers, wasHe
 	}
 	lasting := where(list.released(), func(s service) bool { return s.Replicas > 0 && !oneShot(s) }).names()
 	for _, s := range list.replaced() {
-		e := observe.Service{Name: s.Name, Replicas: s.Replicas, OneShot: oneShot(s), WasUnhealthy: !wasHealthy[s.Name]}
+		passed, tested := wasHealthy[s.Name]
+		e := observe.Service{Name: s.Name, Replicas: s.Replicas, OneShot: oneShot(s), WasUnhealthy: tested && !passed, Untested: !tested}
 		if s.released() {
 			checked := port != 0 && (s.publishes(port) || len(lasting) == 1)
 			e.Image, e.Worker = s.image(release), slices.Contains(lasting, s.Name) && !checked

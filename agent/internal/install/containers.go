@@ -101,6 +101,17 @@ func (list containers) services() (names []string) {
 	return slices.Compact(names)
 }
 
+// verdicts returns whether the HEALTHCHECK of each service passes in any replica, if that is known.
+func (list containers) verdicts() map[string]bool {
+	passes := map[string]bool{}
+	for _, c := range list {
+		if c.is(healthy) || c.is(unhealthy) {
+			passes[c.service()] = passes[c.service()] || c.is(healthy)
+		}
+	}
+	return passes
+}
+
 // leftovers returns the replacements that an interrupted Compose has created beside the old containers.
 // Their names block the next one. If the old container is gone, the replacement has its anonymous
 // volumes, and must stay.

@@ -42,11 +42,7 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 		}
 		p.Project = now.of(list[0].Name)[0].Config.Labels[projectLabel]
 	}
-	passes := map[string]bool{}
-	for _, c := range now {
-		passes[c.service()] = passes[c.service()] || c.is(healthy)
-	}
-	return &observe.Expected{Release: release, Project: p.Project, Services: list.expected(release, in.Port, now, passes)}, ctx.Err()
+	return &observe.Expected{Release: release, Project: p.Project, Services: list.expected(release, in.Port, now, now.verdicts())}, ctx.Err()
 }
 
 func (in Installer) editedSince(when time.Time) bool {

@@ -8,85 +8,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
-
-	"github.com/gossip/gossip/agent/internal/install/observe"
 )
-
-// configOutput is what both versions of Compose print, with a value that looks like a service.
-const configOutput = `name: web
-services:
-  app:
-    command:
-      - |
-        image: other:` + marker + `
-    environment:
-      image: x
-    image: registry.example.com/web:` + marker + `
-    restart: unless-stopped
-    depends_on:
-      db:
-        condition: service_started
-  db:
-    image: postgres:17
-    environment:
-      app: x
-  edge:
-    links:
-    - proxy:alias
-  proxy:
-    depends_on:
-      app:
-        condition: service_started
-  sidecar:
-    network_mode: service:1
-  '1':
-    image: 'worker:` + marker + `'
-  tools:
-    image: tools:` + marker + `
-    depends_on:
-    - app
-    profiles:
-    - debug
-volumes:
-  data:
-    image: ` + marker + "\n"
-
-// fakeHost has Compose 1, and a registry that lacks the release "none".
-type fakeHost struct {
-	Installer
-	config    string
-	onRun     func(context.Context, Command) error
-	untrusted string
-	state     string // of the container of a worker
-	fresh     bool   // there are no containers
-	closed    bool   // the port of the service
-	running   string // services and their containers
-
-	mu     sync.Mutex
-	runs   []string
-	images []string
-}
-
-func newFakeHost(t *testing.T, compose bool) *fakeHost {
-	if runtime.GOOS == "windows" {
-		t.Skip("installs need systemd")
-	}
-	dir := t.TempDir()
-	h, spec := &fakeHost{config: configOutput, state: "true true 0 0"}, Spec{Service: "web", Program: filepath.Join(dir, "install")}
-	if compose {
-		spec = Spec{Service: "web", Compose: filepath.Join(dir, "compose.yaml")}
-	}
-	must(t, os.WriteFile(spec.Source(), nil, 0o755))
-	h.Installer = Installer{spec, h, filepath.Join(dir, "state"), io.Discard}
-	return h
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -94,58 +21,6 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
-
-func (h *fakeHost) Run(ctx context.Context, c Command) error {
-	line := strings.Join(c.Args[1:], " ")
-	h.mu.Lock()
-	h.runs = append(h.runs, strings.TrimPrefix(line, "-f "+h.Compose+" "))
-	image, pulls := strings.CutPrefix(line, "pull --quiet -- ")
-	if pulls && !strings.HasSuffix(image, ":none") {
-		h.images = append(h.images, image)
-	}
-	h.mu.Unlock()
-	if pulls && strings.HasSuffix(image, ":none") {
-		return errors.New("manifest unknown")
-	}
-	if h.onRun != nil {
-		return h.onRun(ctx, c)
-	}
-	return nil
-}
-
-func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
-	last := c.Args[len(c.Args)-1]
-	switch line := strings.Join(c.Args, " "); {
-	case strings.HasPrefix(line, "docker compose"):
-		return "", errors.New("no such command")
-	case last == "config":
-		return h.config, nil
-	case strings.HasPrefix(line, "docker image inspect") && !slices.Contains(h.images, last):
-		return "", errors.New("no such image")
-	case strings.HasPrefix(line, "docker image rm"):
-		h.images = slices.DeleteFunc(h.images, func(image string) bool { return image == last })
-	case strings.HasPrefix(line, "docker ps"):
-		return h.running, nil
-	case strings.Contains(line, " ps ") && !h.fresh:
-		return "abc\n", nil
-	case strings.HasPrefix(line, "docker inspect"):
-		return "abc worker " + h.state + "\n\n", nil
-	case strings.HasPrefix(line, "docker logs"):
-		return "starting\nno database\nstarting\nno database\n", nil
-	}
-	return "", nil
-}
-
-func (h *fakeHost) Trust(path string) error {
-	if filepath.Base(path) == h.untrusted {
-		return errors.New("untrusted")
-	}
-	return nil
-}
-
-func (h *fakeHost) Observe(observe.Expected) observe.Source { return nil }
-
-func (h *fakeHost) Listens(context.Context, uint16) bool { return !h.closed }
 
 // expect installs a release, and checks the error and the commands that have run.
 func (h *fakeHost) expect(t *testing.T, release, fault string, runs ...string) {
@@ -197,93 +72,9 @@ func TestRefusalsRunNothing(t *testing.T) {
 	for _, h.untrusted = range []string{"compose.yaml", ".env"} {
 		h.expect(t, "v1", "untrusted")
 	}
-	h.untrusted, h.config = "", "services:\n  app:\n    image: web:latest\n"
+	h.untrusted = ""
+	h.edit("${RELEASE}", "latest")
 	h.expect(t, "v1", "${RELEASE}")
-	must(t, os.WriteFile(filepath.Join(filepath.Dir(h.Compose), "compose.override.yml"), nil, 0o644))
-	h.expect(t, "v1", "only one file")
-}
-
-var replacement = []string{"up --detach --no-recreate db", "up --detach --no-deps --force-recreate app 1 proxy sidecar edge"}
-
-func pullsAndReplaces(release string) []string {
-	return append([]string{"pull --quiet -- registry.example.com/web:" + release, "pull --quiet -- worker:" + release}, replacement...)
-}
-
-func TestCompose(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, testCompose)
-}
-
-func testCompose(t *testing.T) {
-	h := newFakeHost(t, true)
-	h.images = []string{"registry.example.com/web:own", "worker:own"}
-	h.fresh = true
-	h.expect(t, "own", "", "up --detach --no-recreate", replacement[1])
-	h.fresh = false
-	h.expect(t, "v1", "", pullsAndReplaces("v1")...)
-	h.expect(t, "none", "manifest unknown", "pull --quiet -- registry.example.com/web:none")
-	h.expect(t, "v1", "")
-	for _, release := range []string{"v2", "v3", "v4"} { // as after failed checks
-		h.expect(t, release, "", pullsAndReplaces(release)...)
-		h.expect(t, "v1", "", replacement...)
-	}
-	workers := slices.DeleteFunc(h.images, func(image string) bool { return !strings.HasPrefix(image, "worker") })
-	if want := []string{"worker:own", "worker:v1", "worker:v3", "worker:v4"}; !slices.Equal(workers, want) {
-		t.Errorf("got the images %q, want %q", workers, want)
-	}
-	if env, err := os.ReadFile(filepath.Join(filepath.Dir(h.Compose), ".env")); string(env) != "RELEASE=v1\n" {
-		t.Errorf(".env has %q, %v", env, err)
-	}
-}
-
-func TestComposeWarnings(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct{ restart, running, want string }{
-		{"always", "app web-app-1\ntools web-tools-1\n", "[]"},
-		{"on-failure", "", "app stays down after a reboot"},
-		{"always", "app web-app-1\njobs web-jobs-1\n", "docker rm -f web-jobs-1"},
-	} {
-		h := newFakeHost(t, true)
-		h.config, h.running = strings.Replace(configOutput, "unless-stopped", tt.restart, 1), tt.running
-		if warnings, err := h.Check(t.Context()); err != nil || !strings.Contains(fmt.Sprint(warnings), tt.want) {
-			t.Errorf("got %q, %v; want %s", warnings, err, tt.want)
-		}
-	}
-}
-
-func TestContainersThatCrash(t *testing.T) {
-	t.Parallel()
-	const log, single = "worker has exited: starting | no database", "services:\n  app:\n    image: web:" + marker
-	for _, tt := range []struct {
-		name, config, state string
-		closed, upFails     bool
-		fault               string
-		took                time.Duration
-	}{
-		{name: "an exit", config: single, closed: true, state: "false true 0 1", fault: log},
-		{name: "an exit with 0", config: single, closed: true, state: "false true 0 0", fault: log},
-		{name: "restarts", config: single, closed: true, state: "true true 3 1", fault: log, took: startWatch},
-		{name: "a slow start", config: single, closed: true, state: "true true 0 0", took: startWatch},
-		{name: "an open port", config: single, state: "true true 0 0"},
-		{name: "a worker beside an open port", config: configOutput, state: "true true 3 1", fault: log, took: startWatch},
-		{name: "a migration", config: configOutput, upFails: true, state: "false true 0 1", fault: log},
-		{name: "a port in use", config: single, upFails: true, state: "false false 0 128", fault: "up has failed"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			h, start := newFakeHost(t, true), time.Now()
-			h.config, h.state, h.closed = tt.config, tt.state, tt.closed
-			h.onRun = func(_ context.Context, c Command) error {
-				if tt.upFails && slices.Contains(c.Args, "--force-recreate") {
-					return errors.New("up has failed")
-				}
-				return nil
-			}
-			err := h.Install(t.Context(), Order{Release: "v1"})
-			if took := time.Since(start).Truncate(time.Second); took != tt.took || (err == nil) != (tt.fault == "") || !strings.Contains(fmt.Sprint(err), tt.fault) {
-				t.Errorf("%s: got %v after %v, want %q after %v", tt.name, err, took, tt.fault, tt.took)
-			}
-		})
-	}
 }
 
 // TestRollbackWaitsForTheStoppedInstall uses the socket, as a handler that a rollout kills does.
@@ -344,6 +135,7 @@ func TestWithRelease(t *testing.T) {
 	t.Parallel()
 	for env, want := range map[string]string{
 		"":                                    "RELEASE=v2\n",
+		"TAG=${RELEASE}":                      "RELEASE=v2\nTAG=${RELEASE}",
 		"A=1":                                 "A=1\nRELEASE=v2\n",
 		"A=\xff\r\nRELEASE=\"v1\"\r\nB=2\r\n": "A=\xff\r\nRELEASE=v2\r\nB=2\r\n",
 		"\uFEFFRELEASE=v1":                    "\uFEFFRELEASE=v2",
@@ -374,7 +166,7 @@ func TestTail(t *testing.T) {
 func TestUnitsKeepTheSpec(t *testing.T) {
 	t.Parallel()
 	for _, want := range []Spec{{Service: "web", Compose: "/srv/my web/compose.yaml", Port: 8080}, {Service: "a.b:c", Program: "/opt/é"}} {
-		if got, ok := ParseServer(want.ServerText("/usr/bin/gossip")); !ok || got != want || CheckPath(want.Source()) != nil {
+		if got, ok := ParseServer(want.ServerText("/usr/bin/gossip")); !ok || !reflect.DeepEqual(got, want) || CheckPath(want.Source()) != nil {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

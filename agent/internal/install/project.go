@@ -227,6 +227,9 @@ func withRelease(env, release string) string {
 		}
 		b.WriteString(line)
 	}
+	if !done && regexp.MustCompile(`\$\{?RELEASE\b`).MatchString(env) { // a line sees only those before it
+		return mark + "RELEASE=" + release + "\n" + env
+	}
 	if !done {
 		if env != "" && !strings.HasSuffix(env, "\n") {
 			b.WriteString("\n")

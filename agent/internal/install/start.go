@@ -84,12 +84,14 @@ func (r *replacement) wasUnhealthy(name string) bool {
 	return known && !passed
 }
 
-// start does not wait for a HEALTHCHECK that failed before the deploy: by default, its next verdict
-// takes 90 s.
+// start does not let Compose wait for a tolerated failure that takes long. By default, a HEALTHCHECK
+// fails after 90 s, and a one-shot that Docker restarts never does.
 func (r *replacement) start(ctx context.Context, list services, mode string) error {
-	broken := where(list.names(), r.wasUnhealthy)
 	later := list.withDependents(func(s service) bool {
-		return slices.ContainsFunc(broken, func(name string) bool { return s.Needs[name] == whenHealthy })
+		return slices.ContainsFunc(list, func(needed service) bool {
+			when := s.Needs[needed.Name]
+			return when == whenHealthy && r.wasUnhealthy(needed.Name) || when == whenCompleted && needed.Retries && r.order.lenient()
+		})
 	})
 	if len(later) == 0 || len(later) == len(list) {
 		return r.startTogether(ctx, list, mode)
@@ -128,6 +130,10 @@ func (r *replacement) startTogether(ctx context.Context, list services, mode str
 
 func (r *replacement) isNew(c container) bool { return !slices.Contains(r.before.ids(), c.ID) }
 
+func (r *replacement) mustSucceed(oneShot container) bool {
+	return r.isNew(oneShot) && !r.order.lenient()
+}
+
 // awaitOthers waits for the dependencies of some services on others that have started.
 func (r *replacement) awaitOthers(ctx context.Context, started, waiting services) error {
 	if len(started) == 0 {
@@ -135,7 +141,7 @@ func (r *replacement) awaitOthers(ctx context.Context, started, waiting services
 	}
 	now, err := r.awaitNone(ctx, started, func(c container) bool {
 		return waiting.await(c.service(), whenHealthy) && c.is(starting) && !r.wasUnhealthy(c.service()) ||
-			waiting.await(c.service(), whenCompleted) && c.State.Status == "running"
+			waiting.await(c.service(), whenCompleted) && c.runs() && (!c.failed() || r.mustSucceed(c))
 	})
 	if err == nil {
 		_, err = r.judgeDependencies(ctx, now, waiting)
@@ -149,7 +155,7 @@ func (r *replacement) judgeDependencies(ctx context.Context, now containers, wai
 	for _, c := range now {
 		switch name := c.service(); {
 		case waiting.await(name, whenCompleted) && c.failed():
-			if r.isNew(c) && !r.order.lenient() {
+			if r.mustSucceed(c) {
 				return nil, r.describe(ctx, c, "has exited")
 			}
 			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)

@@ -1,0 +1,113 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/gossip/gossip/agent/internal/install/observe"
+)
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ from, to, file, boot, want string }{
+		{want: "[] <nil>"},
+		{from: "always", to: "on-failure", want: "[app stays down after a reboot*"},
+		{from: "worker:", to: "jobs:", want: "*'docker stop worker'] <nil>"},
+		{from: "shop:", want: "[a deploy can run images of other repositories*"},
+		{from: "shop:", to: "host:5000/", want: "[a deploy can run images of other repositories*"},
+		{from: "nginx", to: "nginx, env_file: [{path: theirs}]", want: "[untrusted] <nil>"},
+		{from: "nginx", to: "nginx, env_file: $FILE", want: "*$FILE is not checked*"},
+		{from: "nginx", to: "nginx, extends: {file: theirs}", want: "[] untrusted"},
+		{from: "name: web", to: "include: [{path: [part]}]", file: "part", want: "[] untrusted"},
+		{file: "compose.override.yml", want: "[deploys ignore *] <nil>"},
+		{boot: "disabled\n", want: "[Docker does not start at boot*"},
+	} {
+		withShop(t, func(h *fakeHost) {
+			h.untrusted, h.answers = "theirs", map[string]string{"systemctl is-enabled": tt.boot}
+			h.edit(tt.from, tt.to)
+			h.write(cmp.Or(tt.file, "unused"), "include: [compose.yaml, theirs]")
+			h.want(fmt.Sprint(h.Check(h.t.Context())), tt.want)
+			h.want(h.do(ForDeploy, "v2", "a"), "[*]") // a unit of 0.5.0 keeps deploying
+		})
+	}
+}
+
+func TestTakeover(t *testing.T) {
+	t.Parallel()
+	const data = `{"Mounts": [{"Type": "volume", "Name": "web_data", "Destination": "/data", "RW": true}]}`
+	for _, tt := range []struct{ defined, running, want string }{
+		{"", `{"Config": {"Env": ["RELEASE=v0"]}}`, "<nil>"},
+		{`environment: {A: "x$$y", B: "is ${RELEASE}", C: null}`, `{"Config": {"Env": ["A=x$y", "B=is v0", "C"]}}`, "<nil>"},
+		{`environment: {A: "", C: new}`, `{"Config": {"Env": ["A=secret", "B=secret"]}}`, "*: proxy (variable A, variable B, variable C); put*"},
+		{"", data, "*proxy (mount /data)*"},
+		{"volumes: [{type: volume, source: data, target: /data/}]", data, "<nil>"},
+		{`volumes: ["data:/data:rw"]`, data, "<nil>"},
+		{`volumes: ["data:/data:ro"]`, data, "*mount /data*"},
+		{`volumes: ["/srv:/data"]`, data, "*mount /data*"},
+		{"", `{"Config": {"Labels": {"` + folderLabel + `": "/other"}}}`, "*already runs from /other*"},
+	} {
+		withShop(t, func(h *fakeHost) {
+			h.edit("name: web", "name: web\nvolumes: {data: }")
+			h.edit("image: nginx", cmp.Or(tt.defined, "image: nginx"))
+			must(h.t, json.Unmarshal([]byte(tt.running), h.find("proxy")))
+			h.want(h.CheckTakeover(h.t.Context()), tt.want)
+			h.Project = "other"
+			h.want(h.CheckTakeover(h.t.Context()), "*add COMPOSE_PROJECT_NAME=web to*")
+		})
+	}
+}
+
+// realCompose answers with Compose 2 where that needs no daemon.
+type realCompose struct {
+	*fakeHost
+	program string
+}
+
+func (r realCompose) Output(ctx context.Context, c Command) (string, error) {
+	if c.Args[1] != "compose" {
+		return r.fakeHost.Output(ctx, c)
+	}
+	c.Args = append([]string{r.program}, c.Args[2:]...)
+	return systemd{}.Output(ctx, c)
+}
+
+func TestRealComposeResolvesAndReadsSavedSettings(t *testing.T) {
+	t.Parallel()
+	cache, _ := os.UserCacheDir()
+	program := filepath.Join(cache, "gossip", "docker-compose", "bin", "docker-compose")
+	if _, err := os.Stat(program); err != nil || testing.Short() {
+		t.Skip("this test requires " + program + ", and no -short")
+	}
+	h, ctx := newFakeHost(t, true), t.Context()
+	h.System = realCompose{h, program}
+	h.write(".env", "COMPOSE_FILE='compose.yaml:more.yaml' # both\r\nexport COMPOSE_PROFILES=jobs\nCOMPOSE_PROJECT_NAME=shop\n")
+	h.write("secrets", "A='x$y'\nB=010\nC=\"a\\n b\"\n")
+	h.write("more.yaml", `services:
+  tools: {image: "tools:${RELEASE}", profiles: [debug]}
+  worker:
+    profiles: [jobs]
+    env_file: secrets
+    environment: [D]
+    depends_on: {tools: {condition: service_started, required: false}}`)
+	var err error
+	h.Spec, err = h.Resolve(ctx)
+	h.want(fmt.Sprint(h.Project, h.Overrides, err), "shop[*/more.yaml] <nil>")
+	p, err := h.readProject(ctx)
+	h.want(fmt.Sprint(p.all.released().names(), err), "[app migrate worker] <nil>")
+	all, err := p.ofAllProfiles(ctx)
+	h.want(fmt.Sprint(all.released().names(), err), "[app migrate tools worker] <nil>")
+
+	saved, err := p.readSettings(ctx, "v1", h.read(h.envFile()))
+	must(t, errors.Join(err, os.Mkdir(h.StateDir, 0o700)))
+	h.write(".env", "D=later\n")
+	h.write("secrets", "A=later\nE=later\n")
+	p, err = h.savedProject(ctx, installed{Saved: saved, Expected: observe.Expected{Project: "shop"}})
+	must(t, err)
+	h.want(at(p.config, "services", "worker", "environment"), "map[A:x$$y B:010 C:a\n b D:<nil>]")
+}

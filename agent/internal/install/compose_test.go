@@ -1,0 +1,269 @@
+package install
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWhichOrdersInstall(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		saved := h.read(h.path(recordFile)) + h.read(h.path(detailsFile))
+		h.want(h.do(ForDeploy, "v1", "a"), "skipped")
+		h.want(h.do(ForDeploy, "none", "b"), "manifest unknown")
+		h.want(h.do(ForRollback, "v1", "b"), "skipped")
+		h.remove(h.find("worker").ID)
+		h.want(h.do("", "v1", ""), "skipped")
+		h.want(h.do(ForDeploy, "v1", "first"), "skipped")
+		h.want(h.read(h.path(recordFile))+h.read(h.path(detailsFile)), saved)
+		for _, purpose := range []Purpose{ForDeploy, ForRepair, ForRestart} {
+			h.want(h.do(purpose, "v1", string(purpose)), "[]")
+			h.want(h.do(purpose, "v1", string(purpose)), "skipped")
+		}
+		h.want(h.do(ForRollback, "", "restart"), "skipped")
+		h.want(h.running(), shopWith("v1"))
+		h.want(h.Has("v1"), "false")
+		h.want(h.LogOf(h.t.Context(), "restart"), "app | log of shop:v1\nmigrate | *\nworker | *\n")
+		h.want(strings.Contains(h.read(h.path(detailsFile)), "PASSWORD"), "false")
+	})
+}
+
+func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.edit("right", "wrong")
+		for _, o := range []Order{{"v2", ForDeploy, "a"}, {"v1", ForRestart, "b"}, {"v1", ForRestart, "c"}} {
+			h.want(h.do(o.Purpose, o.Release, o.Rollout), "[]")
+			h.want(h.running(), "*PASSWORD=wrong*")
+			h.want(h.do(ForRollback, "v1", o.Rollout), "["+savedSettings+"]")
+			h.want(h.running(), shopWith("v1"))
+			h.want(h.read(h.envFile()), "RELEASE=v1\n")
+		}
+		h.edit("wrong", "rotated")
+		h.find("app").ID = "by-hand"
+		h.want(h.do(ForDeploy, "v2", "d"), "[]")
+		h.want(h.do(ForRollback, "v1", "d"), "["+presentFiles+"]")
+		h.want(h.running(), "*PASSWORD=rotated*")
+	})
+}
+
+func TestFailedMigration(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.when("migrate", func(c *container) { exit(c, 3) })
+		h.want(h.do(ForDeploy, "v2", "a"), "the container of migrate has exited: log of shop:v2")
+		h.want(h.last().Expected, "<nil>")
+		h.want(h.do(ForRollback, "v1", "a"), "[migrate has exited with 3*")
+		h.want(h.running(), shopWith("v1"))
+		h.want(h.LogOf(h.t.Context(), "a"), "migrate | log of shop:v2\n")
+		h.want(h.LogOf(h.t.Context(), "other"), "")
+
+		h.edit("migrate: {image", "migrate: {restart: on-failure, image")
+		h.when("migrate", func(c *container) { c.State.Status, c.State.Running, c.State.ExitCode = "restarting", true, 3 })
+		h.want(h.do(ForUndo, "v0", "b"), "*migrate has exited with 3*")
+		h.want(h.running(), "[app/shop:v0*proxy*")
+	})
+}
+
+func TestOnlyAHealthcheckThatHasPassedCounts(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.when("app", func(c *container) { c.State.Health.Status = unhealthy })
+		h.want(h.do(ForDeploy, "v2", "a"), "the container of app is unhealthy*")
+
+		h.all = nil
+		must(h.t, os.RemoveAll(h.StateDir))
+		h.want(h.do(ForDeploy, "v1", "b"), "[app is unhealthy*")
+		h.when("app", func(c *container) { c.State.Health.Status = starting })
+		for _, release := range []string{"v2", "v3"} {
+			h.want(h.do(ForDeploy, release, release), "[]")
+			h.want(h.running(), shopWith(release))
+			h.want(h.last().Expected.Services[0].WasUnhealthy, "true")
+		}
+	})
+}
+
+func TestChangedServices(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.edit("worker:", "jobs:")
+		h.edit("postgres:17", "postgres:18")
+		h.want(h.do(ForDeploy, "v2", "a"), "[stopped worker,* the definition of db has changed*")
+		h.want(h.running(), "[app/* db/postgres:17 jobs/shop:v2 proxy/nginx]")
+		h.want(h.find("worker").HostConfig.RestartPolicy.Name, "no")
+		h.want(h.do(ForRollback, "v1", "a"), "*stopped jobs*")
+		h.want(h.running(), shopWith("v1"))
+
+		h.edit("db: {image", `db: {labels: {gossip.replace: "true"}, image`)
+		h.edit("  proxy:", "#")
+		h.want(h.do(ForDeploy, "v2", "b"), "[stopped worker, which the Compose project no longer has]")
+		h.want(h.running(), "[app/* db/postgres:18 jobs/shop:v2 proxy/nginx]")
+	})
+}
+
+func TestImages(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.images["shop:built"] = image{ID: "1"}
+		h.images["shop:containerd"] = image{ID: "2", RepoDigests: []string{"shop@2"}}
+		h.images["shop:migrated"] = image{ID: "3", RepoDigests: []string{"shop@4"}}
+		for _, release := range []string{"built", "containerd", "migrated", "v2", "v3", "v4"} {
+			h.want(h.do(ForDeploy, release, release), "[]")
+			h.want(h.do(ForRollback, "v1", release), "[]")
+		}
+		h.want(slices.Sorted(maps.Keys(h.images)), "[shop:built shop:containerd shop:v1 shop:v3 shop:v4]")
+
+		h.edit("worker: {", "worker: {pull_policy: always, ")
+		h.want(h.do(ForUndo, "v3", "undo"), "[*]")
+		h.want(h.runs, "[compose * --pull=missing app migrate proxy worker]")
+	})
+}
+
+func TestCompose1WithANewDockerStopsNothing(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.answers = map[string]string{"docker compose version": "1.29.2\n", "docker version": "26.1.5+dfsg1\n"}
+		h.want(h.do(ForDeploy, "v2", "a"), "*install Compose 2*")
+		h.want(h.do(ForRollback, "v1", "a"), "skipped")
+		h.want(h.running(), shopWith("v1"))
+	})
+}
+
+func TestRecordOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		// 0.5.0 has installed the same release again.
+		must(h.t, writeState(h.path(recordFile), record{Format: 1, Release: "v1", Source: h.Compose, Images: []images{{Release: "v1"}}}))
+		h.want(h.last().Order.Rollout, "")
+		differences := func() any { return h.look(h.t.Context(), *h.last().Expected).Differences }
+		h.want(differences(), "[]")
+		h.remove(h.find("proxy").ID)
+		h.want(differences(), "[{missing proxy *")
+
+		must(h.t, os.Remove(h.path(detailsFile)))
+		must(h.t, os.Chtimes(h.path(recordFile), time.Now(), time.Now()))
+		for _, edit := range [][2]string{{"worker:", "jobs:"}, {"shop:", "store:"}, {"services:", "]["}, {"][", "services:"}, {"store:", "shop:"}} {
+			h.edit(edit[0], edit[1])
+			h.want(differences(), "[]")
+			h.want(h.do(ForDeploy, "v1", "a"), "skipped")
+		}
+		h.find("app").Config.Image, h.find("app").Created = "shop:v0", time.Now().Add(time.Second)
+		h.want(differences(), "[{wrong-image app *")
+		h.want(h.do(ForDeploy, "v1", "a"), "[stopped worker*")
+	})
+}
+
+func TestContainersThatCrashOutsideADeploy(t *testing.T) {
+	t.Parallel()
+	const log = "the container of app has exited: log of shop:v1"
+	for _, tt := range []struct {
+		name, state, want string
+		worker, closed    bool
+		took              time.Duration
+	}{
+		{name: "an exit", closed: true, state: `{"Status": "exited", "Running": false, "ExitCode": 1}`, want: log},
+		{name: "an exit with 0", closed: true, state: `{"Status": "exited", "Running": false}`, want: log},
+		{name: "restarts", closed: true, state: `{"Status": "restarting", "ExitCode": 1}`, want: log, took: startWatch},
+		{name: "a slow start", closed: true, state: `{}`, want: "[]", took: startWatch},
+		{name: "an open port", state: `{}`, want: "[]"},
+		{name: "a worker beside an open port", worker: true, state: `{"Status": "restarting", "ExitCode": 1}`, want: log, took: startWatch},
+		{name: "a worker that exits with 0", worker: true, state: `{"Status": "restarting"}`, want: "[]", took: startWatch},
+		{name: "a port in use", state: `{"Status": "created", "Error": "in use"}`, want: "*app cannot start: in use"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			t.Log(tt.name)
+			h, start := newFakeHost(t, true), time.Now()
+			if h.closed = tt.closed; !tt.worker {
+				h.write(h.Compose, `{name: web, services: {app: {image: "shop:${RELEASE}"}}}`)
+			}
+			h.when("app", func(c *container) { must(t, json.Unmarshal([]byte(tt.state), &c.State)) })
+			h.want(h.do("", "v1", ""), tt.want)
+			h.want(time.Since(start).Truncate(time.Second), tt.took.String())
+		})
+	}
+}
+
+// TestInterruptedInstall kills an install before each of its steps, and each of those of Compose.
+func TestInterruptedInstall(t *testing.T) {
+	t.Parallel()
+	for _, next := range []Order{{"v1", ForRollback, "a"}, {"v2", ForDeploy, "a"}, {"v3", ForDeploy, "b"}, {Release: "v1"}} {
+		for moment, completed := 0, false; !completed; moment++ {
+			withShop(t, func(h *fakeHost) {
+				volume, left := h.find("app").Image, moment
+				h.edit("worker:", "jobs:")
+				h.edit("right", "wrong")
+				h.step = func() {
+					if left--; left < 0 {
+						runtime.Goexit()
+					}
+				}
+				var install sync.WaitGroup
+				install.Go(func() {
+					h.do(ForDeploy, "v2", "a")
+					completed = true
+				})
+				install.Wait()
+				if h.step = func() {}; completed {
+					h.want(moment > 20, "true")
+					return
+				}
+				if h.last().Expected != nil {
+					h.want(h.running(), shopWith("v1"))
+				}
+				if next.Purpose != ForRollback {
+					h.write(h.Compose, shopFile)
+				}
+				must(h.t, h.Install(h.t.Context(), next))
+				h.want(h.running(), shopWith(next.Release))
+				h.want(h.find("app").Image, volume)
+			})
+		}
+	}
+}
+
+func TestLogOfAProgram(t *testing.T) {
+	t.Parallel()
+	h := newFakeHost(t, false)
+	h.want(h.do(ForDeploy, "v1", "a"), "[]")
+	for journal, want := range map[string]string{
+		"\x1b[31mlast\x1b[0m\a\nfirst\xff\r\n":             "first?\nlast\n",
+		strings.Repeat("x\n", 30):                          strings.Repeat("x\n", logLines),
+		strings.Repeat(strings.Repeat("é", 5000)+"\n", 20): strings.Repeat("é* ... *é\n", 10),
+	} {
+		h.answers = map[string]string{"journalctl": journal}
+		h.want(h.LogOf(h.t.Context(), "a"), want)
+	}
+}
+
+func TestExpectedServices(t *testing.T) {
+	t.Parallel()
+	h := newFakeHost(t, true)
+	for text, want := range map[string]string{
+		`a: {image: R}, b: {links: ["a:alias"]}, c: {network_mode: "service:b"}, d: {command: "image: R"}`: "[a:1 b:1 c:1]",
+		`a: {image: R, ports: ["127.0.0.1:79-81:1/tcp"]}, b: {image: R, scale: 2}`:                         "[a:1 b:2 worker]",
+		`a: {image: R, ports: [{published: 80}]}, b: {image: R, ports: [{published: 81}]}`:                 "[a:1 b:1 worker]",
+		`a: {image: R}, b: {image: R, deploy: {replicas: 0}}`:                                              "[a:1 b:0]",
+		`a: {image: R, depends_on: {b: {condition: service_completed_successfully}}}, b: {image: R}`:       "[a:1 b:1 one-shot]",
+	} {
+		config, err := parseConfig("services: {" + strings.ReplaceAll(text, "R", marker) + "}")
+		must(t, err)
+		var got []string
+		for _, s := range servicesOf(config).expected("v1", 80, nil, nil) {
+			if got = append(got, fmt.Sprint(s.Name, ":", s.Replicas)); s.Worker {
+				got = append(got, "worker")
+			} else if s.OneShot {
+				got = append(got, "one-shot")
+			}
+		}
+		h.want(got, want)
+	}
+}

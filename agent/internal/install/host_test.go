@@ -1,0 +1,305 @@
+package install
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/observe"
+)
+
+const shopFile = `name: web
+services:
+  app:
+    image: shop:${RELEASE}
+    restart: always
+    ports: [{published: "8080", target: 80}]
+    environment: {PASSWORD: right}
+    depends_on: {db: {condition: service_healthy}, migrate: {condition: service_completed_successfully}}
+  db: {image: "postgres:17"}
+  migrate: {image: "shop:${RELEASE}"}
+  proxy: {image: nginx, depends_on: {app: {condition: service_healthy}}}
+  worker: {image: "shop:${RELEASE}", restart: always}
+`
+
+// fakeHost has a model of Docker and Compose 2, and a registry that lacks the release "none".
+type fakeHost struct {
+	Installer
+	t         *testing.T
+	onRun     func(context.Context, Command) error
+	onStart   func(*container)
+	step      func() // before each command, and between the requests of Compose to Docker
+	untrusted string
+	closed    bool              // the port of the service
+	answers   map[string]string // by the beginning of a command
+
+	mu      sync.Mutex
+	runs    []string
+	images  map[string]image
+	all     containers
+	created int
+}
+
+func newFakeHost(t *testing.T, compose bool) *fakeHost {
+	if runtime.GOOS == "windows" {
+		t.Skip("installs need systemd")
+	}
+	dir := t.TempDir()
+	h := &fakeHost{t: t, onStart: func(*container) {}, step: func() {}, images: map[string]image{}}
+	spec := Spec{Service: "web", Program: filepath.Join(dir, "install")}
+	if compose {
+		spec = Spec{Service: "web", Compose: filepath.Join(dir, "compose.yaml"), Port: 8080}
+	}
+	must(t, os.WriteFile(spec.Source(), []byte(shopFile), 0o755))
+	h.Installer = Installer{spec, h, filepath.Join(dir, "state"), io.Discard}
+	return h
+}
+
+func (h *fakeHost) read(path string) string {
+	data, err := os.ReadFile(path)
+	must(h.t, err)
+	return string(data)
+}
+
+func (h *fakeHost) write(name, text string) {
+	must(h.t, os.WriteFile(absolute(h.folder(), name), []byte(text), 0o644))
+}
+
+func (h *fakeHost) edit(from, to string) {
+	h.write(h.Compose, strings.ReplaceAll(h.read(h.Compose), from, to))
+}
+
+func (h *fakeHost) resolved(c Command) string {
+	return strings.ReplaceAll(h.read(c.Args[slices.Index(c.Args, "-f")+1]), "${RELEASE}", c.Release)
+}
+
+func (h *fakeHost) find(key string) *container {
+	if i := slices.IndexFunc(h.all, func(c container) bool { return c.ID == key || c.Name == key || c.service() == key }); i >= 0 {
+		return &h.all[i]
+	}
+	return nil
+}
+
+func (h *fakeHost) remove(ids ...string) {
+	h.all = where(h.all, func(c container) bool { return !slices.Contains(ids, c.ID) })
+}
+
+func exit(c *container, code int) {
+	c.State.Status, c.State.Running, c.State.ExitCode = "exited", false, code
+}
+
+// when changes the containers of a service at their start.
+func (h *fakeHost) when(service string, change func(*container)) {
+	h.onStart = func(c *container) {
+		if c.service() == service {
+			change(c)
+		}
+	}
+}
+
+func (h *fakeHost) Run(ctx context.Context, c Command) error {
+	h.step()
+	h.mu.Lock()
+	h.runs = append(h.runs, strings.Join(c.Args[1:], " "))
+	h.mu.Unlock()
+	if h.onRun != nil {
+		return h.onRun(ctx, c)
+	}
+	switch last := c.Args[len(c.Args)-1]; c.Args[1] {
+	case "pull":
+		if strings.HasSuffix(last, ":none") {
+			return errors.New("manifest unknown")
+		}
+		h.images[last] = image{}
+	case "rm":
+		h.remove(c.Args...)
+	case "update":
+		h.find(last).HostConfig.RestartPolicy.Name = "no"
+	case "stop":
+		exit(h.find(last), 137)
+	case "compose":
+		return h.up(c)
+	}
+	return nil
+}
+
+func (h *fakeHost) up(c Command) error {
+	config, err := parseConfig(h.resolved(c))
+	must(h.t, err)
+	list := servicesOf(config).named(c.Args...)
+	for _, s := range list {
+		if h.find(s.Name) == nil || !slices.Contains(c.Args, keep) {
+			if err := h.create(s, treeAt(config, "services", s.Name)); err != nil {
+				return err
+			}
+		}
+	}
+	for left := list; len(left) > 0 && !slices.Contains(c.Args, "--no-start"); {
+		s := where(left, func(s service) bool { return len(left.named(slices.Collect(maps.Keys(s.Needs))...)) == 0 })[0]
+		left = where(left, func(other service) bool { return other.Name != s.Name })
+		for _, d := range h.all.of(list.names()...) {
+			switch when := s.Needs[d.service()]; {
+			case when == whenCompleted && d.runs(), when == whenHealthy && d.is(starting):
+				h.t.Fatalf("Compose waits for %s", d.service())
+			case when == whenCompleted && d.failed(), when == whenHealthy && d.is(unhealthy):
+				return errors.New("dependency failed to start")
+			}
+		}
+		h.step()
+		if own := h.find(s.Name); !own.runs() {
+			own.State.Status, own.State.Running, own.State.Health.Status = "running", true, healthy
+			if s.Name == "migrate" {
+				exit(own, 0)
+			}
+			if h.onStart(own); !own.started() {
+				return errors.New("up has failed")
+			}
+		}
+	}
+	return nil
+}
+
+// create takes the steps of Compose 2. The field Image stands for an anonymous volume.
+func (h *fakeHost) create(s service, def tree) error {
+	h.created++
+	c := container{ID: fmt.Sprint(h.created), Name: s.Name, Created: time.Now(), Image: fmt.Sprint("volume", h.created)}
+	time.Sleep(time.Millisecond) // virtual
+	c.State.Status, c.HostConfig.RestartPolicy.Name, c.Config.Image = "created", textAt(def, "restart"), s.Image
+	c.Config.Labels = map[string]string{serviceLabel: s.Name, projectLabel: "web", folderLabel: h.folder(), filesLabel: h.Compose}
+	for name, value := range treeAt(def, "environment") {
+		c.Config.Env = append(c.Config.Env, name+"="+textAt(value))
+	}
+	old := h.find(s.Name)
+	if old == nil {
+		h.all = append(h.all, c)
+		return nil
+	}
+	if c.Name, c.Image = old.ID+"_"+s.Name, old.Image; h.find(c.Name) != nil {
+		return errors.New("the name is in use")
+	}
+	h.all = append(h.all, c)
+	h.step()
+	exit(h.find(old.ID), 137)
+	h.step()
+	h.remove(old.ID)
+	h.step()
+	h.find(c.ID).Name = s.Name
+	return nil
+}
+
+func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
+	h.step()
+	line, last := strings.Join(c.Args, " "), c.Args[len(c.Args)-1]
+	for start, answer := range h.answers {
+		if strings.HasPrefix(line, start) {
+			return answer, nil
+		}
+	}
+	encode := func(value any) (string, error) {
+		data, err := json.Marshal(value)
+		return string(data), err
+	}
+	switch {
+	case last == "config":
+		return h.resolved(c), nil
+	case strings.HasPrefix(line, "docker image inspect"):
+		if found, ok := h.images[last]; ok || strings.HasPrefix(last, "volume") {
+			return encode([]image{found})
+		}
+		return "", errors.New("no such image")
+	case strings.HasPrefix(line, "docker image rm"):
+		delete(h.images, last)
+	case strings.HasPrefix(line, "docker ps"):
+		filter := strings.SplitN(last, "=", 3)
+		return strings.Join(where(h.all, func(c container) bool { return c.Config.Labels[filter[1]] == filter[2] }).ids(), "\n"), nil
+	case strings.HasPrefix(line, "docker container inspect"):
+		return encode(where(h.all, func(found container) bool { return slices.Contains(c.Args, found.ID) }))
+	case strings.HasPrefix(line, "docker logs"):
+		return "log of " + h.find(last).Config.Image + "\n", nil
+	}
+	return "", nil
+}
+
+func (h *fakeHost) Trust(path string) error {
+	if filepath.Base(path) == h.untrusted {
+		return errors.New("untrusted")
+	}
+	return nil
+}
+
+func (h *fakeHost) Listens(context.Context, uint16) bool { return !h.closed }
+
+func (h *fakeHost) Observe(observe.Expected) observe.Source { return h }
+
+func (*fakeHost) Close() {}
+
+func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
+	for _, c := range h.all {
+		i := observe.Instance{Part: c.service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.failed()}
+		if c.runs() {
+			i.Phase = observe.Running
+		}
+		f.Instances = append(f.Instances, i)
+	}
+	return f, nil
+}
+
+// do carries out an order. It returns "skipped", the error, or the warnings in brackets.
+func (h *fakeHost) do(purpose Purpose, release, rollout string) string {
+	h.runs = nil
+	if err := h.Install(h.t.Context(), Order{release, purpose, rollout}); err != nil {
+		return err.Error()
+	}
+	if len(h.runs) == 0 {
+		return "skipped"
+	}
+	return fmt.Sprint(h.last().Warnings)
+}
+
+func (h *fakeHost) last() Last {
+	last, err := h.Last(h.t.Context())
+	must(h.t, err)
+	return last
+}
+
+// running describes the containers that run.
+func (h *fakeHost) running() (list []string) {
+	for _, c := range where(h.all, container.runs) {
+		list = append(list, strings.Join(append([]string{c.Name, c.Config.Image}, c.Config.Env...), "/"))
+	}
+	slices.Sort(list)
+	return list
+}
+
+func shopWith(release string) string {
+	return fmt.Sprintf("[app/shop:%s/PASSWORD=right db/postgres:17 proxy/nginx worker/shop:%[1]s]", release)
+}
+
+// want compares a value with a text in which * is any text.
+func (h *fakeHost) want(got any, pattern string) {
+	h.t.Helper()
+	if !matches(strings.ReplaceAll(pattern, "*", marker), fmt.Sprint(got)) {
+		h.t.Fatalf("got %v, want %s", got, pattern)
+	}
+}
+
+// withShop runs a test in virtual time, on a host that has installed v1.
+func withShop(t *testing.T, test func(h *fakeHost)) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newFakeHost(t, true)
+		h.want(h.do(ForDeploy, "v1", "first"), "[]")
+		test(h)
+	})
+}
