@@ -54,7 +54,8 @@ func (c *Client) RolloutControl(ctx context.Context, req api.RolloutControlReque
 const rolloutPatience = 30 * time.Second
 
 // FollowRollout calls f, which may be nil, with each state of a rollout until it has ended or is
-// paused. It returns the last state. Only api.RolloutPromoted means success; the error is nil for
+// paused. It returns the last state. Only api.RolloutPromoted without a Reason means success;
+// the error is nil for
 // the other states too. If the agent cannot be reached, or the driver is lost, FollowRollout waits
 // for 30 seconds. The rollout continues when ctx ends.
 func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollout)) (last api.Rollout, err error) {

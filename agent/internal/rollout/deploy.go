@@ -46,6 +46,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	if warnings := m.cfg.FailoverWarnings(o.Service); len(warnings) > 0 && !o.NoDrain && !req.drainStated && !o.Force && !emergency {
 		return nil, errors.New(warnings[0])
 	}
+	m.addLastReports(req.Key, selected)
 	plan, err := decide.Arrange(o, selected)
 	if err != nil {
 		return nil, err

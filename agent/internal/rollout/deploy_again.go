@@ -12,8 +12,6 @@ import (
 
 // This file has the plans of restarts and repairs, which install the stable release again.
 
-func again(o api.RolloutOptions) bool { return o.Restart || o.Repair }
-
 // checkAgain returns why a restart or repair cannot start.
 func checkAgain(o api.RolloutOptions, hosts []api.DeployHost) error {
 	var unable []string
@@ -31,26 +29,27 @@ func checkAgain(o api.RolloutOptions, hosts []api.DeployHost) error {
 	return nil
 }
 
-// forRepair skips the hosts that need no repair, and drops the options that test a new release.
+// forRepair skips the hosts that need no repair. The promotion runs the handlers of these, and only the
+// installer is known to do nothing then. So hosts with another handler take their turn.
 func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.DeployHost) api.RolloutOptions {
 	included := 0
 	for i := range selected {
 		s := &selected[i]
 		s.Down = false
-		switch at := slices.IndexFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.NeedsRepair() }); {
+		switch at := slices.IndexFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name }); {
 		case s.Skip != "":
-		case at < 0:
+		case at >= 0 && hosts[at].Installer && !hosts[at].NeedsRepair():
 			s.Skip = "needs no repair"
+		case at >= 0 && hosts[at].Observed.Failure() != nil:
+			s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+hosts[at].Observed.Failure().Text)
+			fallthrough
 		default:
 			included++
-			if d := hosts[at].Observed.Failure(); d != nil {
-				s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+d.Text)
-			}
 		}
 	}
 	if _, _, err := o.Sizes(included); err != nil { // the waves were chosen for all hosts
 		o.Waves = api.DefaultRolloutWaves
 	}
-	o.PauseAfter, o.MaxErrors = 0, ""
+	o.MaxErrors = ""
 	return o
 }

@@ -22,14 +22,14 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	}
 	purpose := install.ForDeploy
 	switch {
+	case plan.Options.Repair: // its rollback repeats the order, so it reverts no host
+		purpose = install.ForRepair
 	case to == toStable:
 		purpose = install.ForRollback
 	case plan.Undoes != "":
 		purpose = install.ForUndo
 	case plan.Options.Restart:
 		purpose = install.ForRestart
-	case plan.Options.Repair:
-		purpose = install.ForRepair
 	}
 	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID)
 }

@@ -65,8 +65,7 @@ func (m *Manager) drive(id string) {
 				continue // the answers took time, so decide again
 			}
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
-			p := &decision.Progress
-			p.Waits, p.WaitsCode, p.WaitsFor, p.WatchEnds = waits.Text, waits.Code, "", time.Time{}
+			decision.Progress.Wait(waits.Code, waits.Text)
 		}
 		if confirmed = nil; decision.Promote {
 			last := r.Current()
@@ -232,7 +231,7 @@ func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) 
 		err = d.cfg.Entries.Promote(e)
 	}
 	if err != nil {
-		p.Halt = "cannot promote: " + err.Error()
+		p.HaltCode, p.Halt = "cannot-promote", "cannot promote: "+err.Error()
 		return p
 	}
 	d.save(d.run)

@@ -104,6 +104,17 @@ func TestRepeatedDeployRepairs(t *testing.T) {
 	})
 }
 
+func TestRepairDrainsHandlersOfUsers(t *testing.T) {
+	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
+		f.add(false)
+		f.change(1, func(s *server) { s.root.drift = api.DifferenceStopped })
+		time.Sleep(10 * time.Second)
+		f.job(0, "v1").succeeds()
+		f.endsWith("v1")
+		f.ordered("", "repair")
+	})
+}
+
 func TestRepairAwaitsAContainerThatStops(t *testing.T) {
 	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
 		f.change(1, func(s *server) { s.root.drift = api.DifferenceStarting })
@@ -128,7 +139,7 @@ func TestFailedRepairRevertsNoHost(t *testing.T) {
 	})
 }
 
-func TestRestart(t *testing.T) {
+func TestDeployRestart(t *testing.T) {
 	withInstallers(t, 3, func(t *testing.T, f *fleet) {
 		f.job(0, "500-exits").fails("crashing") // it stays the release that was announced last
 		f.ordered("deploy,rollback", "", "")

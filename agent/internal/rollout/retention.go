@@ -29,18 +29,19 @@ type stay struct{ records, values, reports bool }
 // retain returns what stays of each past rollout when another one starts.
 func (r records) retain(store kv.Reader) map[string]stay {
 	past := slices.DeleteFunc(r.all(store), active)
-	stays, perKey, repeated := map[string]stay{}, map[string]int{}, map[string]int{}
+	type series struct { // restarts and repairs must not displace the deploy that an undo needs
+		key        string
+		reinstalls bool
+	}
+	stays, perKey := map[string]stay{}, map[series]int{}
 	var first, others []string // that claim maxPastBytes
 	keptBytes := 0
 	for i, one := range past {
 		id, recent := one.Plan.ID, i < maxPast-1
-		if key := one.Plan.Key; again(one.Plan.Options) && repeated[key] < maxPast { // an undo goes past these
-			repeated[key]++
-		} else {
-			perKey[key]++
-		}
+		kind := series{one.Plan.Key, reinstalls(one.Plan)}
+		perKey[kind]++
 		all, values := sizes(store, id)
-		kept, small := needed(one, perKey[one.Plan.Key], store), values <= smallValues
+		kept, small := needed(one, perKey[kind], store), values <= smallValues
 		if kept && !small {
 			all -= values
 		}

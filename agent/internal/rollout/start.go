@@ -130,7 +130,7 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
 		}
 	}
-	if again(options) && !bytes.Equal(stable, req.Value) {
+	if reinstalls(plan) && !bytes.Equal(stable, req.Value) {
 		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", req.Value, options.Service)
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
