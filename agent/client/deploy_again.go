@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -17,13 +16,7 @@ func (d *deploy) restart(ctx context.Context) error {
 	if d.Release = d.status.Release; d.Release == "" {
 		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
 	}
-	r, err := d.request(ctx, true)
-	if err == nil && !r.Options.Restart {
-		err = errors.New("this agent is too old for a restart; upgrade it")
-	}
-	if err == nil && !d.DryRun {
-		r, err = d.request(ctx, false)
-	}
+	r, err := d.request(ctx, d.DryRun)
 	if err != nil {
 		return err
 	}

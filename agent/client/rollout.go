@@ -19,7 +19,9 @@ func (c *Client) RolloutStart(ctx context.Context, req api.RolloutStartRequest) 
 		switch {
 		case err == nil && !plan.Existing && req.Options.Deploy && !plan.Options.Deploy:
 			return api.Rollout{}, fmt.Errorf("%w: it would ignore the rules of a deploy; upgrade it", ErrUnsupported)
-		case err == nil && !plan.Existing && hasNewOptions(req.Options) && !hasNewOptions(plan.Options):
+		case err == nil && req.Options.Restart && !plan.Options.Restart, err == nil && !plan.Existing && req.Options.Repair && !plan.Options.Repair:
+			return api.Rollout{}, fmt.Errorf("%w: it cannot restart or repair a service; upgrade it", ErrUnsupported)
+		case err == nil && !plan.Existing && !req.Options.Deploy && hasNewOptions(req.Options) && !hasNewOptions(plan.Options):
 			return api.Rollout{}, fmt.Errorf("%w: it would ignore ignore-check, pause-after, max-errors and force; upgrade it", ErrUnsupported)
 		case err != nil || req.DryRun:
 			return plan, err
@@ -55,9 +57,8 @@ const rolloutPatience = 30 * time.Second
 
 // FollowRollout calls f, which may be nil, with each state of a rollout until it has ended or is
 // paused. It returns the last state. Only api.RolloutPromoted without a Reason means success;
-// the error is nil for
-// the other states too. If the agent cannot be reached, or the driver is lost, FollowRollout waits
-// for 30 seconds. The rollout continues when ctx ends.
+// the error is nil for the other states too. If the agent cannot be reached, or the driver is lost,
+// FollowRollout waits for 30 seconds. The rollout continues when ctx ends.
 func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollout)) (last api.Rollout, err error) {
 	answered := time.Now()
 	for backoff := DefaultMinBackoff; ; backoff = min(2*backoff, time.Second) {

@@ -154,7 +154,7 @@ func rolloutListText(list []api.Rollout) string {
 }
 
 // rolloutResult describes the last state. ok means that it is the goal, and that no member has
-// failed to return.
+// failed in a promoted rollout, or failed to return.
 func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) {
 	key := clean(r.Key)
 	switch r.State {
@@ -177,7 +177,7 @@ func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) 
 		if left || r.State == api.RolloutPromoted && (m.Phase != api.PhaseUpdated || m.Note != "") {
 			text += fmt.Sprintf("\n  %s: %s", clean(m.Name), strings.TrimSuffix(string(m.Phase)+"; "+memberDetail(m), "; "))
 		}
-		ok = ok && !left
+		ok = ok && !left && m.Phase != api.PhaseFailed
 	}
 	return text + "\n", ok
 }

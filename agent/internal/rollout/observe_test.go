@@ -109,6 +109,7 @@ func TestRepairDrainsHandlersOfUsers(t *testing.T) {
 		f.add(false)
 		f.change(1, func(s *server) { s.root.drift = api.DifferenceStopped })
 		time.Sleep(10 * time.Second)
+		f.forget()
 		f.job(0, "v1").succeeds()
 		f.endsWith("v1")
 		f.ordered("", "repair")
