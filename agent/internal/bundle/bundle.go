@@ -1,0 +1,135 @@
+// Package bundle is the format of a release with files: one clear line, the encrypted files, and a
+// signature over both. docs/internals/formats.md has the layout.
+//
+// The bundle is the value of the service's key, so waves, undos and backups need no rules for files.
+// Each member can read and write that value, and a Compose file means root. So the files are always
+// encrypted and signed, and hosts have a key that can read, but not sign.
+package bundle
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// The limits of a bundle.
+const (
+	MaxValue    = 64 << 10
+	MaxUnpacked = 1 << 20 // the sum of the contents
+	MaxFiles    = 200
+)
+
+const (
+	// magic has a space, so earlier releases refuse a bundle as an invalid release.
+	magic   = "gossip-files "
+	version = "1"
+	maxLine = 400
+
+	contentIDSize, keyIDSize = 16, 8
+)
+
+// The errors of Open that are not about the form of a value.
+var (
+	ErrUnknownKey = errors.New("the release is signed with another key")
+	ErrSignature  = errors.New("the signature of the release is wrong")
+)
+
+var errMalformed = errors.New("the release is damaged")
+
+// Header is the clear line, and the identity of a release. Equal files give other bytes each time, but
+// an equal Header. It proves nothing until Open has accepted the value.
+type Header struct {
+	Service, Tag string
+	Content      string // the ID of the files
+	Key          string // the ID of the key
+}
+
+// String returns the line, without its end.
+func (h Header) String() string {
+	return magic + strings.Join([]string{version, h.Service, h.Tag, h.Content, h.Key}, " ")
+}
+
+// Is reports whether a value claims to be a bundle, of any version.
+func Is(value []byte) bool { return bytes.HasPrefix(value, []byte(magic)) }
+
+// ParseHeader reads the clear line of a value, or the result of Header.String.
+func ParseHeader(value []byte) (Header, error) {
+	line, _, _ := bytes.Cut(value[:min(len(value), maxLine)], []byte("\n"))
+	rest, ok := strings.CutPrefix(string(line), magic)
+	switch f := strings.Split(rest, " "); {
+	case !ok:
+		return Header{}, errors.New("the release has no files")
+	case f[0] != version:
+		return Header{}, fmt.Errorf("the release has the format %.8q; upgrade gossip", f[0])
+	case len(f) != 5 || checkService(f[1]) != nil || api.CheckRelease(f[2]) != nil || !isID(f[3], contentIDSize) || !isID(f[4], keyIDSize):
+		return Header{}, errMalformed
+	default:
+		return Header{f[1], f[2], f[3], f[4]}, nil
+	}
+}
+
+func isID(text string, size int) bool {
+	return len(text) == 2*size && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// Seal returns the value of a release.
+func (k DeployKey) Seal(tag string, files []File) ([]byte, Header, error) {
+	if err := api.CheckRelease(tag); err != nil {
+		return nil, Header{}, err
+	}
+	files = slices.SortedFunc(slices.Values(files), func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	if err := checkFiles(files); err != nil {
+		return nil, Header{}, err
+	}
+	value, h := k.seal(tag, pack(files))
+	if len(value) > MaxValue {
+		return nil, Header{}, fmt.Errorf("the files have %d KiB after compression, and the limit is %d KiB; put large files into the image",
+			(len(value)+1023)>>10, MaxValue>>10)
+	}
+	return value, h, nil
+}
+
+func (k DeployKey) seal(tag string, archive []byte) ([]byte, Header) {
+	host, mac := k.Host(), hmac.New(sha256.New, k.derive("content")) // a plain hash would let members guess passwords
+	mac.Write(archive)
+	h := Header{k.service, tag, hex.EncodeToString(mac.Sum(nil)[:contentIDSize]), host.ID()}
+	line := []byte(h.String() + "\n")
+	value := slices.Concat(line, gcm(host.files).Seal(nil, nil, deflate(archive), line))
+	return append(value, ed25519.Sign(k.signer(), value)...), h
+}
+
+// Open returns the files of a value, sorted by name, if one of the keys has signed it for the service.
+// Before the signature, it reads only the clear line.
+func Open(value []byte, service string, keys ...HostKey) (Header, []File, error) {
+	h, err := ParseHeader(value)
+	if err != nil {
+		return Header{}, nil, err
+	}
+	start, end := len(h.String())+1, len(value)-ed25519.SignatureSize
+	at := slices.IndexFunc(keys, func(k HostKey) bool { return k.ID() == h.Key })
+	switch {
+	case h.Service != service:
+		return Header{}, nil, fmt.Errorf("the release is one of %s, not of %s", h.Service, service)
+	case at < 0:
+		return Header{}, nil, fmt.Errorf("%w: %s", ErrUnknownKey, h.Key)
+	case end < start || len(value) > MaxValue || !ed25519.Verify(keys[at].public[:], value[:end], value[end:]):
+		return Header{}, nil, ErrSignature
+	}
+	compressed, err := gcm(keys[at].files).Open(nil, nil, value[start:end], value[:start])
+	if err != nil {
+		return Header{}, nil, errMalformed
+	}
+	files, err := unpack(compressed)
+	if err != nil {
+		return Header{}, nil, err
+	}
+	return h, files, nil
+}
