@@ -37,8 +37,9 @@ const (
 
 // Config has the address of the agent and the time limits.
 type Config struct {
-	// Addr is host:port, tcp://host:port, tls://host:port or unix:///path; empty means
-	// api.DefaultAddr.
+	// Addr is host:port, tcp://host:port, tls://host:port, unix:///path or ssh://[user@]host[:port];
+	// empty means api.DefaultAddr. With ssh://, each connection runs the program ssh, which forwards
+	// it to api.DefaultAddr of that host.
 	Addr string
 	// TLS is for an address with tls://.
 	TLS TLSFiles
@@ -51,8 +52,11 @@ type Config struct {
 	// deadline. Calls that wait for other members (join, leave, force-leave and the key commands)
 	// have six times as long. 0 means DefaultTimeout.
 	Timeout time.Duration
-	// Dialer replaces net.Dialer; network is "tcp" or "unix". Optional.
+	// Dialer replaces net.Dialer and ssh; network is "tcp" or "unix". Optional.
 	Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
+	// SSHBatchMode makes ssh fail instead of asking for a passphrase or about a host key. Without it,
+	// the time limit for dialling ssh:// is at least 2 minutes.
+	SSHBatchMode bool
 }
 
 // Pinned returns a Config that keeps the present token of AuthKeyFile. A new one can have another scope.
@@ -117,6 +121,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	dial := cfg.Dialer
 	if dial == nil {
+		if strings.HasPrefix(cfg.Addr, "ssh://") {
+			return dialSSH(ctx, cfg)
+		}
 		dial = new(net.Dialer).DialContext
 	}
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
@@ -133,6 +140,11 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		}
 		conn = encrypted
 	}
+	return open(ctx, cfg, addr, conn)
+}
+
+// open greets the agent. After an error, conn is closed.
+func open(ctx context.Context, cfg Config, addr string, conn net.Conn) (*Client, error) {
 	c := &Client{
 		addr:    addr,
 		timeout: cfg.Timeout,

@@ -112,9 +112,11 @@ func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
 
 // ask asks the agent.
 func (w *dnsWhere) ask(ctx context.Context) (addr, zone string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	err = w.rpc.with(ctx, func(cl *client.Client) error {
+	cfg, err := w.rpc.config()
+	if err != nil {
+		return "", "", err
+	}
+	err = withAgentFor(ctx, cfg, askTimeout, func(ctx context.Context, cl *client.Client) error {
 		stats, err := cl.Stats(ctx)
 		if err != nil {
 			return err

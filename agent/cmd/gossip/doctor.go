@@ -57,9 +57,7 @@ func examine(ctx context.Context, r request, cl *client.Client, node string) (re
 	if err != nil {
 		return report, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	facts, err := readStatus(ctx, cfg)
+	facts, err := readStatus(ctx, cfg, statusTimeout)
 	report.Attention = facts.problems()
 	report.Healthy = report.Healthy && problems.Level(report.Attention, true) != api.LevelFault
 	return report, err

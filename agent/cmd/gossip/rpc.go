@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -49,7 +50,7 @@ type rpcOptions struct {
 // rpcFlags defines -rpc-addr, -rpc-auth and -token-file. Their defaults come from the environment.
 func (c *cli) rpcFlags(fs *flag.FlagSet) *rpcOptions {
 	o := &rpcOptions{cli: c}
-	fs.StringVar(&o.addr, "rpc-addr", "", "`HOST:PORT`: RPC address of the agent, also tls://HOST:PORT or unix://PATH "+
+	fs.StringVar(&o.addr, "rpc-addr", "", "`HOST:PORT`: RPC address, also ssh://HOST, tls://HOST:PORT or unix://PATH "+
 		"(default $GOSSIP_RPC_ADDR, $SERF_RPC_ADDR, else "+api.DefaultAddr+")")
 	fs.StringVar(&o.auth, "rpc-auth", "", "`TOKEN`: token for the RPC of the agent (default $GOSSIP_RPC_AUTH, else $SERF_RPC_AUTH)")
 	fs.StringVar(&o.tokenFile, "token-file", "", "`FILE`: file with the token, which keeps it out of the list of processes (default $GOSSIP_TOKEN_FILE)")
@@ -83,9 +84,15 @@ func (o *rpcOptions) config() (client.Config, error) {
 	if strings.HasPrefix(cfg.Addr, "tls://") {
 		cfg.TLS = client.TLSFiles{CA: env("GOSSIP_CA_FILE"), Cert: env("GOSSIP_CLIENT_CERT_FILE"), Key: env("GOSSIP_CLIENT_KEY_FILE")}
 	}
+	if overSSH(cfg.Addr) {
+		_, _, _, err := client.ParseSSHAddr(cfg.Addr)
+		return cfg, err
+	}
 	_, err := cfg.TLS.Load(cfg.Addr)
 	return cfg, err
 }
+
+func overSSH(addr string) bool { return strings.HasPrefix(addr, "ssh://") }
 
 // serfDialFault is Serf's text, which client libraries match. A terminal shows dialFault instead.
 const serfDialFault, dialFault = "Error connecting to Serf agent", "Error connecting to the agent"
@@ -116,6 +123,8 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
+	case overSSH(cfg.Addr):
+		err = fmt.Errorf("%w (check that ssh can log in there and forward TCP, and that the agent listens on %s)", err, api.DefaultAddr)
 	case strings.HasPrefix(cfg.Addr, "tls://"):
 		err = fmt.Errorf("%w (check rpc_tls_addr of the agent, GOSSIP_CA_FILE, GOSSIP_CLIENT_CERT_FILE and GOSSIP_CLIENT_KEY_FILE)", err)
 	default:
@@ -148,10 +157,26 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 	return err
 }
 
+// withAgentFor is withAgent with a time limit. Over SSH it begins after the login, which can ask a person.
+func withAgentFor(ctx context.Context, cfg client.Config, limit time.Duration, f func(context.Context, *client.Client) error) error {
+	if !overSSH(cfg.Addr) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	return withAgent(ctx, cfg, func(cl *client.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return f(ctx, cl)
+	})
+}
+
 // withAuthHint adds the cause to a refusal. The protocol has only Serf's two texts, which scripts match.
 func withAuthHint(err error, cfg client.Config) error {
 	var hint string
 	switch refusal, _ := errors.AsType[*client.RemoteError](err); {
+	case cfg.AuthKey == "" && overSSH(cfg.Addr):
+		hint = "give a token whose level allows this, with -token-file or GOSSIP_TOKEN_FILE, or log in as a member of admin_group"
 	case cfg.AuthKey == "":
 		hint = "if the agent has admin_group, use sudo, or join that group and log in again; " +
 			"otherwise give a token whose level allows this, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -54,9 +53,7 @@ Exit codes:
 				if err != nil {
 					return err
 				}
-				ctx, cancel := context.WithTimeout(ctx, *timeout)
-				defer cancel()
-				facts, err := readStatus(ctx, cfg)
+				facts, err := readStatus(ctx, cfg, *timeout)
 				if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.As(err, new(*net.AddrError)) {
 					fmt.Fprintf(c.stderr, "%s\n%s", withoutSerf(err), noAgentAdvice)
 					return errSilent
@@ -96,31 +93,37 @@ type statusFacts struct {
 	uncounted []string // deployed services whose load balancers count no requests
 }
 
-// ask has a connection of its own, because an agent closes it after a command that it does not know.
-func ask[T any](ctx context.Context, cfg client.Config, f func(*client.Client) (T, error)) (a answer[T]) {
-	cl, err := client.Dial(ctx, cfg)
+func ask[T any](ctx context.Context, cfg *statusConfig, f func(*client.Client) (T, error)) (a answer[T]) {
+	err := cfg.with(ctx, func(cl *client.Client) (err error) {
+		a.value, err = f(cl)
+		return err
+	})
 	if err != nil {
 		return answer[T]{err: err}
-	}
-	defer func() { _ = cl.Close() }()
-	if a.value, a.err = f(cl); a.err != nil {
-		return answer[T]{err: a.err}
 	}
 	return a
 }
 
 // readStatus fails only if the agent does not answer its first request.
-func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err error) {
-	err = withAgent(ctx, cfg, func(cl *client.Client) (err error) {
+func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f statusFacts, err error) {
+	err = withAgentFor(ctx, cfg, limit, func(ctx context.Context, cl *client.Client) (err error) {
 		if f.stats, err = cl.Stats(ctx); err != nil {
 			return failed("Error asking agent", err)
 		}
+		rest := &statusConfig{Config: cfg}
+		if overSSH(cfg.Addr) {
+			rest.shared = cl
+			defer func() { _ = rest.shared.Close() }()
+		}
+		f.readRest(ctx, rest)
 		return nil
 	})
-	if err != nil {
-		return f, err
-	}
-	var asking sync.WaitGroup
+	return f, err
+}
+
+// readRest adds all other answers to the statistics.
+func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
+	asking := requestGroup{serial: cfg.shared != nil}
 	asking.Go(func() {
 		f.nodes = ask(ctx, cfg, func(cl *client.Client) (resp api.MembersResponse, err error) {
 			resp.Members, resp.Confidence, err = cl.Nodes(ctx)
@@ -155,12 +158,11 @@ func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err erro
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
 	f.deployed = readDeployed(ctx, cfg, f.rollouts)
 	asking.Wait()
-	return f, nil
 }
 
 // readUncounted delays the status no longer than the stores do. Without an answer by then, the requests
 // of a service are not known to be counted.
-func readUncounted(ctx context.Context, cfg client.Config, services []api.DeployStatus) (names []string) {
+func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
 	for _, s := range services {
@@ -191,7 +193,7 @@ func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error)
 }
 
 // readDeployed returns the stable values of the keys that are protected or have rollouts, sorted.
-func readDeployed(ctx context.Context, cfg client.Config, rollouts answer[[]api.Rollout]) answer[[]api.Entry] {
+func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.Rollout]) answer[[]api.Entry] {
 	if rollouts.err != nil {
 		return answer[[]api.Entry]{err: rollouts.err}
 	}

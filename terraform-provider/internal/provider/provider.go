@@ -145,6 +145,7 @@ func providerAttributes() map[string]rsschema.Attribute {
 	attributes := map[string]rsschema.Attribute{
 		"address": optionalString("RPC address of the agent: `host:port`, `tcp://host:port` or "+
 			"`unix:///path`. Use `tls://host:port` for the `rpc_tls_addr` of the agent. "+
+			"`ssh://[user@]host[:port]` reaches the agent of that host through `ssh`, without prompts. "+
 			"Defaults to the environment variable `"+envAddress+"`, then to `"+
 			api.DefaultAddr+"`.", validate.Address()),
 		"addresses": rsschema.ListAttribute{

@@ -58,7 +58,7 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 		} {
 			if !v.IsNull() {
 				diags.AddAttributeError(path.Root(name), "No address uses TLS",
-					"The connection would not be encrypted: `"+name+"` applies only to "+
+					"The connection would not use TLS: `"+name+"` applies only to "+
 						"addresses that begin with tls://.")
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/gossip/gossip/agent/client"
 )
 
-// ParseAddress parses the RPC address of an agent: host:port, tcp://host:port, tls://host:port or
-// unix:///path. It returns the address without tcp://.
+// ParseAddress parses the RPC address of an agent: host:port, tcp://host:port, tls://host:port,
+// ssh://[user@]host[:port] or unix:///path. It returns the address without tcp://.
 func ParseAddress(text string) (string, error) {
 	addr, prefix := text, ""
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
@@ -17,6 +19,11 @@ func ParseAddress(text string) (string, error) {
 			addr = strings.TrimSuffix(rest, "/")
 		case "tls":
 			addr, prefix = strings.TrimSuffix(rest, "/"), tlsScheme
+		case "ssh":
+			if _, _, _, err := client.ParseSSHAddr(text); err != nil {
+				return "", err
+			}
+			return text, nil
 		case "unix":
 			if !strings.HasPrefix(rest, "/") {
 				return "", fmt.Errorf("%q: the path of a socket must be absolute, such as "+
@@ -24,7 +31,8 @@ func ParseAddress(text string) (string, error) {
 			}
 			return text, nil
 		default:
-			return "", fmt.Errorf("%q: unknown scheme %q; write host:port, tcp://host:port, tls://host:port or unix:///path", text, scheme)
+			return "", fmt.Errorf("%q: unknown scheme %q; write host:port, tcp://host:port, tls://host:port, "+
+				"ssh://[user@]host[:port] or unix:///path", text, scheme)
 		}
 	}
 	host, port, err := net.SplitHostPort(addr)

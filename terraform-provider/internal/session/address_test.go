@@ -12,6 +12,8 @@ func TestParseAddress(t *testing.T) {
 		"127.0.0.1:7373":          "127.0.0.1:7373",
 		"tcp://127.0.0.1:7373":    "127.0.0.1:7373",
 		"tcp://agent.internal:1/": "agent.internal:1",
+		"ssh://ci@[::1]:22":       "ssh://ci@[::1]:22",
+		"ssh://edge":              "ssh://edge",
 		"[::1]:7373":              "[::1]:7373",
 		"tls://[::1]:7373/":       "tls://[::1]:7373",
 		"unix:///run/gossip.sock": "unix:///run/gossip.sock",
@@ -26,6 +28,7 @@ func TestParseAddress(t *testing.T) {
 		"127.0.0.1":           "is not host:port",
 		"::1:7373":            "is not host:port",
 		":7373":               "has no host",
+		"ssh://-v":            "must not begin with",
 		"a b:7373":            "has no host",
 		"127.0.0.1:0":         "is not a number from 1 to 65535",
 		"127.0.0.1:65536":     "is not a number from 1 to 65535",
@@ -39,6 +42,13 @@ func TestParseAddress(t *testing.T) {
 		if got, err := ParseAddress(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ParseAddress(%q) = %q, %v, want an error that says %q", text, got, err, want)
 		}
+	}
+}
+
+func TestSSHDoesNotPrompt(t *testing.T) {
+	t.Parallel()
+	if cfg := New(Config{}).clientConfig("ssh://edge"); !cfg.SSHBatchMode || cfg.Dialer != nil || cfg.Addr != "ssh://edge" {
+		t.Errorf("got %+v", cfg)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -145,6 +146,10 @@ func (e *Error) Hint() string {
 			"`request_timeout`."
 	case e.Permanent():
 		return ""
+	case strings.Contains(e.Addr, "ssh://"):
+		return "Check that `ssh -o BatchMode=yes` can log in there: the host key must be known, and a key " +
+			"with a passphrase must be in ssh-agent. The server must forward TCP, and the agent must " +
+			"listen on " + api.DefaultAddr + "."
 	default:
 		return "Check that the agent is running, and that `address` in the provider block (or " +
 			"GOSSIP_RPC_ADDR) is its RPC address and can be reached from this machine."

@@ -299,7 +299,7 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 
 func (a *Agent) clientConfig(addr string) client.Config {
 	endpoint, dialer := a.cfg.endpoint(addr)
-	return client.Config{Addr: endpoint, AuthKey: a.cfg.Token, Timeout: a.cfg.Timeout, Dialer: dialer}
+	return client.Config{Addr: endpoint, AuthKey: a.cfg.Token, Timeout: a.cfg.Timeout, Dialer: dialer, SSHBatchMode: true}
 }
 
 // checkCluster checks the expected cluster name before the first request.

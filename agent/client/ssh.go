@@ -1,0 +1,183 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+	"unicode"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const (
+	// sshPromptTime is the time for a person to answer ssh. It is sshd's default LoginGraceTime.
+	sshPromptTime = 2 * time.Minute
+	// sshBatchLogins limits concurrent logins at one address. By default, sshd drops some from 10 on.
+	sshBatchLogins = 4
+	sshStopTime    = time.Second // until ssh is killed
+	maxSSHMessages = 2048        // bytes
+)
+
+// sshAddr allows few characters, because ssh can pass the user and the host to a shell (ProxyCommand).
+var sshAddr = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^ssh://(?:(\w[\w.@+-]*)@)?(?:(\w[\w.-]*)|\[([\w:.%-]+)\])(?::(\d+))?/?$`)
+})
+
+// ParseSSHAddr splits ssh://[USER@]HOST[:PORT]. The user and the port can be empty.
+func ParseSSHAddr(addr string) (user, host, port string, err error) {
+	m := sshAddr().FindStringSubmatch(addr)
+	if m == nil { // not quoted, because it may have a password
+		return "", "", "", errors.New(`the address is not ssh://[USER@]HOST[:PORT]; ` +
+			`a user or host must not begin with "-", and an IPv6 address needs brackets`)
+	}
+	if ip, _ := netip.ParseAddr(m[3]); m[3] != "" && !ip.Is6() {
+		return "", "", "", fmt.Errorf("%q: %q is not an IPv6 address", addr, m[3])
+	}
+	if n, err := strconv.ParseUint(m[4], 10, 16); m[4] != "" && (err != nil || n == 0) {
+		return "", "", "", fmt.Errorf("%q: port %q is not a number from 1 to 65535", addr, m[4])
+	}
+	return m[1], m[2] + m[3], m[4], nil
+}
+
+func sshArgs(cfg Config) ([]string, error) {
+	user, host, port, err := ParseSSHAddr(cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
+	// As a master, ssh would outlive the connection, or end other sessions with it. It still uses one.
+	args := []string{"-W", api.DefaultAddr, "-o", "ControlMaster=no"}
+	if cfg.SSHBatchMode {
+		args = append(args, "-o", "BatchMode=yes")
+	}
+	if user != "" {
+		args = append(args, "-l", user)
+	}
+	if port != "" {
+		args = append(args, "-p", port)
+	}
+	return append(args, "--", host), nil
+}
+
+// sshLogins has a semaphore (chan struct{}) for each command line of ssh.
+var sshLogins sync.Map
+
+// dialSSH is Dial for ssh://. Only the first answer of the agent shows that the login has succeeded.
+func dialSSH(ctx context.Context, cfg Config) (*Client, error) {
+	args, err := sshArgs(cfg)
+	if err != nil {
+		return nil, err
+	}
+	logins, limit := 1, max(cfg.Timeout, sshPromptTime) // prompts share one terminal
+	if cfg.SSHBatchMode {
+		logins, limit = sshBatchLogins, cfg.Timeout
+	}
+	stored, _ := sshLogins.LoadOrStore(strings.Join(args, " "), make(chan struct{}, logins))
+	select {
+	case stored.(chan struct{}) <- struct{}{}:
+		defer func() { <-stored.(chan struct{}) }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%s: waiting for another login: %w", cfg.Addr, ctx.Err())
+	}
+	conn, err := startSSH(args)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", cfg.Addr, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c, err := open(ctx, cfg, cfg.Addr, conn)
+	switch { // after an error, ssh has ended
+	case err == nil:
+		return c, nil
+	case ctx.Err() != nil && conn.messages.String() != "":
+		return nil, fmt.Errorf("%w; ssh printed: %s", err, &conn.messages)
+	case errors.Is(err, ErrClosed) && conn.failure != nil:
+		return nil, fmt.Errorf("%s: %w", cfg.Addr, conn.failure)
+	}
+	return nil, err
+}
+
+// sshConn is the standard input and output of ssh. It uses net.Pipe, because the pipes of Windows
+// have no deadlines.
+type sshConn struct {
+	net.Conn
+	stop    context.CancelFunc
+	running sync.WaitGroup
+
+	// These can be read after the end of the output, or after Close.
+	messages sshMessages
+	failure  error // nil if ssh has succeeded or was stopped
+}
+
+func startSSH(args []string) (*sshConn, error) {
+	ctx, stop := context.WithCancel(context.Background())
+	near, far := net.Pipe()
+	c := &sshConn{Conn: near, stop: stop}
+	cmd := exec.CommandContext(ctx, "ssh", args...)
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = far, &c.messages, sshStopTime
+	cmd.Cancel = func() error {
+		if cmd.Process.Signal(syscall.SIGTERM) == nil { // at a prompt, ssh then restores the terminal
+			return nil
+		}
+		return cmd.Process.Kill()
+	}
+	stdin, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	c.running.Go(func() {
+		_, _ = io.Copy(stdin, far) // the exit of ssh reports the cause
+		_ = stdin.Close()
+	})
+	c.running.Go(func() {
+		if err := cmd.Wait(); err != nil && ctx.Err() == nil {
+			c.failure = fmt.Errorf("ssh failed: %s", cmp.Or(c.messages.String(), err.Error()))
+		}
+		_ = far.Close()
+	})
+	return c, nil
+}
+
+func (c *sshConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(c.failure, err)
+	}
+	return n, err
+}
+
+// Close returns when ssh has ended.
+func (c *sshConn) Close() error {
+	c.stop()
+	err := c.Conn.Close()
+	c.running.Wait()
+	return err
+}
+
+// sshMessages keeps the end of the standard error of ssh.
+type sshMessages []byte
+
+func (m *sshMessages) Write(p []byte) (int, error) {
+	all := append(*m, p...)
+	*m = all[max(0, len(all)-maxSSHMessages):]
+	return len(p), nil
+}
+
+// String returns one line without control characters.
+func (m *sshMessages) String() string {
+	return strings.Join(strings.FieldsFunc(string(*m), unicode.IsControl), "; ")
+}
