@@ -57,6 +57,9 @@ func generateRollouts(seed uint64) scenario {
 	if g.deploys = g.IntN(3) == 0; kind == 0 {
 		return g.emergency()
 	}
+	if g.deploys && kind == 1 {
+		return g.flawedUndo()
+	}
 	ordinary, stable, cold := kind < 6, g.pick("", "release n0", "release n0", "release n0"), ""
 	if g.untidy = ordinary || g.IntN(2) == 0; ordinary && stable != "" {
 		cold = "cold=" + hostName(g.size)
@@ -93,6 +96,15 @@ func (g *generator) ordinaryRollouts() scenario {
 		g.add("settle\nwait for=3s\n", g.pick("", "control n0 resume\nsettle"))
 		g.add(g.rarely(g.rarely("others "+g.host()) + "\nundo " + g.host() + "\nsettle"))
 	}
+	return must(parse(g.text.String()))
+}
+
+// flawedUndo returns to a release that fails on some hosts.
+func (g *generator) flawedUndo() scenario {
+	g.add("cluster", fmt.Sprint("size=", g.size), g.pick("unavailable=1", "unavailable=2"), g.servers())
+	g.add("wait for=1s\nrelease n0", g.pick("handler", "check", "late"), "on="+g.pick("n0", "n1", "n2", "n0,n1", "n1,n2"), "\nwait for=11s")
+	g.add("rollout", g.host(), "good", g.pick("waves=1,100%", "waves=2,100%"))
+	g.add("undo", g.host(), "\nsettle\n", g.pick("", "control n0 resume\nsettle", "control n0 abort\nsettle"))
 	return must(parse(g.text.String()))
 }
 

@@ -143,6 +143,9 @@ func (w *world) undo(m *machine, _ step) {
 		return
 	}
 	options := last.options.without("approve=" + last.options.option("approve"))
+	if last.deploy {
+		options = options.without("only=" + options.option("only")).without("failure=" + options.option("failure"))
+	}
 	if options.option("only") == "" {
 		options = options.without("force")
 	}

@@ -259,6 +259,27 @@ func (m *model) urgent(r *release) bool {
 	return r.undo && !r.options.has("all") && !m.anyHost(func(h *member) bool { return !m.reliable(h, r) || !r.down[h.index] })
 }
 
+// restores reports whether it is the undo of a deploy, which continues past hosts that fail.
+func (r *release) restores() bool { return r.undo && r.deploy }
+
+// passesOver reports whether it may continue without the watch of a host.
+func (r *release) passesOver(h *member) bool {
+	return r.restores() && r.reached(h) && r.worsens(h, h.server.usual())
+}
+
+// mustRestore reports whether the undo of a deploy cannot fail twice before a host has passed.
+func (m *model) mustRestore(r *release) bool {
+	failing, proving := 0, 0
+	for _, h := range m.runningIn(0) {
+		if !m.reliable(h, r) || h.server.bare() || h.server.outage.After(r.at) || r.worsens(h, h.server.usual()) {
+			failing++
+		} else if m.proves(h, r) == yes {
+			proving++
+		}
+	}
+	return r.restores() && m.undisturbed(r) && failing < 2 && proving > 0
+}
+
 // mayRefuse reports whether an operator can expect that a start is refused in a healthy cluster.
 func (m *model) mayRefuse(r *release) bool {
 	bare := m.anyHost(func(h *member) bool { return h.server.bare() })
@@ -370,6 +391,9 @@ func (m *model) proves(h *member, r *release) truth {
 // unwatched returns a reliable host of the first waves that cannot have passed its watch, or nil.
 func (m *model) unwatched(r *release, waves int) *member {
 	for _, h := range m.members {
+		if r.passesOver(h) {
+			continue
+		}
 		if wave := r.waves[h.index]; wave > 0 && wave <= waves && m.reliable(h, r) && (!r.reached(h) || time.Since(r.got[h.index]) < r.watch) {
 			return h
 		}
@@ -402,7 +426,8 @@ func (m *model) mayPause(r *release) bool {
 	case r.abortTaken:
 		return false
 	}
-	return r.halted || r.options.option("failure") == "pause" && m.mayFail(r) ||
+	breaks := r.restores() && r.verb != "handler" && m.anyHost(r.passesOver)
+	return r.halted || breaks || r.options.option("failure") == "pause" && m.mayFail(r) ||
 		!r.options.has("force") && (short || m.anyHost(r.breaksWorker))
 }
 

@@ -90,13 +90,19 @@ func (v *verdict) checkOrder(r *release) {
 		}
 		switch other := r.waves[h.index]; {
 		case other == 0 || other >= wave:
-		case r.fails(h):
+		case r.fails(h) && !r.restores():
 			v.add("rollouts: admitted after a failure", "has %s, which has failed on %s", r.value, hostName(h.index))
 		case other <= approval && wave > approval && proves == yes && !r.approved:
 			v.add("rollouts: admitted before the approval", "has %s", r.value)
 		}
 	}
-	if !proven && canaries >= r.firstWave() && v.reliable(v.o, r) && r.before[v.o.index].allow("site") {
+	allowed := r.firstWave()
+	if r.restores() {
+		if allowed = 1; v.anyHost(r.passesOver) {
+			allowed = 2
+		}
+	}
+	if !proven && canaries >= allowed && v.reliable(v.o, r) && r.before[v.o.index].allow("site") {
 		v.add("rollouts: an untested release is beyond the first wave", "has %s, as %d others that served", r.value, canaries)
 	}
 }
@@ -129,6 +135,9 @@ func (v *verdict) checkRestart(run installation, own releaseReading) {
 		v.o.server.with(r.effect).allow("site") && !r.worsens(v.o, v.o.server.usual())
 	if stable && repaired && !r.aborted {
 		v.add("rollouts: a rollback breaks a member that serves", "installs %q, which was critical there", run.value)
+	}
+	if stable && r.restores() && !r.aborted && !v.faulted && v.undisturbed(r) && v.reliable(v.o, r) && v.o.server.outage.Before(r.at) && !r.passesOver(v.o) {
+		v.add("rollouts: an undo goes back", "installs %q, although %s passes there", run.value, r.value)
 	}
 	single := r.deploy && len(r.waves) == 1 && !r.several
 	if !own.drained && !r.options.has("nodrain") && !single && v.o.serves() {
@@ -170,7 +179,7 @@ func (v *verdict) checkPromotion(value string) {
 	switch {
 	case r.rolledBack && !r.split:
 		v.add("rollouts: promoted after rolled-back", "has %s as the stable value", value)
-	case v.anyHost(broken):
+	case v.anyHost(broken) && !r.restores():
 		v.add("rollouts: a bad release is promoted", "has %s as the stable value", value)
 	case !v.anyHost(func(h *member) bool { return r.reached(h) && v.proves(h, r) != no }):
 		v.add("rollouts: promoted without a test", "has %s as the stable value", value)
@@ -221,7 +230,7 @@ func (v *verdict) checkReason(r *release, s api.Rollout) {
 	case s.State == api.RolloutSuperseded:
 		v.add("rollouts: superseded without a write", "reports that for %s", r.value)
 	case s.State != api.RolloutPaused:
-		if !r.aborted && !v.mayFail(r) {
+		if !r.aborted && (!v.mayFail(r) || v.mustRestore(r)) {
 			v.add("rollouts: a good release is rolled back", "reports for %s: %s", r.value, s.Reason)
 		}
 	case s.NeedsApproval && r.options.number("approve") > 0:

@@ -349,9 +349,9 @@ func (w *world) outage(s step) {
 	}
 }
 
-// blip lets one run of a check fail, if the operator has allowed for that.
+// blip lets one run of a check fail.
 func (w *world) blip(m *machine, _ step) {
-	m.site.change(func(s *server) { s.blip = s.setup.has("patient") })
+	m.site.change(func(s *server) { s.blip = true })
 }
 
 // shutDown stops a host in the order of the package: pre-stop, the services, and then the agent.
