@@ -54,7 +54,6 @@ type deployFleet struct {
 	busy        bool // enough requests to judge the errors of one host
 	quiet       bool // enough only to judge all hosts together
 	keepAlive   bool // clients keep their connections
-	thresholds  bool // the check of web is critical only after three failures
 	failover    bool // to a second site
 }
 
@@ -117,7 +116,7 @@ func (f deployFleet) traits() []trait {
 		{f.checkWarns, "a check whose failure is a warning"}, {f.interval > 0, "checks every " + f.interval.String()},
 		{f.slowHandler, "slow handlers"}, {f.noHandler, "a host without a handler"}, {f.sudo, "sudo"},
 		{f.stubborn, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
-		{f.quiet, "one request a second"}, {f.keepAlive, "kept connections"}, {f.thresholds, "failures_before_critical = 3"},
+		{f.quiet, "one request a second"}, {f.keepAlive, "kept connections"},
 		{f.staging, "a host of another role"}, {f.sticky, "sticky sessions"},
 		{f.longRequest > 0, "requests of " + f.longRequest.String()}, {f.failover, "a failover rule"},
 	}
@@ -244,9 +243,6 @@ func (d *drill) webService(h *host) map[string]any {
 	if d.fleet.checkWarns && !d.fleet.newID { // the network cannot register a script
 		delete(health, "http")
 		health["args"] = []string{"sh", "-c", "curl -sf http://" + webAddr + "/health || exit 1"}
-	}
-	if d.fleet.thresholds {
-		health["failures_before_critical"] = 3
 	}
 	return map[string]any{
 		"id": d.instanceID(h), "name": "web", "port": 8080, "tags": []string{"blue"},

@@ -67,7 +67,7 @@ var procedures = []procedure{
 	{"deploy-maintenance", "deploy while a host with a full disk is in maintenance", threeWebs, deployInMaintenance, onlyDeploy},
 	{"deploy-absent", "deploy while a host is off", threeWebs, deployWhileOff, onlyDeploy},
 	{"deploy-shutdown", "shut a host down during a deploy", forShutdown, deployShutdown, byCommands},
-	{"deploy-blip", "fail one run of a check during a watch", forBlip, deployBlip, byCommands},
+	{"deploy-blip", "fail one run of a check during a watch", twoWebs, deployBlip, byCommands},
 	{"deploy-one-host", "try a release on one of the hosts", threeWebs, deployOneHost, byStart},
 	{"deploy-last-host", "drain the canary of two hosts", twoWebs, deployLastHost, byKey},
 	{"deploy-failover", "deploy with a failover rule", withFailover, deployFailover, allWays},

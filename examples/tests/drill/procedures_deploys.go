@@ -269,8 +269,6 @@ func deployScaleIn(d *drill) {
 	d.conclude(p)
 }
 
-func forBlip(f *fleet) { twoWebs(f); f.thresholds = true }
-
 // deployBlip lets one run of a check fail on the first updated host.
 func deployBlip(d *drill) {
 	r := d.newRelease(sound)

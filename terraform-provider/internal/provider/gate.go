@@ -55,7 +55,7 @@ func gateAttribute() schema.Attribute {
 	query := queryAttributes()
 	sibling := func(name string) path.Expression { return path.MatchRelative().AtParent().AtName(name) }
 	healthyFor := optionalDuration("How long to watch `service` after its checks have passed. A member whose check becomes worse "+
-		"in this time has failed. The watch ends with a fresh run of all checks, and is a part of `timeout`. Defaults to `0s`.", 0)
+		"in this time has failed, unless its next run passes. The watch ends with a fresh run of all checks, and is a part of `timeout`. Defaults to `0s`.", 0)
 	healthyFor.Validators = append(healthyFor.Validators, stringvalidator.AlsoRequires(sibling("service")))
 	return optionalObject("After the event, waits until enough members respond to a query as expected, have a healthy "+
 		"service, or both. If too few do so in time, the apply fails and lists the other members. Changing only `gate` "+

@@ -43,6 +43,8 @@ type watched struct {
 	fault   string    // why the member does not count, or ""
 	excused []*gate.CheckError
 	standby bool // an ignored check is critical
+	// A worse run is repeated once. again means that this is due, and repeated that no pass has followed.
+	again, repeated bool
 }
 
 type phase int
@@ -60,7 +62,7 @@ func (w *watched) step(end bool) api.GateStep {
 	switch {
 	case w.phase == unverified:
 		return api.GateChanged
-	case w.phase == verifying:
+	case w.phase == verifying, w.again:
 		return api.GateRetry
 	case w.phase == watching && end:
 		return api.GateWatched
@@ -92,6 +94,7 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 	}
 	verdict := w.Baseline.Judge(answer.Instances, stage)
 	w.fault, w.excused = "", verdict.Excused
+	w.again, w.repeated = false, (w.again || w.repeated) && verdict.Err() != nil
 	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
 		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return c.Is(w.Baseline.Ignore) && c.Status == service.Critical })
 	})
@@ -107,9 +110,18 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 	case verdict.Worse == nil, w.phase == verifying:
 	case w.StatusOnly: // the status may be a late result of the restart
 		w.phase = verifying
+	case !w.repeated && canRun(answer.Instances, verdict.Worse):
+		w.again = true
 	default:
 		w.phase, w.fault = broken, "became worse during the watch: "+w.fault
 	}
+}
+
+// canRun reports whether the agent of a member can run a check again.
+func canRun(list []gate.Instance, check *gate.CheckError) bool {
+	return slices.ContainsFunc(list, func(i gate.Instance) bool {
+		return i.ID == check.Instance && slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return !c.TTL && c.Is([]string{check.Check}) })
+	})
 }
 
 // statusChecks returns the instances of a service with their status as their only check.
@@ -146,6 +158,14 @@ func outOfTraffic(member membership.Member, name string, mayFail bool) string {
 
 // poll asks the named members for their checks, and judges them. With end, their watches end.
 func (w *wave) poll(ctx context.Context, agent *session.Agent, view membership.View, names []string, end bool) error {
+	if err := w.ask(ctx, agent, view, names, end); err != nil {
+		return err
+	}
+	return w.ask(ctx, agent, view, w.names(func(m *watched) bool { return m.again }), end)
+}
+
+// ask sends each named member its next step.
+func (w *wave) ask(ctx context.Context, agent *session.Agent, view membership.View, names []string, end bool) error {
 	steps := map[api.GateStep][]string{}
 	for _, name := range names {
 		m := w.Members[name]

@@ -24,7 +24,8 @@ func TestWatchOfAMember(t *testing.T) {
 		"an old warning":          {false, []service.Status{w, w}, ""},
 		"critical before and now": {false, []service.Status{c, c}, "ignore_checks"},
 		"a repair":                {false, []service.Status{c, p}, ""},
-		"worse for a moment":      {false, []service.Status{p, p, w, p}, "during the watch"},
+		"worse for a moment":      {false, []service.Status{p, p, w, w, p}, "during the watch"},
+		"single worse runs":       {false, []service.Status{p, p, c, p, w, p}, ""},
 		"only a status: warning":  {true, []service.Status{p, p, w}, "warning"},
 		"only a status: restart":  {true, []service.Status{p, p, c, p}, ""},
 	} {
