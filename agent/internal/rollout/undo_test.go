@@ -60,7 +60,8 @@ func TestRepeatedJobBreaksNoFurtherHost(t *testing.T) {
 }
 
 func TestUndoAfterRepairsAndRestarts(t *testing.T) {
-	withDeployKey(t, 2, "v1", func(t *testing.T, f *fleet) {
+	withInstallers(t, 2, func(t *testing.T, f *fleet) {
+		f.key = api.DeployKey("web")
 		deploy := f.start(0, "v2", asDeploy)
 		f.result(0, api.RolloutPromoted, "")
 		plans := func(id, refusal string) {
@@ -72,10 +73,8 @@ func TestUndoAfterRepairsAndRestarts(t *testing.T) {
 			}
 		}
 		for _, state := range []api.RolloutState{api.RolloutRolledBack, api.RolloutPromoted} {
-			for i := range f.hosts {
-				f.change(i, func(s *server) { s.dead = state != api.RolloutPromoted })
-			}
-			f.breakAll()
+			f.change(1, func(s *server) { s.root.drift, s.dead = api.DifferenceStopped, state != api.RolloutPromoted })
+			time.Sleep(3 * time.Second)
 			f.start(0, "v2", asDeploy, func(o *api.RolloutOptions) { o.Repair = true })
 			f.result(0, state, "")
 			plans("", "")
