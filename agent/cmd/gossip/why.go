@@ -23,7 +23,8 @@ name conflicts, and which member reported a failure. Also show the state of the 
 with the output of failed health checks.
 
 With the name of a service, show for each instance whether it gets traffic, and why. If its failover
-rule sends the clients to another site, show that site.
+rule sends the clients to another site, show that site. With HAProxy and gossip-lbsync, also show the
+requests a second of each instance, and the share that got 5xx or no answer.
 
 An agent keeps the last 64 entries for each member until it stops. If the name is unknown, the
 exit code is 1.`,
@@ -37,7 +38,7 @@ exit code is 1.`,
 				}
 				return r.run(ctx, "Error asking agent", func(cl *client.Client) (any, string, error) {
 					if *onlyService {
-						report, err := explainService(ctx, cl, args[0])
+						report, err := explainRequests(ctx, cl, args[0])
 						return report, report.text(c.style), err
 					}
 					return c.explainName(ctx, cl, args[0], *all)
@@ -54,7 +55,7 @@ func (c *cli) explainName(ctx context.Context, cl *client.Client, name string, a
 	if err != nil || resp.Known || len(resp.Entries) > 0 {
 		return whyJSON(name, resp), text, err
 	}
-	report, err := explainService(ctx, cl, name)
+	report, err := explainRequests(ctx, cl, name)
 	if err != nil {
 		return whyJSON(name, resp), report.text(c.style) + text, err
 	}

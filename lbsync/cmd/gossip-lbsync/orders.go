@@ -84,7 +84,7 @@ func recorded(in invocation) (reconcile.Status, error) {
 	}
 	out := loop.Status()
 	out.Agent.Distrust = ""
-	out.Problems = []api.BalancerProblem{{Level: api.LevelFault, Text: "gossip-lbsync does not run", Remedy: "start gossip-lbsync"}}
+	out.Problems = []api.BalancerProblem{{Level: api.LevelFault, Code: "lbsync-down", Text: "gossip-lbsync does not run", Remedy: "start gossip-lbsync"}}
 	for i := range out.Services {
 		if s := &out.Services[i]; len(s.Servers) > 0 {
 			s.Waiting = ""

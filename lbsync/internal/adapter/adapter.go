@@ -185,9 +185,11 @@ type Counters struct {
 	ID     string
 	Shared bool
 
-	Attempts int64 // requests that were assigned to the server and have ended, with retries
+	Assigned int64 // requests that were assigned to the server, with retries
+	Attempts int64 // those of them that have ended
 	Retried  int64 // attempts that were repeated, so that the client did not notice
 	Answered int64 // attempts with a response
+	Interim  int64 // responses with a status 1xx; an upgrade gets no other
 	Failed   int64 // responses with a status 5xx
 	Refused  int64 // requests that have failed because there was no connection
 	// Faults are errors while a response was awaited or read. One request may count twice.

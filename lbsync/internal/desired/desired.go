@@ -371,3 +371,13 @@ func ServerNames(spec Spec, m api.Member, ids []string) (names []string) {
 	}
 	return names
 }
+
+// InstanceIDs returns the IDs of the instances of a member that the service selects, by server name.
+func InstanceIDs(spec Spec, m api.Member) map[string]string {
+	offered, _ := offers(spec, m)
+	ids := map[string]string{}
+	for _, i := range offered {
+		ids[serverName(m, i)] = i.ID
+	}
+	return ids
+}

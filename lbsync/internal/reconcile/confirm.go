@@ -47,7 +47,7 @@ func (v *verdict) add(other verdict) {
 
 // announcement returns the services and keys of the targets. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
-	req := api.BalancerRequest{Name: l.cfg.StateDir, Counts: true, Reports: true}
+	req := api.BalancerRequest{Name: l.cfg.StateDir, Counts: true, Rates: true, Reports: true}
 	for _, s := range l.cfg.Services {
 		if len(l.workersOf(s.Name)) > 0 {
 			req.Services = append(req.Services, source.Published(s))
@@ -83,6 +83,9 @@ func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if q.Rates {
+		return l.rates(q.Service, time.Now())
+	}
 	return l.countResponses(q.Service, l.question(q.ID, time.Now()))
 }
 

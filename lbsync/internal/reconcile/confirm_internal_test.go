@@ -62,8 +62,8 @@ func TestIncreaseOfCounters(t *testing.T) {
 		"resets after aborts":   {counters{Attempts: 9, Answered: 9, Aborts: 9}, counters{Attempts: 13, Answered: 9, Faults: 8, Aborts: 9}, 4, 4},
 		"server is added again": {counters{Attempts: 9, Answered: 9}, counters{Attempts: 4, Answered: 4, Failed: 1}, 4, 1},
 	} {
-		if total, errors := (&reading{Counters: c.was}).advance(c.is, true); total != c.total || errors != c.errors {
-			t.Errorf("%s: %d responses, %d errors", name, total, errors)
+		if got, _ := (&reading{Counters: c.was}).advance(c.is, true); got.Total != c.total || got.Errors != c.errors {
+			t.Errorf("%s: %d responses, %d errors", name, got.Total, got.Errors)
 		}
 	}
 }
@@ -84,8 +84,8 @@ func TestUnansweredAttempts(t *testing.T) {
 		{"it is stopped in a drain", adapter.Counters{Aborts: 9, Unanswered: 7}, false, 0},
 		{"it is back", adapter.Counters{Aborts: 9, Unanswered: 7}, true, 0},
 	} {
-		if _, errors := last.advance(step.is, step.inUse); errors != step.errors {
-			t.Errorf("%s: %d errors, want %d", step.name, errors, step.errors)
+		if got, _ := last.advance(step.is, step.inUse); got.Errors != step.errors {
+			t.Errorf("%s: %d errors, want %d", step.name, got.Errors, step.errors)
 		}
 	}
 }

@@ -12,3 +12,13 @@ func (l *Loop) BeforeSave(f func() error) {
 		return write(name, v)
 	}
 }
+
+// CountedRequests returns the metrics of the requests of the first service.
+func (l *Loop) CountedRequests() (total, failed float64) {
+	families, _ := l.metrics.Registry.Gather()
+	values := map[string]float64{}
+	for _, f := range families {
+		values[f.GetName()] = f.GetMetric()[0].GetCounter().GetValue()
+	}
+	return values["lbsync_requests_total"], values["lbsync_failed_requests_total"]
+}

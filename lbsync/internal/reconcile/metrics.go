@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/decide"
+	"github.com/gossip/gossip/lbsync/internal/requests"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
@@ -24,6 +25,7 @@ type Metrics struct {
 	serving, lastSuccess, oldWorkers                   *prometheus.GaugeVec
 	failover, remote, isolated                         *prometheus.GaugeVec
 	passes, commands, reloads                          *prometheus.CounterVec
+	requests, failedRequests                           *prometheus.CounterVec
 	applied                                            *prometheus.HistogramVec
 	inSync                                             syncGauge
 	deprecated                                         deprecatedMetrics
@@ -50,6 +52,8 @@ func NewMetrics() *Metrics {
 	m.applied = m.seconds("lbsync_event_to_applied_seconds", "Time from a change of members to the load balancer that has it, including waits.", "target")
 	m.commands = m.counter("lbsync_runtime_commands_total", "Runtime commands sent to the load balancer.", "target", "verb", "result")
 	m.reloads = m.counter("lbsync_reloads_total", "Reloads.", "target", "result", "reason")
+	m.requests = m.counter("lbsync_requests_total", "Requests to servers, without open and abandoned ones. Only HAProxy counts them.", "target", "service")
+	m.failedRequests = m.counter("lbsync_failed_requests_total", "Requests to servers that got 5xx or no answer.", "target", "service")
 	m.deprecated = newDeprecatedMetrics(m)
 	return m
 }
@@ -185,6 +189,14 @@ func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 // up sets the number of working servers by service.
 func (m *Metrics) up(id string, servers map[string]int) {
 	replace(m.serving, prometheus.Labels{"target": id}, "service", servers)
+}
+
+// count adds the new requests of the servers of a service.
+func (m *Metrics) count(id, service string, servers requests.Counts) {
+	for _, c := range servers {
+		m.requests.WithLabelValues(id, service).Add(float64(c.Total))
+		m.failedRequests.WithLabelValues(id, service).Add(float64(c.Errors))
+	}
 }
 
 func truth(b bool) float64 {

@@ -21,6 +21,22 @@ import (
 
 // This file decides what is a fault or a warning, for 'status -check' and for the agent.
 
+// The values of api.BalancerProblem.Code, besides those for requests.
+const (
+	codeNoMembers  = "lbsync-no-members"
+	codeUnsaved    = "lbsync-state-unsaved"
+	codeDown       = "balancer-down"
+	codeRejected   = "balancer-file-rejected"
+	codeTemplate   = "balancer-template-fails"
+	codeUnwritable = "balancer-file-unwritable"
+	codeNoServer   = "balancer-no-server"
+	codeOutOfSync  = "balancer-out-of-sync"
+	codeUnused     = "balancer-unused"
+	codeHeld       = "balancer-removal-held"
+	codeUnusable   = "balancer-server-unusable"
+	codeOnHold     = "balancer-on-hold"
+)
+
 // symptoms are observed between passes, so they are also known for a target that is on hold, waits, or
 // rejects its file. The maps are by service, and are replaced instead of changed.
 type symptoms struct {
@@ -34,6 +50,7 @@ type symptoms struct {
 
 // noteRead records the result of reading the load balancer.
 func (w *worker) noteRead(actual adapter.Actual, err error) {
+	w.noteCounters(actual, err)
 	down := ""
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		down = "does not answer: " + err.Error()
@@ -73,7 +90,8 @@ type serviceFacts struct {
 	offered func() bool
 }
 
-// Problems returns what is wrong now: for each target at most one fault, and one warning or note.
+// Problems returns what is wrong now: for each target at most one fault, and one warning or note,
+// and then the problems of its requests.
 func (l *Loop) Problems() []api.BalancerProblem {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +102,7 @@ func (l *Loop) Problems() []api.BalancerProblem {
 func (l *Loop) problems() []api.BalancerProblem {
 	list := []api.BalancerProblem{}
 	if !l.view.Connected {
-		list = append(list, api.BalancerProblem{Level: api.LevelFault, Remedy: "start the agent, or correct the source block of gossip-lbsync",
+		list = append(list, api.BalancerProblem{Level: api.LevelFault, Code: codeNoMembers, Remedy: "start the agent, or correct the source block of gossip-lbsync",
 			Text: fmt.Sprint("gossip-lbsync gets no members from its agent: ", cmp.Or(l.view.Err, errors.New("not connected yet")))})
 	}
 	for _, w := range l.workers {
@@ -98,6 +116,9 @@ func (l *Loop) problems() []api.BalancerProblem {
 			}
 		}
 		list = append(list, t.problems()...)
+		for _, s := range t.services {
+			list = append(list, l.requestProblems(w, s.Service)...)
+		}
 	}
 	return list
 }
@@ -134,17 +155,17 @@ func (t targetFacts) fault() api.BalancerProblem {
 	s.Error = strings.TrimPrefix(s.Error, "target "+s.Target+": ")
 	switch {
 	case t.down != "":
-		p.Text, p.Remedy = t.down, "start or restart the load balancer, and read its log if that fails"
+		p.Code, p.Text, p.Remedy = codeDown, t.down, "start or restart the load balancer, and read its log if that fails"
 	case s.State == Down:
-		p.Text, p.Remedy = notRunning(s.Error), "start or restart the load balancer, and read its log if that fails"
+		p.Code, p.Text, p.Remedy = codeDown, notRunning(s.Error), "start or restart the load balancer, and read its log if that fails"
 	case s.State == Rejected:
-		p.Text, p.Remedy = "rejects its file: "+s.Error, retry
+		p.Code, p.Text, p.Remedy = codeRejected, "rejects its file: "+s.Error, retry
 	case s.State == BadTmpl:
-		p.Text, p.Remedy = "follows no changes, because its template fails: "+s.Error, retry
+		p.Code, p.Text, p.Remedy = codeTemplate, "follows no changes, because its template fails: "+s.Error, retry
 	case s.State == IOErr:
-		p.Text, p.Remedy = "follows no changes, because a file cannot be written: "+s.Error, retry
+		p.Code, p.Text, p.Remedy = codeUnwritable, "follows no changes, because a file cannot be written: "+s.Error, retry
 	case len(unserved) > 0:
-		p.Text, p.Services = fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why), unserved
+		p.Code, p.Text, p.Services = codeNoServer, fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why), unserved
 		p.Remedy = seeStatus + ", and test whether that host can connect to the instances"
 	}
 	return p
@@ -174,10 +195,10 @@ func (t targetFacts) outage() (services []string, why string) {
 
 // remark returns a warning or a note, with a predicate as its text, or nothing.
 func (t targetFacts) remark() api.BalancerProblem {
-	p, s := api.BalancerProblem{Level: api.LevelWarn, Remedy: seeStatus}, t.status
+	p, s := api.BalancerProblem{Level: api.LevelWarn, Code: codeOutOfSync, Remedy: seeStatus}, t.status
 	switch {
 	case s.State == OnHold:
-		return api.BalancerProblem{Level: api.LevelOK, Text: "is on hold " + s.Waits}
+		return api.BalancerProblem{Level: api.LevelOK, Code: codeOnHold, Text: "is on hold " + s.Waits}
 	case s.State == Degraded && t.down == "":
 		p.Text = "is out of sync: " + strings.TrimPrefix(s.Error, "target "+s.Target+": ")
 	case s.State == Due:
@@ -185,19 +206,19 @@ func (t targetFacts) remark() api.BalancerProblem {
 	case s.State == Waiting:
 		p.Text = "is out of sync: " + cmp.Or(s.Waits, "its first update has not ended")
 	case len(t.unused) > 0: // no fault: the operator may have prepared it for later
-		p.Text = "passes no requests to " + strings.Join(t.unused, ", ") + ", because no frontend or site uses it"
+		p.Code, p.Text = codeUnused, "passes no requests to "+strings.Join(t.unused, ", ")+", because no frontend or site uses it"
 		p.Remedy = "restore that frontend or site, or repeat your `gossip-lbsync init` command"
 	case t.unsaved != nil:
-		p.Text = "cannot save its state: " + t.unsaved.Error()
+		p.Code, p.Text = codeUnsaved, "cannot save its state: "+t.unsaved.Error()
 	}
 	for _, svc := range t.services {
 		at := slices.IndexFunc(svc.Held, func(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor })
 		if p.Text == "" && at >= 0 {
-			p.Text = fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
+			p.Code, p.Text = codeHeld, fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
 			p.Services = []string{source.Published(svc.Service)}
 		}
 		if cause := t.failing[svc.Name]; p.Text == "" && cause != "" && t.fault().Text == "" {
-			p.Text, p.Services = "cannot use a server that passes its own checks: "+cause, []string{source.Published(svc.Service)}
+			p.Code, p.Text, p.Services = codeUnusable, "cannot use a server that passes its own checks: "+cause, []string{source.Published(svc.Service)}
 			p.Remedy = "test whether that host can connect to the instance"
 		}
 	}

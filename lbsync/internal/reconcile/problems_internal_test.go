@@ -41,31 +41,31 @@ func TestProblemsOfATarget(t *testing.T) {
 		want    string
 	}{
 		"in sync":               {nil, ``},
-		"stopped":               {[]change{stopped}, `fault lb does not run: no pid file`},
-		"down in a pass":        {[]change{state(Down, "not running: refused")}, `fault lb does not run: refused`},
-		"rejected":              {[]change{state(Rejected, "line 3")}, `fault lb rejects its file.*: line 3`},
-		"template fails":        {[]change{state(BadTmpl, "no key")}, `fault lb .* template fails: no key`},
-		"file fails":            {[]change{state(IOErr, "read-only")}, `fault lb .* cannot be written: read-only`},
-		"checks fail":           {[]change{unserved}, `fault lb has no working server for web: web/a is down`},
-		"connections fail":      {[]change{unreachable}, `fault lb has no working server for web: refused`},
-		"one server fails":      {[]change{failing}, `warn lb cannot use a server .*: web/a is down`},
-		"all servers fail":      {[]change{failing, unserved}, `fault lb has no working server for web: web/a is down`},
-		"frontend is gone":      {[]change{unused, failing}, `warn lb passes no requests to www, [^;]*`},
-		"selects no instance":   {[]change{empty}, `fault lb has no working server for web: service web has no servers.*`},
+		"stopped":               {[]change{stopped}, `fault balancer-down lb does not run: no pid file`},
+		"down in a pass":        {[]change{state(Down, "not running: refused")}, `fault balancer-down lb does not run: refused`},
+		"rejected":              {[]change{state(Rejected, "line 3")}, `fault balancer-file-rejected lb rejects its file.*: line 3`},
+		"template fails":        {[]change{state(BadTmpl, "no key")}, `fault balancer-template-fails lb .* template fails: no key`},
+		"file fails":            {[]change{state(IOErr, "read-only")}, `fault balancer-file-unwritable lb .* cannot be written: read-only`},
+		"checks fail":           {[]change{unserved}, `fault balancer-no-server lb has no working server for web: web/a is down`},
+		"connections fail":      {[]change{unreachable}, `fault balancer-no-server lb has no working server for web: refused`},
+		"one server fails":      {[]change{failing}, `warn balancer-server-unusable lb cannot use a server .*: web/a is down`},
+		"all servers fail":      {[]change{failing, unserved}, `fault balancer-no-server lb has no working server for web: web/a is down`},
+		"frontend is gone":      {[]change{unused, failing}, `warn balancer-unused lb passes no requests to www, [^;]*`},
+		"selects no instance":   {[]change{empty}, `fault balancer-no-server lb has no working server for web: service web has no servers.*`},
 		"nothing is deployed":   {[]change{empty, unserved, noInstance}, ``},
 		"may be empty":          {[]change{empty, unserved, mayBeEmpty}, ``},
-		"may be empty, is not":  {[]change{unserved, mayBeEmpty}, `fault lb has no working server.*`},
+		"may be empty, is not":  {[]change{unserved, mayBeEmpty}, `fault balancer-no-server lb has no working server.*`},
 		"empty template":        {[]change{empty, template}, ``},
-		"out of sync":           {[]change{state(Degraded, "denied")}, `warn lb is out of sync: denied`},
-		"reload waits":          {[]change{state(Due, "its turn")}, `warn lb is out of sync, .* its turn`},
-		"reload waits, outage":  {[]change{state(Due, "its turn"), unserved}, `fault lb has no working.*; warn lb is out of sync.*`},
-		"no servers known":      {[]change{state(Waiting, "not known")}, `warn lb is out of sync: not known`},
-		"state is not saved":    {[]change{unsaved}, `warn lb cannot save its state: disk full`},
-		"a guard holds":         {[]change{held(guard.RuleBudget)}, `warn lb is out of sync, .* b is held: why`},
+		"out of sync":           {[]change{state(Degraded, "denied")}, `warn balancer-out-of-sync lb is out of sync: denied`},
+		"reload waits":          {[]change{state(Due, "its turn")}, `warn balancer-out-of-sync lb is out of sync, .* its turn`},
+		"reload waits, outage":  {[]change{state(Due, "its turn"), unserved}, `fault balancer-no-server lb has no working.*; warn balancer-out-of-sync lb is out of sync.*`},
+		"no servers known":      {[]change{state(Waiting, "not known")}, `warn balancer-out-of-sync lb is out of sync: not known`},
+		"state is not saved":    {[]change{unsaved}, `warn lbsync-state-unsaved lb cannot save its state: disk full`},
+		"a guard holds":         {[]change{held(guard.RuleBudget)}, `warn balancer-removal-held lb is out of sync, .* b is held: why`},
 		"an operator holds":     {[]change{held(guard.RuleOperator)}, ``},
-		"on hold":               {[]change{hold, held(guard.RuleBudget)}, `ok lb is on hold until noon`},
-		"on hold, and stopped":  {[]change{hold, stopped}, `fault lb does not run.*; ok lb is on hold.*`},
-		"on hold, in an outage": {[]change{hold, unserved}, `fault lb has no working.*; ok lb is on hold.*`},
+		"on hold":               {[]change{hold, held(guard.RuleBudget)}, `ok balancer-on-hold lb is on hold until noon`},
+		"on hold, and stopped":  {[]change{hold, stopped}, `fault balancer-down lb does not run.*; ok balancer-on-hold lb is on hold.*`},
+		"on hold, in an outage": {[]change{hold, unserved}, `fault balancer-no-server lb has no working.*; ok balancer-on-hold lb is on hold.*`},
 	} {
 		web := serviceFacts{offered: func() bool { return true }}
 		web.Name, web.Known, web.Status.Service.Servers = "web", true, []pool.Server{{Name: "a", State: pool.Active}}
@@ -75,7 +75,7 @@ func TestProblemsOfATarget(t *testing.T) {
 		}
 		var texts []string
 		for _, p := range facts.problems() {
-			texts = append(texts, fmt.Sprint(p.Level, " ", p.Text))
+			texts = append(texts, fmt.Sprint(p.Level, " ", p.Code, " ", p.Text))
 		}
 		if got := strings.Join(texts, "; "); !regexp.MustCompile("^" + c.want + "$").MatchString(got) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)

@@ -3,16 +3,19 @@ package reconcile
 import (
 	"cmp"
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/requests"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
-// This file counts the responses of each member for rollouts. The counters of a load balancer begin
+// This file counts the responses of each member at each read. The counters of a load balancer begin
 // again at each reload, and whenever a server is added. So their increases are added up.
 
 // totalsLife is how long the totals of a member are kept without a server.
@@ -26,11 +29,11 @@ type totals struct {
 
 // sample is the last read of the counters of a target.
 type sample struct {
-	started  time.Time
 	err      error
 	instance string
 	servers  map[sampled]reading
-	missing  map[string]string // by service: a pool that has no counters
+	missing  map[string]string    // by service: a pool that has no counters
+	waiting  map[[2]string]uint64 // by service and member; see reading
 }
 
 type sampled struct{ pool, server, id string }
@@ -39,9 +42,18 @@ type sampled struct{ pool, server, id string }
 type reading struct {
 	adapter.Counters
 	explained int64 // of its unanswered attempts: those that were counted as errors, or were aborted
+	// waiting is at least the number of requests that await their response. HAProxy only has the open
+	// sessions, which include streams and WebSockets.
+	waiting int64
 }
 
-// advance returns the responses and errors that clients got since the last read.
+// baseline returns the reading of a server whose earlier requests do not count.
+func baseline(c adapter.Counters) reading {
+	return reading{c, c.Unanswered + c.Open, max(0, min(c.Unanswered+c.Open, c.Open))}
+}
+
+// advance returns the responses and errors that clients got since the last read, and the requests that
+// they sent.
 //
 // A request that gets 502 or 504 has no counter of its own. In HAProxy 2.6, Faults counts a reset
 // twice, and also counts clients that give up and bodies that break off. So only faults that no
@@ -50,9 +62,9 @@ type reading struct {
 // If a server closes a reused connection, HAProxy 2.4 to 3.4 close that of the client, and raise no
 // error counter at all. Such a request is an unanswered attempt that nothing else explains. It does
 // not count on a server that is out of traffic, whose sessions may have been ended on purpose.
-func (r *reading) advance(is adapter.Counters, inUse bool) (total, errors uint64) {
+func (r *reading) advance(is adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
 	was := *r
-	if is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
+	if is.Assigned < was.Assigned || is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
 		was = reading{} // the server was added again
 	}
 	answered, refused := is.Answered-was.Answered, is.Refused-was.Refused
@@ -63,9 +75,15 @@ func (r *reading) advance(is adapter.Counters, inUse bool) (total, errors uint64
 	if inUse {
 		broken += max(0, is.Unanswered-explained)
 	}
+	total := answered + refused + broken
+	// A retry on the same server may count without a new assignment.
+	begun := max(0, is.Assigned-was.Assigned-(is.Retried-was.Retried), total-was.waiting)
+	// A status 1xx is the response to an upgrade, unless a final response has followed.
+	total += max(0, min(is.Interim-was.Interim, was.waiting+begun-total))
 	// An abort after the response explains nothing, so it must not hide later errors.
-	*r = reading{is, min(max(explained, is.Unanswered), is.Unanswered+is.Open)}
-	return uint64(max(0, answered+refused+broken)), uint64(max(0, failed+refused+broken))
+	explained = min(max(explained, is.Unanswered), is.Unanswered+is.Open)
+	*r = reading{is, explained, max(0, min(was.waiting+begun-total, is.Open))}
+	return api.RequestCount{Total: uint64(total), Errors: uint64(failed + refused + broken)}, uint64(begun)
 }
 
 // counts reports whether the load balancer can have counters.
@@ -74,94 +92,137 @@ func (w *worker) counts() bool {
 	return cfg != nil && cfg.Runtime.Socket != ""
 }
 
-// readCounters reads the load balancer, and adds its new responses to the totals.
+// readCounters reads the load balancer for a question with Count.
 func (w *worker) readCounters(ctx context.Context) {
-	next := sample{started: time.Now(), servers: map[sampled]reading{}, missing: map[string]string{}}
-	actual, err := w.Read(ctx)
+	started := time.Now()
+	w.noteCounters(w.Read(ctx))
 	select {
 	case <-w.count: // a question that this read does not answer is repeated
 	default:
 	}
-	l := w.loop
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
-		w.sample.started, w.sample.err = next.started, err
-		return
-	}
-	if next.instance = actual.Instance; next.instance != w.sample.instance {
-		w.sample.servers = nil
-	}
-	for _, s := range l.cfg.Services {
-		members := map[string]string{}
-		for _, i := range l.decider.Kept(s.Name).Instances {
-			members[i.Server.Name] = i.Server.Member
-		}
-		for _, srv := range actual.Servers {
-			if srv.Service != s.Name {
-				continue
-			}
-			if srv.Counters.ID == "" {
-				next.missing[s.Name] = srv.Pool
-				continue
-			}
-			key := sampled{srv.Pool, srv.Name, srv.Counters.ID}
-			last, known := w.sample.servers[key]
-			if c := srv.Counters; !known && c.Shared {
-				last = reading{c, c.Unanswered + c.Open}
-			}
-			total, errors := last.advance(srv.Counters, !srv.Draining && !srv.Out)
-			next.servers[key] = last
-			if member := members[srv.Name]; member != "" {
-				l.addResponses(source.Published(s), member, total, errors)
-			}
-		}
-	}
-	w.sample = next
+	w.loop.mu.Lock()
+	defer w.loop.mu.Unlock()
+	w.counted = started
 }
 
-// addResponses adds new responses to the totals of a member. The caller holds mu.
-func (l *Loop) addResponses(service, member string, total, errors uint64) {
-	if l.responses[service] == nil {
-		l.responses[service] = map[string]totals{}
+// noteCounters adds the new requests of a read to the totals, the recent requests and the metrics.
+func (w *worker) noteCounters(actual adapter.Actual, err error) {
+	if !w.counts() {
+		return
 	}
-	t := l.responses[service][member]
-	t.Node, t.Total, t.Errors, t.seen = member, t.Total+total, t.Errors+errors, time.Now()
-	l.responses[service][member] = t
+	w.loop.mu.Lock()
+	defer w.loop.mu.Unlock()
+	if w.sample.err = err; err != nil {
+		return
+	}
+	before := w.sample
+	w.sample = sample{instance: actual.Instance, servers: map[sampled]reading{}, missing: map[string]string{}, waiting: map[[2]string]uint64{}}
+	servers := map[string][]adapter.ActualServer{}
+	for _, srv := range actual.Servers {
+		if srv.Counters.ID == "" {
+			w.sample.missing[srv.Service] = srv.Pool
+		} else {
+			servers[srv.Service] = append(servers[srv.Service], srv)
+		}
+	}
+	for _, s := range w.loop.cfg.Services {
+		if slices.Contains(w.Config().Services, s.Name) {
+			w.countService(s, servers[s.Name], before)
+		}
+	}
+}
+
+// countService is noteCounters for the servers of one service. The caller holds mu.
+func (w *worker) countService(s config.Service, servers []adapter.ActualServer, before sample) {
+	l, now, counts, members := w.loop, time.Now(), requests.Counts{}, map[string]string{}
+	for _, i := range l.decider.Kept(s.Name).Instances {
+		members[i.Server.Name] = i.Server.Member
+	}
+	sums := l.responses[source.Published(s)]
+	if sums == nil {
+		sums = map[string]totals{}
+		l.responses[source.Published(s)] = sums
+	}
+	for _, srv := range servers {
+		key := sampled{srv.Pool, srv.Name, srv.Counters.ID}
+		last, known := before.servers[key]
+		// The counters of a process that is read for the first time may be of any age.
+		if before.instance != w.sample.instance || !known && srv.Counters.Shared {
+			last = baseline(srv.Counters)
+		}
+		got, sent := last.advance(srv.Counters, !srv.Draining && !srv.Out)
+		w.sample.servers[key], counts[srv.Name] = last, counts[srv.Name].Add(got)
+		if member := members[srv.Name]; member != "" {
+			t := sums[member]
+			t.Node, t.Total, t.Errors, t.Sent, t.seen = member, t.Total+got.Total, t.Errors+got.Errors, t.Sent+sent, now
+			sums[member] = t
+			w.sample.waiting[[2]string{s.Name, member}] += uint64(last.waiting)
+		}
+	}
+	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })
+	r := cmp.Or(w.recent[s.Name], &recent{})
+	r.Add(now, counts)
+	l.metrics.count(w.ID(), s.Name, counts)
+	r.last, w.recent[s.Name] = counts, r
+}
+
+// targetsOf returns each service with a published name, with each of its targets.
+func (l *Loop) targetsOf(published string) iter.Seq2[config.Service, *worker] {
+	return func(yield func(config.Service, *worker) bool) {
+		for _, s := range l.cfg.Services {
+			if source.Published(s) != published {
+				continue
+			}
+			for _, w := range l.workersOf(s.Name) {
+				if !yield(s, w) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// uncounted returns why a target has no counters for a published service, or "". The caller holds mu.
+func (l *Loop) uncounted(service string) (why string) {
+	for s, w := range l.targetsOf(service) {
+		switch {
+		case !w.counts():
+			why = cmp.Or(why, w.ID()+" counts no responses: that requires HAProxy with a runtime block")
+		case w.sample.err != nil:
+			why = w.ID() + ": " + w.sample.err.Error()
+		case w.sample.servers == nil:
+			why = cmp.Or(why, w.ID()+" was not read yet")
+		case w.sample.missing[s.Name] != "":
+			why = cmp.Or(why, w.ID()+": backend "+w.sample.missing[s.Name]+" counts no responses: that requires mode http")
+		}
+	}
+	return why
 }
 
 // countResponses answers a question with Count, after each target has been read for it. The caller
 // holds mu.
 func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer {
-	a := api.BalancerAnswer{Done: true}
-	for _, s := range l.cfg.Services {
-		if source.Published(s) != service {
-			continue
-		}
-		for _, w := range l.workersOf(s.Name) {
-			switch {
-			case !w.counts():
-				a.Text = cmp.Or(a.Text, w.ID()+" counts no responses: that requires HAProxy with a runtime block")
-			case w.sample.started.Before(open.first):
-				a.Done = false
-				select {
-				case w.count <- struct{}{}:
-				default:
-				}
-			case w.sample.err != nil:
-				a.Text = w.ID() + ": " + w.sample.err.Error()
-			case w.sample.missing[s.Name] != "":
-				a.Text = cmp.Or(a.Text, w.ID()+": backend "+w.sample.missing[s.Name]+" counts no responses: that requires mode http")
+	done := true
+	for _, w := range l.targetsOf(service) {
+		if w.counts() && w.counted.Before(open.first) {
+			done = false
+			select {
+			case w.count <- struct{}{}:
+			default:
 			}
 		}
 	}
-	if !a.Done {
+	if !done {
 		return api.BalancerAnswer{}
 	}
-	members := l.responses[service]
-	maps.DeleteFunc(members, func(_ string, t totals) bool { return time.Since(t.seen) > totalsLife })
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		a.Responses = api.ListOf(append(a.Responses.All(), members[name].BalancerResponses)...)
+	var list []api.BalancerResponses
+	for _, member := range slices.Sorted(maps.Keys(l.responses[service])) {
+		r := l.responses[service][member].BalancerResponses
+		r.Tracked = true
+		for s, w := range l.targetsOf(service) {
+			r.Tracked, r.Waiting = r.Tracked && w.sample.err == nil, r.Waiting+w.sample.waiting[[2]string{s.Name, member}]
+		}
+		list = append(list, r)
 	}
-	return a
+	return api.BalancerAnswer{Done: true, Text: l.uncounted(service), Responses: api.ListOf(list...)}
 }

@@ -99,11 +99,12 @@ func TestResponsesAreThoseOfClients(t *testing.T) {
 			src.members(registered("a", web, false))
 			answered(t, loop, inUse("a"))
 			answered(t, loop, api.BalancerQuestion{Count: true})
-			want := api.BalancerResponses{Node: "a"}
+			want := api.BalancerResponses{Node: "a", Tracked: true}
 			request := func(paths string) {
 				t.Helper()
 				for path := range strings.FieldsSeq(paths) {
 					status, _ := fetch(t.Context(), b.Addr, path, "")
+					want.Sent++
 					if want.Total++; status >= 500 {
 						want.Errors++
 					}

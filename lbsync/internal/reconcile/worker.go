@@ -65,8 +65,12 @@ type worker struct {
 	log     *slog.Logger
 	reloads rate.Bucket
 	count   chan struct{} // requests a read of the counters; capacity 1
-	sample  sample        // guarded by loop.mu
 	stalled atomic.Bool   // the pass has waited diskStall for the disk
+
+	// Guarded by loop.mu.
+	sample  sample
+	counted time.Time          // the start of the last readCounters
+	recent  map[string]*recent // by service
 
 	mu      sync.Mutex
 	status  TargetStatus
@@ -118,7 +122,7 @@ func (w *worker) main() string {
 func (l *Loop) newWorker(t Updater) *worker {
 	cfg := t.Config()
 	return &worker{Updater: t, loop: l, log: l.log.With("target", t.ID()), status: TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
-		count:   make(chan struct{}, 1),
+		count: make(chan struct{}, 1), recent: map[string]*recent{},
 		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))}}
 }
 

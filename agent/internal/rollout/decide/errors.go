@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/gossip/gossip/agent/api"
@@ -19,21 +20,28 @@ const (
 	deployErrors = "5%"
 )
 
-// ErrorLimit returns the max-errors that applies, or "". An undo must not fail for the errors of an outage.
+// ErrorLimit returns the max-errors that applies, or "". An undo or a repair must not fail for the errors
+// of an outage. A repair has the options of the repeated command, which are meant for a new release.
 func (p *Plan) ErrorLimit() string {
-	if p.Options.MaxErrors == "" && p.Options.Deploy && p.Undoes == "" {
+	switch {
+	case p.restores():
+		return ""
+	case p.Options.MaxErrors == "" && p.Options.Deploy:
 		return deployErrors
 	}
 	return p.Options.MaxErrors
+}
+
+func (p *Plan) errorShare() (share float64, limited bool) {
+	share, _ = api.RolloutOptions{MaxErrors: p.ErrorLimit()}.ErrorShare() // checked at the start
+	return share, p.ErrorLimit() != ""
 }
 
 // RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
 func (p *Plan) RequiresCounts() bool { return p.Options.Deploy && p.Options.MaxErrors != "" }
 
 // Responses are counted by a load balancer.
-type Responses struct{ Total, Errors uint64 }
-
-func (r Responses) share() float64 { return float64(r.Errors) / float64(max(r.Total, 1)) }
+type Responses api.RequestCount
 
 // Counter identifies cumulative Responses.
 type Counter struct{ Balancer, Member string }
@@ -49,6 +57,8 @@ type errorCount struct {
 	// others are of the members without the candidate. The last wave may leave none, so earlier has
 	// those of the waves before.
 	others, earlier Responses
+
+	stalls map[string]stall // of the updated members; see hangs.go
 }
 
 // begin starts again with each wave, so that a late break is not diluted. Members with too few
@@ -56,6 +66,9 @@ type errorCount struct {
 func (e *errorCount) begin(wave, attempt int) {
 	if e.wave == wave && e.attempt == attempt {
 		return
+	}
+	if e.attempt != attempt {
+		clear(e.stalls)
 	}
 	e.wave, e.attempt = wave, attempt
 	for name, r := range e.updated {
@@ -105,26 +118,25 @@ func (e *errorCount) pooled() (sum Responses) {
 	return sum
 }
 
-// failErrors fails the rollout if an updated member has too large a share of errors, and at least a
-// number of them. With little traffic, only all updated members together have enough requests.
+// failErrors fails the rollout if an updated member hangs, or has too large a share of errors, and at
+// least a number of them. With little traffic, only all updated members together have enough requests.
 func (s *step) failErrors(least uint64) bool {
-	limit := s.Plan.ErrorLimit()
-	if limit == "" {
+	share, limited := s.Plan.errorShare()
+	if !limited {
 		return false
 	}
-	share, _ := api.RolloutOptions{MaxErrors: limit}.ErrorShare() // checked at the start
 	e := &s.timers.errors
-	others := e.others
+	others := api.RequestCount(e.others)
 	if others.Total < minRequests {
-		others = e.earlier
+		others = api.RequestCount(e.earlier)
 	}
 	fails := func(r Responses, blamed, subject string) bool {
-		if r.Total < minRequests && r.Errors < earlyErrors || r.Errors < least || r.share() <= share || r.share() < 2*others.share() {
+		if r.Total < minRequests && r.Errors < earlyErrors || !api.RequestCount(r).Exceeds(share, least, others) {
 			return false
 		}
 		s.Decision.Progress.Blamed = blamed
 		s.fail(plain(fmt.Sprintf("%s failed: %d of %d requests got 5xx or no answer, which is more than %s; the others had %.1f%%",
-			subject, r.Errors, r.Total, limit, 100*others.share())))
+			subject, r.Errors, r.Total, s.Plan.ErrorLimit(), 100*others.Share())))
 		return true
 	}
 	worst := ""
@@ -137,7 +149,7 @@ func (s *step) failErrors(least uint64) bool {
 			worst = m.Name
 		}
 	}
-	return fails(e.pooled(), worst, "the updated members")
+	return fails(e.pooled(), worst, "the updated members") || s.failHangs()
 }
 
 // unjudged returns why the error limit cannot judge the present wave, or "".
@@ -151,9 +163,10 @@ func (s *step) unjudged() string {
 	return fmt.Sprintf("the updated members had fewer than %d requests", minRequests)
 }
 
-// errorWarnings says that a wave was not judged, unless the plan has said that none will be.
+// errorWarnings records that a wave was not judged, and says so unless the plan has said that none will be.
 func (s *step) errorWarnings() []string {
-	why := s.unjudged()
+	why := cmp.Or(s.unjudgedStall(), s.unjudged())
+	s.Decision.Progress.Untested = s.Decision.Progress.Untested || why != ""
 	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
 		return nil
 	}
@@ -163,8 +176,12 @@ func (s *step) errorWarnings() []string {
 	return []string{fmt.Sprintf("max-errors could not judge wave %d: %s", s.Decision.Progress.Wave, why)}
 }
 
-// holdForRequests reports whether a deploy lacks the requests for the error limit that its user has given.
+// holdForRequests reports whether a member may hang, or a deploy lacks the requests for the error limit
+// that its user has given.
 func (s *step) holdForRequests() bool {
+	if s.holdForAnswers() {
+		return true
+	}
 	why := s.unjudged()
 	if why == "" || !s.Plan.RequiresCounts() || s.overrides(holdRequests) {
 		return false
@@ -173,7 +190,7 @@ func (s *step) holdForRequests() bool {
 	if s.passed(s.timers.watching, s.Plan.Timeout()) {
 		s.halt(reason+"; a resume continues without enough requests", holdRequests)
 	} else {
-		s.Decision.Progress.Waits = "waiting, because " + reason
+		s.wait(holdRequests, "waiting, because "+reason)
 	}
 	return true
 }

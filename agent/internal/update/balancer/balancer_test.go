@@ -85,7 +85,7 @@ func newRig(t *testing.T) *rig {
 				if q.Count {
 					r.reads++
 					_ = r.lb.Record(api.BalancerAnswer{Name: "edge", ID: q.ID, Done: true,
-						Responses: api.ListOf(api.BalancerResponses{Node: "web", Total: 10 * r.reads, Errors: r.reads})})
+						Responses: api.ListOf(api.BalancerResponses{Node: "web", Total: 10 * r.reads, Errors: r.reads, Tracked: true, Sent: 15 * r.reads, Waiting: 1})})
 					continue
 				}
 				if first.IsZero() {
@@ -198,7 +198,7 @@ func TestLimitsOfAttach(t *testing.T) {
 }
 
 func TestResponses(t *testing.T) {
-	const counted, on = "[{lb/edge web 20 2}] ", "load balancer on lb: "
+	const counted, on = "[{lb/edge web 20 2 true 30 1}] ", "load balancer on lb: "
 	attach := func(counts bool) func(*rig) {
 		return func(r *rig) {
 			_, _, _ = r.lb.Attach(api.BalancerRequest{Name: "other", Services: []string{"www"}, Counts: counts})

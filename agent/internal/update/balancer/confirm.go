@@ -35,7 +35,8 @@ type Change struct {
 	Serving   bool     // the instances must be in use; otherwise they must get no traffic
 	// SkipGone turns Result.Unconfirmed into warnings, and does not wait for their return.
 	SkipGone bool
-	// Waiting is called once for each member that takes long. Calls do not overlap.
+	// Waiting is called for each member that takes long, and again when its reason changes, at most once
+	// in reportAfter. Calls do not overlap.
 	Waiting func(text string)
 }
 
@@ -114,14 +115,15 @@ func unconfirmed(member, why string) string {
 type wait struct {
 	behind   bool      // it lacks the entries of the instances
 	present  time.Time // when its load balancers last were not gone
-	reported bool
+	reason   string    // as last reported
+	reported time.Time // or the start
 }
 
 // await asks members until each is done, its load balancers are lost, or ctx ends. It returns their last
 // answers.
 func (b *Balancers) await(ctx context.Context, members []string, q question, entries [][]byte, c Change) []answer {
 	start, last := time.Now(), make([]answer, len(members))
-	waits := slices.Repeat([]wait{{present: start}}, len(members))
+	waits := slices.Repeat([]wait{{present: start, reported: start}}, len(members))
 	var reporting sync.Mutex
 	open := peer.AskAll(ctx, members, peer.Survey{Again: pause}, func(ctx context.Context, i int, member string) bool {
 		w, q := &waits[i], q
@@ -140,8 +142,8 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 			last[i] = a
 		}
 		w.behind = a.Behind
-		if !done && !w.reported && time.Since(start) >= reportAfter {
-			w.reported = true
+		if !done && last[i].Waiting != w.reason && time.Since(w.reported) >= reportAfter {
+			w.reason, w.reported = last[i].Waiting, time.Now()
 			reporting.Lock()
 			defer reporting.Unlock()
 			c.Waiting(member + ": " + printable(last[i].Waiting))

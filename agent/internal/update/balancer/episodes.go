@@ -19,13 +19,25 @@ const (
 	flapPrefix = "again and again, "
 )
 
-// subject identifies a problem while its text changes.
+// subject identifies a problem while its text and cause change. A target has one problem of its own at
+// each level, and those of the requests of each service and host.
 type subject struct {
-	target string
-	level  api.Level
+	target        string
+	level         api.Level
+	service, node string
 }
 
-func subjectOf(p api.BalancerProblem) subject { return subject{p.Target, p.Level} }
+func subjectOf(p api.BalancerProblem) subject {
+	if ofRequests(p) {
+		return subject{p.Target, p.Level, strings.Join(p.Services, " "), p.Node}
+	}
+	return subject{target: p.Target, level: p.Level}
+}
+
+// ofRequests reports whether a problem is one of a service, which the load balancer only observes.
+func ofRequests(p api.BalancerProblem) bool {
+	return p.Code == api.CodeRequestsFail || p.Code == api.CodeInstanceRequestsFail
+}
 
 // episode is a problem from its first observation until it has ended.
 type episode struct {
@@ -75,7 +87,7 @@ func (e episode) seen(p api.BalancerProblem, now time.Time) episode {
 		e.total, e.returns = e.total+reportInterval, e.returns+1
 	}
 	p.Text = strings.TrimPrefix(p.Text, flapPrefix)
-	if p.Level != api.LevelOK && slices.Equal(p.Services, e.Services) &&
+	if p.Level != api.LevelOK && p.Code == e.Code && slices.Equal(p.Services, e.Services) &&
 		slices.Equal(strings.FieldsFunc(p.Text, unicode.IsDigit), strings.FieldsFunc(e.Text, unicode.IsDigit)) {
 		p.Text = e.Text
 	}

@@ -4,16 +4,30 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 )
 
 // Uses reports whether a load balancer in States has the service. It asks no other agent.
 func (b *Balancers) Uses(service string) bool {
+	service = b.spelling(service)
 	return service != "" && slices.ContainsFunc(b.members(service), func(member string) bool {
 		why, down := b.down(member, service)
 		return !down || why != ""
 	})
+}
+
+// spelling returns the name of a service as a load balancer has announced it, or "". Names ignore case.
+func (b *Balancers) spelling(service string) (found string) {
+	for _, key := range b.keys(prefix, api.BalancerQuestion{}) {
+		for _, name := range announcementOf(b.cfg.Store.Get(key)).Services {
+			if found != service && strings.EqualFold(name, service) {
+				found = name
+			}
+		}
+	}
+	return found
 }
 
 // Requests asks the load balancers for the recent requests of a service. It takes at most countTime.
@@ -21,7 +35,7 @@ func (b *Balancers) Requests(ctx context.Context, service string) api.RequestsRe
 	if !b.Uses(service) {
 		return api.RequestsResponse{Instances: []api.InstanceRequests{}, Uncounted: "no load balancer uses " + printable(service)}
 	}
-	answers, problem := b.survey(ctx, question{Service: service, Count: true, Rates: true})
+	answers, problem := b.survey(ctx, question{Service: b.spelling(service), Count: true, Rates: true})
 	var rates []api.InstanceRequests
 	for _, c := range answers {
 		rates = append(rates, c.Rates...)

@@ -14,6 +14,14 @@ import (
 // Check is api.Finding.Check for load balancers.
 const Check = "balancers"
 
+// The codes of the problems that the agent finds. gossip-lbsync gives the others.
+const (
+	codeAgentDown  = "balancer-agent-down"
+	codeNoFailover = "balancer-ignores-failover"
+	codeAbsent     = "lbsync-down"
+	codeSilent     = "lbsync-silent"
+)
+
 // State is what the cluster knows about one gossip-lbsync and its load balancers.
 type State struct {
 	Node     string   `json:"node"`
@@ -41,7 +49,7 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 		s := State{Node: node, Name: name, Services: append([]string{}, a.Services...), Reports: a.Reports, watched: a.Watched,
 			Problems: []api.BalancerProblem{}}
 		if down && time.Since(b.cfg.View.Load().Marks.Of(node).Since) >= graceTime {
-			s.Problems = append(s.Problems, api.BalancerProblem{Level: api.LevelFault, Text: why, Remedy: absenceRemedy(node)})
+			s.Problems = append(s.Problems, api.BalancerProblem{Level: api.LevelFault, Code: codeAgentDown, Text: why, Remedy: absenceRemedy(node)})
 		} else {
 			for _, p := range bounded(a.Problems) {
 				s.Problems = append(s.Problems, withHost(p, node))
@@ -49,7 +57,8 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 		}
 		if ignored := slices.DeleteFunc(a.WithoutFailover, func(name string) bool { return !hasRule(name) }); len(ignored) > 0 {
 			s.Problems = append(s.Problems, withHost(api.BalancerProblem{
-				Services: ignored, Level: api.LevelWarn, Text: "it ignores the failover rule of " + printable(phrase.Some(ignored)),
+				Services: ignored, Level: api.LevelWarn, Code: codeNoFailover,
+				Text:   "it ignores the failover rule of " + printable(phrase.Some(ignored)),
 				Remedy: "set failover = true in that service block of gossip-lbsync, and reload gossip-lbsync",
 			}, node))
 		}
@@ -60,7 +69,7 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 
 // withHost returns a problem with a remedy for the user of another host.
 func withHost(p api.BalancerProblem, node string) api.BalancerProblem {
-	if p.Remedy != "" {
+	if p.Remedy != "" && !ofRequests(p) {
 		p.Remedy = fmt.Sprintf("on %s, %s", node, p.Remedy)
 	}
 	if p.Target == "" && p.Level == api.LevelFault {
@@ -73,7 +82,10 @@ func withHost(p api.BalancerProblem, node string) api.BalancerProblem {
 func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bool) (found []api.Finding) {
 	var unwatched []string
 	add := func(node string, p api.BalancerProblem) {
-		f := api.Finding{Check: Check, Level: p.Level, Text: fmt.Sprintf("load balancer on %s: %s", node, p.Text), Remedy: p.Remedy}
+		f := api.Finding{Check: Check, Level: p.Level, Code: p.Code, Text: fmt.Sprintf("load balancer on %s: %s", node, p.Text), Remedy: p.Remedy}
+		if len(p.Services) == 1 {
+			f.Subject = p.Services[0]
+		}
 		if !slices.Contains(found, f) {
 			found = append(found, f)
 		}
@@ -89,7 +101,7 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 	unwatched = set(unwatched)
 	for i, text := range b.askPresence(ctx, unwatched) {
 		if text != "" {
-			add(unwatched[i], api.BalancerProblem{Level: api.LevelWarn, Text: text, Remedy: absenceRemedy(unwatched[i])})
+			add(unwatched[i], api.BalancerProblem{Level: api.LevelWarn, Code: codeAbsent, Text: text, Remedy: absenceRemedy(unwatched[i])})
 		}
 	}
 	return found

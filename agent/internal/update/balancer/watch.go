@@ -81,12 +81,12 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 	silence := api.BalancerProblem{Level: api.LevelFault}
 	switch {
 	case l == nil || l.questions == nil:
-		silence.Text = "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
+		silence.Code, silence.Text = codeAbsent, "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
 		silence.Remedy = "start gossip-lbsync, and read its log if that fails"
 	case !l.Reports:
 		return nil
 	case now.Sub(l.reported) > reportLife:
-		silence.Text = "gossip-lbsync does not answer its agent, so the load balancer may follow no changes"
+		silence.Code, silence.Text = codeSilent, "gossip-lbsync does not answer its agent, so the load balancer may follow no changes"
 		silence.Remedy = "restart gossip-lbsync"
 	default:
 		return l.report
@@ -104,7 +104,8 @@ func bounded(report []api.BalancerProblem) (list []api.BalancerProblem) {
 			if p.Level != level || len(list) == maxProblems {
 				continue
 			}
-			kept := api.BalancerProblem{Target: printable(p.Target), Level: level, Text: printable(p.Text), Remedy: printable(p.Remedy)}
+			kept := api.BalancerProblem{Target: printable(p.Target), Level: level, Text: printable(p.Text), Remedy: printable(p.Remedy),
+				Code: printable(p.Code), Node: printable(p.Node)}
 			if len(p.Services) <= maxAffected && !slices.ContainsFunc(p.Services, func(name string) bool { return !validService(name) }) {
 				kept.Services = set(p.Services)
 			}

@@ -1,0 +1,107 @@
+// Package requests keeps the requests of the last minute, and decides whether too many have failed. It
+// does no I/O, and takes the time as an argument.
+package requests
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const (
+	length = time.Minute
+	// The recent requests are those of recentTime, or the last recentRequests if these are more. They
+	// show the start and the end of an outage, which the whole minute can hide for nearly its length.
+	recentTime     = 15 * time.Second
+	recentRequests = 20
+	// minSample limits a Window to about 60 samples, however often the load balancer is read.
+	minSample = time.Second
+
+	minErrors    = 10
+	serviceLimit = 0.5
+	serverLimit  = 0.05
+)
+
+// Counts are requests by the name of their server.
+type Counts map[string]api.RequestCount
+
+// Window has the requests of one service on one load balancer. The zero value is empty.
+type Window struct {
+	samples []sample // the oldest first
+}
+
+// sample has the requests between two reads.
+type sample struct {
+	from, to time.Time
+	all      api.RequestCount
+	servers  Counts // without idle ones
+}
+
+// Add records the requests since the last call.
+func (w *Window) Add(now time.Time, counts Counts) {
+	if len(w.samples) == 0 {
+		w.samples = []sample{{from: now, servers: Counts{}}}
+	} else if last := w.samples[len(w.samples)-1]; last.to.Sub(last.from) >= minSample {
+		w.samples = append(w.samples, sample{from: last.to, servers: Counts{}})
+	}
+	last := &w.samples[len(w.samples)-1]
+	last.to = now
+	for name, c := range counts {
+		if c.Total > 0 {
+			last.all, last.servers[name] = last.all.Add(c), last.servers[name].Add(c)
+		}
+	}
+	w.samples = slices.DeleteFunc(w.samples, func(s sample) bool { return now.Sub(s.to) >= length })
+}
+
+// Rate returns the requests a second of a server within recentTime, and their failed share.
+func (w *Window) Rate(now time.Time, server string) (perSecond, failed float64) {
+	var sum api.RequestCount
+	var span time.Duration
+	for _, s := range w.samples {
+		if now.Sub(s.to) < recentTime {
+			sum, span = sum.Add(s.servers[server]), span+s.to.Sub(s.from)
+		}
+	}
+	return float64(sum.Total) / max(span, minSample).Seconds(), sum.Share()
+}
+
+// Judge reports whether over half of all requests fail. If not, it returns the servers, sorted, on which
+// over 5% fail, and twice the share of the others.
+func (w *Window) Judge(now time.Time) (outage bool, servers []string) {
+	if w.exceeds(now, serviceLimit, func(s sample) api.RequestCount { return s.all }) {
+		return true, nil
+	}
+	failing := map[string]bool{}
+	for _, s := range w.samples {
+		for name, c := range s.servers {
+			if c.Errors > 0 {
+				failing[name] = true
+			}
+		}
+	}
+	return false, slices.DeleteFunc(slices.Sorted(maps.Keys(failing)), func(name string) bool {
+		return !w.exceeds(now, serverLimit, func(s sample) api.RequestCount { return s.servers[name] })
+	})
+}
+
+// exceeds reports whether too many of a part of the requests have failed, recently or in the whole minute.
+// The minute keeps the result steady, and no longer counts when the recent share is below half the limit.
+func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.RequestCount) bool {
+	var minute, recent struct{ own, others api.RequestCount }
+	for _, s := range slices.Backward(w.samples) {
+		age, own := now.Sub(s.to), part(s)
+		if age >= length {
+			break
+		}
+		minute.own = minute.own.Add(own)
+		minute.others = minute.others.Add(api.RequestCount{Total: s.all.Total - own.Total, Errors: s.all.Errors - own.Errors})
+		if age < recentTime || recent.own.Total < recentRequests {
+			recent = minute
+		}
+	}
+	return recent.own.Exceeds(limit, minErrors, recent.others) ||
+		minute.own.Exceeds(limit, minErrors, minute.others) && recent.own.Share() > limit/2
+}
