@@ -89,7 +89,7 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return failed("Error setting up the service", err)
 				}
 				return c.print(*form, map[string]any{
-					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs, "files": result.Files,
+					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs || result.Renames, "files": result.Files,
 					"release": result.Release, "installs": result.Installs,
 				}, serviceInitText(o, result))
 			}
@@ -129,6 +129,8 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	}
 	if state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance); state.Usable() {
 		fmt.Fprintf(&b, "%s is set up, and passes its check.\n", name)
+	} else if r.Worker && r.Release == "" {
+		fmt.Fprintf(&b, "%s is set up.\n", name)
 	} else if r.Worker {
 		fmt.Fprintf(&b, "%s is set up, but does not pass its check yet: %s\n", name, clean(cmp.Or(r.Instance.Output, why)))
 	} else {
@@ -162,7 +164,10 @@ answers one request on that socket, as root.`,
 					return usagef("name one service, and at most one of -compose and -run")
 				}
 				if spec.Service, spec.Port = args[0], uint16(*port); spec.Source() != "" {
-					spec.Project = c.getenv(install.EnvProject)
+					var err error
+					if spec.Project, err = install.New(spec).SavedProject(); err != nil {
+						return err
+					}
 					return install.New(spec).Serve(ctx, c.stdin, c.stdout)
 				}
 				return c.handleRelease(ctx, spec.Service)

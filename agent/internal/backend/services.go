@@ -78,5 +78,5 @@ func target(c definition.Check) string {
 	if len(c.Args) > 1 {
 		command = c.Args[0] + " ..."
 	}
-	return cmp.Or(c.GRPC, c.TCP, c.UDP, c.H2Ping, c.AliasService, command)
+	return cmp.Or(c.GRPC, c.TCP, c.UDP, c.H2Ping, c.AliasService, c.Worker, command)
 }

@@ -32,7 +32,7 @@ type Spec struct {
 
 	// Units of 0.5.0 have none of the following.
 	Overrides []string // absolute paths of further Compose files
-	Project   string   // the name of the Compose project; with "", Compose derives it
+	Project   string   // the name of the Compose project; with "", Compose derives it. See SaveProject
 	Unit      string   // the systemd unit that Program starts
 }
 
@@ -71,16 +71,12 @@ WantedBy=sockets.target
 `, Head, s.Service, SocketPath(s.Service), User)
 }
 
-// EnvProject is the variable in which ServerUnit has Spec.Project. It is no option, so that a service
-// with one file still deploys after a downgrade: 0.5.0 lets Compose derive the name.
-const EnvProject = "GOSSIP_COMPOSE_PROJECT"
-
 // ServerText returns the content of ServerUnit. program is the path of gossip.
 //
 // 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use the
 // last -compose. New options come last, where its 'service init' fails before it changes anything.
 func (s Spec) ServerText(program string) string {
-	options, env := `-run "`+s.Program+`"`, ""
+	options := `-run "` + s.Program + `"`
 	if s.Compose != "" {
 		options = `-compose "` + s.Compose + `"`
 	}
@@ -90,9 +86,6 @@ func (s Spec) ServerText(program string) string {
 	if s.Unit != "" {
 		options += ` -unit "` + s.Unit + `"`
 	}
-	if s.Project != "" {
-		env = "Environment=" + EnvProject + "=" + s.Project + "\n"
-	}
 	return fmt.Sprintf(`%s[Unit]
 Description=gossip, request to install a release of %s
 CollectMode=inactive-or-failed
@@ -101,9 +94,9 @@ CollectMode=inactive-or-failed
 # Unlike the default, this sets HOME, where Docker has the login of its registry.
 User=root
 ExecStart="%s" service install %[2]s -port %[4]d %s
-%sStandardInput=socket
+StandardInput=socket
 StandardError=journal
-`, Head, s.Service, program, s.Port, options, env)
+`, Head, s.Service, program, s.Port, options)
 }
 
 // ParseServer reverses ServerText.
@@ -127,12 +120,10 @@ func ParseServer(text string) (s Spec, ok bool) {
 			s.Unit = o[2]
 		}
 	}
-	_, project, _ := strings.Cut(text, "\nEnvironment="+EnvProject+"=")
-	s.Project, _, _ = strings.Cut(project, "\n")
 	return s, err == nil
 }
 
-// Validate returns an error unless ServerText can have the paths and names of s.
+// Validate returns an error unless ServerText can have the paths of s.
 func (s Spec) Validate() error {
 	paths := append([]string{s.Source()}, s.Overrides...)
 	for i, path := range paths {
@@ -142,9 +133,6 @@ func (s Spec) Validate() error {
 		if slices.Contains(paths[:i], path) {
 			return fmt.Errorf("the Compose file %s is named twice", path)
 		}
-	}
-	if !regexp.MustCompile(`^[\w.-]*$`).MatchString(s.Project) {
-		return fmt.Errorf("the Compose project %q needs a name of letters, digits, - and _", s.Project)
 	}
 	return nil
 }

@@ -12,8 +12,7 @@ func TestServerText(t *testing.T) {
 		`-compose "/a b"`:                  {Compose: "/a b"},
 		`-run "/a"`:                        {Program: "/a"},
 		`-run "/a" -unit "jobs@1.service"`: {Program: "/a", Unit: "jobs@1.service"},
-		`-compose "/a" -override "/c -run " -override "/b"`:           {Compose: "/a", Overrides: []string{"/c -run ", "/b"}},
-		`-compose "/a"` + "\nEnvironment=GOSSIP_COMPOSE_PROJECT=shop": {Compose: "/a", Project: "shop"},
+		`-compose "/a" -override "/c -run " -override "/b"`: {Compose: "/a", Overrides: []string{"/c -run ", "/b"}},
 	} {
 		s.Service, s.Port = "web", 80
 		text := s.ServerText("/usr/bin/gossip")
@@ -38,6 +37,19 @@ func TestServiceUnit(t *testing.T) {
 	} {
 		if got, err := ServiceUnit(name); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q, %v", name, got, err)
+		}
+	}
+}
+
+func TestSavedProject(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir() + "/new"
+	for _, tt := range []struct{ saved, file, want string }{{"", "/a", ""}, {"shop", "/a", "shop"}, {"shop", "/b", ""}, {"", "/a", ""}} {
+		in := Installer{Spec: Spec{Service: "web", Compose: "/a", Project: tt.saved}, StateDir: dir}
+		must(t, in.SaveProject())
+		in.Compose, in.Project = tt.file, ""
+		if got, err := in.SavedProject(); got != tt.want || err != nil {
+			t.Errorf("%+v: got %q, %v", tt, got, err)
 		}
 	}
 }

@@ -52,6 +52,7 @@ type ServiceResult struct {
 	Files   map[string]string
 	Deploys bool // the service has the handler
 	Worker  bool
+	Renames bool   // the Compose project gets another name, which Files does not show
 	Release string // of the cluster; "" if it has none, or if that is unknown
 	// Installs means that the command has installed Release, or would.
 	Installs bool
@@ -124,6 +125,9 @@ func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serv
 			return h, withSudo(err)
 		}
 	}
+	if h.spec, err = readSpec(h.present.server); err != nil {
+		return h, err
+	}
 	h.resolve = composeResolver(ctx)
 	h.program, err = os.Executable()
 	return h, err
@@ -150,6 +154,7 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	}
 	s.settings, s.units = s.plan.changes(s.host.present, s.paths())
 	s.result = ServiceResult{Files: map[string]string{}, Deploys: s.plan.spec != nil, Worker: s.plan.own != nil && s.plan.own.IsWorker()}
+	s.result.Renames = s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project
 	for _, f := range slices.Concat(s.settings, s.units) {
 		s.result.Files[f.path] = string(f.data)
 	}
@@ -194,7 +199,7 @@ func (s *serviceRun) decideInstall(ctx context.Context) error {
 		}
 		// If nothing has changed and the instance is out of traffic, its handler may be at work.
 		missing := s.result.Release != "" && (changed || serves) && !s.installer().Has(s.result.Release)
-		s.result.Installs = s.Reinstall || missing && (!s.NoWait || len(s.agent.instances) > 0)
+		s.result.Installs = s.Reinstall || s.result.Renames && s.result.Release != "" || missing && (!s.NoWait || len(s.agent.instances) > 0)
 	}
 	if serves && len(s.settings) > 0 && !s.result.Installs {
 		if err := s.agent.probe(ctx, s.plan.own); err != nil {
@@ -246,8 +251,8 @@ func (s *serviceRun) change(ctx context.Context) error {
 	// An interrupt must not leave systemd or the agent with files that are gone.
 	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Timeout+stepTimeout)
 	defer cancel()
-	var err error
-	if s.plan.spec != nil {
+	err := s.changeProject()
+	if err == nil && s.plan.spec != nil {
 		err = s.changeUnits(steps)
 	}
 	if err == nil { // again, because another service may have been set up meanwhile
@@ -306,9 +311,9 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 		_ = systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
 		return systemctl(ctx, "daemon-reload")
 	}
-	if spec, ok := install.ParseServer(s.host.present.server); ok && !wanted && !s.NoStart {
+	if s.host.spec.Source() != "" && !wanted && !s.NoStart {
 		// The user may change the service by hand from now on.
-		if err := install.New(spec).Forget(ctx); err != nil {
+		if err := install.New(s.host.spec).Forget(ctx); err != nil {
 			return err
 		}
 	}
@@ -341,7 +346,7 @@ func enable(dir, unit string, on bool) error {
 
 // install returns when the release runs and passes the check. A deploy may change it meanwhile.
 func (s *serviceRun) install(ctx context.Context) (err error) {
-	if s.Reinstall {
+	if s.Reinstall || s.result.Renames {
 		if err := s.installer().Forget(ctx); err != nil {
 			return err
 		}
@@ -360,14 +365,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, api.DefaultRolloutTimeout)
-	defer cancel()
-	for err = s.agent.probe(ctx, s.plan.own); err != nil && pause(ctx, 4*askPause); {
-		if next := s.agent.probe(ctx, s.plan.own); next == nil || inTime(ctx) {
-			err = next
-		}
-	}
-	if err != nil { // or the next attempt would skip the install, and ignore a corrected file
+	if err = s.verify(ctx); err != nil { // or the next attempt would skip the install, and ignore a corrected file
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
 		err = errors.Join(err, s.installer().Forget(ctx))

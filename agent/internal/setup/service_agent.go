@@ -8,7 +8,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
-	"github.com/gossip/gossip/agent/internal/install/follow"
 	checks "github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	svc "github.com/gossip/gossip/agent/service"
@@ -97,10 +96,7 @@ func (a *localAgent) reload(ctx context.Context) error {
 // probe runs the check of a service that the agent need not have yet. s may be nil.
 func (a *localAgent) probe(ctx context.Context, s *definition.Service) error {
 	if s != nil && s.IsWorker() {
-		if status, output := follow.New(nil, nil).Look(ctx, s.Name).Check(); status != svc.Passing {
-			return errors.New(output)
-		}
-		return ctx.Err()
+		return observe(ctx, s.Name, false)
 	}
 	if s == nil || len(s.Checks) == 0 {
 		return nil

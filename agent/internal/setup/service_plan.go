@@ -37,6 +37,7 @@ func (o ServiceOptions) paths() serviceFiles {
 type serviceHost struct {
 	host
 	present serviceFiles // texts; "" if there is no file
+	spec    install.Spec // of present; zero without one
 	resolve resolver
 	program string // the path of gossip
 }
@@ -75,8 +76,8 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		if p.texts = h.present; own >= 0 {
 			p.own = &defined[own]
 		}
-		if spec, ok := install.ParseServer(h.present.server); ok {
-			p.spec = &spec
+		if h.spec.Source() != "" {
+			p.spec = &h.spec
 		} else if h.present.server != "" {
 			return p, fmt.Errorf("%s was edited, or is of a later release; run the command with all options of the service", paths.server)
 		}

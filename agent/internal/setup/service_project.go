@@ -2,7 +2,9 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,13 +20,41 @@ func composeResolver(ctx context.Context) resolver {
 	return func(s install.Spec) (install.Spec, error) { return install.New(s).Resolve(ctx) }
 }
 
+// readSpec returns the spec of a unit with the name of its project, or the zero value.
+func readSpec(server string) (spec install.Spec, err error) {
+	spec, ok := install.ParseServer(server)
+	if !ok {
+		return install.Spec{}, nil
+	}
+	if spec.Project, err = install.New(spec).SavedProject(); errors.Is(err, fs.ErrPermission) {
+		err = nil // a dry run needs no sudo
+	}
+	return spec, err
+}
+
+// changeProject records the name of the Compose project, unless the units are for another host.
+func (s *serviceRun) changeProject() error {
+	before, after := s.host.spec, install.Spec{Service: s.Name}
+	if before.Service = s.Name; s.plan.spec != nil {
+		after = *s.plan.spec
+	}
+	if !s.plan.newProject && before.Project == after.Project || s.NoStart && s.UnitDir != packageUnitDir {
+		return nil
+	}
+	if err := install.New(after).SaveProject(); err != nil {
+		return withSudo(err)
+	}
+	s.log = append(s.log, install.New(before).SaveProject)
+	return nil
+}
+
 // planProject gives a spec the files and the name of its Compose project.
 func (p *servicePlan) planProject(h serviceHost, force bool) error {
-	present, _ := install.ParseServer(h.present.server)
+	present := h.spec
 	known := present.Compose == p.spec.Compose
 	resolved, err := h.resolve(*p.spec)
 	switch {
-	case known && present.Project == "" && len(p.spec.Overrides) == 0: // a unit of 0.5.0 stays
+	case known && present.Project == "" && len(present.Overrides)+len(p.spec.Overrides) == 0: // a unit of 0.5.0 stays
 		if err == nil && len(resolved.Overrides) > 0 {
 			p.warnings = append(p.warnings, "deploys use only "+present.Compose+", although COMPOSE_FILE has more files; to use all, name each with -compose")
 		}
@@ -72,7 +102,7 @@ func (s *serviceRun) checkOtherProjects() error {
 	for _, unit := range units {
 		if match, _ := filepath.Match(install.ServerUnit("*"), unit.Name()); match {
 			text, _ := readOptional(filepath.Join(s.UnitDir, unit.Name()))
-			if spec, ok := install.ParseServer(text); ok && spec.Service != s.Name && spec.Compose != "" {
+			if spec, _ := readSpec(text); spec.Service != s.Name && spec.Compose != "" {
 				others = append(others, spec)
 			}
 		}

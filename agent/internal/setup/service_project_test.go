@@ -31,7 +31,7 @@ func TestPlanProject(t *testing.T) {
 		"renamed":         {present: spec("web", a, b), given: spec("", a)},
 		"renamed, forced": {present: spec("web", a, b), given: spec("", a), want: spec("shop", a, b), force: true, takesOver: true},
 	} {
-		h.present.server = tt.present.ServerText("/usr/bin/gossip")
+		h.spec = tt.present
 		p := servicePlan{spec: &tt.given}
 		err := p.planProject(h, tt.force)
 		if refused := tt.want.Compose == ""; refused != (err != nil) ||

@@ -73,7 +73,7 @@ func newInstallerHost(t *testing.T, b *build) *installerHost {
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for conn, err := socket.AcceptUnix(); err == nil; conn, err = socket.AcceptUnix() {
-			h.serve(conn)
+			serving.Go(func() { h.serve(conn) })
 		}
 	})
 	t.Cleanup(func() {

@@ -1,0 +1,51 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install"
+	svc "github.com/gossip/gossip/agent/service"
+)
+
+// observe runs the check of a worker without the agent. With settle, it goes on until the worker has run
+// for as long as a deploy requires.
+func observe(ctx context.Context, name string, settle bool) (failure error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", install.SocketPath(name))
+	if err == nil {
+		err = install.Watch(ctx, conn, func(r install.Report) bool {
+			if status, output := r.Check(); status != svc.Passing {
+				failure = errors.New(output)
+			}
+			return failure == nil && settle && r.Settling
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("it is not known whether %s runs: %w", name, err)
+	}
+	return failure
+}
+
+// verify returns when an installed release passes its check.
+func (s *serviceRun) verify(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, api.DefaultRolloutTimeout)
+	defer cancel()
+	// An install waits for early crashes of containers, but not for those of a unit.
+	if unit := s.plan.spec.Unit; unit != "" || s.result.Worker {
+		if unit != "" {
+			s.Note("watching " + unit)
+		}
+		if err := observe(ctx, s.Name, unit != ""); err != nil || s.result.Worker {
+			return err
+		}
+	}
+	for err = s.agent.probe(ctx, s.plan.own); err != nil && pause(ctx, 4*askPause); {
+		if next := s.agent.probe(ctx, s.plan.own); next == nil || inTime(ctx) {
+			err = next
+		}
+	}
+	return err
+}
