@@ -101,3 +101,12 @@ groups:
         for: 30m
         annotations:
           summary: "The clients of {{ $labels.service }} have used another site for 30 minutes: gossip failover list"
+
+      # This rule needs a job that scrapes gossip-lbsync. Only HAProxy counts requests.
+      - alert: GossipRequestsFail
+        expr: >
+          sum by (service) (increase(lbsync_failed_requests_total[1m])) >= 10
+          and sum by (service) (rate(lbsync_failed_requests_total[1m])) > 0.5 * sum by (service) (rate(lbsync_requests_total[1m]))
+        for: 1m
+        annotations:
+          summary: "Over half of the requests to {{ $labels.service }} fail: gossip status"

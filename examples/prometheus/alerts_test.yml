@@ -136,3 +136,18 @@ tests:
         exp_alerts:
           - exp_labels: {node: web-1}
             exp_annotations: {summary: "A token or certificate on web-1 expires soon, or cannot be read. Run gossip doctor there"}
+
+  - interval: 15s
+    input_series:
+      - {series: 'lbsync_requests_total{service="web"}', values: "0+100x20"}
+      - {series: 'lbsync_failed_requests_total{service="web"}', values: "0+60x20"}
+      - {series: 'lbsync_requests_total{service="api"}', values: "0+100x20"}
+      - {series: 'lbsync_failed_requests_total{service="api"}', values: "0+40x20"}
+      - {series: 'lbsync_requests_total{service="idle"}', values: "0+1x20"}
+      - {series: 'lbsync_failed_requests_total{service="idle"}', values: "0+1x20"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: GossipRequestsFail
+        exp_alerts:
+          - exp_labels: {service: web}
+            exp_annotations: {summary: "Over half of the requests to web fail: gossip status"}
