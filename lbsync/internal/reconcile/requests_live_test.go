@@ -120,10 +120,12 @@ func TestFailedRequestsAreProblems(t *testing.T) {
 	b, src := lbtest.HAProxy(t), newSource()
 	good := httptest.NewServer(http.HandlerFunc(misbehave))
 	defer good.Close()
+	other := httptest.NewServer(http.HandlerFunc(misbehave))
+	defer other.Close()
 	bad := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	defer bad.Close()
 	_, loop := runLoop(t, src, b.Dir, head+uncheckedTarget)
-	src.members(registered("a", good, false), registered("b", bad, false), registered("c", good, false))
+	src.members(registered("a", good, false), registered("b", bad, false), registered("c", other, false))
 	answered(t, loop, inUse("c"))
 	expect := func(path, want string) {
 		t.Helper()
@@ -154,7 +156,7 @@ func TestFailedRequestsAreProblems(t *testing.T) {
 	if total, failed := loop.CountedRequests(); failed < 10 || total < 2*failed {
 		t.Errorf("by the metrics, %v of %v requests have failed", failed, total)
 	}
-	src.members(registered("a", good, false), registered("b", bad, true), registered("c", good, false))
+	src.members(registered("a", good, false), registered("b", bad, true), registered("c", other, false))
 	expect("/", "")
 	if err := haproxy.Reload(t.Context(), b.Socket); err != nil {
 		t.Fatal(err)
