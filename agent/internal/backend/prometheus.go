@@ -44,7 +44,7 @@ func (s Session) collect(p *monitoring.Page) {
 		p.Gauge("gossip_last_contact_timestamp_seconds", "When the last packet from another member arrived.", monitoring.Value(float64(last.UnixMilli())/1000))
 	}
 	p.Gauge("gossip_health_score", "How slow the agent considers itself; 0 is healthy.", monitoring.Value(network.Score))
-	p.Counter("gossip_malformed_messages_total", "Packets and connections that were dropped for malformed encryption.", monitoring.Value(float64(network.Malformed)))
+	p.Counter("gossip_malformed_messages_total", "Packets and connections that were dropped for malformed encryption or compression.", monitoring.Value(float64(network.Malformed)))
 	p.Gauge("gossip_mass_start", "1 while many members join and the agent is late.", monitoring.Bool(b.cfg.Cluster.InMassStart()))
 	p.Gauge("gossip_queue_messages", "Messages that wait to be sent.",
 		one(float64(network.Intents), "queue", "intents"),

@@ -20,7 +20,7 @@ type Status struct {
 	BindPort   int
 	LastPacket time.Time // zero if none has arrived
 	Score      int       // 0 is healthy, higher means slow
-	Malformed  int64     // packets and connections that were dropped for their encryption
+	Malformed  int64     // packets and connections that were dropped for their encryption or compression
 	// The numbers of messages that wait to be sent.
 	Intents, Queries, Events int
 }

@@ -16,7 +16,7 @@ import (
 //     can turn a copy of any message into that.
 //   - A stream whose plain text is empty.
 //
-// Agents and Serf send neither, nor version 0 at all. So their messages are not decrypted twice.
+// Agents and Serf send neither, nor version 0 at all. So their streams are not decrypted twice.
 
 const (
 	paddedVersion = 0
@@ -39,7 +39,7 @@ func isPadded(plain []byte) bool {
 	return n > 0 && n <= aes.BlockSize && n < len(plain) && bytes.HasSuffix(plain, bytes.Repeat(last, n))
 }
 
-// ciphertextFilter selects the data that memberlist can read safely. Without a keyring, that is all.
+// ciphertextFilter selects the data that memberlist can read safely.
 type ciphertextFilter struct {
 	keyring         *Keyring
 	label           string
@@ -49,15 +49,32 @@ type ciphertextFilter struct {
 
 // passes checks a packet without its label.
 func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
-	if f.keyring == nil || len(packet) == 0 || packet[0] != paddedVersion {
-		return true
-	}
-	plain, authentic := f.keyring.open(nil, packet[1:], []byte(f.label))
-	if isPadded(plain) || !authentic && f.acceptPlaintext { // a plain probe also begins with 0
+	if plain, ok := f.plaintext(packet); ok && expandsSafely(plain) {
 		return true
 	}
 	f.dropped(from)
 	return false
+}
+
+// plaintext returns what memberlist will read from a packet, and whether it can decrypt it safely.
+func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
+	if f.keyring == nil || len(packet) == 0 {
+		return packet, true
+	}
+	var plain []byte
+	var authentic bool
+	if packet[0] <= encryptionVersion {
+		plain, authentic = f.keyring.open(nil, packet[1:], []byte(f.label))
+	}
+	switch {
+	case !authentic && f.acceptPlaintext: // a plain probe also begins with 0
+		return packet, true
+	case packet[0] != paddedVersion: // memberlist reports a wrong key
+		return plain, true
+	case isPadded(plain):
+		return plain[:len(plain)-int(plain[len(plain)-1])], true
+	}
+	return nil, false
 }
 
 // guard returns a connection that checks the message after the label when it is first read. memberlist
@@ -82,8 +99,11 @@ func (f ciphertextFilter) checkStream(r io.Reader) error {
 	if size <= cryptOverhead {
 		return errMalformed
 	}
-	if head[streamHead] != paddedVersion || size > maxStream {
+	if head[streamHead] != paddedVersion {
 		return nil
+	}
+	if size > maxStream {
+		return errMalformed
 	}
 	data, err := io.ReadAll(io.LimitReader(r, size-1))
 	if err != nil {

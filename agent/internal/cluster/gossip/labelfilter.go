@@ -253,7 +253,7 @@ func (b *labelFilter) reject(peer net.Addr, cluster string) {
 // dropMalformed does the same for what ciphertextFilter drops.
 func (b *labelFilter) dropMalformed(peer net.Addr) {
 	if n := b.malformed.add(); n > 0 {
-		b.log.Warn("dropped gossip with malformed encryption", "peer", peer, "count", n)
+		b.log.Warn("dropped malformed gossip", "peer", peer, "count", n)
 	}
 }
 

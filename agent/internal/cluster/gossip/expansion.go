@@ -1,0 +1,63 @@
+package gossip
+
+import (
+	"bytes"
+	"compress/lzw"
+	"encoding/binary"
+	"io"
+	"sync"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+)
+
+// memberlist expands each compressed part of a packet to up to 40 MiB, and parts can be nested. So one
+// packet can make it allocate 1.5 GB, and answer no probe for a second. Agents and Serf compress only
+// whole packets.
+
+const (
+	compoundMessage, crcMessage = 7, 12
+
+	maxExpanded = 256 << 10 // bytes; four times the largest packet
+	maxParts    = 512       // of all compound messages in a packet; one has at most 255
+)
+
+var lzwReaders = sync.Pool{New: func() any { return new(lzw.Reader) }}
+
+var memberlistCodec codec.MsgpackHandle
+
+// expandsSafely reports whether a decrypted packet is within these limits.
+func expandsSafely(msg []byte) bool {
+	if len(msg) >= crcOverhead && msg[0] == crcMessage {
+		msg = msg[crcOverhead:]
+	}
+	if len(msg) > 0 && msg[0] == compressMessage {
+		var compressed struct{ Buf []byte }
+		err := codec.NewDecoderBytes(msg[1:], &memberlistCodec).Decode(&compressed)
+		if err != nil {
+			return false
+		}
+		r := lzwReaders.Get().(*lzw.Reader)
+		defer lzwReaders.Put(r)
+		r.Reset(bytes.NewReader(compressed.Buf), lzw.LSB, 8)
+		if msg, err = io.ReadAll(io.LimitReader(r, maxExpanded+1)); err != nil || len(msg) > maxExpanded {
+			return false
+		}
+	}
+	return partsLeft(msg, maxParts) >= 0
+}
+
+// partsLeft subtracts the parts of a message from left. The result is negative if one is compressed.
+func partsLeft(msg []byte, left int) int {
+	if len(msg) > 0 && msg[0] == compressMessage {
+		return -1
+	}
+	if len(msg) < compoundHead || msg[0] != compoundMessage {
+		return left
+	}
+	n := int(msg[1])
+	for i, start := 0, compoundHead+2*n; i < n && start <= len(msg) && left >= 0; i++ {
+		end := start + int(binary.BigEndian.Uint16(msg[compoundHead+2*i:]))
+		left, start = partsLeft(msg[start:min(end, len(msg))], left-1), end
+	}
+	return left
+}
