@@ -129,7 +129,7 @@ func hashOf(def tree) string {
 	def, env := maps.Clone(def), maps.Clone(treeAt(def, "environment"))
 	delete(def, "environment")
 	delete(env, "RELEASE")
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q", def, env)))
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v %#v", def, env)))
 }
 
 func (s service) released() bool { return strings.Contains(s.Image, marker) }

@@ -114,7 +114,7 @@ func (in Installer) skips(ctx context.Context, order Order, s state) bool {
 func (in Installer) install(ctx context.Context, order Order, s *state) error {
 	defer in.removeSaved()
 	steps, err := in.prepare(ctx, order, s)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err = cmp.Or(ctx.Err(), err); err != nil {
 		return err
 	}
 	done := installed{ID: rand.Text(), Order: order, Expected: observe.Expected{
