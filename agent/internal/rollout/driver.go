@@ -83,7 +83,7 @@ func (m *Manager) drive(id string) {
 		case <-d.answered:
 		case s := <-d.samples:
 			records, _ = m.load()
-			d.timers.Count(records.rollout(plan, m.store), s.counters, s.problem)
+			s.addTo(&d.timers, records.rollout(plan, m.store))
 		case <-after(time.Now(), decision.Wake, retry):
 		case <-m.life.Done():
 		}
