@@ -166,6 +166,7 @@ func (d *deploy) run(ctx context.Context) error {
 		case d.overtaken():
 			return d.overtakenError()
 		case other == nil && d.status.Release == d.Release:
+			d.awaitObservations(ctx)
 			return d.verify(ctx)
 		case other == nil:
 			err = d.start(ctx)

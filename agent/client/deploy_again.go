@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -40,6 +41,17 @@ func (d *deploy) startRepair(ctx context.Context) error {
 		d.own = &r
 	}
 	return err
+}
+
+// awaitObservations lets the installers see a change that came just before this call. They look once a second.
+func (d *deploy) awaitObservations(ctx context.Context) {
+	const lag = 1500 * time.Millisecond
+	if slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Observed != nil }) {
+		select {
+		case <-time.After(lag):
+		case <-ctx.Done():
+		}
+	}
 }
 
 // starting returns an error while a container may yet turn out to need a repair.

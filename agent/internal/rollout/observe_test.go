@@ -119,7 +119,6 @@ func TestRepairDrainsHandlersOfUsers(t *testing.T) {
 func TestRepairAwaitsAContainerThatStops(t *testing.T) {
 	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
 		f.change(1, func(s *server) { s.root.drift = api.DifferenceStarting })
-		time.Sleep(time.Second)
 		j := f.job(0, "v1")
 		time.Sleep(2 * time.Second)
 		f.change(1, func(s *server) { s.root.drift = api.DifferenceStopped })
