@@ -16,7 +16,7 @@ func TestJourneys(t *testing.T) {
 	needRoot(t, "mmdebstrap", "unshare", "ip")
 	dir := packages(t)
 	t.Run("image", func(t *testing.T) { testImage(t, dir) })
-	var parts [10]*cluster
+	var parts [12]*cluster
 	part := func(i int, name string, run func(*cluster)) {
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
@@ -24,10 +24,10 @@ func TestJourneys(t *testing.T) {
 			parts[i] = c
 		})
 	}
-	var journeys, short sync.WaitGroup
+	var journeys, deploys, short sync.WaitGroup
 	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
 	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
-		journeys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
+		deploys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
 	}
 	short.Go(func() {
 		part(7, "terraform", (*cluster).terraformRecipe)
@@ -38,7 +38,10 @@ func TestJourneys(t *testing.T) {
 	part(3, "invitations", (*cluster).invitations)
 	// The shop needs most of a processor. Beside all other parts, it made their installs exceed 30 s.
 	short.Wait()
-	part(9, "shop", (*cluster).shopJourney)
+	journeys.Go(func() { part(9, "shop", (*cluster).shopJourney) })
+	journeys.Go(func() { part(10, "upgrade", (*cluster).upgradeAndBack) })
+	deploys.Wait()
+	part(11, "apps", (*cluster).apps)
 	journeys.Wait()
 
 	var executed, printed []string

@@ -356,7 +356,11 @@ func (d *deploys) initAgain() {
 	d.refuses(web1, d.initCommand(), "the user gossip can change")
 	d.run(web1, "sudo chown root /srv/web /usr/local/bin")
 
-	d.Log(d.atOnce("sudo gossip service init web -reinstall"))
+	if d.mode == withCompose2 { // the shop covers its restart
+		d.Log(d.atOnce("sudo gossip service init web -reinstall"))
+	} else {
+		d.ends(0, "sudo gossip deploy web -restart -watch 1s")
+	}
 	for i, id := range d.process(d.webHosts()...) {
 		if id == before[i] {
 			d.Errorf("%s has not installed the release again", d.webHosts()[i])
@@ -404,8 +408,6 @@ END`
 	d.await(web1, "docker exec $(docker ps -qf name=sidecar) busybox wget -qO- http://127.0.0.1:8080/", d.release)
 	d.run(web1, `at() { docker inspect -f "{{.State.$2}}" $(docker ps -aqf name=$1); }
 		[[ $(at migration FinishedAt) < $(at worker StartedAt) ]]`)
-	d.run(web1, "sudo sed -i 's/^  worker:/  jobs:/' /srv/web/compose.yaml")
-	d.await(web1, "sudo gossip service init web -dry-run", "worker runs, but is not in")
 }
 
 func (d *deploys) removal() {

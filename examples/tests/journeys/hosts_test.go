@@ -63,6 +63,7 @@ func boot(t *testing.T, packages string) *cluster {
 	if !bufio.NewScanner(stdout).Scan() {
 		t.Fatal("the hosts did not boot")
 	}
+	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
 	return c
 }
 

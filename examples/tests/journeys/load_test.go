@@ -78,8 +78,15 @@ type load struct {
 
 func (c *cluster) startLoad(urls ...string) *load {
 	c.Helper()
-	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
-	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, outside, "traffic", "load"}, urls...)...)
+	return c.startLoadEvery(40*time.Millisecond, urls...)
+}
+
+// lightInterval still gives each of three hosts the 20 requests that a watch needs for a verdict.
+const lightInterval = 125 * time.Millisecond
+
+func (c *cluster) startLoadEvery(interval time.Duration, urls ...string) *load {
+	c.Helper()
+	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, outside, "traffic", "load", interval.String()}, urls...)...)
 	stdin, err := cmd.StdinPipe()
 	check(c.T, err)
 	stdout, err := cmd.StdoutPipe()

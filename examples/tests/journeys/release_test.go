@@ -2,6 +2,7 @@
 package journeys
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -23,31 +24,61 @@ const (
 
 var otherPackages = flag.String("packages", "", "take the journeys with the release in this absolute `folder`")
 
-// buildRelease builds a version for this architecture, and returns the folder with its files.
-func buildRelease(t *testing.T, version string) string {
+// buildRelease builds the files of a release from a checkout, for this architecture.
+func buildRelease(t *testing.T, checkout, version, dir string) {
 	t.Helper()
-	dir := t.TempDir()
-	cmd := exec.Command("go", "-C", root+"/.ci/release", "run", ".", "-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
+	cmd := exec.Command("go", "-C", checkout+"/.ci/release", "run", ".", "-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	_, err := expect(cmd, "")
 	check(t, err)
+}
+
+// packages returns a folder with the release that the guide installs, and with the Debian packages of
+// the earlier releases that the journeys need.
+func packages(t *testing.T) string {
+	t.Helper()
+	dir, present := t.TempDir(), packageVersions(t, tutorial)[0]
+	if *otherPackages != "" {
+		check(t, os.CopyFS(dir, os.DirFS(*otherPackages)))
+	} else {
+		buildRelease(t, root, present, dir)
+	}
+	for _, version := range append(packageVersions(t, "upgrade"), beforeObservations) {
+		for _, name := range []string{"gossip", "gossip-lbsync"} {
+			file := fmt.Sprintf("%s_%s_%s.deb", name, version, runtime.GOARCH)
+			if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
+				check(t, os.Symlink(filepath.Join(earlierRelease(t, version), file), filepath.Join(dir, file)))
+			}
+		}
+	}
 	return dir
 }
 
-// packages returns a folder with the release that the guide installs. The same code stands for the
-// other versions that the manual upgrades to or from.
-func packages(t *testing.T) string {
+// earlierRelease returns a folder with a release of .ci/releases. It builds its commit once.
+func earlierRelease(t *testing.T, version string) string {
 	t.Helper()
-	if *otherPackages != "" {
-		return *otherPackages
+	list, err := os.ReadFile(filepath.Join(root, ".ci/releases"))
+	check(t, err)
+	m := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(version) + ` (\w+)$`).FindStringSubmatch(string(list))
+	if m == nil {
+		t.Fatalf(".ci/releases lacks %s", version)
 	}
-	installed := packageVersions(t, tutorial)[0]
-	dir := buildRelease(t, installed)
-	for _, version := range packageVersions(t, "upgrade") {
-		if version != installed {
-			name := fmt.Sprintf("gossip_%s_%s.deb", version, runtime.GOARCH)
-			check(t, os.Rename(filepath.Join(buildRelease(t, version), name), filepath.Join(dir, name)))
-		}
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	dir := filepath.Join(cache, "gossip", "packages-"+m[1])
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	checkout, partial := t.TempDir(), fmt.Sprintf("%s.%d", dir, time.Now().UnixNano())
+	defer os.RemoveAll(partial)
+	_, err = output("git", "clone", "--shared", "--no-checkout", ".", checkout)
+	check(t, err)
+	if _, err := output("git", "-C", checkout, "checkout", m[1]); err != nil {
+		t.Fatalf("use a full clone, or run 'git fetch --unshallow': %v", err)
+	}
+	buildRelease(t, checkout, version, partial)
+	if err := os.Rename(partial, dir); !errors.Is(err, os.ErrExist) { // another run may have been faster
+		check(t, err)
 	}
 	return dir
 }
@@ -110,6 +141,18 @@ func expect(cmd *exec.Cmd, want string) (string, error) {
 		err = fmt.Errorf("%s: %w\n%s", cmd, err, out)
 	}
 	return strings.TrimSpace(string(out)), err
+}
+
+// exitCode returns that of the command of expect, or -1 if it has failed in another way.
+func exitCode(err error) int {
+	var exit *exec.ExitError
+	switch {
+	case err == nil:
+		return 0
+	case errors.As(err, &exit):
+		return exit.ExitCode()
+	}
+	return -1
 }
 
 func normalize(text string) string { return strings.Join(strings.Fields(text), " ") }

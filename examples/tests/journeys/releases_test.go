@@ -42,7 +42,6 @@ sudo systemctl daemon-reload`
 
 // publish serves the releases from the host outside, as archives or as images. Port 8000 has flags.
 func (d *deploys) publish() {
-	d.upload(outside, filepath.Join(d.dir, "traffic"), "/usr/local/bin/traffic")
 	script := "mkdir -p flags files/web; sudo systemd-run busybox httpd -f -p 8000 -h $PWD/flags\n"
 	if d.mode == withProgram {
 		script += "sudo systemd-run -u releases busybox httpd -f -p 80 -h $PWD/files\n"

@@ -30,12 +30,15 @@ func (c *cluster) shopJourney() {
 	var steps []step
 	for _, next := range []step{
 		{"order", s.order}, {"production settings", s.productionSettings},
-		{"good release", s.goodRelease}, {"crashing release", s.crashingRelease}, {"power cut of the databases", s.powerCutOfDatabases},
+		{"good release", s.goodRelease}, {"crashing worker", s.crashingWorker}, {"stopped workers", s.stoppedWorkers},
+		{"host put back by hand", s.putBackByHand}, {"wrong password", s.wrongPassword}, {"right password", s.rightPassword},
+		{"stopped database", s.stoppedDatabase}, {"power cut of the databases", s.powerCutOfDatabases},
 	} {
 		steps = append(steps, step{next.name, func() {
 			next.run()
+			since := time.Now()
 			s.serves()
-			s.runs()
+			s.runs(since)
 			s.ships()
 		}})
 	}
@@ -87,7 +90,7 @@ func (s *shop) setUp() {
 	s.run(edge, strings.ReplaceAll(untidyHAProxy, "web.service.gossip:8080", "shop.service.gossip:8000"))
 	s.inFolder(`printf '\thttp-response set-header X-Host %%s\n' >>frontend.cfg`+"\n"+s.readme("gossip-lbsync init"), edge)
 	s.await(outside, s.readme("curl"), `"orders": 0`)
-	s.load = s.startLoad(shopURL, apiURL)
+	s.load = s.startLoadEvery(lightInterval, shopURL, apiURL)
 }
 
 // shopMigration adds a column that the release before does not fill.
@@ -100,7 +103,7 @@ END
 echo '    note = models.TextField(null=True)' >>app/models.py`
 
 // publish builds the Containerfile, on a base image that has its packages already. v2 has a further
-// migration, and the web server of v3 crashes at its start.
+// migration, and the worker of v3 crashes after 15 s.
 func (s *shop) publish() {
 	file, err := os.ReadFile(filepath.Join(root, "examples/shop/Containerfile"))
 	check(s.T, err)
@@ -111,7 +114,7 @@ func (s *shop) publish() {
 	s.startDockerOn(outside)
 	s.run(outside, startRegistry+"\ndocker import base.tar "+m[1]+"; rm -f base.tar; scp -r edge:shop .")
 	s.follow(recipes, "docker login", outside)
-	for i, change := range []string{"", shopMigration, "echo 'import payments' >>app/wsgi.py"} {
+	for i, change := range []string{"", shopMigration, "echo 'import time; time.sleep(15); import payments' >app/worker.py"} {
 		s.runLong(outside, "cd shop\n"+change+"\n"+strings.ReplaceAll(s.readme("docker build"), "v1", fmt.Sprint("v", i+1)))
 	}
 	s.run(outside, "sudo systemctl stop docker.socket docker containerd")
@@ -155,16 +158,17 @@ func (s *shop) serves() {
 }
 
 // runs compares the releases with the containers, and with what gossip reports.
-func (s *shop) runs() {
+func (s *shop) runs(since time.Time) {
 	s.Helper()
 	want := fmt.Sprintf("api-web-1 %[1]s%[2]s\nshop-web-1 %[1]s%[3]s\nshop-worker-1 %[1]s%[3]s", "registry.example.com/shop:", s.releases["api"], s.releases["shop"])
 	for _, host := range []string{web1, web2} {
 		if got := s.run(host, "docker ps -f status=running --format '{{.Names}} {{.Image}}' | sort"); got != want {
 			s.Errorf("%s runs:\n%s\nwant:\n%s", host, got, want)
 		}
-		for name, release := range s.releases {
-			s.await(edge, "gossip deploy "+name, host+" "+release)
-		}
+	}
+	for name, release := range s.releases {
+		s.lists(name, "ready", release, web1, web2)
+		s.reportsNothing(since, db, name)
 	}
 }
 
@@ -208,18 +212,6 @@ func (s *shop) goodRelease() {
 	s.await(db, shopQuery("SELECT name FROM django_migrations"), "0002_note")
 }
 
-func (s *shop) crashingRelease() {
-	const containers = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q)"
-	before := s.run(web2, containers)
-	out := s.runLong(edge, "status=0; sudo gossip deploy shop v3 || status=$?; [ $status = 1 ]")
-	if s.Log(out); !strings.Contains(out, "No module named 'payments'") {
-		s.Error("the deploy does not name the cause")
-	}
-	if s.run(web2, containers) != before {
-		s.Error("the release has reached the second host")
-	}
-}
-
 // powerCutOfDatabases leaves each idle process with dead connections. The next clients must not notice.
 // Their load ends with this step, so it is the last.
 func (s *shop) powerCutOfDatabases() {
@@ -233,5 +225,5 @@ func (s *shop) powerCutOfDatabases() {
 	for _, host := range []string{web1, web2} {
 		s.await(host, "getent hosts postgres.service.gossip redis.service.gossip", "10.0.0.16")
 	}
-	s.load = s.startLoad(shopURL, apiURL)
+	s.load = s.startLoadEvery(lightInterval, shopURL, apiURL)
 }

@@ -136,7 +136,6 @@ func (c *cluster) prepareTerraform() {
 	}
 	c.install(outside, "main.tf", local.Replace(recipe+machines))
 	c.installTerraform(outside)
-	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
 		skip(c.T, "no Docker on this machine: "+err.Error())
 	}

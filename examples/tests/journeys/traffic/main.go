@@ -1,11 +1,12 @@
 // Command traffic is the web server and the clients of the tests on the hosts of .ci/hosts. It is not
 // part of a release.
 //
-//	traffic serve DIR     answer on port 8080 with DIR/index.html, and /health with DIR/health
-//	traffic load URL...   send requests until standard input ends, and print each result as JSON
+//	traffic serve DIR              answer on port 8080 with DIR/index.html, and /health with DIR/health
+//	traffic load INTERVAL URL...   send requests until standard input ends, and print each result as JSON
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,29 +26,37 @@ import (
 )
 
 const (
-	interval = 40 * time.Millisecond // between two requests to one URL
-	timeout  = 5 * time.Second       // of a request
-	longest  = 30 * time.Minute      // of a load
+	timeout = 5 * time.Second  // of a request
+	longest = 30 * time.Minute // of a load
 )
 
 func main() {
 	switch {
 	case len(os.Args) == 3 && os.Args[1] == "serve":
-		log.Fatal(http.ListenAndServe(os.Getenv("ADDRESS")+":8080", files(os.Args[2])))
-	case len(os.Args) > 2 && os.Args[1] == "load":
-		printLoad(os.Args[2:])
+		log.Fatal(http.ListenAndServe(os.Getenv("ADDRESS")+":"+cmp.Or(os.Getenv("PORT"), "8080"), files(os.Args[2])))
+	case len(os.Args) > 3 && os.Args[1] == "load":
+		interval, err := time.ParseDuration(os.Args[2])
+		if err != nil {
+			log.Fatal(err)
+		}
+		printLoad(interval, os.Args[3:])
 	default:
-		log.Fatal("usage: traffic serve DIR | traffic load URL...")
+		log.Fatal("usage: traffic serve DIR | traffic load INTERVAL URL...")
 	}
 }
 
 // files answers each method. /crash closes the connection, as a worker that dies does. With the
-// variable FLAKY, so does each seventh POST.
+// variable FLAKY, so does each seventh POST. With VERSION=hangs, only /health answers.
 func files(dir string) http.HandlerFunc {
 	host, _ := os.Hostname()
 	var posts atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost && os.Getenv("FLAKY") != "" && posts.Add(1)%7 == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		if os.Getenv("VERSION") == "hangs" && r.URL.Path != "/health" {
+			log.Print("waiting for a lock")
+			<-r.Context().Done()
 			panic(http.ErrAbortHandler)
 		}
 		w.Header().Set("X-Host", host)
@@ -62,6 +71,13 @@ func files(dir string) http.HandlerFunc {
 		if err != nil {
 			http.NotFound(w, r)
 			return
+		}
+		switch r.URL.RawQuery {
+		case "websocket":
+			serveWebSocket(w, r, text)
+			return
+		case "poll":
+			time.Sleep(hold)
 		}
 		_, _ = w.Write(text)
 	}
@@ -78,9 +94,9 @@ type result struct {
 
 // printLoad keeps its connections, and sends each fifth request as POST, which no client or proxy may
 // repeat. A URL that ends in "?post" or "?get" gets only that method. If it ends in "?form", each POST
-// is an order for the shop. A slow answer delays no other request. Results are printed in the order of
-// their start.
-func printLoad(urls []string) {
+// is an order for the shop. "?poll" makes long polls, and "?websocket" WebSockets. A slow answer delays
+// no other request. Results are printed in the order of their start.
+func printLoad(interval time.Duration, urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
 	go func() {
@@ -89,6 +105,9 @@ func printLoad(urls []string) {
 	}()
 	pending := make(chan chan result, 1<<12)
 	client := &http.Client{Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
+	if strings.HasSuffix(urls[0], "?poll") || strings.HasSuffix(urls[0], "?websocket") {
+		client.Timeout += hold
+	}
 	clients, n := load.New(ctx), 0
 	round := func() {
 		for _, target := range urls {
@@ -114,6 +133,9 @@ func printLoad(urls []string) {
 
 // request returns the nth request to a URL.
 func request(target string, n int) load.Request {
+	if strings.HasSuffix(target, "?websocket") {
+		return load.Request{Method: http.MethodGet, URL: target, Header: upgrade}
+	}
 	if strings.HasSuffix(target, "?get") || n%5 != 0 && !strings.HasSuffix(target, "?post") {
 		return load.Request{Method: http.MethodGet, URL: target}
 	}
@@ -137,6 +159,9 @@ func send(client *http.Client, req load.Request, start time.Time) result {
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { kept.Store(info.Reused) }}
 	got := req.Send(httptrace.WithClientTrace(context.Background(), trace), client)
 	r := result{URL: req.URL, Method: req.Method, Start: start, End: got.End}
+	if got.Status == http.StatusSwitchingProtocols && len(got.Body) > frameHeader {
+		got.Body, got.Err = got.Body[frameHeader:], nil
+	}
 	if got.Err == nil {
 		r.Server, r.Body = got.Header.Get("X-Host"), got.Body
 		return r

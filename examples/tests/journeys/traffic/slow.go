@@ -1,0 +1,36 @@
+package main
+
+import (
+	"crypto/sha1"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// hold is how long a long poll or a WebSocket waits for its message. It is longer than a deploy's watch.
+const hold = 15 * time.Second
+
+var upgrade = http.Header{
+	"Connection": {"Upgrade"}, "Upgrade": {"websocket"},
+	"Sec-WebSocket-Version": {"13"}, "Sec-WebSocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},
+}
+
+// frameHeader is the number of bytes before a short message of a server.
+const frameHeader = 2
+
+// serveWebSocket sends one short message, and closes the connection (RFC 6455).
+func serveWebSocket(w http.ResponseWriter, r *http.Request, message []byte) {
+	sum := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
+	w.Header().Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(sum[:]))
+	w.Header().Set("Connection", "Upgrade")
+	w.Header().Set("Upgrade", "websocket")
+	w.WriteHeader(http.StatusSwitchingProtocols)
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		panic(err)
+	}
+	defer conn.Close()
+	time.Sleep(hold)
+	fmt.Fprintf(conn, "\x81%c%s", len(message), message)
+}

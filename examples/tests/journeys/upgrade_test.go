@@ -1,0 +1,98 @@
+package journeys
+
+import (
+	"regexp"
+	"time"
+)
+
+// beforeObservations is the last release that does not look at containers after an install.
+const beforeObservations = "0.5.0"
+
+// upgradeAndBack upgrades hosts whose files and containers differ from their last deploy, restarts
+// Docker, and downgrades them. gossip must neither touch a container, nor move traffic.
+func (c *cluster) upgradeAndBack() {
+	c.needCompose2()
+	a := &app{cluster: c, name: "forum", port: 8080, hosts: []string{web1, web2}}
+	present := packageVersions(c.T, tutorial)[0]
+	c.installVersion(beforeObservations, allHosts...)
+	c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(c.run(web1, c.script(tutorial, "gossip init")))
+	(&journey{cluster: c}).join(web2, edge)
+	c.run(web1, `echo '{"live-restore": true}' | sudo tee /etc/docker/daemon.json`)
+	c.provideImages(a.hosts...)
+	a.setUp(webService + workerService)
+	a.balance("")
+
+	a.write("compose.yaml", webService+"\n    environment: {EDITED: later}"+workerService)
+	a.on(web2, "docker stop {name}-worker-1")
+	untouched := a.untouched(a.name, a.hosts...)
+	c.installVersion(present, edge, web1)
+	a.lists(a.name, "ready", "v1", web1)
+	a.lists(a.name, "ready", "", web2)
+	a.deploy(1, "-restart", web2)
+	c.installVersion(present, web2)
+	a.lists(a.name, "differs", "v1", web2)
+
+	// With live-restore, the containers of web-1 run without Docker.
+	since := time.Now()
+	c.run(web1, "sudo systemctl stop docker.socket docker")
+	a.reports(since, edge, "warn", a.name, web1, "not known")
+	a.reports(since, edge, "warn", a.name, web2, "worker")
+	c.run(web1, "sudo systemctl start docker")
+	a.lists(a.name, "ready", "v1", web1)
+	a.keptTraffic()
+	untouched()
+
+	// On web-2, Docker itself restarts the web server, which can fail requests.
+	containers := dockerPS(a.name) + " -a --format '{{.ID}} {{.State}}'"
+	before := c.run(web2, containers)
+	c.run(web2, "sudo systemctl restart docker")
+	c.await(outside, "curl -fsSi "+a.url(), web2)
+	a.lists(a.name, "differs", "v1", web2)
+	c.await(web2, containers, before)
+	a.load.until(time.Now())
+
+	a.deploy(0, "v2 -watch 1s")
+	a.runs("v2", "web", "worker")
+	untouched = a.untouched(a.name, a.hosts...)
+	c.installVersion(beforeObservations, allHosts...)
+	a.lists(a.name, "ready", "", a.hosts...)
+	a.keptTraffic()
+	untouched()
+	a.deploy(0, "v3 -watch 1s")
+	a.serves("v3")
+
+	// What the newer installer has saved about v2 is now outdated.
+	untouched = a.untouched(a.name, a.hosts...)
+	c.installVersion(present, allHosts...)
+	a.runs("v3", "web", "worker")
+	untouched()
+}
+
+func (c *cluster) installVersion(version string, hosts ...string) {
+	c.Helper()
+	for _, host := range hosts {
+		names := "gossip"
+		if host == edge {
+			names += "{,-lbsync}"
+		}
+		c.run(host, "sudo apt install -y --allow-downgrades ./"+names+"_"+version+"_amd64.deb")
+		if c.secret != "" {
+			c.await(host, "curl -f http://127.0.0.1:8500/readyz http://127.0.0.1:8500/metrics", `version="v`+version+`"`)
+		}
+	}
+}
+
+// keptTraffic checks that no request has failed, and that each host has kept getting its turns.
+func (a *app) keptTraffic() {
+	a.Helper()
+	const window = 40 // requests
+	list := a.load.until(time.Now().Add(watchTime))
+	a.noneFailed(list)
+	for ; len(list) >= window; list = list[1:] {
+		for _, host := range a.hosts {
+			if len(list[:window].where(func(r request) bool { return r.Server == host })) == 0 {
+				a.Fatalf("%s got none of %s", host, list[:window])
+			}
+		}
+	}
+}
