@@ -19,8 +19,11 @@ func (a *app) interruptedInstalls() {
 		kill = "sudo systemctl kill -s KILL 'gossip-install-{name}*.service' || true\n" // a unit may just have ended
 	)
 	host := a.hosts[0]
-	a.setUp(webService + "\n    stop_signal: SIGWINCH\n    stop_grace_period: 1s")
-	length := a.timedDeploy("v2")
+	a.setUp(webService + "\n    stop_signal: SIGWINCH\n    stop_grace_period: 10s")
+	// First the worst moment: Compose has created the new container, and waits for the old one.
+	a.on(host, begin+"until "+dockerPS(a.name)+" -qf status=created | grep .; do kill -0 $!; sleep 0.2; done\nsudo sed -i s/10s/1s/ compose.yaml")
+	a.timedDeploy("v2")
+	length := a.timedDeploy("v1")
 	for i := range moments {
 		moment := length * time.Duration(i) / moments
 		script := fmt.Sprintf(begin+"sleep %.2f\n", moment.Seconds())
@@ -29,9 +32,9 @@ func (a *app) interruptedInstalls() {
 		}
 		a.on(host, script)
 		a.Logf("interrupted after %.1f s of %.1f s", moment.Seconds(), length.Seconds())
-		length = a.timedDeploy([]string{"v1", "v2"}[i%2])
+		length = a.timedDeploy([]string{"v2", "v1"}[i%2])
 	}
-	a.runs("v2", "web")
+	a.runs("v1", "web")
 }
 
 // timedDeploy returns how long the install has taken. That changes with the load of the machine.
