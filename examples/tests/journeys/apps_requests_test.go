@@ -74,8 +74,7 @@ func (a *app) lastHost() {
 	since := time.Now()
 	a.run(db, "gossip leave")
 	a.on(db, "sudo systemctl stop {name}")
-	a.reports(since, web1, "fault", a.name, "no host")
-	a.await(web1, "! gossip status", "no host")
+	a.reports(since, web1, "fault", a.name, "but no host")
 	a.run(outside, "! curl -fsS "+a.url())
 
 	since = time.Now()

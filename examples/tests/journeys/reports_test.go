@@ -53,6 +53,7 @@ func (c *cluster) reports(since time.Time, host, level, service string, words ..
 		for _, p := range list {
 			if p.Level == level && containsAll(p.Text, words) {
 				c.Logf("after %.0f s: %s: %s", time.Since(since).Seconds(), level, p.Text)
+				c.printed = append(c.printed, words...)
 				return nil
 			}
 		}

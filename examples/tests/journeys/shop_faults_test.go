@@ -28,7 +28,7 @@ func (s *shop) putBackByHand() {
 	first := s.untouched("shop", web1)
 	s.run(web2, "cd /srv/shop; echo RELEASE="+other+" | sudo tee .env; sudo docker compose up -d")
 	since, second := time.Now(), s.untouched("shop", web2)
-	s.reports(since, db, "fault", "shop", web2, other)
+	s.reports(since, db, "fault", "shop", web2, "has the image", other)
 	s.lists("shop", "differs", other, web2)
 	s.await(outside, "curl -fsS https://shop.example.com/", "release "+other)
 	second()

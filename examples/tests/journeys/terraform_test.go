@@ -126,6 +126,7 @@ func (c *cluster) prepareTerraform() {
 		"github.com/gossip/gossip//", "./package"+manualDir,
 		"https://files.example.com", "http://10.0.0.1:8000",
 		"registry.example.com", "10.0.0.1:5000",
+		`, "docker-compose-v2"`, "", // Debian 12 lacks this package, so the hosts get the program
 		"VERSION", version,
 	)
 	recipe := c.adapt(recipes, `resource "gossip_deploy"`)
@@ -133,6 +134,10 @@ func (c *cluster) prepareTerraform() {
 	tunnel, _, _ = strings.Cut(tunnel, "\n")
 	for _, host := range []string{web1, web2, edge, edge2} {
 		c.install(host, "/usr/local/bin/first-boot", firstBoot)
+	}
+	c.needCompose2()
+	for _, host := range []string{web1, web2, web3} {
+		c.installCompose2(host)
 	}
 	c.install(outside, "main.tf", local.Replace(recipe+machines))
 	c.installTerraform(outside)
