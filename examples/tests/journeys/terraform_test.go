@@ -126,6 +126,7 @@ func (c *cluster) prepareTerraform() {
 		"github.com/gossip/gossip//", "./package"+manualDir,
 		"https://files.example.com", "http://10.0.0.1:8000",
 		"registry.example.com", "10.0.0.1:5000",
+		`, "docker-compose-v2"`, "", // Debian 12 lacks this package, so the hosts get the program
 		"VERSION", version,
 	)
 	recipe := c.adapt(recipes, `resource "gossip_deploy"`)
@@ -134,9 +135,12 @@ func (c *cluster) prepareTerraform() {
 	for _, host := range []string{web1, web2, edge, edge2} {
 		c.install(host, "/usr/local/bin/first-boot", firstBoot)
 	}
+	c.needCompose2()
+	for _, host := range []string{web1, web2, web3} {
+		c.installCompose2(host)
+	}
 	c.install(outside, "main.tf", local.Replace(recipe+machines))
 	c.installTerraform(outside)
-	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
 		skip(c.T, "no Docker on this machine: "+err.Error())
 	}
