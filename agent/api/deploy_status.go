@@ -27,7 +27,10 @@ type DeployStatusResponse struct {
 
 // DeployAnnounceRequest makes earlier deploys of other releases give way. Hosts whose handler has
 // failed run it again at once. The response is Done.
-type DeployAnnounceRequest struct{ Service, Release string }
+type DeployAnnounceRequest struct {
+	Service, Release string
+	Files            string `codec:",omitempty"` // as in DeployStatus
+}
 
 // DeployLogRequest asks a host on which the deploy with an ID has failed. The response is a DeployLog.
 type DeployLogRequest struct{ Service, ID, Host string }
@@ -36,6 +39,8 @@ type DeployLogRequest struct{ Service, ID, Host string }
 type DeployLog struct {
 	Host string `json:"host"`
 	Text string `json:"text"`
+	// Encrypted means that only a key of the service can read Text.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // DeployRetireRequest deletes the release of a service, and its protection. The response is Done.
@@ -45,10 +50,13 @@ type DeployRetireRequest struct{ Service string }
 type DeployStatus struct {
 	Service string `json:"service"`
 	// Release is the stable value of DeployKey, or "". A text that is too long for a release is cut.
-	Release   string `json:"release"`
+	Release string `json:"release"`
+	// Files identifies the files of the release and their key, or is "". With files, Release is only the tag.
+	Files     string `json:"files,omitempty"`
 	Protected bool   `json:"protected"`
 	// Requested is the release that was announced last. It may be forgotten after an hour.
-	Requested string `json:"requested,omitempty"`
+	Requested      string `json:"requested,omitempty"`
+	RequestedFiles string `json:"requested_files,omitempty"`
 	// Refusal is why no deploy can start now, with the remedy.
 	Refusal string       `json:"refusal,omitempty"`
 	Hosts   []DeployHost `json:"hosts"`   // sorted by name
@@ -69,7 +77,7 @@ func (s DeployStatus) Unfinished() *Deploy {
 
 // Complete returns nil if no deploy is in progress, and each host that is not left out runs the release.
 func (s DeployStatus) Complete() error {
-	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool { return h.State.LeftOut() || h.Runs(s.Release) })
+	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool { return h.State.LeftOut() || h.Runs(s.Release) && h.Files == s.Files })
 	switch d := s.Unfinished(); {
 	case d != nil:
 		return fmt.Errorf("the deploy of %s is %s", cmp.Or(d.Release, s.Service), d.State)
@@ -87,6 +95,8 @@ func (s DeployStatus) Complete() error {
 	cause := strings.TrimSuffix(string(h.State)+": "+h.Detail, ": ")
 	if d := h.Observed.Find(DifferenceUnknown); h.State == HostReady && d != nil {
 		cause = "not known: " + d.Text
+	} else if h.State == HostReady && h.Release == s.Release {
+		cause = "it still has other files"
 	} else if h.State == HostReady {
 		cause = "it still has " + cmp.Or(h.Release, "no release")
 	}
@@ -98,6 +108,7 @@ type Deploy struct {
 	Rollout
 	// Release is "" if the value is no longer kept, or if the caller may not read it.
 	Release string `json:"release"`
+	Files   string `json:"files,omitempty"` // as in DeployStatus
 	// ReturnFailed has the hosts on which the rollback has failed.
 	ReturnFailed []string `json:"return_failed,omitempty"`
 }
@@ -130,6 +141,7 @@ type DeployHost struct {
 	State HostState `json:"state"`
 	// Release is what its handlers have installed, or are to install. It is "" if that is not known.
 	Release string `json:"release,omitempty"`
+	Files   string `json:"files,omitempty"` // of Release, as in DeployStatus
 	// Detail is the output of the handler or check that fails.
 	Detail string `json:"detail,omitempty"`
 	Serves bool   `json:"serves"` // an instance can take requests
@@ -139,6 +151,17 @@ type DeployHost struct {
 	// Observed is nil if it is not known what runs: with an agent of 0.5.0, with a handler of the user, for
 	// a program without a unit, and until an install has succeeded.
 	Observed *Observation `json:"observed,omitempty"`
+	// Accepts is nil for a host without keys, which installs each tag, and no files.
+	Accepts *Acceptance `json:"accepts,omitempty"`
+}
+
+// Acceptance says which releases a host with keys installs.
+type Acceptance struct {
+	Keys []string `json:"keys"` // the IDs of those that it can read
+	// AnyTag holds until its first install with files. Then it accepts only Tag, its last one, until one
+	// release with files has replaced another.
+	AnyTag bool   `json:"any_tag,omitempty"`
+	Tag    string `json:"tag,omitempty"`
 }
 
 // Runs reports whether the host has installed a release, and its checks and observation confirm that.

@@ -9,12 +9,18 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 )
 
 // DeployRequest installs a release on the hosts of a service.
 type DeployRequest struct {
 	Service string
 	Release string // empty with Undo and Options.Restart
+	// FilesDir is a folder whose files are part of the release. It requires Key.
+	FilesDir string
+	// Key is the content of the service's deploy key. It is sent nowhere. Without FilesDir, it only
+	// decrypts DeployResult.Log.
+	Key []byte
 	// Options set the pace. Deploy sets their fields Service, Deploy and Repair. Undo uses only Force.
 	Options api.RolloutOptions
 	// Undo returns to the previous release. UndoID is api.RolloutUndoRequest.ID.
@@ -39,6 +45,9 @@ type DeployRequest struct {
 type DeployResult struct {
 	Service string `json:"service"`
 	Release string `json:"release"`
+	Files   string `json:"files,omitempty"` // as in api.DeployStatus
+	// Changes are set by a dry run with files, sorted by name.
+	Changes []FileChange `json:"changes,omitempty"`
 	// Previous is the release at the start, or "".
 	Previous string `json:"previous,omitempty"`
 	// Rollout is nil if none was needed or started.
@@ -62,6 +71,10 @@ func (r DeployRequest) Check() error {
 		return errors.New("an undo takes no release")
 	case r.Options.Restart && (r.Undo || r.Release != ""):
 		return errors.New("a restart installs the present release, so it takes no other")
+	case r.FilesDir != "" && (r.Undo || r.Options.Restart):
+		return errors.New("an undo or a restart has the files of its release, and takes no others")
+	case r.FilesDir != "" && r.Key == nil:
+		return errors.New("files require the deploy key; 'gossip service keygen' writes one")
 	case r.Undo:
 		return nil
 	case r.Options.Restart:
@@ -108,6 +121,9 @@ func (c *Client) DeployRetire(ctx context.Context, service string) error {
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
 	err := req.Check()
+	if d.id.Tag = req.Release; err == nil {
+		d.content, err = req.read()
+	}
 	if err == nil {
 		err = d.run(ctx)
 	}
@@ -118,7 +134,7 @@ func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, e
 	if d.client != nil {
 		_ = d.client.Close()
 	}
-	return DeployResult{req.Service, d.Release, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...), log}, err
+	return DeployResult{req.Service, d.id.Tag, d.id.Files, d.changes, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...), log}, err
 }
 
 const (
@@ -130,6 +146,9 @@ const (
 // deploy is one call of Deploy.
 type deploy struct {
 	DeployRequest
+	content
+	forged   bool // the stable value claims to be the release, without its signature
+	changes  []FileChange
 	cfg      Config
 	client   *Client
 	key      string
@@ -151,6 +170,9 @@ func (d *deploy) run(ctx context.Context) error {
 	if d.Options.Restart {
 		return d.restart(ctx)
 	}
+	if err := d.compareFiles(ctx); err != nil {
+		return err
+	}
 	if err := d.plan(ctx); err != nil || d.DryRun {
 		return err
 	}
@@ -165,18 +187,18 @@ func (d *deploy) run(ctx context.Context) error {
 		switch other := d.status.Unfinished(); {
 		case d.overtaken():
 			return d.overtakenError()
-		case other == nil && d.status.Release == d.Release:
+		case other == nil && d.deployed():
 			d.awaitObservations(ctx)
 			return d.verify(ctx)
 		case other == nil:
 			err = d.start(ctx)
 		case other.Release == "" && d.retry(ctx): // a value can arrive after its plan
-		case other.Release != d.Release || other.State == api.RolloutRollingBack:
+		case idOf(*other) != d.id || other.State == api.RolloutRollingBack:
 			err = d.replace(ctx, *other)
 		case other.NoDriver: // it may be rolling back, which shows afterwards
 			err = d.takeOver(ctx, other.Rollout)
 		default:
-			d.note("the deploy of %s has not ended; following it", d.Release)
+			d.note("the deploy of %s has not ended; following it", d.id)
 			d.own = &other.Rollout
 		}
 		if _, refused := errors.AsType[*RemoteError](err); err != nil && (!refused || !d.retry(ctx)) {
@@ -209,16 +231,16 @@ func (d *deploy) awaitHosts(ctx context.Context) error {
 func (d *deploy) plan(ctx context.Context) error {
 	other := d.status.Unfinished()
 	switch {
-	case d.DryRun && d.status.Release == d.Release && d.repairable():
+	case d.DryRun && d.deployed() && d.repairable():
 		return d.startRepair(ctx)
-	case other == nil && d.status.Release == d.Release:
+	case other == nil && d.deployed():
 		return nil
-	case other != nil && other.Release != d.Release:
+	case other != nil && idOf(*other) != d.id:
 		if err := d.mayReplace(ctx, *other); err != nil {
 			return err
 		}
 		if d.DryRun {
-			d.note("the deploy of %s has not ended, and would be aborted", other.Release)
+			d.note("the deploy of %s has not ended, and would be aborted", idOf(*other))
 		}
 	}
 	plan, err := d.request(ctx, true)
@@ -230,7 +252,7 @@ func (d *deploy) plan(ctx context.Context) error {
 
 func (d *deploy) announce(ctx context.Context) error {
 	return d.with(ctx, func(c *Client) error {
-		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.Release})
+		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.id.Tag, Files: d.id.Files})
 		if err == nil && !d.status.Protected {
 			_, err = c.KVProtect(ctx, api.KVProtectRequest{Key: d.key})
 		}
@@ -239,7 +261,7 @@ func (d *deploy) announce(ctx context.Context) error {
 }
 
 func (d *deploy) request(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
-	req := api.RolloutStartRequest{Key: d.key, Value: []byte(d.Release), Options: d.options(), DryRun: dryRun, SudoUser: d.SudoUser}
+	req := api.RolloutStartRequest{Key: d.key, Value: d.value, Options: d.options(), DryRun: dryRun, SudoUser: d.SudoUser}
 	req.Options.Repair = d.repair
 	err = d.with(ctx, func(c *Client) (err error) {
 		r, err = c.RolloutStart(ctx, req)
@@ -270,7 +292,7 @@ func (d *deploy) undo(ctx context.Context) error {
 			return err
 		}
 		d.own = &r
-		d.Release, err = d.releaseOf(ctx, c, r)
+		d.id, err = d.releaseOf(ctx, c, r)
 		return err
 	})
 	if err != nil || d.DryRun {
@@ -280,15 +302,15 @@ func (d *deploy) undo(ctx context.Context) error {
 }
 
 // releaseOf returns the candidate of an undo. A dry run has none, but the rollout that it undoes has it.
-func (d *deploy) releaseOf(ctx context.Context, c *Client, undo api.Rollout) (string, error) {
+func (d *deploy) releaseOf(ctx context.Context, c *Client, undo api.Rollout) (bundle.ID, error) {
 	r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: cmp.Or(undo.ID, undo.Undoes), Values: true})
 	switch {
 	case err != nil || r.Values == nil:
-		return "", err
+		return bundle.ID{}, err
 	case undo.ID == "":
-		return string(r.Values.Stable), nil
+		return bundle.IDOf(r.Values.Stable), nil
 	}
-	return string(r.Values.Candidate), nil
+	return bundle.IDOf(r.Values.Candidate), nil
 }
 
 // mayReplace returns why the deploy of another release must be left alone.
@@ -297,23 +319,23 @@ func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
 		return nil
 	}
 	if other.Undoes != "" && other.State != api.RolloutRollingBack {
-		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", other.Release)
+		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", idOf(other))
 	}
 	return d.with(ctx, func(c *Client) error {
 		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: other.ID})
-		return cmp.Or(err, d.uncleanRollback(other.Release, r))
+		return cmp.Or(err, d.uncleanRollback(idOf(other), r))
 	})
 }
 
 // replace returns when another deploy has ended, or has lost its driver.
 func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 	if other.State == api.RolloutRollingBack {
-		d.note("waiting for the rollback of %s", other.Release)
+		d.note("waiting for the rollback of %s", idOf(other))
 	} else {
 		if err := d.mayReplace(ctx, other); err != nil {
 			return err
 		}
-		d.note("aborting the deploy of %s, which has not ended", other.Release)
+		d.note("aborting the deploy of %s, which has not ended", idOf(other))
 		if err := d.control(ctx, api.RolloutControlRequest{ID: other.ID, Action: api.RolloutAbort}); err != nil {
 			return err
 		}
@@ -323,10 +345,10 @@ func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 	case err != nil:
 		return err
 	case !d.Options.Force:
-		err = d.uncleanRollback(other.Release, r)
+		err = d.uncleanRollback(idOf(other), r)
 	}
 	if err == nil && !r.State.Ended() && !d.retry(ctx) {
-		err = fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.Release, other.Release, r.Reason)
+		err = fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.id, idOf(other), r.Reason)
 	}
 	return err
 }
@@ -340,7 +362,7 @@ func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
 // finish waits for the result of the own rollout.
 func (d *deploy) finish(ctx context.Context) error {
 	for {
-		r, err := d.follow(ctx, api.Deploy{Rollout: *d.own, Release: d.Release})
+		r, err := d.follow(ctx, api.Deploy{Rollout: *d.own, Release: d.id.Tag, Files: d.id.Files})
 		switch d.own = &r; {
 		case err != nil:
 			return err
@@ -348,7 +370,7 @@ func (d *deploy) finish(ctx context.Context) error {
 			return d.verify(ctx)
 		case r.NoDriver:
 			if err := d.takeOver(ctx, r); err != nil && !d.retry(ctx) {
-				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w", d.Release, r.Driver, err)
+				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w", d.id, r.Driver, err)
 			}
 		case r.NeedsApproval && d.AwaitApproval:
 			if d.note("%v", d.failure(r)); !pause(ctx) {
@@ -369,7 +391,7 @@ func (d *deploy) verify(ctx context.Context) error {
 	for until := time.Now().Add(limit); ; {
 		err := d.refresh(ctx)
 		if err == nil {
-			if other := d.status.Unfinished(); d.overtaken() || d.status.Release != d.Release || other != nil && other.Release != d.Release {
+			if other := d.status.Unfinished(); d.overtaken() || d.stable() != d.id || other != nil && idOf(*other) != d.id {
 				return d.overtakenError()
 			}
 			if err = d.status.Complete(); err == nil && d.own == nil && time.Now().Before(until) {
@@ -399,7 +421,7 @@ func (d *deploy) verify(ctx context.Context) error {
 
 // overtaken reports whether another release was announced after this one.
 func (d *deploy) overtaken() bool {
-	return !d.Undo && !d.Options.Restart && d.status.Requested != "" && d.status.Requested != d.Release
+	return !d.Undo && !d.Options.Restart && d.status.Requested != "" && d.requested() != d.id
 }
 
 func (d *deploy) refresh(ctx context.Context) error {

@@ -12,10 +12,13 @@ import (
 // restart installs the present release again on all hosts.
 func (d *deploy) restart(ctx context.Context) error {
 	if other := d.status.Unfinished(); other != nil {
-		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'", other.Release, other.ID)
+		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'", idOf(*other), other.ID)
 	}
-	if d.Release = d.status.Release; d.Release == "" {
+	if d.id, d.value = d.stable(), []byte(d.status.Release); d.id.Tag == "" {
 		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
+	}
+	if err := d.compareFiles(ctx); err != nil {
+		return err
 	}
 	r, err := d.request(ctx, d.DryRun)
 	if err != nil {

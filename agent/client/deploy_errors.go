@@ -7,13 +7,14 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // failure describes a rollout that has not succeeded on all hosts. The cause is last, because it can
 // be the output of a program.
 func (d *deploy) failure(r api.Rollout) error {
-	what := "the deploy of " + d.Release
+	what := "the deploy of " + d.id.String()
 	if r.Options.Restart {
 		what = "the restart of " + d.Service
 	} else if r.Options.Repair {
@@ -25,8 +26,8 @@ func (d *deploy) failure(r api.Rollout) error {
 		for _, m := range failed {
 			names = append(names, m.Name)
 		}
-		return fmt.Errorf("%s is the release of %s, but has failed on %s (repair that, and run 'gossip deploy %[2]s %[1]s'): %[4]s",
-			d.Release, d.Service, phrase.Some(names), failed[0].Error)
+		return fmt.Errorf("%s is the release of %s, but has failed on %s (repair that, and run 'gossip deploy %[2]s %[4]s'): %[5]s",
+			d.id, d.Service, phrase.Some(names), d.id.Tag, failed[0].Error)
 	case r.NeedsApproval:
 		return fmt.Errorf("%s has passed wave %d, and %w; run 'gossip rollout resume %s' or 'gossip rollout abort %[4]s'",
 			what, r.Wave, ErrNeedsApproval, r.ID)
@@ -41,14 +42,14 @@ func (d *deploy) failure(r api.Rollout) error {
 			stuck = append(stuck, m.Name)
 		}
 	}
-	state := d.Service + " keeps " + d.status.Release
+	state := d.Service + " keeps " + d.stable().String()
 	switch {
 	case r.StableVersion == 0 && len(stuck) > 0:
 		state = "without an earlier release, " + phrase.Some(stuck) + " may still run it"
 	case r.StableVersion == 0:
 		state = d.Service + " has no release"
 	case len(stuck) > 0:
-		state = fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.status.Release, d.Service)
+		state = fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.stable(), d.Service)
 	}
 	return fmt.Errorf("%s has failed, and %s: %s", what, state, r.Reason)
 }
@@ -71,6 +72,9 @@ func (d *deploy) log(ctx context.Context) *api.DeployLog {
 		log, err = call[api.DeployLog](ctx, c, api.CommandDeployLog, req)
 		return err
 	})
+	if err == nil {
+		log, err = d.decrypt(log)
+	}
 	if err != nil {
 		d.note("cannot read the log of %s: %v", req.Host, err)
 	}
@@ -81,21 +85,21 @@ func (d *deploy) log(ctx context.Context) *api.DeployLog {
 }
 
 func (d *deploy) overtakenError() error {
-	newer := d.status.Release
+	newer := d.stable()
 	if other := d.status.Unfinished(); d.overtaken() {
-		newer = d.status.Requested
+		newer = d.requested()
 	} else if other != nil {
-		newer = other.Release
+		newer = idOf(*other)
 	}
-	return fmt.Errorf("the deploy of %s was replaced by a newer one, of %s", d.Release, cmp.Or(newer, "no release"))
+	return fmt.Errorf("the deploy of %s was replaced by a newer one, of %s", d.id, cmp.Or(newer.String(), "no release"))
 }
 
 // uncleanRollback returns an error if a host has failed to return from another release.
-func (d *deploy) uncleanRollback(other string, r api.Rollout) error {
+func (d *deploy) uncleanRollback(other bundle.ID, r api.Rollout) error {
 	for _, m := range r.Members {
 		if m.Phase == api.PhaseReturnFailed {
 			return fmt.Errorf("%s was not deployed, because the rollback of %s has failed on %s (use -force to deploy anyway): %s",
-				d.Release, other, m.Name, m.Error)
+				d.id, other, m.Name, m.Error)
 		}
 	}
 	return nil

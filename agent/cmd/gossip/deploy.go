@@ -30,6 +30,7 @@ the hosts that no longer run the release. A deploy of another release replaces i
 what runs where, and the last deploys.
 
   gossip deploy web v2
+  gossip deploy web v2 -files ./deploy -key-file web.deploy-key
   gossip deploy web -undo
   gossip deploy web -restart
   gossip deploy web
@@ -50,6 +51,8 @@ A token for the deploys of one service:
 			fs.BoolVar(&req.Undo, "undo", false, "return to the previous release")
 			fs.StringVar(&req.UndoID, "id", "", "`ID`: with -undo, the deploy to undo; required after a rollback, a restart or another undo")
 			fs.BoolVar(&options.Restart, "restart", false, "install the present release again, to apply changed files on the hosts")
+			fs.StringVar(&req.FilesDir, "files", "", "`DIR`: encrypt and sign the files in this folder, and make them part of the release")
+			keyFile := fs.String("key-file", "", "`FILE`: deploy key of 'gossip service keygen', or - for standard input")
 			retire := fs.Bool("retire", false, "delete the release of a service that no host has")
 			return func(ctx context.Context, args []string) error {
 				if err := checkDeployLine(fs, args, req.Undo, options.Restart, *retire); err != nil {
@@ -61,6 +64,12 @@ A token for the deploys of one service:
 					return r.retire(ctx, req.Service)
 				} else if !req.Undo && !options.Restart {
 					return r.showDeploys(ctx, req.Service)
+				}
+				if *keyFile != "" {
+					var err error
+					if req.Key, err = c.readKeyFile(*keyFile); err != nil {
+						return err
+					}
 				}
 				if err := req.Check(); err != nil {
 					return usagef("%v", err)
@@ -88,7 +97,7 @@ func checkDeployLine(fs *flag.FlagSet, args []string, undo, restart, retire bool
 			err = usagef("-id requires -undo")
 		case pace && undo:
 			err = usagef("-undo has the options of the deploy that it undoes; omit -%s", f.Name)
-		case len(args) == 1 && !undo && !restart && (pace || f.Name == "force" || f.Name == "dry-run"):
+		case len(args) == 1 && !undo && !restart && (pace || slices.Contains([]string{"force", "dry-run", "files", "key-file"}, f.Name)):
 			err = usagef("-%s requires a release", f.Name)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -37,7 +38,7 @@ func (d *deployDisplay) show(one api.Deploy) {
 	d.progress.show(one.Rollout)
 }
 
-func shortRelease(release string) string { return cmp.Or(clean(phrase.Release(release)), "-") }
+func shortRelease(tag, files string) string { return cmp.Or(clean(bundle.Name(tag, files)), "-") }
 
 // deployPlanText describes a deploy before its first step.
 func deployPlanText(service string, d api.Deploy) string {
@@ -48,7 +49,7 @@ func deployPlanText(service string, d api.Deploy) string {
 	} else if d.Options.Repair {
 		title = "Repair of %s %s on %s"
 	}
-	fmt.Fprintf(&b, title, clean(service), shortRelease(d.Release), counted(d.Total, "host"))
+	fmt.Fprintf(&b, title, clean(service), shortRelease(d.Release, d.Files), counted(d.Total, "host"))
 	if d.ID != "" {
 		fmt.Fprintf(&b, " (ID %s)", clean(d.ID))
 	}
@@ -82,12 +83,16 @@ func deployPlanText(service string, d api.Deploy) string {
 
 // deployResultText is the end of a deploy that has succeeded.
 func deployResultText(r client.DeployResult, dryRun bool) string {
-	service, release := clean(r.Service), shortRelease(r.Release)
+	service, release := clean(r.Service), shortRelease(r.Release, r.Files)
 	switch {
 	case dryRun && r.Rollout == nil:
 		return fmt.Sprintf("Dry run: %s is already the release of %s, so the deploy would only check its hosts.\n", release, service)
 	case dryRun:
-		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release}) + "Dry run: nothing was changed.\n"
+		var files strings.Builder
+		for _, c := range r.Changes {
+			fmt.Fprintf(&files, "File %s: %s\n", c.Change, clean(c.Name))
+		}
+		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release, Files: r.Files}) + files.String() + "Dry run: nothing was changed.\n"
 	}
 	var leftOut []string
 	for _, h := range r.Hosts {
@@ -129,21 +134,29 @@ func hostRow(h api.DeployHost) []string {
 			detail = cmp.Or(detail, o.Differences[0].Text)
 		}
 	}
-	return []string{clean(h.Name), shortRelease(release), clean(strings.TrimSuffix(string(h.State)+": "+detail, ": "))}
+	if release != h.Release || h.State == api.HostFailed || h.State == api.HostInstalling {
+		h.Files = "" // it may have others
+	}
+	return []string{clean(h.Name), shortRelease(release, h.Files), clean(strings.TrimSuffix(string(h.State)+": "+detail, ": "))}
 }
 
 // deployStatusText is the output of 'deploy NAME'.
 func deployStatusText(s api.DeployStatus) string {
 	const mostDeploys = 5
-	text := fmt.Sprintf("The release of %s is %s.\n", clean(s.Service), cmp.Or(clean(s.Release), "not set"))
+	text := fmt.Sprintf("The release of %s is %s.\n", clean(s.Service), cmp.Or(clean(bundle.ID{Tag: s.Release, Files: s.Files}.String()), "not set"))
 	if s.Refusal != "" {
 		text += "A deploy would be refused: " + clean(s.Refusal) + ".\n"
 	}
 	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
-	var unseen []string
+	var unseen, anyTag, lastTag []string
 	for _, h := range s.Hosts {
 		if rows = append(rows, hostRow(h)); h.Observed == nil && h.Release != "" && h.State == api.HostReady {
 			unseen = append(unseen, h.Name)
+		}
+		if a := h.Accepts; a != nil && a.AnyTag || a == nil && s.Files != "" && h.State != api.HostDown {
+			anyTag = append(anyTag, h.Name)
+		} else if a != nil && a.Tag != "" {
+			lastTag = append(lastTag, h.Name)
 		}
 	}
 	if len(s.Hosts) > 0 {
@@ -151,6 +164,12 @@ func deployStatusText(s api.DeployStatus) string {
 	}
 	if len(unseen) > 0 {
 		text += "What runs is not known on " + clean(phrase.Some(unseen)) + "; the table has the last install.\n"
+	}
+	if len(anyTag) > 0 {
+		text += "Unsigned tags are still accepted on " + clean(phrase.Some(anyTag)) + ".\n"
+	}
+	if len(lastTag) > 0 {
+		text += "The last unsigned tag is still accepted on " + clean(phrase.Some(lastTag)) + ", until the next release with files.\n"
 	}
 	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
 	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
@@ -169,7 +188,7 @@ func deployStatusText(s api.DeployStatus) string {
 			result += " (repair)"
 		}
 		rows = append(rows, []string{
-			clean(d.ID), shortRelease(d.Release), d.Started.Format(time.RFC3339), clean(cmp.Or(d.StartedBy, d.StartedOn)),
+			clean(d.ID), shortRelease(d.Release, d.Files), d.Started.Format(time.RFC3339), clean(cmp.Or(d.StartedBy, d.StartedOn)),
 			clean(strings.TrimSuffix(result+": "+d.Reason, ": ")),
 		})
 	}

@@ -16,7 +16,7 @@ type emptyRule struct {
 var emptyRules = map[string]emptyRule{
 	"cluster adopt":       {selects: []string{"node", "rpc-addr"}},
 	"cluster merge":       {selects: []string{"node", "rpc-addr"}},
-	"deploy":              {argument: true, selects: []string{"id"}, optional: []string{"waves", "max-errors"}},
+	"deploy":              {argument: true, selects: []string{"id", "files", "key-file"}, optional: []string{"waves", "max-errors"}},
 	"keys init":           {optional: []string{"key"}},
 	"leave":               {selects: []string{"rpc-addr"}},
 	"restore":             {selects: []string{"rpc-addr"}},

@@ -25,7 +25,7 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 	for _, status := range list {
 		for i, d := range status.Deploys {
 			if status.Deploys[i].Rollout = s.visibleRollout(d.Rollout); !s.seesValues(d.Rollout) {
-				status.Deploys[i].Release = ""
+				status.Deploys[i].Release, status.Deploys[i].Files = "", ""
 			}
 		}
 		for i, h := range status.Hosts {
@@ -50,8 +50,7 @@ func (s Session) DeployLog(ctx context.Context, req api.DeployLogRequest) (api.D
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.DeployLog{}, err
 	}
-	text, err := s.b.cfg.Rollouts.Log(ctx, req)
-	return api.DeployLog{Host: req.Host, Text: text}, err
+	return s.b.cfg.Rollouts.Log(ctx, req)
 }
 
 // DeployRetire deletes the release of a service that no host has.

@@ -27,6 +27,7 @@ const (
 const (
 	EnvPurpose = "GOSSIP_DEPLOY_PURPOSE"
 	EnvRollout = "GOSSIP_DEPLOY_ID"
+	EnvForce   = "GOSSIP_DEPLOY_FORCE" // "true" or "false"
 )
 
 // Order asks for an install.
@@ -34,6 +35,8 @@ type Order struct {
 	Release string  `json:"release"`
 	Purpose Purpose `json:"purpose,omitempty"`
 	Rollout string  `json:"rollout,omitempty"` // the ID of the deploy
+	Files   string  `json:"files,omitempty"`   // see bundle.ID
+	Force   bool    `json:"force,omitempty"`   // that of the deploy
 }
 
 // request is the first message of a client. The installer of 0.5.0 refuses those without a release.
@@ -46,8 +49,9 @@ type request struct {
 }
 
 type answer struct {
-	Error string `json:"error"`
-	Log   string `json:"log,omitempty"`
+	Error     string `json:"error"`
+	Log       string `json:"log,omitempty"`
+	Encrypted bool   `json:"encrypted,omitempty"` // see api.DeployLog
 }
 
 // Report is what the installer knows about a service now.
@@ -60,6 +64,8 @@ type Report struct {
 	Observed *api.Observation `json:"observed,omitempty"`
 	// Settling means that a worker has not yet run for 30 s since the install, or since its last crash.
 	Settling bool `json:"settling,omitempty"`
+	// Accepts is as in api.DeployHost, also without an Order.
+	Accepts *api.Acceptance `json:"accepts,omitempty"`
 }
 
 func encode(message any) []byte {

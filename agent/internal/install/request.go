@@ -54,12 +54,12 @@ func Watch(ctx context.Context, conn net.Conn, each func(Report) bool) error {
 }
 
 // Log returns the end of the log of what a deploy has installed. It closes conn.
-func Log(ctx context.Context, conn net.Conn, rollout string) (string, error) {
+func Log(ctx context.Context, conn net.Conn, rollout string) (api.DeployLog, error) {
 	a, err := ask(ctx, conn, request{Order: Order{Rollout: rollout}, Log: true})
 	if a.Error != "" {
-		return "", errors.New(a.Error)
+		return api.DeployLog{}, errors.New(a.Error)
 	}
-	return a.Log, err
+	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted}, err
 }
 
 func ask(ctx context.Context, conn net.Conn, req request) (a answer, err error) {

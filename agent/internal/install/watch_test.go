@@ -79,8 +79,8 @@ func TestWatchReportsOnlyChanges(t *testing.T) {
 		s.Last = installed{ID: "1", Order: Order{Release: "v2"}, Expected: observe.Expected{Unit: "jobs", Began: time.Now()}}
 		s.Attempt = attempt{Rollout: "7", Log: new(strings.Repeat("<", maxMessage) + "the cause")}
 		expect(in.save(s), "v2/true", "v2/false")
-		if log, err := Log(t.Context(), connect(), "7"); err != nil || !strings.HasSuffix(log, "<the cause") {
-			t.Errorf("the log is %.40q, %v", log, err)
+		if log, err := Log(t.Context(), connect(), "7"); err != nil || !strings.HasSuffix(log.Text, "<the cause") {
+			t.Errorf("the log is %.40q, %v", log.Text, err)
 		}
 		unit.facts.Store(&observe.Facts{})
 		expect(nil, "v2/false/missing")

@@ -54,6 +54,8 @@ type answer struct {
 	Instances int    `json:"instances,omitempty"` // that are registered
 	Checks    int    `json:"checks,omitempty"`
 	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
+	// Files means that it keeps the previous release with files of each service. Releases up to 0.5.0 do not.
+	Files bool `json:"files,omitempty"`
 	// Template means that it has only a template. Releases up to 0.4.0 do not say so.
 	Template bool `json:"template,omitempty"`
 	// Withheld means that an operator has taken one of the instances out of traffic.
@@ -99,7 +101,7 @@ func (m *Manager) answer(q question) answer {
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
-	a.Reads = m.reads(q.Key)
+	a.Reads, a.Files = m.reads(q.Key), true
 	a.Template = a.Reads && !m.cfg.Entries.HasHandler(q.Key)
 	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -26,6 +27,10 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
 	emergency := req.Undoes != ""
 	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(o, hosts)); err != nil && !emergency {
+		return nil, err
+	}
+	next, stable := bundle.IDOf(req.Value), releaseIn(m.store.Get(req.Key))
+	if err := checkKeys(o, hosts, next, stable); err != nil {
 		return nil, err
 	}
 	included := 0
@@ -51,6 +56,9 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	if err != nil {
 		return nil, err
 	}
+	if emergency && next.Files != stable.Files {
+		plan.Warnings = append(plan.Warnings, "the undo also brings back the files of "+next.String()+", with their passwords")
+	}
 	if e := m.store.Get(req.Key); e == nil || e.Deleted {
 		plan.Warnings = append(plan.Warnings, "the service "+o.Service+" has no earlier release, so a failure cannot be undone")
 	}
@@ -69,7 +77,7 @@ func checkDeploy(req Request) error {
 	if key := api.DeployKey(req.Options.Service); req.Key != key {
 		return fmt.Errorf("a deploy of %q changes the key %q, not %q", req.Options.Service, key, req.Key)
 	}
-	return api.CheckRelease(string(req.Value))
+	return checkValue(req.Options.Service, req.Value)
 }
 
 // refusal returns why a service with these hosts cannot be deployed.

@@ -18,27 +18,28 @@ const logWait = 20 * time.Second
 
 // logAnswer is the log of the last deploy of a key that has failed on this member.
 type logAnswer struct {
-	id      string
-	Pending bool   `json:"pending,omitempty"`
-	Text    string `json:"text,omitempty"`
-	Error   string `json:"error,omitempty"`
+	id        string
+	Pending   bool   `json:"pending,omitempty"`
+	Text      string `json:"text,omitempty"`
+	Encrypted bool   `json:"encrypted,omitempty"`
+	Error     string `json:"error,omitempty"`
 }
 
-// Log returns the end of the log of a deploy that has failed on a host, or "" if that host has none.
-func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (string, error) {
+// Log returns the end of the log of a deploy that has failed on a host. It may be empty.
+func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (api.DeployLog, error) {
 	ctx, cancel := context.WithTimeout(ctx, logWait)
 	defer cancel()
 	for {
 		switch a, ok := m.ask(ctx, req.Host, question{Key: api.DeployKey(req.Service), ID: req.ID, Log: true}); {
 		case !ok:
-			return "", fmt.Errorf("%.64q does not answer", req.Host)
+			return api.DeployLog{}, fmt.Errorf("%.64q does not answer", req.Host)
 		case a.Log.Error != "":
-			return "", errors.New(a.Log.Error)
+			return api.DeployLog{}, errors.New(a.Log.Error)
 		case !a.Log.Pending:
-			return a.Log.Text, nil
+			return api.DeployLog{Host: req.Host, Text: a.Log.Text, Encrypted: a.Log.Encrypted}, nil
 		}
 		if err := life.Sleep(ctx, retryPause); err != nil {
-			return "", err
+			return api.DeployLog{}, err
 		}
 	}
 }
@@ -61,8 +62,8 @@ func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 }
 
 func (m *Manager) fetchLog(plan *decide.Plan) {
-	text, err := m.cfg.Installs.Log(m.life, plan.Options.Service, plan.ID)
-	a := logAnswer{id: plan.ID, Text: text}
+	log, err := m.cfg.Installs.Log(m.life, plan.Options.Service, plan.ID)
+	a := logAnswer{id: plan.ID, Text: log.Text, Encrypted: log.Encrypted}
 	if err != nil {
 		a.Error = err.Error()
 	}

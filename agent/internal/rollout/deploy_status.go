@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/registry"
@@ -26,10 +27,14 @@ func (m *Manager) Announce(ctx context.Context, req api.DeployAnnounceRequest) e
 	if err := cmp.Or(api.CheckRelease(req.Release), m.cfg.Entries.Admits(api.DeployKey(req.Service), []byte(req.Release))); err != nil {
 		return err
 	}
-	if err := m.cfg.Entries.WriteReserved(kv.Write{Key: requestKey(req.Service), Value: []byte(req.Release)}); err != nil {
+	id := bundle.ID{Tag: req.Release, Files: req.Files}
+	if id.Files != "" && id.Key() == "" {
+		return fmt.Errorf("invalid ID of files %.64q", id.Files)
+	}
+	if err := m.cfg.Entries.WriteReserved(kv.Write{Key: requestKey(req.Service), Value: []byte(strings.TrimSpace(id.Tag + " " + id.Files))}); err != nil {
 		return err
 	}
-	if releaseIn(m.store.Get(api.DeployKey(req.Service))) == req.Release { // otherwise a rollout runs them
+	if releaseIn(m.store.Get(api.DeployKey(req.Service))) == id { // otherwise a rollout runs them
 		m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{req.Service}, Retry: true})
 	}
 	return nil
@@ -43,7 +48,7 @@ func (m *Manager) Deployed() (names []string) {
 		offered[c.Instance.Name] = true
 	}
 	m.store.Each("deploy/", "", func(e *kv.Entry) bool {
-		if name := phrase.Service(e.Key); name != "" && releaseIn(e) != "" && (offered[name] || m.cfg.Entries.Protected(e.Key)) {
+		if name := phrase.Service(e.Key); name != "" && releaseIn(e).Tag != "" && (offered[name] || m.cfg.Entries.Protected(e.Key)) {
 			names = append(names, name)
 		}
 		return true
@@ -65,16 +70,19 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
+		stable := releaseIn(m.store.Get(key))
 		s := api.DeployStatus{
-			Service: name, Release: releaseIn(m.store.Get(key)), Requested: releaseIn(m.store.Get(requestKey(name))),
+			Service: name, Release: stable.Tag, Files: stable.Files,
 			Protected: m.cfg.Entries.Protected(key), Refusal: snap.Confidence.Distrust(), Balanced: m.cfg.Balanced(name),
 			Hosts: append([]api.DeployHost{}, hosts[name]...), Deploys: []api.Deploy{},
 		}
+		s.Requested, s.RequestedFiles, _ = strings.Cut(releaseIn(m.store.Get(requestKey(name))).Tag, " ")
 		if err := refusal(name, s.Hosts); err != nil && s.Refusal == "" {
 			s.Refusal = err.Error()
 		}
 		for _, r := range rollouts {
-			d := api.Deploy{Rollout: r, Release: releaseIn(m.store.Get(partKey(r.ID, partCandidate))), ReturnFailed: ReturnFailed(r)}
+			id := releaseIn(m.store.Get(partKey(r.ID, partCandidate)))
+			d := api.Deploy{Rollout: r, Release: id.Tag, Files: id.Files, ReturnFailed: ReturnFailed(r)}
 			d.Members = nil
 			s.Deploys = append(s.Deploys, d)
 		}
@@ -100,19 +108,18 @@ func (m *Manager) MayRetire(name string) error {
 			name, phrase.Some(hosts), phrase.Argument(name, "NAME"))
 	case id != "":
 		return fmt.Errorf("a deploy of %s has not ended; run 'gossip rollout abort %s'", name, id)
-	case releaseIn(m.store.Get(api.DeployKey(name))) == "":
+	case releaseIn(m.store.Get(api.DeployKey(name))).Tag == "":
 		return fmt.Errorf("%q has no release", name)
 	}
 	return nil
 }
 
-// releaseIn returns the value of an entry, which may be nil. A plain write can have stored any bytes.
-func releaseIn(e *kv.Entry) string {
-	const most = 256 // more than a release has
+// releaseIn returns the release of an entry, which may be nil.
+func releaseIn(e *kv.Entry) bundle.ID {
 	if e == nil || e.Deleted {
-		return ""
+		return bundle.ID{}
 	}
-	return strings.ToValidUTF8(string(e.Value[:min(len(e.Value), most)]), "?")
+	return bundle.IDOf(e.Value)
 }
 
 // askHosts returns the hosts of each service in question.Deploys.
@@ -155,7 +162,12 @@ func (m *Manager) answerDeploys(q question) answer {
 		if q.Retry {
 			m.cfg.Entries.RetryHandlers(api.DeployKey(name))
 		}
-		a.Deploys[name] = m.withObservation(name, m.ownState(name))
+		id := releaseIn(m.cfg.Entries.Get(api.DeployKey(name)))
+		h := m.withObservation(name, m.ownState(name, id.Tag))
+		if h.Release != "" {
+			h.Files = id.Files
+		}
+		a.Deploys[name] = h
 	}
 	return a
 }
@@ -163,7 +175,7 @@ func (m *Manager) answerDeploys(q question) answer {
 // withObservation corrects the state that the handlers and checks give.
 func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost {
 	r, followed, _ := m.cfg.Installs.Report(name)
-	h.Installer, h.Observed = followed, r.Observed
+	h.Installer, h.Observed, h.Accepts = followed, r.Observed, r.Accepts
 	switch d := h.Observed.Failure(); {
 	case d == nil:
 	case h.State == api.HostReady:
@@ -174,9 +186,8 @@ func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost 
 	return h
 }
 
-func (m *Manager) ownState(name string) api.DeployHost {
+func (m *Manager) ownState(name, release string) api.DeployHost {
 	key, all := api.DeployKey(name), m.cfg.Updater.Services(update.Select(name, nil))
-	release := releaseIn(m.cfg.Entries.Get(key))
 	list := slices.DeleteFunc(slices.Clone(all), func(s registry.Service) bool { return inMaintenance(s.Instance) })
 	switch failure := m.cfg.Entries.HandlerFailure(key); {
 	case len(all) > 0 && len(list) == 0:
@@ -207,13 +218,13 @@ func MayEndMaintenance(store *entries.Store, services []registry.Service, id str
 	for _, s := range services {
 		key := api.DeployKey(s.Name)
 		release := releaseIn(store.Get(key))
-		if id != "" && s.ID != id || !inMaintenance(s.Instance) || release == "" || store.Handled(key) {
+		if id != "" && s.ID != id || !inMaintenance(s.Instance) || release.Tag == "" || store.Handled(key) {
 			continue
 		}
 		cause := cmp.Or(store.HandlerFailure(key), "its handler has not finished")
 		store.RetryHandlers(key) // the operator may have just repaired the host
 		return fmt.Errorf("%s stays in maintenance, because the release %s is not installed (repeat the command later, or use -force): %s",
-			s.ID, phrase.Release(release), cause)
+			s.ID, bundle.Name(release.Tag, release.Files), cause)
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"strconv"
+
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/install"
@@ -31,7 +33,8 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	case plan.Options.Restart:
 		purpose = install.ForRestart
 	}
-	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID)
+	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID,
+		install.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -15,8 +16,11 @@ import (
 const maxReleaseName = 64
 
 // ReleaseName returns a value that is one short line of text, and otherwise "". It shortens the digest
-// of an image.
+// of an image, and a release with files.
 func ReleaseName(value []byte) string {
+	if h, err := bundle.ParseHeader(value); err == nil {
+		return bundle.Name(h.Tag, h.ID().Files)
+	}
 	text := bytes.TrimSpace(value)
 	if bytes.Contains(text, []byte("sha256:")) && api.CheckRelease(string(text)) == nil {
 		return phrase.Release(string(text))

@@ -34,7 +34,8 @@ func (r records) retain(store kv.Reader) map[string]stay {
 		reinstalls bool
 	}
 	stays, perKey := map[string]stay{}, map[series]int{}
-	var first, others []string // that claim maxPastBytes
+	undos := r.undos(store)
+	var promised, first, others []string // that claim maxPastBytes
 	keptBytes := 0
 	for i, one := range past {
 		id, recent := one.Plan.ID, i < maxPast-1
@@ -50,14 +51,16 @@ func (r records) retain(store kv.Reader) map[string]stay {
 		}
 		kept = kept && keptBytes <= maxKeptBytes
 		stays[id] = stay{records: recent || kept, values: kept && small, reports: recent}
-		if kept && !small {
+		if undos[id] {
+			stays[id], promised = stay{records: true, reports: recent}, append(promised, id)
+		} else if kept && !small {
 			first = append(first, id)
 		} else if recent && !kept {
 			others = append(others, id)
 		}
 	}
 	bytes := 0
-	for _, id := range append(first, others...) {
+	for _, id := range slices.Concat(promised, first, others) {
 		_, values := sizes(store, id)
 		bytes += values
 		s := stays[id]
@@ -65,6 +68,36 @@ func (r records) retain(store kv.Reader) map[string]stay {
 		stays[id] = s
 	}
 	return stays
+}
+
+// undos returns the IDs of the deploys that have brought the present releases with files. Their values
+// come first, because an operator cannot type the previous one again.
+func (r records) undos(store kv.Reader) map[string]bool {
+	byKey, ids := map[string][]decide.Rollout{}, map[string]bool{}
+	for _, one := range r.all(store) {
+		byKey[one.Plan.Key] = append(byKey[one.Plan.Key], one)
+	}
+	for key, all := range byKey {
+		if plan := broughtBy(store, all, all[0].Stable); plan != nil && plan.Options.Deploy && releaseIn(store.Get(key)).Files != "" {
+			ids[plan.ID] = true
+		}
+	}
+	return ids
+}
+
+// undoBytes returns what the undos of all keys but one need of maxPastBytes, now or after their deploys.
+func (r records) undoBytes(store kv.Reader, except string) (sum int) {
+	undos, most := r.undos(store), map[string]int{}
+	for _, one := range r.all(store) {
+		if p := one.Plan; p.Key != except && (undos[p.ID] || active(one) && p.Options.Deploy) {
+			_, values := sizes(store, p.ID)
+			most[p.Key] = max(most[p.Key], values)
+		}
+	}
+	for _, values := range most {
+		sum += values
+	}
+	return sum
 }
 
 // needed reports whether the nth past rollout of a key is one of its last, or has brought its value.

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -73,11 +73,11 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 		return api.Rollout{}, false
 	}
 	e, s := candidate(r.Plan, m.store), m.statusFor(req.Viewer, r, m.cfg.View.Load())
-	if e == nil || !bytes.Equal(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
+	if e == nil || !sameValue(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
 		return api.Rollout{}, false
 	}
 	theirs, _ := json.Marshal(r.Plan.Options) // plain data
-	if own, _ := json.Marshal(req.Options); !bytes.Equal(own, theirs) {
+	if own, _ := json.Marshal(req.Options); !slices.Equal(own, theirs) {
 		s.Warnings = append(slices.Clip(s.Warnings), "the rollout keeps its own options, which differ; abort it to use others")
 	}
 	s.Existing = true
@@ -130,8 +130,11 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
 		}
 	}
-	if reinstalls(plan) && !bytes.Equal(stable, req.Value) {
-		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", req.Value, options.Service)
+	if reinstalls(plan) && !sameValue(stable, req.Value) {
+		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", bundle.IDOf(req.Value), options.Service)
+	}
+	if err := m.checkUndoable(req, stable, answers); err != nil {
+		return api.Rollout{}, err
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
 	if req.If != nil && *req.If != status.StableVersion {

@@ -1,13 +1,13 @@
 package rollout
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
-	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 const undoRemedy = "find the value with 'gossip kv history', and use 'gossip rollout start'"
@@ -26,9 +26,9 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	if at := slices.IndexFunc(all, func(r decide.Rollout) bool { return !r.Plan.Options.Repair }); at >= 0 && !active(last) {
 		last = all[at]
 	}
-	promoted := m.broughtBy(all, last.Stable)
+	promoted := broughtBy(m.store, all, last.Stable)
 	if promoted != nil && slices.ContainsFunc(all, func(r decide.Rollout) bool {
-		return r.Plan.ID == req.ID && r.Current().State == api.RolloutPromoted && m.broughtBy(all, r.Plan.Version) == promoted
+		return r.Plan.ID == req.ID && r.Current().State == api.RolloutPromoted && broughtBy(m.store, all, r.Plan.Version) == promoted
 	}) {
 		req.ID = promoted.ID // the ID of a later repair or restart stands for it
 	}
@@ -55,7 +55,7 @@ func reinstalls(plan *decide.Plan) bool { return plan.Options.Repair || plan.Opt
 
 // broughtBy returns the rollout that has brought the value of a version, or nil. It looks past repairs
 // and restarts, not all of which may be kept. all are the rollouts of the key, newest first.
-func (m *Manager) broughtBy(all []decide.Rollout, version uint64) *decide.Plan {
+func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Plan {
 	at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == version })
 	if at < 0 {
 		return nil
@@ -64,11 +64,15 @@ func (m *Manager) broughtBy(all []decide.Rollout, version uint64) *decide.Plan {
 	if !reinstalls(plan) {
 		return plan
 	}
+	value := store.Get(plan.Key)
+	if uint64(value.Stamp().Version) != version {
+		value = candidate(plan, store)
+	}
 	for _, r := range all[at:] {
 		if reinstalls(r.Plan) || r.Plan.Version != plan.Base && r.Current().State != api.RolloutPromoted {
 			continue
 		}
-		if a, b := candidate(plan, m.store), candidate(r.Plan, m.store); a != nil && b != nil && bytes.Equal(a.Value, b.Value) {
+		if e := candidate(r.Plan, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
 			return r.Plan
 		}
 		break // a plain write has followed it
@@ -78,14 +82,14 @@ func (m *Manager) broughtBy(all []decide.Rollout, version uint64) *decide.Plan {
 
 // afterRestart refuses an undo whose user may expect the files from before the restart.
 func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) error {
-	const refusal = "the last deploy was a restart, and an undo restores no files"
+	const refusal = "the last deploy was a restart, and an undo restores no files that were edited on the hosts"
 	value, _, err := m.valueBefore(all, promoted)
 	if err != nil {
 		return fmt.Errorf("%s; %w", refusal, err)
 	}
 	release := "the previous value"
-	if api.CheckRelease(string(value)) == nil {
-		release = phrase.Release(string(value))
+	if id := bundle.IDOf(value); api.CheckRelease(id.Tag) == nil {
+		release = bundle.Name(id.Tag, id.Files)
 	}
 	return fmt.Errorf("%s; to install %s, repeat the command with -id %s", refusal, release, promoted.ID)
 }
@@ -119,11 +123,11 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 		return nil, 0, fmt.Errorf("%q had no value before rollout %s", plan.Key, plan.ID)
 	case values == nil:
 		return nil, 0, fmt.Errorf("the values of rollout %s are no longer kept; %s", plan.ID, undoRemedy)
-	case !bytes.Equal(values.Stable, values.Candidate):
+	case !sameValue(values.Stable, values.Candidate):
 		return values.Stable, plan.StableFlags, nil
 	}
 	// A repeated job has rolled the same value out again, which is no step to undo.
-	if before := m.broughtBy(all, plan.Base); before != nil {
+	if before := broughtBy(m.store, all, plan.Base); before != nil {
 		return m.valueBefore(all, before)
 	}
 	return nil, 0, fmt.Errorf("rollout %s has not changed the value of %q; %s", plan.ID, plan.Key, undoRemedy)

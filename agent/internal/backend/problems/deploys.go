@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
@@ -26,7 +27,7 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 			case !h.Serves, h.State.LeftOut(), h.State == api.HostOutdated: // the last two cannot report their release
 			case h.State == api.HostNoHandler:
 				unhandled = append(unhandled, h.Name)
-			case h.Release != s.Release, h.State == api.HostInstalling, h.State == api.HostFailed, installedOther(h):
+			case h.Release != s.Release, h.Files != s.Files, h.State == api.HostInstalling, h.State == api.HostFailed, installedOther(h):
 				behind = append(behind, h.Name)
 			}
 		}
@@ -38,7 +39,7 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 		if len(behind) > 0 {
 			l.add("service "+s.Service+" has hosts without its release", s.Service, finding(api.LevelWarn, codes.ReleaseMissing, checkDeploys,
 				runAdvice("deploy", s.Service, "NAME"),
-				"%s gets traffic on %s, but its release %s is not installed there", s.Service, phrase.Some(behind), phrase.Release(s.Release)))
+				"%s gets traffic on %s, but its release %s is not installed there", s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files)))
 		}
 	}
 }
@@ -55,7 +56,7 @@ func (l *list) addWithoutHosts(s api.DeployStatus) {
 	name := phrase.Argument(s.Service, "NAME")
 	f := finding(api.LevelWarn, codes.NoHosts, checkDeploys,
 		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; if it is no longer needed, run `gossip deploy "+name+" -retire`",
-		"%s has the release %s, but no host", s.Service, phrase.Release(s.Release))
+		"%s has the release %s, but no host", s.Service, bundle.Name(s.Release, s.Files))
 	if s.Balanced {
 		f.Level, f.Text = api.LevelFault, f.Text+", and a load balancer uses it"
 	}

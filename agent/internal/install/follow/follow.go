@@ -184,12 +184,12 @@ func (in *Installers) catchUp(service string, r install.Report, start time.Time)
 }
 
 // Log returns the end of the log of what a deploy has installed.
-func (in *Installers) Log(ctx context.Context, service, rollout string) (string, error) {
+func (in *Installers) Log(ctx context.Context, service, rollout string) (api.DeployLog, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	conn, err := in.dial(ctx, service)
 	if err != nil {
-		return "", err
+		return api.DeployLog{}, err
 	}
 	defer conn.Close()
 	return install.Log(ctx, conn, rollout)
