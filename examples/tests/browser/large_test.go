@@ -276,10 +276,10 @@ func TestScreenshots(t *testing.T) {
 		},
 		"rollouts": []object{{
 			"id": "1", "key": "release/api", "state": "running", "from": object{"name": "2.0"}, "to": object{"name": "2.1"},
-			"wave": 2, "waves": 3, "updated": 5, "total": 20, "reason": "watching", "watch_ends": time.Now().Add(7 * time.Minute),
+			"options": object{}, "wave": 2, "waves": 3, "updated": 5, "total": 20, "reason": "watching", "watch_ends": time.Now().Add(7 * time.Minute),
 			"started": time.Now().Add(-15 * time.Minute), "started_by": "ci", "started_on": "web-1",
 		}, {
-			"id": "2", "key": "release/worker", "state": "promoted", "updated": 20, "total": 20,
+			"id": "2", "key": "release/worker", "state": "promoted", "options": object{}, "updated": 20, "total": 20,
 			"started": time.Now().Add(-5 * time.Hour), "started_by": "ci", "started_on": "web-1",
 		}},
 	}

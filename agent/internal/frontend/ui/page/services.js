@@ -54,7 +54,7 @@ export function service(name) {
   const attention = el('section.card'), readAttention = attentionReader();
   const failover = el('section.card'), readFailover = poller('gossip/failover?' + new URLSearchParams({service: name}));
   const balancers = el('section.card'), readBalancers = poller('gossip/balancers?' + new URLSearchParams({service: name}));
-  const node = el('section', null, head, attention, balancers, deploys.node, el('div.pair', null, dns, failover),
+  const node = el('section', null, head, attention, deploys.node, el('div.pair', null, balancers, dns, failover),
     el('section.card', null, el('h2', null, 'Instances'), unread, columns, list.node));
   return {title: name, node, update() {
     const found = services(nodes()).get(name) ?? {name, instances: [], available: 0};
