@@ -141,7 +141,8 @@ func readStatus(ctx context.Context, cfg client.Config) (f statusFacts, err erro
 				return problems.Stores{}, err
 			}
 			after, err := cl.Stats(ctx)
-			return problems.Stores{KVStatusResponse: resp, Busy: after["kv"]["digest"] != f.stats["kv"]["digest"]}, err
+			busy := after["kv"]["digest"] != f.stats["kv"]["digest"]
+			return problems.Stores{KVStatusResponse: resp, Busy: busy, Plain: readPlain(ctx, cl, resp.Members)}, err
 		})
 	})
 	asking.Go(func() {

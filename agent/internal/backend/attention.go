@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/gossip/gossip/agent/api"
@@ -44,6 +45,7 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
 		if errStores = err; err == nil {
 			f.Stores = problems.Stores{KVStatusResponse: resp, Busy: s.b.cfg.Entries.Changes() != before}
+			f.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
 		}
 	}
 	asking.Wait() // the other facts are read last, because they take no time

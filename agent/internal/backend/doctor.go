@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -100,7 +101,7 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 		stores.Members[m.Name] = m
 	}
 	stores.Busy, stores.Frozen = b.cfg.Entries.Changes() != before, b.cfg.Entries.Frozen()
-	stores.Plain = b.plainKeys(stores.Members)
+	stores.Plain = b.plainKeys(maps.Values(stores.Members))
 	return stores
 }
 

@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -116,9 +117,9 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 
 // plainKeys returns those of the members' failing keys that exist, and are neither protected nor
 // rolled out. An agent may have shortened a key.
-func (b *Backend) plainKeys(members map[string]api.KVMember) map[string]bool {
+func (b *Backend) plainKeys(members iter.Seq[api.KVMember]) map[string]bool {
 	rollouts, plain := b.cfg.Rollouts.Keys(), map[string]bool{}
-	for _, m := range members {
+	for m := range members {
 		_, rolledOut := rollouts[m.FailingKey]
 		plain[m.FailingKey] = !rolledOut && !b.cfg.Entries.Protected(m.FailingKey) && b.cfg.Entries.Stored(m.FailingKey) != nil
 	}

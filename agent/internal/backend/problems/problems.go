@@ -38,6 +38,8 @@ const StoresWait = 2 * time.Second
 type Stores struct {
 	api.KVStatusResponse
 	Busy bool // the entries of the agent changed meanwhile
+	// Plain has the failing keys that are known to be neither protected nor rolled out.
+	Plain map[string]bool
 }
 
 // Problem is a fault or a warning. Its Subject is the name of the service or member, the key of the entry
@@ -267,7 +269,7 @@ func (s Stores) Silent() (names []string) {
 }
 
 func (s Stores) byName() doctor.Stores {
-	stores := doctor.Stores{Members: map[string]api.KVMember{}, Busy: s.Busy}
+	stores := doctor.Stores{Members: map[string]api.KVMember{}, Busy: s.Busy, Plain: s.Plain}
 	if s.Store != nil {
 		stores.Own = *s.Store
 	}
@@ -284,7 +286,7 @@ func (l *list) addStores(s Stores) {
 	names := map[api.Finding][]string{}
 	for _, m := range s.Members {
 		for _, f := range stores.Examine(m.Name) {
-			f.Remedy = strings.Replace(f.Remedy, "status KEY", "status "+phrase.Argument(m.FailingKey, "KEY"), 1)
+			f.Remedy = strings.ReplaceAll(f.Remedy, " KEY`", " "+phrase.Argument(m.FailingKey, "KEY")+"`")
 			if names[f] == nil {
 				findings = append(findings, f)
 			}
