@@ -25,6 +25,7 @@ type dockerSource struct {
 	polled, listed time.Time
 	answer         []dockerEvent      // the last one
 	events         map[string][]Event // by the ID of the container
+	sawStop        bool
 	facts          Facts
 }
 
@@ -79,6 +80,11 @@ func (s *dockerSource) update(ctx context.Context) error {
 	if s.events == nil {
 		s.events, s.facts.Removed = map[string][]Event{}, map[string]time.Time{}
 	}
+	// A stopping daemon stops its containers, and still answers on open connections.
+	if s.sawStop {
+		s.sawStop = false
+		s.client.close()
+	}
 	if s.client.conn == nil {
 		if err := s.client.connect(ctx); err != nil {
 			return err
@@ -128,6 +134,7 @@ func (s *dockerSource) poll(ctx context.Context) error {
 		s.listed = time.Time{}
 		at := time.Unix(0, e.TimeNano)
 		if kind, ok := e.kind(); ok {
+			s.sawStop = s.sawStop || kind == StopRequest
 			events := append(s.events[e.Actor.ID], Event{kind, at})
 			s.events[e.Actor.ID] = events[max(0, len(events)-maxEvents):]
 		} else if e.Action == "destroy" {

@@ -21,6 +21,7 @@ import (
 type fakeDocker struct {
 	events   string
 	hangs    bool
+	stopping bool
 	inspects int
 }
 
@@ -32,6 +33,9 @@ func (d *fakeDocker) event(action, detail string) {
 }
 
 func (d *fakeDocker) dial(context.Context) (net.Conn, error) {
+	if d.stopping {
+		return nil, errStopped
+	}
 	near, far := net.Pipe()
 	go func() {
 		for requests := bufio.NewReader(far); ; {
@@ -83,7 +87,11 @@ func TestDockerSource(t *testing.T) {
 		d.event("start", "")
 		expect("docker restart", 1, 2)
 
-		d.hangs = true
+		d.stopping = true
+		if _, err := s.Read(t.Context()); !errors.Is(err, errStopped) {
+			t.Fatalf("a daemon that stops its containers: %v", err)
+		}
+		d.stopping, d.hangs = false, true
 		began := time.Now()
 		if _, err := s.Read(t.Context()); !errors.Is(err, ErrSilent) || time.Since(began) != answerTimeout {
 			t.Fatalf("a daemon that hangs: %v after %v", err, time.Since(began))
