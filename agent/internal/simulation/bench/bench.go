@@ -74,6 +74,7 @@ var sections = []section{
 		{"read", (*bench).testRead},
 	}},
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
+	{"observing", []test{{"installers", (*bench).testObserving}}},
 	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
 	{"sites", []test{
 		{"question", (*bench).testRemote},
