@@ -144,7 +144,8 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 				return problems.Stores{}, err
 			}
 			after, err := cl.Stats(ctx)
-			return problems.Stores{KVStatusResponse: resp, Busy: after["kv"]["digest"] != f.stats["kv"]["digest"]}, err
+			busy := after["kv"]["digest"] != f.stats["kv"]["digest"]
+			return problems.Stores{KVStatusResponse: resp, Busy: busy, Plain: readPlain(ctx, cl, resp.Members)}, err
 		})
 	})
 	asking.Go(func() {
