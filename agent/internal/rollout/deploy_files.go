@@ -7,6 +7,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -67,7 +68,7 @@ func checkKeys(o api.RolloutOptions, hosts []api.DeployHost, candidate, stable b
 }
 
 // checkUndoable returns an error if the store could lose the value that an undo of a request needs.
-func (m *Manager) checkUndoable(req Request, stable []byte, answers map[string]answer) error {
+func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, answers map[string]answer) error {
 	o := req.Options
 	if !o.Deploy || !bundle.Is(req.Value) || req.Undoes != "" || o.Restart || o.Repair {
 		return nil
@@ -81,8 +82,7 @@ func (m *Manager) checkUndoable(req Request, stable []byte, answers map[string]a
 	if slices.Sort(old); len(old) > 0 { // each start of a rollout there deletes values by its own rule
 		return fmt.Errorf("releases with files require gossip 0.6.0 on all members; upgrade %s", phrase.Some(old))
 	}
-	records, _ := m.load()
-	if records.undoBytes(m.store, req.Key)+len(stable)+len(req.Value) > maxPastBytes {
+	if r.undoBytes(store, req.Key)+len(stable)+len(req.Value) > maxPastBytes {
 		return fmt.Errorf("there is no room for an undo: the present and previous releases of all services would exceed %d MiB; "+
 			"make their files smaller, or use 'gossip deploy NAME -retire'", maxPastBytes>>20)
 	}

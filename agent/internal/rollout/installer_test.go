@@ -1,6 +1,7 @@
 package rollout_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,12 +13,14 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
 )
 
 // installer stands in for root's part of a host. The fleet's mu protects it.
 type installer struct {
 	last   install.Order
+	keys   []bundle.HostKey
 	orders []string           // the purposes of the installs that were not skipped
 	drift  api.DifferenceCode // until the next install
 	always api.DifferenceCode
@@ -46,6 +49,13 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 		return f.install(s, release)
 	}
 	o := install.Order{Release: release}
+	if bundle.Is([]byte(release)) {
+		h, _, err := bundle.Open([]byte(release), "web", f.keysOf(s)...)
+		if err != nil {
+			return err
+		}
+		release, o.Release, o.Files = h.Tag, h.Tag, h.ID().Files
+	}
 	for _, line := range env {
 		switch variable, value, _ := strings.Cut(line, "="); variable {
 		case install.EnvPurpose:
@@ -56,7 +66,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	}
 	skip := false
 	f.change(s.index, func(s *server) {
-		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release; !skip {
+		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release && o.Files == s.root.last.Files; !skip {
 			s.root.last, s.root.orders = install.Order{}, append(s.root.orders, string(o.Purpose))
 		}
 	})
@@ -74,10 +84,20 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	return nil
 }
 
+func (f *fleet) keysOf(s *server) []bundle.HostKey {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return s.root.keys
+}
+
 // report gives each release whose name has "worker" one. That of "crashing-worker" exits every 15 s.
 func (f *fleet) report(s *server) (r install.Report) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for _, key := range s.root.keys {
+		r.Accepts = cmp.Or(r.Accepts, &api.Acceptance{AnyTag: s.root.last.Files == ""})
+		r.Accepts.Keys = append(r.Accepts.Keys, key.ID())
+	}
 	if r.Order = s.root.last; r.Order.Release == "" {
 		return r
 	}
@@ -125,7 +145,11 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		close(closed)
 	}()
 	if req.Log {
-		_ = out.Encode(map[string]string{"log": "log of " + req.Rollout})
+		log, keys := "log of "+req.Rollout, f.keysOf(s)
+		if keys != nil {
+			log = keys[0].SealOutput(log)
+		}
+		_ = out.Encode(map[string]any{"log": log, "encrypted": keys != nil})
 		return
 	}
 	for sent := (*install.Report)(nil); ; {

@@ -133,7 +133,8 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if reinstalls(plan) && !sameValue(stable, req.Value) {
 		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", bundle.IDOf(req.Value), options.Service)
 	}
-	if err := m.checkUndoable(req, stable, answers); err != nil {
+	records, _ := m.loadOwn()
+	if err := records.checkUndoable(m.store, req, stable, answers); err != nil {
 		return api.Rollout{}, err
 	}
 	status := m.status(decide.Rollout{Plan: plan}, snap)
