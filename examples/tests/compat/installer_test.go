@@ -37,7 +37,7 @@ func (b *build) sandbox(args ...string) []string {
 		mount -n --bind sbin /usr/local/sbin
 		mount -n --bind "$0" /usr/local/sbin/gossip
 		for dir in etc var/lib run; do mount -n --bind $dir /$dir; done
-		PATH=/usr/local/sbin:$PATH exec "$@"`, b.path(gossip)), args...)
+		DOCKER_HOST=unix:///`+dockerSocket+` PATH=/usr/local/sbin:$PATH exec "$@"`, b.path(gossip)), args...)
 }
 
 func requireSandbox(t *testing.T) {
@@ -66,6 +66,7 @@ func newInstallerHost(t *testing.T, b *build) *installerHost {
 	h := &installerHost{host: blankHost(t, "n1")}
 	h.dir, h.configDir, h.sandboxed = newRoot(t), "/"+filepath.Dir(handlerFile), true
 	write(t, h.dir+h.configDir, "addresses.json", encode(t, object{"bind": h.bind(), "rpc_addr": h.rpc()}))
+	h.serveDocker()
 	h.change(b)
 
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(h.dir, shopSocket)})
