@@ -7,6 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/event/handler"
+	"github.com/gossip/gossip/agent/internal/install/follow"
 	"github.com/gossip/gossip/agent/internal/registry"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -57,17 +58,18 @@ func (a *Agent) endHoldAfterInstall(name string) {
 // holds is entries.Traffic.
 type holds struct {
 	*registry.Registry
-	agent *Agent
+	installs        *follow.Installers
+	endAfterInstall func(name string)
 }
 
 // HoldAlone applies to the handlers of 'gossip service init'. Those of the user may change any service.
 func (h holds) HoldAlone(key string, missed bool) bool {
 	name := path.Base(path.Dir(key))
-	if _, followed, _ := h.agent.installs.Report(name); !followed || key != api.DeployKey(name) {
+	if _, followed, _ := h.installs.Report(name); !followed || key != api.DeployKey(name) {
 		return false
 	}
 	if missed && h.HoldService(name, uninstalled) {
-		h.agent.endHoldAfterInstall(name)
+		h.endAfterInstall(name)
 	}
 	return missed || h.HoldsService(name)
 }

@@ -50,7 +50,7 @@ func (a *Agent) startServices() {
 	defer a.holdUninstalled(a.cfg, cfg.Before)()
 	if a.awaits = a.cfg.AwaitEntryHandlers; a.awaits {
 		published := len(cfg.Before) > 0
-		a.catchUp = a.kv.NewCatchUp(holds{a.services, a}, published, !published && a.services.HasServices())
+		a.catchUp = a.kv.NewCatchUp(holds{a.services, a.installs, a.endHoldAfterInstall}, published, !published && a.services.HasServices())
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
 	}
 	a.services.Start(checks)

@@ -59,7 +59,7 @@ func TestSeamOfClusterAndStore(t *testing.T) {
 		"../cluster": "Hooks.Compared Hooks.Emit Hooks.Forget Hooks.Quit Hooks.Renamed Hooks.Sites Place.DialService",
 		"../entries": "Config.Call Config.Candidates Config.Direction Config.Now Config.Run " +
 			"Network.DirectPeers Network.EntryRoom Network.Overloaded Network.PushEntries Network.PushEntry " +
-			"Start.Record Traffic.EndHold Traffic.Hold",
+			"Start.Record Traffic.EndHold Traffic.Hold Traffic.HoldAlone",
 	} {
 		if got := strings.Join(callbacks(t, dir), " "); got != want {
 			t.Errorf("%s can call %s\nwant %s", dir, got, want)
