@@ -257,7 +257,8 @@ func (s *site) probe(name string) service.Status {
 	at := slices.IndexFunc(siteChecks[:], func(c siteCheck) bool { return c.name == name })
 	l := s.state().levels()[at]
 	s.change(func(s *server) {
-		if name == "http" && s.blip {
+		// Outside a watch, only a threshold keeps the host in traffic after a failed run.
+		if name == "http" && s.blip && (s.setup.has("patient") || time.Since(s.since) < rolloutWatch+reportLag) {
 			l, s.blip = critical, false
 		}
 		s.probed[at] = l
