@@ -34,7 +34,7 @@ func statusCommand() *command {
 		help: `Show the cluster on one screen, as this agent sees it: members, services, deployed values, rollouts,
 sites, and what needs attention, with the command that helps. Deployed values are those of keys that
 are protected or have been rolled out. A problem of a load balancer, or a container that differs from
-its release, appears on all hosts after 30 seconds. Failing requests appear after a minute. Only
+its release, appears on all hosts after 30 seconds. Failing requests appear within a minute. Only
 HAProxy counts them: behind nginx, they are not counted. To test the network, run 'gossip doctor'.
 
 Exit codes:

@@ -156,6 +156,12 @@ func TestStatusClaimsNothingAgainstWhatIsSeen(t *testing.T) {
 			f.doctor.value.Local = []api.Finding{{Check: "balancers", Level: api.LevelFault, Code: api.CodeRequestsFail, Subject: "web"}}
 		}},
 		{"available  requests not counted\n", api.LevelOK, func(f *statusFacts) { f.uncounted = []string{"web"} }},
+		{"repaired just now; it has failed on m0\n", api.LevelOK, func(f *statusFacts) {
+			f.rollouts.value = []api.Rollout{{
+				Key: key, State: api.RolloutPromoted, Version: 1, Ended: time.Now(), Code: "members-failed", Reason: "it has failed on m0",
+				Options: api.RolloutOptions{Deploy: true, Repair: true},
+			}}
+		}},
 		{"web  0 of 0 available", api.LevelFault, func(f *statusFacts) {
 			f.nodes.value.Members[0].Tags, f.deploys.value[0].Hosts = nil, nil
 		}},

@@ -160,6 +160,10 @@ func deployedText(d deployedValue, now time.Time) string {
 			verb = "repaired "
 		}
 		parts = append(parts, verb+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since
+		// An undo or a repair is promoted although hosts have failed.
+		if r.Code != "" {
+			parts = append(parts, r.Reason)
+		}
 	} else if r != nil {
 		target := ""
 		if r.Options.Service != "" {

@@ -31,13 +31,14 @@ type Deploys struct {
 // Deploy is a rollout without its members.
 type Deploy struct {
 	api.Rollout
-	rollout.Failures
 	// From and To are nil if the values are not kept, or hidden. From is also nil for a new key.
 	From *Release `json:"from,omitempty"`
 	To   *Release `json:"to,omitempty"`
 	// CanUndo and CanRepeat mean that the state of the key allows this, and that it would change the value.
 	CanUndo   bool `json:"can_undo,omitempty"`
 	CanRepeat bool `json:"can_repeat,omitempty"`
+	// ReturnFailed has the members on which the rollback has failed.
+	ReturnFailed []string `json:"return_failed,omitempty"`
 }
 
 // Deployed is the stable value of a key that has rollouts.
@@ -77,7 +78,7 @@ func (s Session) deploys() (Deploys, error) {
 		return Deploys{}, err
 	}
 	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
-	failures := s.b.cfg.Rollouts.Failures()
+	failures := s.b.cfg.Rollouts.FailedReturns()
 	for i, r := range list {
 		d := Deployed{Key: r.Key}
 		var stable []byte
@@ -95,13 +96,13 @@ func (s Session) deploys() (Deploys, error) {
 		if first && (d.Release != nil || later != nil && !problems.Retired(list, r.Key)) {
 			all.Deployed = append(all.Deployed, d)
 		}
-		deploy := Deploy{Rollout: r, Failures: failures[r.ID]}
+		deploy := Deploy{Rollout: r, ReturnFailed: failures[r.ID]}
 		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil && s.seesValues(r) {
 			if deploy.To = release(values.Candidate); r.StableVersion != 0 {
 				deploy.From = release(values.Stable)
 			}
 			idle := !slices.ContainsFunc(list, func(other api.Rollout) bool { return other.Key == r.Key && !other.State.Ended() })
-			deploy.CanRepeat = idle && !r.Options.Restart && !r.Options.Repair && (d.Release == nil || !bytes.Equal(values.Candidate, stable))
+			deploy.CanRepeat = idle && (d.Release == nil || !bytes.Equal(values.Candidate, stable))
 			if idle && d.Promoted == r.ID {
 				_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
 				deploy.CanUndo = err == nil

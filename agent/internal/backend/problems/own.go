@@ -22,7 +22,7 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 		code := cmp.Or(explains[own.Code], own.Code)
 		wait := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == code })
 		switch {
-		case own.Level == api.LevelOK, own.Check == "view", own.Check == checkReady:
+		case own.Level == api.LevelOK, own.Check == "view", own.Check == checkReady, own.Code == api.CodeRequestsFail:
 		case own.Check == balancer.Check:
 			l.addBalancer(own)
 		case wait >= 0: // the doctor has the better remedy
@@ -34,12 +34,19 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 	}
 }
 
+// addOutages is apart from addOwn, because failing requests are as important as a service that is down.
+func (l *list) addOutages(own []api.Finding) {
+	for _, f := range own {
+		if f.Code == api.CodeRequestsFail {
+			l.add("most requests to service "+f.Subject+" fail", f.Subject, f)
+		}
+	}
+}
+
 // addBalancer adds a finding that names its own member.
 func (l *list) addBalancer(f api.Finding) {
 	title := "a load balancer has a warning"
 	switch {
-	case f.Code == api.CodeRequestsFail:
-		title = "most requests to service " + f.Subject + " fail"
 	case f.Code == api.CodeInstanceRequestsFail:
 		title = "requests to an instance of " + f.Subject + " fail"
 	case f.Level == api.LevelFault:

@@ -68,6 +68,7 @@ func Find(f Facts) []Problem {
 	if c := f.Nodes.Confidence; c.Distrust() == "" || c.Synced {
 		l.addServices(f.Nodes.Members)
 	}
+	l.addOutages(f.Own)
 	l.addRollouts(f.Rollouts)
 	l.addDeploys(f.Deploys)
 	l.addSites(f)

@@ -8,7 +8,7 @@ import {state} from './state.js';
  * @typedef {{name?: string, size: number}} Release only a short line of text has a name
  * @typedef {import('./rollouts.js').Rollout} Rollout
  * @typedef {Rollout & {
- *   from?: Release, to?: Release, can_undo?: boolean, can_repeat?: boolean, return_failed?: string[], failed?: string[],
+ *   from?: Release, to?: Release, can_undo?: boolean, can_repeat?: boolean, return_failed?: string[],
  * }} Deploy
  * @typedef {{key: string, release?: Release, version: number, time?: string, rollout?: string, later_rollout?: string}} Deployed
  * @typedef {{rollouts: Deploy[], deployed: Deployed[], error?: string}} Deploys
@@ -32,14 +32,14 @@ export const running = key => allRollouts().find(r => r.key === key && !ended(r)
  * Returns the state of a rollout, unless that would hide broken members.
  * @type {(r: Deploy) => string}
  */
-export const outcome = r => r.return_failed ? 'rollback failed' : r.failed ? 'partly failed' : r.state;
+export const outcome = r => r.return_failed ? 'rollback failed'
+  : r.state === 'promoted' && r.code === 'members-failed' ? 'partly failed' : r.state;
 
 /** @type {(names: string[]) => string} */
 const some = names => names.slice(0, 3).join(', ') + (names.length > 3 ? ` and ${names.length - 3} more` : '');
 
 /** @type {(r: Deploy) => string} */
-export const failures = r => r.return_failed ? `The rollback has failed on ${some(r.return_failed)}.`
-  : r.failed ? `The undo was promoted, but has failed on ${some(r.failed)}.` : '';
+export const failures = r => r.return_failed ? `The rollback has failed on ${some(r.return_failed)}.` : '';
 
 /** @type {(r: Rollout) => string} */
 const reinstall = r => r.options.restart ? 'restart' : r.options.repair ? 'repair' : '';

@@ -21,7 +21,7 @@ import {warnings} from './plan.js';
  *   stable_version?: number, options: Options, max_unavailable: number, wave: number, waves: number,
  *   updated: number, total: number, started: string, ended?: string, members?: Member[], warnings?: string[],
  *   unchanged?: number, needs_approval?: boolean, watch_ends?: string, started_by?: string, started_on?: string,
- *   services?: string[], undoes?: string,
+ *   services?: string[], undoes?: string, code?: string,
  * }} Rollout
  * @typedef {import('./deploys.js').Deploy} Deploy
  * @typedef {{title: string, node: HTMLElement, update: (restart?: boolean) => void}} View
@@ -98,8 +98,8 @@ export function rollout(id) {
     const missing = 'This agent has no rollout with this ID. Agents keep only the latest rollouts.';
     fill(notice, state.rollouts.error ?? (listed ? problem : missing), text => text);
     body.hidden = !listed || !shown;
-    const {from, to, can_undo, can_repeat, return_failed, failed} = listed ?? {};
-    const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat, return_failed, failed} : null;
+    const {from, to, can_undo, can_repeat, return_failed} = listed ?? {};
+    const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat, return_failed} : null;
     fill(head, r, () => r ? heading(r) : el('h1', null, 'Rollout'));
     if (!r) return;
     view.title = `Rollout of ${shown.key}`;

@@ -96,7 +96,7 @@ export function service(name) {
       releases: member.status === 'alive' ? releases.of(member.name, instance.id) : [],
       host: instance.address || (member.external ? member.addr : member.addr.replace(/:\d+$/, '')),
       status, reason: [instance.reason, status === 'down' ? member.note : instance.output].filter(Boolean).join(': '),
-    })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || compare(a.member, b.member)));
+    })).sort((a, b) => states.indexOf(a.status) - states.indexOf(b.status) || troubled(b) - troubled(a) || compare(a.member, b.member)));
   }};
 
   function address([addr, zone, ports]) {
@@ -146,7 +146,8 @@ function copyable(label, text) {
   return el('div.copyable', null, el('span.hint', null, label), code, copy);
 }
 
-const instance = i => el('li.instance.deployed', null, statusLabel(i.status), el('div', null,
+const instance = i => el('li.instance.deployed', null,
+  statusLabel(i.status === 'serving' && troubled(i) ? 'warn' : i.status, i.status), el('div', null,
   i.external ? `${i.member} (external)` : el('a', {href: link('members', i.member)}, i.member),
   el('span.mono', null, ` ${i.host}${i.port ? ':' + i.port : ''}`),
   i.share !== 100 && ` weight ${i.share}`, i.priority > 0 && ` backup ${i.priority}`,
