@@ -306,7 +306,12 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 		case err != nil || s.NoStart:
 			return withSudo(err)
 		case on:
-			return cmp.Or(systemctl(ctx, "daemon-reload"), systemctl(ctx, "start", socket))
+			err = cmp.Or(systemctl(ctx, "daemon-reload"), systemctl(ctx, "start", socket))
+			if err == nil && had && len(s.units) > 0 {
+				// The installer that reports to the agent has the old options. The agent connects again.
+				err = systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
+			}
+			return err
 		}
 		_ = systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
 		return systemctl(ctx, "daemon-reload")
