@@ -120,7 +120,7 @@ func (a *app) oldMigration() {
     command: [sh, -c, "cd /schema; [ $$VERSION != v1 -o ! -e v2 ] && : >$$VERSION"]`
 	a.write("compose.yaml", strings.Replace(services, ":8080", ":8000", 1))
 	a.onAll(initApp)
-	a.deploy(1, "v1 -timeout 1m")
+	a.deploy(1, "v1 -timeout 40s")
 	a.contains("v1", "web")
 	a.write("compose.yaml", services)
 	a.deploy(0, "v1 -watch 1s")

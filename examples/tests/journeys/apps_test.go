@@ -6,12 +6,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
-// app is one small service with the mock server. Several share a cluster, because they mostly wait.
+// app is one small service with the mock server.
 type app struct {
 	*cluster
 	name  string
@@ -20,52 +19,61 @@ type app struct {
 	load  *load
 }
 
-// apps runs the cases that the shop cannot show, each with a service of its own.
-func (c *cluster) apps() {
-	c.needCompose2()
-	j := &journey{cluster: c, members: slices.Clone(allHosts)}
-	c.startCluster(func() {})
-	for _, host := range []string{web3, db} {
-		c.machine("start", host)
-		c.follow(tutorial, "-y ./gossip_", host)
-		j.join(host)
-	}
-	c.provideImages(web1, web2, web3)
-	c.upload(db, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
+// appCase is a case that the shop cannot show, with a service of its own.
+type appCase struct {
+	name, service string
+	hosts         []string
+	run           func(*app)
+}
 
-	var running sync.WaitGroup
-	var mu sync.Mutex
-	for i, test := range []struct {
-		name, service string
-		hosts         []string
-		run           func(*app)
-	}{
-		{"interrupted installs", "wiki", []string{web3}, (*app).interruptedInstalls},
+// The cases of one cluster take turns: a deploy pauses if another service of its hosts becomes critical.
+var (
+	requestCases = []appCase{
 		{"hanging release", "search", []string{web1, web2}, (*app).hangingRelease},
 		{"long polls", "feed", []string{web1, web2}, (*app).longPolls},
-		{"WebSockets and odd containers", "chat", []string{web1, web2}, (*app).oddContainers},
+		{"last host", "gallery", []string{web2}, (*app).lastHost},
+	}
+	workerCases = []appCase{
+		{"container", "mailer", []string{web1, web2}, (*app).workerInContainer},
+		{"unit", "indexer", []string{web1, web2}, (*app).workerInUnit},
+		{"odd containers and WebSockets", "chat", []string{web1, web2}, (*app).oddContainers},
+	}
+	projectCases = []appCase{
 		{"undo with a full disk", "blog", []string{web1, web2, web3}, (*app).undoWithFullDisk},
-		{"worker in a container", "mailer", []string{web1, web2}, (*app).workerInContainer},
-		{"worker in a unit", "indexer", []string{web1, web2}, (*app).workerInUnit},
-		{"running project", "billing", []string{web3}, (*app).runningProject},
+		{"running project", "billing", []string{web1}, (*app).runningProject},
 		{"old migration", "ledger", []string{web2}, (*app).oldMigration},
-		{"last host", "gallery", []string{db}, (*app).lastHost},
-	} {
-		running.Go(func() {
-			own, complete := &cluster{dir: c.dir, guide: c.guide}, false
-			c.Run(test.name, func(t *testing.T) {
-				own.T = t
-				test.run(&app{cluster: own, name: test.service, port: 8080 + i, hosts: test.hosts})
+	}
+	installCases = []appCase{{"interruptions", "wiki", []string{web1}, (*app).interruptedInstalls}}
+)
+
+// apps returns a journey that runs each case as a test of its own.
+func apps(cases []appCase) func(*cluster) {
+	return func(c *cluster) {
+		c.needCompose2()
+		c.startCluster(func() {})
+		c.follow(production, "usermod", allHosts...)
+		j, parent := &journey{cluster: c, members: slices.Clone(allHosts)}, c.T
+		var hosts []string
+		for _, test := range cases {
+			hosts = append(hosts, test.hosts...)
+		}
+		if slices.Contains(hosts, web3) {
+			c.machine("start", web3)
+			c.follow(tutorial, "-y ./gossip_", web3)
+			j.join(web3)
+		}
+		c.provideImages(slices.Compact(slices.Sorted(slices.Values(hosts)))...)
+		for i, test := range cases {
+			complete := false
+			parent.Run(test.name, func(t *testing.T) {
+				c.T = t
+				test.run(&app{cluster: c, name: test.service, port: 8080 + i, hosts: test.hosts})
+				j.green()
 				complete = true
 			})
-			mu.Lock()
-			defer mu.Unlock()
-			c.executed, c.printed = append(c.executed, own.executed...), append(c.printed, own.printed...)
-			c.incomplete = c.incomplete || !complete
-		})
+			c.T, c.incomplete = parent, c.incomplete || !complete
+		}
 	}
-	running.Wait()
-	j.green()
 }
 
 // work is a worker. That of the release "crashes" fails after 15 s.
@@ -146,7 +154,7 @@ func (a *app) url() string { return fmt.Sprintf("http://10.0.0.13:%d/", a.port) 
 // balance puts HAProxy in front, and starts a light load with a query of "traffic load".
 func (a *app) balance(query string) {
 	a.Helper()
-	a.on(edge, "flock ~ sudo gossip-lbsync init haproxy -service {name} -listen :{port}")
+	a.on(edge, "sudo gossip-lbsync init haproxy -service {name} -listen :{port}")
 	a.await(outside, "curl -fsS "+a.url(), "")
 	a.load = a.startLoadEvery(lightInterval, a.url()+query)
 }

@@ -16,33 +16,50 @@ func TestJourneys(t *testing.T) {
 	needRoot(t, "mmdebstrap", "unshare", "ip")
 	dir := packages(t)
 	t.Run("image", func(t *testing.T) { testImage(t, dir) })
-	var parts [12]*cluster
-	part := func(i int, name string, run func(*cluster)) {
+	var mu sync.Mutex
+	var parts []*cluster // nil for one that has not run to its end
+	part := func(name string, run func(*cluster)) {
+		var ended *cluster
 		t.Run(name, func(t *testing.T) {
 			c := boot(t, dir)
 			run(c)
-			parts[i] = c
+			ended = c
 		})
+		mu.Lock()
+		defer mu.Unlock()
+		parts = append(parts, ended)
 	}
-	var journeys, deploys, short sync.WaitGroup
-	journeys.Go(func() { part(0, "journeys", (*cluster).journeys) })
-	for i, mode := range []string{withCompose1, withCompose2, withProgram} {
-		deploys.Go(func() { part(4+i, "deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) })
-	}
-	short.Go(func() {
-		part(7, "terraform", (*cluster).terraformRecipe)
-		part(8, "tour", (*cluster).tour)
+	// Each lane runs its parts in turn. More lanes would overload two processors, and make installs
+	// exceed 30 s.
+	var lanes, short sync.WaitGroup
+	deploysWith := func(mode string) { part("deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) }
+	lanes.Go(func() {
+		part("journeys", (*cluster).journeys)
+		part("workers", apps(workerCases))
 	})
-	part(1, "operations", (*cluster).operations)
-	part(2, "containers", (*cluster).agentsInContainers)
-	part(3, "invitations", (*cluster).invitations)
-	// The shop needs most of a processor. Beside all other parts, it made their installs exceed 30 s.
+	lanes.Go(func() {
+		deploysWith(withProgram)
+		part("projects", apps(projectCases))
+	})
+	lanes.Go(func() {
+		deploysWith(withCompose1)
+		part("upgrade", (*cluster).upgradeAndBack)
+	})
+	lanes.Go(func() {
+		deploysWith(withCompose2)
+		part("installs", apps(installCases))
+	})
+	short.Go(func() {
+		part("terraform", (*cluster).terraformRecipe)
+		part("tour", (*cluster).tour)
+	})
+	part("operations", (*cluster).operations)
+	part("containers", (*cluster).agentsInContainers)
+	part("invitations", (*cluster).invitations)
 	short.Wait()
-	journeys.Go(func() { part(9, "shop", (*cluster).shopJourney) })
-	journeys.Go(func() { part(10, "upgrade", (*cluster).upgradeAndBack) })
-	deploys.Wait()
-	part(11, "apps", (*cluster).apps)
-	journeys.Wait()
+	lanes.Go(func() { part("requests", apps(requestCases)) })
+	part("shop", (*cluster).shopJourney)
+	lanes.Wait()
 
 	var executed, printed []string
 	for _, c := range parts {
