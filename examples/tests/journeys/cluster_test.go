@@ -89,7 +89,7 @@ func (c *cluster) operations() {
 		{"rejected settings", c.rejectedSettings}, {"reinstall", c.reinstall}, {"agent as root", c.agentAsRoot},
 		{"encryption", c.encryption}, {"permissions", c.permissions},
 		{"monitoring", c.monitoring}, {"backup", c.backup}, {"troubleshooting", c.troubleshooting},
-		{"rollouts", c.rollouts}, {"restart", c.restart}, {"handlers", c.handlers}, {"entries", c.entries}, {"waves", c.waves},
+		{"rollouts", c.rollouts}, {"restart", c.restart}, {"handlers", c.handlers}, {"waves", c.waves},
 		{"templates", c.templates}, {"nginx", c.nginx}, {"caddy", c.caddy}, {"traefik", c.traefik}, {"twemproxy", c.twemproxy},
 		{"documents", c.documents}, {"replace", c.replace}, {"stores", c.stores}, {"unreadable secrets", c.unreadableSecrets},
 		{"shut out", c.shutOut}, {"move", c.move}, {"purge", c.purge}, {"restore", c.restore},

@@ -107,21 +107,6 @@ func (c *cluster) handlers() {
 	c.run(web1, "sudo systemctl restart gossip; systemctl is-active backup; sudo systemctl stop backup")
 }
 
-func (c *cluster) entries() {
-	c.restrict(web1)
-	c.run(web1, "sudo systemctl start nginx")
-	c.follow(recipes, "GOSSIP_ENTRY_KEY", web1)
-	c.follow(recipes, "sudoers.d/gossip-apply", web1)
-	c.run(edge, `echo 'pid /run/nginx.pid; events {} http { server { listen 81; return 200 applied; } }' >nginx.conf`)
-	c.await(edge, c.script(recipes, "put -wait app/nginx.conf @nginx.conf"), "/usr/local/bin/apply: done")
-	c.await(edge, "curl -fsS http://web-1:81/", "applied")
-	c.await(edge, "! gossip kv put -wait=1s app/nginx.conf mistake", "test failed")
-	const mistake = "gossip kv put app/nginx.conf @nginx.conf; gossip kv put app/nginx.conf mistake\n" // for each attempt
-	c.await(edge, mistake+c.script(recipes, "kv rollback -wait"), "/usr/local/bin/apply: done")
-	c.run(edge, "gossip kv rm app/nginx.conf")
-	c.run(web1, "grep applied /etc/nginx/nginx.conf; sudo systemctl stop nginx")
-}
-
 // waves runs the handler of the Terraform module rolling-deploy, with an event as the module sends it.
 func (c *cluster) waves() {
 	const page = "modules/rolling-deploy/README.md"

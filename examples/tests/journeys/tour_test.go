@@ -132,17 +132,20 @@ func (t *tour) addHost() {
 	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
 }
 
-// fromCI runs the jobs on the host outside, which has neither the package nor sudo on edge.
 func (t *tour) fromCI() {
-	t.run(edge, "sudo useradd -m ci; sudo cp -r .ssh ~ci; sudo chown -R ci ~ci/.ssh")
-	token := "GOSSIP_TOKEN=" + t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null") + "\n"
-	t.await(outside, "! ssh ci@edge gossip deploy web v1", "Authentication required")
-	t.await(outside, "GOSSIP_TOKEN=mistake\n! "+t.script(recipes, "ssh ci@edge"), "Invalid authentication token")
+	t.prepareCI()
+	token := t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null")
+	job := func(token, tag string) string {
+		return "export GOSSIP_RPC_AUTH=" + token + " TAG=" + tag + "\n" + t.script(recipes, "ssh://")
+	}
+	t.await(outside, "! ("+job("", "v1")+")", "Authentication required")
+	t.await(outside, "! ("+job("mistake", "v1")+")", "Invalid authentication token")
+	t.await(outside, "! ("+job(token, "")+")", "an argument is empty")
 	t.await(edge, "sudo gossip token ls", "ci-web")
-	t.await(outside, token+t.adapt(recipes, "ssh ci@edge", " v2", " v1 -watch 1s"), "Deployed")
+	t.await(outside, job(token, "v1")+" -watch 1s", "Deployed")
 	t.await(edge, "gossip deploy web", "web-3 v1")
 	t.run(edge, "sudo gossip deploy web -undo")
-	t.await(outside, token+"! "+t.adapt(recipes, "ssh ci@edge", " v2", " v3"), "has failed, and web keeps")
+	t.await(outside, "! ("+job(token, "v3")+")", "has failed, and web keeps")
 	t.await(web1, t.script(problems, "gossip-install-web"), "cannot reach the database")
 	t.uses("v2 on web-1", "v2 on web-2", "v2 on web-3")
 }
