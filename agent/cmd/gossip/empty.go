@@ -23,7 +23,7 @@ var emptyRules = map[string]emptyRule{
 	"rollout start":       {selects: []string{"service", "service-tag"}, optional: []string{"by", "waves", "max-unavailable", "max-errors", "on-failure"}},
 	"rollout undo":        {selects: []string{"id"}},
 	"service drain":       {argument: true, optional: []string{"rpc-addr"}},
-	"service init":        {selects: []string{"check", "compose", "run", "unit", "config-dir", "unit-dir"}},
+	"service init":        {selects: []string{"check", "compose", "run", "unit", "dir", "key-file", "remove-key", "config-dir", "unit-dir"}},
 	"service maintenance": {argument: true, optional: []string{"rpc-addr"}},
 	"service register":    {optional: []string{"id", "address", "check-http", "check-tcp", "rpc-addr"}},
 	"service rm":          {argument: true, optional: []string{"rpc-addr"}},

@@ -9,10 +9,12 @@ import (
 	"io"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
@@ -28,6 +30,10 @@ func serviceInitCommand() *command {
 
     sudo gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml
     sudo gossip service init jobs -worker -run /usr/local/bin/install-jobs -unit jobs
+    sudo gossip service init site -port 80 -dir /etc/nginx/conf.d -unit nginx -key-file site.host-key
+
+With a key from 'gossip service keygen', releases can bring files, also the Compose file. To add a
+key to a service that is set up, use only its name and -key-file.
 
 If the cluster has a release, the command installs it. An instance that gets traffic is drained for
 that, and hosts take turns. Running the command again changes nothing.
@@ -41,10 +47,13 @@ To give the service tags or further checks, define it in a file, and use only -c
 			var files stringList
 			fs.Var(&files, "compose", "`FILE`: Compose file in which an image has the tag ${RELEASE}; may be repeated")
 			fs.StringVar(&o.Program, "run", "", "`PROGRAM`: run this as root to install a release, which is its argument")
-			fs.StringVar(&o.Unit, "unit", "", "`NAME`: with -run: systemd unit that the program restarts, and that must keep running")
+			fs.StringVar(&o.Unit, "unit", "", "`NAME`: with -run or -dir: systemd unit that an install restarts, and that must keep running")
+			folderFlags(fs, &o.Dir, &o.FileMode)
+			keyFile := fs.String("key-file", "", "`FILE`: add this host key, for releases with files; - is standard input")
+			fs.StringVar(&o.RemoveKey, "remove-key", "", "`ID`: remove this host key")
 			fs.BoolVar(&o.Force, "force", false, "accept that an install changes the mounts, environment or name of a running Compose project")
 			fs.BoolVar(&o.Reinstall, "reinstall", false, "install the release again on this host; for all hosts, use 'gossip deploy NAME -restart'")
-			fs.BoolVar(&o.Remove, "remove", false, "remove the service and its handler; its programs keep running")
+			fs.BoolVar(&o.Remove, "remove", false, "remove the service, its handler and its keys; its programs keep running")
 			minHealthy := fs.Int("min-healthy", 0, "`N`: number of other instances that must serve during an install (default: three quarters of all, at least 1)")
 			fs.DurationVar(&o.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: maximum time of an install, with the wait for other hosts (default 10m)")
 			fs.BoolVar(&o.DryRun, "dry-run", false, "print the files and change nothing")
@@ -68,10 +77,16 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return usagef("-port must be from 1 to 65535")
 				case o.Compose != "" && o.Program != "":
 					return usagef("-compose and -run exclude each other")
-				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program+o.Unit != "" || o.Worker || o.Reinstall):
+				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program+o.Unit+o.Dir+o.RemoveKey+*keyFile != "" || o.Worker || o.Reinstall):
 					return usagef("-remove takes only the name of the service")
-				case o.Unit != "" && o.Program == "":
-					return usagef("-unit needs -run")
+				case o.Unit != "" && o.Program+o.Dir == "":
+					return usagef("-unit needs -run or -dir")
+				case o.Dir != "" && (o.Compose != "" || o.Program+o.Unit == ""):
+					return usagef("-dir needs -unit or -run; with -compose, the files go into the folder of the Compose file")
+				case o.FileMode != 0 && o.Dir == "":
+					return usagef("-file-mode needs -dir")
+				case o.RemoveKey != "" && o.NoStart:
+					return usagef("-remove-key needs a running agent, so it does not work with -no-start")
 				case o.Worker && (*port != 0 || o.Check != ""):
 					return usagef("a worker has no port; leave out -worker, or -port and -check")
 				case o.Reinstall && o.NoStart:
@@ -84,17 +99,35 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return err
 				}
 				o.Name, o.Port, o.Token = args[0], uint16(*port), cfg.AuthKey
+				if o.Key, err = c.readHostKey(*keyFile, o.Name); err != nil {
+					return err
+				}
 				result, err := setup.Service(ctx, o)
 				if err != nil {
 					return failed("Error setting up the service", err)
 				}
 				return c.print(*form, map[string]any{
-					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs || result.Renames, "files": result.Files,
-					"release": result.Release, "installs": result.Installs,
-				}, serviceInitText(o, result))
+					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs || result.Renames || result.KeysChanged, "files": result.Files,
+					"release": result.Release, "installs": result.Installs, "keys": result.Keys,
+				}, hostKeysText(o, result)+serviceInitText(o, result))
 			}
 		},
 	}
+}
+
+func folderFlags(fs *flag.FlagSet, dir *string, mode *os.FileMode) {
+	fs.StringVar(dir, "dir", "", "`DIR`: write the files of a release here, and then restart -unit, or run the program of -run")
+	fs.Func("file-mode", "`MODE`: with -dir: mode of new files (default 600)", func(text string) (err error) {
+		*mode, err = install.ParseFileMode(text)
+		return err
+	})
+}
+
+func hostKeysText(o setup.ServiceOptions, r setup.ServiceResult) string {
+	if o.Remove || len(r.Keys) == 0 && !r.KeysChanged {
+		return ""
+	}
+	return "Keys: " + cmp.Or(strings.Join(r.Keys, ", "), "none, so this host accepts each tag") + "\n"
 }
 
 func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
@@ -109,10 +142,10 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 			}
 		}
 		if r.Installs {
-			fmt.Fprintf(&b, "Would install %s\n", clean(r.Release))
+			fmt.Fprintf(&b, "Would install %s\n", clean(r.ID().String()))
 		}
 		return b.String() + "Dry run: nothing was changed\n"
-	case o.Remove && len(r.Files) == 0:
+	case o.Remove && len(r.Files) == 0 && !r.KeysChanged:
 		return fmt.Sprintf("This command has not set up %s on this host, so nothing was changed.\n", o.Name)
 	case o.Remove && o.NoStart:
 		return fmt.Sprintf("The files of %s are removed. The agent drops it when it reads its settings again.\n", o.Name)
@@ -125,7 +158,7 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	}
 	name := o.Name
 	if r.Release != "" {
-		name += " " + clean(r.Release)
+		name += " " + clean(r.ID().String())
 	}
 	if state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance); state.Usable() {
 		fmt.Fprintf(&b, "%s is set up, and passes its check.\n", name)
@@ -136,7 +169,9 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	} else {
 		fmt.Fprintf(&b, "%s is set up, but gets no traffic yet: %s\n", name, clean(why))
 	}
-	if r.Deploys && r.Release == "" {
+	if r.Deploys && r.Release == "" && len(r.Keys) > 0 {
+		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE -files DIR -key-file %[1]s.deploy-key\n", o.Name)
+	} else if r.Deploys && r.Release == "" {
 		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE\n", o.Name)
 	}
 	return b.String()
@@ -159,6 +194,7 @@ answers one request on that socket, as root.`,
 			fs.Var((*stringList)(&spec.Overrides), "override", "`FILE`: further Compose file; may be repeated")
 			fs.StringVar(&spec.Unit, "unit", "", "`NAME`: systemd unit that the program restarts")
 			fs.StringVar(&spec.Program, "run", "", "`PROGRAM`: program that installs a release")
+			folderFlags(fs, &spec.Dir, &spec.FileMode)
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || *port > math.MaxUint16 || spec.Compose != "" && spec.Program != "" {
 					return usagef("name one service, and at most one of -compose and -run")
@@ -184,16 +220,17 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 		return usagef("only the agent runs this command; use 'gossip deploy'")
 	}
 	order := install.Order{Purpose: install.Purpose(c.getenv(install.EnvPurpose)), Rollout: c.getenv(install.EnvRollout)}
+	order.Force = c.getenv(install.EnvForce) == "true"
 	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
 	if key != api.DeployKey(name) || deleted && order.Purpose != install.ForRollback {
 		return nil
 	}
-	if !deleted {
-		release, err := io.ReadAll(io.LimitReader(c.stdin, 1<<10))
-		order.Release = string(release)
-		if err = cmp.Or(err, api.CheckRelease(order.Release)); err != nil {
-			return err
-		}
+	if deleted {
+		return install.Request(ctx, install.SocketPath(name), order, nil)
 	}
-	return install.Request(ctx, install.SocketPath(name), order)
+	value, err := io.ReadAll(io.LimitReader(c.stdin, bundle.MaxValue+1))
+	if err != nil || len(value) == 0 { // an empty value must not count as a deletion
+		return cmp.Or(err, api.CheckRelease(""))
+	}
+	return install.Request(ctx, install.SocketPath(name), order, value)
 }

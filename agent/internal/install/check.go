@@ -11,6 +11,13 @@ import (
 
 // Check returns an error unless releases can be installed, and warnings about the Compose file.
 func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
+	if in.Compose+in.Program == "" {
+		// Without systemd, as in an image, there is no answer.
+		if state, _ := in.System.Output(ctx, Command{Args: []string{"systemctl", "show", "--value", "--property=LoadState", in.Unit}}); strings.TrimSpace(state) == "not-found" {
+			return nil, fmt.Errorf("this host has no unit %s; install it first", in.Unit)
+		}
+		return nil, nil
+	}
 	if in.Compose == "" {
 		if err := in.checkProgram(); err != nil {
 			return nil, err

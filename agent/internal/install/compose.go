@@ -11,12 +11,13 @@ import (
 // replacement is one install with Compose.
 type replacement struct {
 	project
-	order    Order
+	order    job
 	state    *state
 	saved    *settings  // if they apply in place of the files
 	inFiles  services   // of all profiles; nil if they are not known
 	before   containers // of the project
 	orphans  containers
+	failed   containers // in a rollback of files, those that the deploy has created
 	warnings []string
 }
 
@@ -25,21 +26,24 @@ func (r *replacement) warn(format string, args ...any) {
 }
 
 // prepareCompose changes no container.
-func (in Installer) prepareCompose(ctx context.Context, order Order, s *state) (r *replacement, err error) {
+func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r *replacement, err error) {
 	r = &replacement{order: order, state: s}
 	if err = r.selectFiles(ctx, in); err != nil {
-		return nil, err
+		return nil, because("Compose does not accept the files", err)
 	}
 	if err = r.pull(ctx); err != nil {
 		return nil, err
 	}
 	if r.before, err = r.list(ctx); err != nil {
-		return nil, err
+		return nil, because("Docker does not list the containers", err)
 	}
 	if len(r.before.of(r.all.replaced().names()...)) > 0 {
 		if err = r.checkVersions(ctx); err != nil {
-			return nil, err
+			return nil, public(err)
 		}
+	}
+	if err = r.checkChange(ctx); err != nil {
+		return nil, err
 	}
 	if !s.changedBy(order.Rollout) {
 		r.noteWhatRuns()
@@ -52,13 +56,20 @@ func (in Installer) prepareCompose(ctx context.Context, order Order, s *state) (
 // selectFiles takes the saved settings for a rollback, if there are any that Compose accepts.
 func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error) {
 	before := r.state.Attempt.Before
-	if r.order.Purpose == ForRollback && r.state.changedBy(r.order.Rollout) && before != nil && before.Order.Release == r.order.Release {
+	if r.order.Purpose == ForRollback && r.state.changedBy(r.order.Rollout) && before != nil && before.Order.id() == r.order.id() {
 		if r.project, err = in.savedProject(ctx, *before); err == nil {
 			r.saved = before.Saved
 			return nil
 		}
 		fmt.Fprintln(in.Log, "cannot use the saved settings:", err)
 	}
+	if r.order.change != nil {
+		return r.readStaged(ctx, in)
+	}
+	return r.readFiles(ctx, in)
+}
+
+func (r *replacement) readFiles(ctx context.Context, in Installer) (err error) {
 	if r.project, err = in.readProject(ctx); err != nil {
 		return err
 	}
@@ -91,6 +102,8 @@ func (r *replacement) isOrphan(c container) bool {
 	switch name := c.service(); {
 	case len(r.all.named(name)) > 0 || !c.runs() && !restartsAlways(c.HostConfig.RestartPolicy.Name):
 		return false
+	case slices.Contains(r.failed.ids(), c.ID):
+		return false // it is removed
 	case slices.Contains(r.state.Released, name):
 		return true
 	case r.inFiles == nil || len(r.inFiles.named(name)) > 0 || len(without(c.files(), r.composeFiles())) > 0:
@@ -109,6 +122,9 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 		return err
 	}
 	if done.Saved, err = r.settingsToSave(ctx, env); err != nil {
+		return err
+	}
+	if err := r.removeContainers(ctx, r.failed.of(without(r.failed.services(), r.all.names())...)); err != nil {
 		return err
 	}
 	if err := r.stopOrphans(ctx); err != nil { // first, because a renamed service needs their ports

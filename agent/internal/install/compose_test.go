@@ -31,7 +31,7 @@ func TestWhichOrdersInstall(t *testing.T) {
 		}
 		h.want(h.do(ForRollback, "", "restart"), "skipped")
 		h.want(h.running(), shopWith("v1"))
-		h.want(h.Has("v1"), "false")
+		h.want(h.Has(Order{Release: "v1"}.id()), "false")
 		h.want(h.LogOf(h.t.Context(), "restart"), "app | log of shop:v1\nmigrate | *\nworker | *\n")
 		h.want(strings.Contains(h.read(h.path(detailsFile)), "PASSWORD"), "false")
 	})
@@ -222,7 +222,7 @@ func TestInterruptedInstall(t *testing.T) {
 				if next.Purpose != ForRollback {
 					h.write(h.Compose, shopFile)
 				}
-				must(h.t, h.Install(h.t.Context(), next))
+				must(h.t, h.Install(h.t.Context(), next, nil))
 				h.want(h.running(), shopWith(next.Release))
 				h.want(h.find("app").Image, volume)
 			})

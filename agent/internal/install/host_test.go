@@ -259,7 +259,7 @@ func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 // do carries out an order. It returns "skipped", the error, or the warnings in brackets.
 func (h *fakeHost) do(purpose Purpose, release, rollout string) string {
 	h.runs = nil
-	if err := h.Install(h.t.Context(), Order{release, purpose, rollout}); err != nil {
+	if err := h.Install(h.t.Context(), Order{Release: release, Purpose: purpose, Rollout: rollout}, nil); err != nil {
 		return err.Error()
 	}
 	if len(h.runs) == 0 {

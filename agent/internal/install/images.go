@@ -59,7 +59,9 @@ func (r *replacement) pull(ctx context.Context) error {
 			case err == nil:
 				pulled = true
 			case missing != nil:
-				return err
+				return because("the image of "+service.Name+" cannot be pulled", err)
+			case r.order.change != nil:
+				r.warn("the pull for %s has failed, so the image on the host applies", service.Name)
 			default:
 				r.warn("the pull of %s has failed, so the image on the host applies", name)
 			}

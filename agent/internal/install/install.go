@@ -13,7 +13,9 @@
 package install
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 	"slices"
 	"strconv"
@@ -23,7 +25,8 @@ import (
 // User is the user of the agent.
 const User = "gossip"
 
-// Spec says how this host installs the releases of a service. It has either Compose or Program.
+// Spec says how this host installs the releases of a service. It has either Compose, or one or both
+// of Program and Dir.
 type Spec struct {
 	Service string
 	Compose string // absolute path of a Compose file
@@ -31,13 +34,15 @@ type Spec struct {
 	Port    uint16 // of the service; 0 if it has none
 
 	// Units of 0.5.0 have none of the following.
-	Overrides []string // absolute paths of further Compose files
-	Project   string   // the name of the Compose project; with "", Compose derives it. See SaveProject
-	Unit      string   // the systemd unit that Program starts
+	Overrides []string    // absolute paths of further Compose files
+	Project   string      // the name of the Compose project; with "", Compose derives it. See SaveProject
+	Unit      string      // the systemd unit that Program starts; without one, the installer restarts it
+	Dir       string      // absolute path of the folder for the files of releases
+	FileMode  fs.FileMode // of new files in Dir; 0 means 600
 }
 
-// Source returns the Compose file or the program.
-func (s Spec) Source() string { return s.Compose + s.Program }
+// Source identifies the way of installing. Without Dir, it is the Compose file or the program.
+func (s Spec) Source() string { return s.Compose + s.Program + s.Dir }
 
 // Unit returns the name of the unit in which the installs of a service run, without ".service".
 func Unit(service string) string { return "gossip-install-" + service }
@@ -76,15 +81,19 @@ WantedBy=sockets.target
 // 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use the
 // last -compose. New options come last, where its 'service init' fails before it changes anything.
 func (s Spec) ServerText(program string) string {
-	options := `-run "` + s.Program + `"`
-	if s.Compose != "" {
-		options = `-compose "` + s.Compose + `"`
+	options := ""
+	add := func(name string, values ...string) {
+		for _, value := range without(values, []string{""}) {
+			options += ` -` + name + ` "` + value + `"`
+		}
 	}
-	for _, path := range s.Overrides {
-		options += ` -override "` + path + `"`
-	}
-	if s.Unit != "" {
-		options += ` -unit "` + s.Unit + `"`
+	add("run", s.Program)
+	add("compose", s.Compose)
+	add("override", s.Overrides...)
+	add("unit", s.Unit)
+	add("dir", s.Dir)
+	if s.FileMode != 0 {
+		add("file-mode", fmt.Sprintf("%o", s.FileMode))
 	}
 	return fmt.Sprintf(`%s[Unit]
 Description=gossip, request to install a release of %s
@@ -93,7 +102,7 @@ CollectMode=inactive-or-failed
 [Service]
 # Unlike the default, this sets HOME, where Docker has the login of its registry.
 User=root
-ExecStart="%s" service install %[2]s -port %[4]d %s
+ExecStart="%s" service install %[2]s -port %[4]d%s
 StandardInput=socket
 StandardError=journal
 `, Head, s.Service, program, s.Port, options)
@@ -101,7 +110,7 @@ StandardError=journal
 
 // ParseServer reverses ServerText.
 func ParseServer(text string) (s Spec, ok bool) {
-	const option = ` -(run|compose|override|unit) "([^"]*)"`
+	const option = ` -(run|compose|override|unit|dir|file-mode) "([^"]*)"`
 	m := regexp.MustCompile(`(?m)^ExecStart="[^"]*" service install (\S+) -port (\d+)((?:` + option + `)+)$`).FindStringSubmatch(text)
 	if m == nil {
 		return s, false
@@ -118,9 +127,24 @@ func ParseServer(text string) (s Spec, ok bool) {
 			s.Overrides = append(s.Overrides, o[2])
 		case "unit":
 			s.Unit = o[2]
+		case "dir":
+			s.Dir = o[2]
+		case "file-mode":
+			var invalid error
+			s.FileMode, invalid = ParseFileMode(o[2])
+			err = errors.Join(err, invalid)
 		}
 	}
 	return s, err == nil
+}
+
+// ParseFileMode reads a Spec.FileMode. The executable bit comes with each file.
+func ParseFileMode(text string) (fs.FileMode, error) {
+	mode, err := strconv.ParseUint(text, 8, 32)
+	if err != nil || mode&^0o664 != 0 || mode&0o400 == 0 {
+		return 0, errors.New("use a mode such as 600, 640 or 644")
+	}
+	return fs.FileMode(mode), nil
 }
 
 // Validate returns an error unless ServerText can have the paths of s.

@@ -26,7 +26,7 @@ func must(t *testing.T, err error) {
 func (h *fakeHost) expect(t *testing.T, release, fault string, runs ...string) {
 	t.Helper()
 	h.runs = nil
-	err := h.Install(t.Context(), Order{Release: release})
+	err := h.Install(t.Context(), Order{Release: release}, nil)
 	if (err != nil) != (fault != "") || !strings.Contains(fmt.Sprint(err), fault) || !slices.Equal(h.runs, runs) {
 		t.Fatalf("%q: got %v and %q, want %q and %q", release, err, h.runs, fault, runs)
 	}
@@ -50,7 +50,7 @@ func TestOnlyASuccessfulInstallIsSkipped(t *testing.T) {
 	must(t, os.Rename(h.Program, h.Program+"2"))
 	h.Program += "2"
 	h.expect(t, "v1", "", "v1")
-	must(t, os.WriteFile(h.path(".json"), []byte(`{"format": 2}`), 0o600))
+	must(t, os.WriteFile(h.path(".json"), []byte(`{"format": 3}`), 0o600))
 	h.expect(t, "v2", "format")
 }
 
@@ -106,16 +106,16 @@ func TestRollbackWaitsForTheStoppedInstall(t *testing.T) {
 		}
 	})
 	socket := listener.Addr().String()
-	must(t, Request(t.Context(), socket, Order{Release: "v1"}))
+	must(t, Request(t.Context(), socket, Order{}, []byte("v1")))
 	candidate, kill := context.WithCancel(t.Context())
 	running.Go(func() {
 		<-began
 		kill()
 	})
-	if Request(candidate, socket, Order{Release: "slow"}) == nil {
+	if Request(candidate, socket, Order{}, []byte("slow")) == nil {
 		t.Error("the stopped install has succeeded")
 	}
-	must(t, Request(t.Context(), socket, Order{Release: "v1"}))
+	must(t, Request(t.Context(), socket, Order{}, []byte("v1")))
 	if want := []string{"v1", "slow", "stopped", "v1"}; !slices.Equal(h.runs, want) {
 		t.Errorf("got %q, want %q", h.runs, want)
 	}

@@ -10,8 +10,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install/observe"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
@@ -71,30 +71,39 @@ func (o Order) lenient() bool {
 	return o.Purpose == ForRollback || o.Purpose == ForUndo || o.Purpose == ForRepair
 }
 
-// Install carries out an order, unless the host already has its result. A rollback without a release
-// only forgets the last install.
-func (in Installer) Install(ctx context.Context, order Order) error {
-	withdrawn := order.Purpose == ForRollback && order.Release == ""
-	if err := api.CheckRelease(order.Release); err != nil && !withdrawn {
-		return err
-	}
+// Install carries out an order, unless the host already has its result. value is empty, or a release with
+// files, which then names the release. A rollback without a release withdraws the first one.
+func (in Installer) Install(ctx context.Context, order Order, value []byte) error {
 	return in.locked(ctx, func(s *state) error {
-		if order.Purpose == ForRollback && s.changedBy(order.Rollout) {
-			in.keepLog(ctx, s)
+		j, err := in.admit(order, value, *s)
+		if err != nil {
+			return err
 		}
-		switch {
-		case withdrawn:
-			return in.forget(s)
-		case in.skips(ctx, order, *s):
-			return nil
+		if j.Files == "" && !s.signed.began() && !in.HasFiles() {
+			return in.carryOut(ctx, j, s)
 		}
-		return in.install(ctx, order, s)
+		in.Log = io.Discard // more users than root can read the journal
+		key := cmp.Or(j.id().Key(), s.signed.Key)
+		return in.conceal(in.carryOut(ctx, j, s), j.Rollout, key)
 	})
+}
+
+func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
+	if j.Purpose == ForRollback && s.changedBy(j.Rollout) {
+		in.keepLog(ctx, s)
+	}
+	switch {
+	case j.withdraws():
+		return in.withdraw(ctx, j, s)
+	case in.skips(ctx, j.Order, *s):
+		return nil
+	}
+	return in.install(ctx, j, s)
 }
 
 func (in Installer) skips(ctx context.Context, order Order, s state) bool {
 	switch {
-	case !in.has(s.record, order.Release):
+	case !in.has(s.record, order.id()):
 		return false
 	case order.Purpose == "" || s.current() && s.Last.Order == order:
 		return true
@@ -111,23 +120,41 @@ func (in Installer) skips(ctx context.Context, order Order, s state) bool {
 	return seen.Failure() == nil
 }
 
-func (in Installer) install(ctx context.Context, order Order, s *state) error {
+func (in Installer) install(ctx context.Context, order job, s *state) (err error) {
 	defer in.removeSaved()
+	if order.Files == "" && s.signed.First != "" { // also if the return fails, the next attempt is a first one
+		s.signed.First = ""
+		if err := in.save(*s); err != nil {
+			return err
+		}
+	}
+	if order.change, err = in.planFiles(order, *s); err != nil {
+		return public(err)
+	}
 	steps, err := in.prepare(ctx, order, s)
-	if err = cmp.Or(ctx.Err(), err); err != nil {
+	if err = cmp.Or(public(ctx.Err()), err); err != nil {
 		return err
 	}
-	done := installed{ID: rand.Text(), Order: order, Expected: observe.Expected{
+	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
 		Release: order.Release, Began: time.Now(), Lenient: order.lenient(), Unit: in.Unit,
 	}}
 	attempts := order.Rollout != "" && order.Purpose != ForRollback
+	if order.Files != "" {
+		s.beginSigned(order.Order)
+	}
 	if attempts {
-		s.Attempt.Rollout, s.Attempt.Began, s.Attempt.Log = order.Rollout, done.Expected.Began, nil
+		if order.change == nil || !s.changedBy(order.Rollout) { // a rollback removes the containers of all tries
+			s.Attempt.Began = done.Expected.Began
+		}
+		s.Attempt.Rollout, s.Attempt.Key, s.Attempt.Log = order.Rollout, s.signed.Key, nil
 		s.Attempt.Replaces = s.Install
 	}
 	// After half an install, the rollback to the last release must not be skipped.
-	s.record = record{Images: s.Images}
+	s.signed.Tag, s.record = s.lastTag(), record{Images: s.Images}
 	if err := in.save(*s); err != nil {
+		return err
+	}
+	if err := order.writeFiles(); err != nil {
 		return err
 	}
 	if err := steps(&done); err != nil {
@@ -137,23 +164,22 @@ func (in Installer) install(ctx context.Context, order Order, s *state) error {
 		return err
 	}
 	done.Expected.Ended = time.Now()
-	s.Release, s.Source, s.Install, s.Last = order.Release, in.Source(), done.ID, done
+	s.signed.succeed(order.Order)
+	s.Release, s.Files, s.Source, s.Install, s.Last = order.Release, order.Files, in.Source(), done.ID, done
 	return in.save(*s)
 }
 
 // prepare does all that leaves the service running, and returns the rest. So the rollback of a release
 // that does not exist restarts nothing.
-func (in Installer) prepare(ctx context.Context, order Order, s *state) (steps func(*installed) error, err error) {
-	if in.Compose != "" {
-		r, err := in.prepareCompose(ctx, order, s)
-		return func(done *installed) error { return r.run(ctx, done) }, err
+func (in Installer) prepare(ctx context.Context, order job, s *state) (steps func(*installed) error, err error) {
+	switch {
+	case in.Compose == "":
+		return in.prepareProgram(ctx, order)
+	case order.withdraws():
+		return func(*installed) error { return in.removeWithdrawn(ctx, order.Rollout, *s) }, nil
 	}
-	return func(done *installed) error {
-		if order.Purpose == ForRollback || order.Purpose == ForUndo {
-			done.Warnings = []string{presentFiles}
-		}
-		return in.System.Run(ctx, Command{Args: []string{in.Program, order.Release}, Dir: "/", Release: order.Release})
-	}, in.checkProgram()
+	r, err := in.prepareCompose(ctx, order, s)
+	return func(done *installed) error { return because("Compose cannot start the containers", r.run(ctx, done)) }, err
 }
 
 // Last is the last install of a service. It is zero unless that has succeeded.
@@ -167,14 +193,14 @@ type Last struct {
 // its Order.
 func (in Installer) Last(ctx context.Context) (Last, error) {
 	s, err := in.load()
-	if err != nil || !in.has(s.record, s.Release) {
+	if err != nil || s.Source != in.Source() {
 		return Last{}, err
 	}
 	return in.lastOf(ctx, s)
 }
 
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
-	last.Order.Release = s.Release
+	last.Order = Order{Release: s.Release, Files: s.Files}
 	if s.current() {
 		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected}
 	}
@@ -186,6 +212,9 @@ func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) 
 			last.Expected = &observe.Expected{Release: s.Release, Unit: in.Unit}
 		}
 		last.Expected.Portless = in.Port == 0
+		if in.Dir != "" && in.Program != "" { // it may reload the unit, whose process is then older
+			last.Expected.Began = time.Time{}
+		}
 	case last.Expected == nil:
 		last.Expected, err = in.expectedOfEarlier(ctx, s.Release)
 	}
@@ -193,13 +222,13 @@ func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) 
 }
 
 // Has reports whether Install would skip a release outside a deploy.
-func (in Installer) Has(release string) bool {
+func (in Installer) Has(release bundle.ID) bool {
 	s, err := in.load()
 	return err == nil && in.has(s.record, release)
 }
 
-func (in Installer) has(r record, release string) bool {
-	return r.Release == release && r.Source == in.Source()
+func (in Installer) has(r record, release bundle.ID) bool {
+	return r.Release == release.Tag && r.Files == release.Files && r.Source == in.Source()
 }
 
 // Forget makes the next Install run, whatever its release is. It deletes the saved settings.

@@ -46,7 +46,7 @@ func (p project) compose(release string, args ...string) Command {
 func (in Installer) findCompose(ctx context.Context) (project, error) {
 	for _, file := range append(in.composeFiles(), in.envFile()) {
 		if err := in.System.Trust(file); err != nil {
-			return project{}, err
+			return project{}, public(err)
 		}
 	}
 	for _, tool := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
@@ -54,7 +54,7 @@ func (in Installer) findCompose(ctx context.Context) (project, error) {
 			return project{Installer: in, tool: tool, v1: strings.HasPrefix(version, "1.")}, nil
 		}
 	}
-	return project{}, errors.New("neither 'docker compose' nor 'docker-compose' runs on this host; install Docker and Compose")
+	return project{}, public(errors.New("neither 'docker compose' nor 'docker-compose' runs on this host; install Docker and Compose"))
 }
 
 // readProject lets Compose read its files, so that anchors, "extends", profiles and variables work.
@@ -84,7 +84,8 @@ func (in Installer) readProject(ctx context.Context) (project, error) {
 		}
 	}
 	if len(p.all.released()) == 0 {
-		return p, fmt.Errorf("no image in %s has the release; write it like 'image: registry.example.com/%s:${RELEASE}'", p.Compose, p.Service)
+		return p, because("no image in the Compose file has ${RELEASE}",
+			fmt.Errorf("no image in %s has the release; write it like 'image: registry.example.com/%s:${RELEASE}'", p.Compose, p.Service))
 	}
 	return p, nil
 }
@@ -101,13 +102,17 @@ func (p project) readConfig(ctx context.Context, c Command) (tree, error) {
 func (p *project) applyVariables(ctx context.Context) error {
 	vars, err := p.variables(ctx)
 	name := cmp.Or(p.Project, textAt(vars, "COMPOSE_PROJECT_NAME"), filepath.Base(p.folder()))
-	p.Project = regexp.MustCompile(`[^-_a-z0-9]`).ReplaceAllString(strings.ToLower(name), "")
+	p.Project = normalName(name)
 	active := strings.Split(textAt(vars, "COMPOSE_PROFILES"), ",")
 	p.all = where(p.all, func(s service) bool {
 		profiles := listAt(p.config, "services", s.Name, "profiles")
 		return len(profiles) == 0 || slices.ContainsFunc(profiles, func(name any) bool { return slices.Contains(active, textAt(name)) })
 	})
 	return err
+}
+
+func normalName(project string) string {
+	return regexp.MustCompile(`[^-_a-z0-9]`).ReplaceAllString(strings.ToLower(project), "")
 }
 
 // variables returns Compose's own settings in .env. Compose reads them, because the syntax of that

@@ -4,12 +4,16 @@ import (
 	"encoding/json"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 )
 
 // The messages on the socket of a service. Each is one line of JSON.
 
-// maxMessage limits each message, in bytes.
+// maxMessage limits each message of the installer, in bytes.
 const maxMessage = 16 << 10
+
+// maxRequest also has room for a release with files, in base64.
+const maxRequest = maxMessage + bundle.MaxValue*4/3
 
 // Purpose is why a release is installed.
 type Purpose string
@@ -42,6 +46,8 @@ type Order struct {
 // request is the first message of a client. The installer of 0.5.0 refuses those without a release.
 type request struct {
 	Order
+	// Value is a release with files. Order then names no release.
+	Value []byte `json:"value,omitempty"`
 	// Watch asks for a Report at once, and after each change.
 	Watch bool `json:"watch,omitempty"`
 	// Log asks for the end of the log of what the deploy Order.Rollout has installed.

@@ -11,20 +11,30 @@ import (
 	"net"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 )
 
 // Request installs a release through a socket, and waits for the result. If ctx or this process
-// ends, the install is stopped. A rollback without a release withdraws the first release.
-func Request(ctx context.Context, socket string, order Order) error {
-	withdraws := order.Purpose == ForRollback && order.Release == ""
-	if err := api.CheckRelease(order.Release); err != nil && !withdraws {
-		return err
+// ends, the install is stopped. value is that of the service's key, and replaces the release of the
+// order. A rollback without a value withdraws the first release.
+func Request(ctx context.Context, socket string, order Order, value []byte) error {
+	req := request{Order: order}
+	req.Release = string(value)
+	switch {
+	case len(value) > bundle.MaxValue:
+		return fmt.Errorf("a release has at most %d KiB", bundle.MaxValue>>10)
+	case bundle.Is(value):
+		req.Release, req.Value = "", value
+	case !req.withdraws():
+		if err := api.CheckRelease(req.Release); err != nil {
+			return err
+		}
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
 		return fmt.Errorf("%w; run 'sudo gossip service init' again", err)
 	}
-	a, err := ask(ctx, conn, request{Order: order})
+	a, err := ask(ctx, conn, req)
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("the install was stopped")
@@ -94,7 +104,7 @@ func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(
 // Serve answers one Request, Watch or Log. It stops that when the client closes the connection.
 func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
 	var req request
-	if err := json.NewDecoder(io.LimitReader(from, maxMessage)).Decode(&req); err != nil {
+	if err := json.NewDecoder(io.LimitReader(from, maxRequest)).Decode(&req); err != nil {
 		return fmt.Errorf("invalid request: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -103,6 +113,7 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		_, _ = io.Copy(io.Discard, from)
 		cancel()
 	}()
+	in.finishFiles()
 	var a answer
 	var err error
 	switch {
@@ -110,11 +121,14 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		in.serveWatch(ctx, to)
 		return nil
 	case req.Log:
-		a.Log = in.LogOf(ctx, req.Rollout)
+		var log api.DeployLog
+		log, err = in.sealedLog(ctx, req.Rollout)
+		a.Log, a.Encrypted = log.Text, log.Encrypted
 	default:
-		if err = in.Install(ctx, req.Order); err != nil {
-			a.Error = err.Error()
-		}
+		err = in.Install(ctx, req.Order, req.Value)
+	}
+	if err != nil {
+		a.Error = err.Error()
 	}
 	_, unsent := to.Write(a.message())
 	return errors.Join(err, unsent)

@@ -83,7 +83,7 @@ func (in Installer) removeSaved() {
 // others. env is the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
-		if r.order.Purpose == ForRollback || r.order.Purpose == ForUndo {
+		if r.order.change == nil && (r.order.Purpose == ForRollback || r.order.Purpose == ForUndo) {
 			r.warn(presentFiles)
 		}
 		if r.v1 {
@@ -99,7 +99,7 @@ func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings
 	if err != nil || now.Config != r.saved.Config || env != string(r.saved.Env) {
 		r.warn(savedSettings)
 	}
-	if slices.ContainsFunc(r.all.replaced(), func(s service) bool { return r.mountsFiles(s.Name) }) {
+	if r.order.change == nil && slices.ContainsFunc(r.all.replaced(), func(s service) bool { return r.mountsFiles(s.Name) }) {
 		r.warn(mountedFiles)
 	}
 	return &settings{Config: r.saved.Config, Env: r.saved.Env}, nil

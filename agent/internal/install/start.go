@@ -22,7 +22,8 @@ func (r *replacement) startAll(ctx context.Context) error {
 	if _, err := r.removeLeftovers(ctx); err != nil {
 		return err
 	}
-	replaced := r.all.replaced()
+	again := append(r.all.replaced().names(), r.failed.services()...)
+	replaced := r.all.withDependents(func(s service) bool { return slices.Contains(again, s.Name) })
 	others := r.all.named(without(r.all.names(), replaced.names())...)
 	// The corrected file counts for a container that has never started.
 	unused := without(r.before.services(), where(r.before, container.started).services())
@@ -175,7 +176,7 @@ func (r *replacement) judgeDependencies(ctx context.Context, now containers, wai
 // explain prefers the cause in a container to the last words of Compose.
 func (r *replacement) explain(ctx context.Context, now containers, failure error) error {
 	if list := where(now, func(c container) bool { return c.State.Error != "" }); len(list) > 0 {
-		return fmt.Errorf("the container of %s cannot start: %s", list[0].service(), tail(list[0].State.Error))
+		return list[0].failure("cannot start", list[0].State.Error)
 	}
 	if list := where(now, func(c container) bool { return r.isNew(c) && c.crashed() }); len(list) > 0 {
 		return r.describe(ctx, list[0], "has exited")
@@ -217,5 +218,10 @@ func (r *replacement) watchStart(ctx context.Context) error {
 func (r *replacement) describe(ctx context.Context, c container, what string) error {
 	text := r.logOfContainer(ctx, c)
 	fmt.Fprint(r.Log, text)
-	return fmt.Errorf("the container of %s %s: %s", c.service(), what, tail(text))
+	return c.failure(what, text)
+}
+
+func (c container) failure(what, output string) error {
+	cause := "the container of " + c.service() + " " + what
+	return because(cause, fmt.Errorf("%s: %s", cause, tail(output)))
 }

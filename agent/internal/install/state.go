@@ -15,6 +15,9 @@ import (
 
 const (
 	stateFormat = 1
+	// filesFormat is that of the record while the host has signed files. 0.5.0 refuses it, and would
+	// otherwise run any tag with them.
+	filesFormat = 2
 
 	// The extensions of the files of a service in Installer.StateDir.
 	recordFile  = ".json"
@@ -25,6 +28,7 @@ const (
 type state struct {
 	record
 	details
+	signed signed
 }
 
 // record is the file that 0.5.0 also reads and writes.
@@ -33,6 +37,7 @@ type record struct {
 	// Release and Source are those of the last install, if it has succeeded.
 	Release string `json:"release,omitempty"`
 	Source  string `json:"source,omitempty"`
+	Files   string `json:"files,omitempty"` // see bundle.ID
 	// Install is the ID of that install. 0.5.0 drops it, which marks details.Last as outdated.
 	Install string `json:"install,omitempty"`
 	// Images has the images of each release that was installed or pulled, the latest first.
@@ -64,6 +69,7 @@ type attempt struct {
 	Rollout string    `json:"rollout"`
 	Began   time.Time `json:"began"`
 	Project string    `json:"project,omitempty"`
+	Key     string    `json:"key,omitempty"` // the ID of the key that encrypts its log
 	// Replaces is the ID of the install before it. While the record has that, nothing has changed.
 	Replaces string `json:"replaces,omitempty"`
 	// Before is the install whose containers ran at that time, if its settings are saved.
@@ -86,7 +92,7 @@ func (in Installer) path(extension string) string {
 // load needs no lock: it reads again if the record has changed meanwhile.
 func (in Installer) load() (state, error) {
 	for {
-		first, err := readState[record](in.path(recordFile))
+		first, err := readRecord(in.path(recordFile))
 		if err != nil {
 			return state{}, err
 		}
@@ -94,21 +100,29 @@ func (in Installer) load() (state, error) {
 		if err != nil {
 			return state{}, err
 		}
-		if r, err := readState[record](in.path(recordFile)); err != nil || r.Install == first.Install {
-			return state{r, d}, err
+		accepted, err := in.loadSigned()
+		if err != nil {
+			return state{}, err
+		}
+		if r, err := readRecord(in.path(recordFile)); err != nil || r.Install == first.Install {
+			return state{r, d, accepted}, err
 		}
 	}
 }
 
-// readState takes a damaged file for an empty one.
-func readState[T any](path string) (T, error) {
+func readRecord(path string) (record, error) { return readFormat[record](path, filesFormat) }
+
+func readState[T any](path string) (T, error) { return readFormat[T](path, stateFormat) }
+
+// readFormat takes a damaged file for an empty one.
+func readFormat[T any](path string, latest int) (T, error) {
 	var value, empty T
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return empty, nil
 	}
 	if err == nil {
-		err = format.CheckJSON(path, data, stateFormat)
+		err = format.CheckJSON(path, data, latest)
 	}
 	if err == nil && json.Unmarshal(data, &value) != nil {
 		value = empty
@@ -118,6 +132,11 @@ func readState[T any](path string) (T, error) {
 
 // save writes the record last, so that it never names an install without details.
 func (in Installer) save(s state) error {
+	if s.signed.began() {
+		if err := writeState(in.path(signedFile), s.signed); err != nil {
+			return err
+		}
+	}
 	err := writeState(in.path(detailsFile), struct {
 		Format int `json:"format"`
 		details
@@ -125,7 +144,9 @@ func (in Installer) save(s state) error {
 	if err != nil {
 		return err
 	}
-	s.Format = stateFormat
+	if s.Format = stateFormat; s.signed.Active || s.Files != "" {
+		s.Format = filesFormat
+	}
 	return writeState(in.path(recordFile), s.record)
 }
 
@@ -134,5 +155,5 @@ func writeState(path string, value any) error {
 	if err != nil {
 		return err
 	}
-	return safefile.Write(path, data, safefile.Options{Mode: 0o600})
+	return public(safefile.Write(path, data, safefile.Options{Mode: 0o600}))
 }

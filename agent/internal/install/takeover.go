@@ -103,12 +103,17 @@ type mount struct {
 	readOnly bool
 }
 
+var anonymousVolume = regexp.MustCompile(`^[0-9a-f]{64}$`)
+
+func (m mount) hasSource(source string) bool {
+	return matches(m.source, source) || filepath.IsAbs(m.source) && samePath(m.source, source)
+}
+
 func (p project) changedMounts(c container, base image) []string {
 	have, want := map[string]mount{}, p.mounts(c.service())
-	anonymous := regexp.MustCompile(`^[0-9a-f]{64}$`)
 	inherits := at(p.config, "services", c.service(), "volumes_from") != nil
 	for _, m := range c.Mounts {
-		target, source := filepath.Clean(m.Destination), anonymous.ReplaceAllString(cmp.Or(m.Name, m.Source), "")
+		target, source := filepath.Clean(m.Destination), anonymousVolume.ReplaceAllString(cmp.Or(m.Name, m.Source), "")
 		_, declared := want[target]
 		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool { return filepath.Clean(v) == target })
 		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {
@@ -116,7 +121,7 @@ func (p project) changedMounts(c container, base image) []string {
 		}
 	}
 	return changedKeys("mount ", want, have, func(a, b mount) bool {
-		return a.readOnly == b.readOnly && (matches(a.source, b.source) || filepath.IsAbs(a.source) && samePath(a.source, b.source))
+		return a.readOnly == b.readOnly && a.hasSource(b.source)
 	})
 }
 

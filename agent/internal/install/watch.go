@@ -88,7 +88,7 @@ func (w *watcher) report(ctx context.Context) Report {
 			}
 		}
 	}
-	r := Report{Order: w.last.Order, Warnings: w.last.Warnings}
+	r := Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
 	switch { // the error may have the output of a program
 	case w.err != nil && r.Order == Order{}:
 		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
@@ -29,6 +30,11 @@ type ServiceOptions struct {
 	Overrides        []string
 	Unit             string
 	Worker           bool // in place of Port and Check
+	Dir              string
+	FileMode         fs.FileMode
+
+	Key       *bundle.HostKey // to add
+	RemoveKey string          // an ID
 
 	ConfigDir, UnitDir string
 
@@ -54,14 +60,26 @@ type ServiceResult struct {
 	Worker  bool
 	Renames bool   // the Compose project gets another name, which Files does not show
 	Release string // of the cluster; "" if it has none, or if that is unknown
+	// ReleaseFiles is bundle.ID.Files of Release.
+	ReleaseFiles string
+	Keys         []string // the IDs of the host keys
+	KeysChanged  bool
 	// Installs means that the command has installed Release, or would.
 	Installs bool
 	// Instance is nil if no ready agent runs the service.
 	Instance *api.LocalService
 }
 
+// ID returns the release with its files.
+func (r ServiceResult) ID() bundle.ID { return bundle.ID{Tag: r.Release, Files: r.ReleaseFiles} }
+
+func (r *ServiceResult) setRelease(value string) {
+	id := bundle.IDOf([]byte(value))
+	r.Release, r.ReleaseFiles = id.Tag, id.Files
+}
+
 // Service sets up a service with its check and its handler, or removes it. After an error, the files
-// are as they were.
+// are as they were, except for keys.
 func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 	opts := Options{ConfigDir: o.ConfigDir, NoStart: o.NoStart || o.DryRun && (!hasSystemd() || os.Geteuid() != 0), Token: o.Token, Note: o.Note}
 	if err := cmp.Or(o.complete(), opts.locate()); err != nil {
@@ -79,29 +97,37 @@ func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
 		return ServiceResult{}, unchanged(err)
 	}
 	if !o.DryRun {
-		err = s.carryOut(ctx)
+		if err = s.carryOut(ctx); err == nil {
+			s.awaitKeys(ctx)
+		}
 	}
 	return s.result, err
 }
 
+// CheckServiceName returns an error unless Service accepts a name.
+func CheckServiceName(name string) error {
+	_, err := definition.ServiceFromObject(map[string]any{"name": name}, true)
+	if err == nil && len(name) > maxServiceName {
+		return fmt.Errorf("the name of the service has more than %d characters", maxServiceName)
+	}
+	return err
+}
+
 // complete checks the options, and makes their paths absolute.
 func (o *ServiceOptions) complete() (err error) {
-	_, invalid := definition.ServiceFromObject(map[string]any{"name": o.Name}, true)
-	switch {
+	switch invalid := CheckServiceName(o.Name); {
 	case invalid != nil:
 		return invalid
-	case len(o.Name) > maxServiceName:
-		return fmt.Errorf("the name of the service has more than %d characters", maxServiceName)
 	case o.Check != "" && (!strings.HasPrefix(o.Check, "/") || strings.ContainsAny(o.Check, " \"\\") || strings.Contains(o.Check, "${")):
 		return errors.New("-check takes the path of a URL, such as /health")
-	case o.Compose+o.Program != "" && runtime.GOOS != "linux":
-		return errors.New("-compose and -run need systemd; on this system, write an entry handler for " + api.DeployKey(o.Name))
+	case o.Compose+o.Program+o.Dir != "" && runtime.GOOS != "linux":
+		return errors.New("-dir, -compose and -run need systemd; on this system, write an entry handler for " + api.DeployKey(o.Name))
 	}
 	o.UnitDir = cmp.Or(o.UnitDir, packageUnitDir)
 	if o.Unit != "" {
 		o.Unit, err = install.ServiceUnit(o.Unit)
 	}
-	paths := []*string{&o.Compose, &o.Program, &o.UnitDir}
+	paths := []*string{&o.Compose, &o.Program, &o.Dir, &o.UnitDir}
 	o.Overrides = slices.Clone(o.Overrides)
 	for i := range o.Overrides {
 		paths = append(paths, &o.Overrides[i])
@@ -138,6 +164,7 @@ type serviceRun struct {
 	ServiceOptions
 	host            serviceHost
 	plan            servicePlan
+	keys            keyPlan
 	settings, units []file
 	agent           localAgent
 	log             undoLog
@@ -149,6 +176,13 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	if s.host, err = inspectService(ctx, s.ServiceOptions, opts); err != nil {
 		return err
 	}
+	present, unread := keyStore(s.Name).Keys()
+	if s.keys, err = planKeys(present, unread, s.ServiceOptions); err != nil {
+		return err
+	}
+	if len(s.keys.keys) > 0 {
+		s.host.resolve = withFiles(s.host.resolve, s.host.spec)
+	}
 	if s.plan, err = planService(s.host, s.ServiceOptions); err != nil {
 		return err
 	}
@@ -157,6 +191,10 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	s.result.Renames = s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project
 	for _, f := range slices.Concat(s.settings, s.units) {
 		s.result.Files[f.path] = string(f.data)
+	}
+	s.result.Keys, s.result.KeysChanged = s.keys.keys.IDs(), s.keys.adds || s.keys.removes
+	if err := s.checkKeys(); err != nil {
+		return err
 	}
 	if s.plan.spec != nil {
 		if err := s.checkInstaller(ctx); err != nil {
@@ -169,6 +207,9 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 		return nil
 	}
 	if err := s.connect(ctx); err != nil || s.Remove {
+		return err
+	}
+	if err := s.checkRemoval(ctx); err != nil {
 		return err
 	}
 	return s.decideInstall(ctx)
@@ -185,8 +226,8 @@ func (s *serviceRun) decideInstall(ctx context.Context) error {
 	}
 	changed, serves := len(s.result.Files) > 0, s.agent.serves()
 	if s.plan.spec != nil {
-		var unknown error
-		s.result.Release, unknown = s.agent.release(ctx, s.Name)
+		value, unknown := s.agent.release(ctx, s.Name)
+		s.result.setRelease(value)
 		switch {
 		case unknown != nil && (s.Reinstall || serves && changed):
 			return fmt.Errorf("the release is unknown: %w", unknown)
@@ -198,7 +239,11 @@ func (s *serviceRun) decideInstall(ctx context.Context) error {
 			return err
 		}
 		// If nothing has changed and the instance is out of traffic, its handler may be at work.
-		missing := s.result.Release != "" && (changed || serves) && !s.installer().Has(s.result.Release)
+		due := changed || serves
+		if s.onlyKeys() {
+			due = s.Key != nil && s.Key.ID() == s.result.ID().Key()
+		}
+		missing := s.result.Release != "" && due && !s.installer().Has(s.result.ID())
 		s.result.Installs = s.Reinstall || s.result.Renames && s.result.Release != "" || missing && (!s.NoWait || len(s.agent.instances) > 0)
 	}
 	if serves && len(s.settings) > 0 && !s.result.Installs {
@@ -258,9 +303,12 @@ func (s *serviceRun) change(ctx context.Context) error {
 	if err == nil { // again, because another service may have been set up meanwhile
 		err = s.checkOtherProjects()
 	}
+	if err == nil && !s.Remove {
+		err = s.changeKeys(steps)
+	}
 	if err == nil && s.result.Installs {
 		if err = s.install(ctx); err != nil {
-			return s.log.undo(fmt.Errorf("the install of %s has failed, so the settings stay as they were: %w", s.result.Release, err))
+			return s.log.undo(fmt.Errorf("the install of %s has failed, so the settings stay as they were: %w", s.result.ID(), err))
 		}
 	}
 	if err == nil {
@@ -268,6 +316,9 @@ func (s *serviceRun) change(ctx context.Context) error {
 	}
 	if err == nil && s.plan.spec == nil {
 		err = s.changeUnits(steps)
+	}
+	if err == nil && s.Remove { // last, because the installer would accept each tag
+		err = s.changeKeys(steps)
 	}
 	if err != nil {
 		return unchanged(s.log.undo(err))
@@ -356,7 +407,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	for installed := ""; ; installed = s.result.Release {
+	for installed := ""; ; {
 		release, err := s.agent.release(ctx, s.Name)
 		if err != nil {
 			return err
@@ -364,9 +415,10 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		if release == installed || release == "" {
 			break
 		}
-		s.result.Release = release
-		s.Note("installing " + release)
-		if err := install.Request(ctx, install.SocketPath(s.Name), install.Order{Release: release}); err != nil {
+		installed = release
+		s.result.setRelease(release)
+		s.Note("installing " + s.result.ID().String())
+		if err := install.Request(ctx, install.SocketPath(s.Name), install.Order{}, []byte(release)); err != nil {
 			return err
 		}
 	}

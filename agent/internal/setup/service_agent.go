@@ -16,6 +16,7 @@ import (
 // localAgent is the agent of this host. Its Client is nil if it does not run.
 type localAgent struct {
 	*client.Client
+	name      string
 	address   string
 	instances []api.LocalService // of the service, before the command
 	all       []svc.Candidate    // its instances in the cluster
@@ -56,7 +57,7 @@ func (a *localAgent) read(ctx context.Context, name string) error {
 	}
 	for _, m := range members {
 		if m.Name == stats["agent"]["name"] {
-			a.address = m.Addr.String()
+			a.name, a.address = m.Name, m.Addr.String()
 		}
 	}
 	a.all = api.Candidates(members, svc.Selector{Name: name})

@@ -54,7 +54,7 @@ type servicePlan struct {
 
 // describes reports whether the options say what the service is. Otherwise it stays as it is.
 func (o ServiceOptions) describes() bool {
-	return o.Port != 0 || o.Worker || o.Check+o.Compose+o.Program != ""
+	return o.Port != 0 || o.Worker || o.Check+o.Compose+o.Program+o.Dir != ""
 }
 
 // planService returns an error if the options contradict the host.
@@ -105,10 +105,11 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	if defined[0].IsWorker() && o.Compose+o.Unit == "" {
 		return p, errors.New("a worker needs -compose, or -run with -unit: its check is that these containers or this unit run")
 	}
-	if o.Compose+o.Program == "" {
+	if o.Compose+o.Program+o.Dir == "" {
 		return p, nil
 	}
 	p.spec = &install.Spec{Service: o.Name, Compose: o.Compose, Overrides: o.Overrides, Program: o.Program, Unit: o.Unit, Port: defined[0].Port}
+	p.spec.Dir, p.spec.FileMode = o.Dir, o.FileMode
 	if err = p.spec.Validate(); err == nil && o.Compose != "" {
 		err = p.planProject(h, o.Force)
 	}

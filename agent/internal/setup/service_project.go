@@ -38,7 +38,7 @@ func (s *serviceRun) changeProject() error {
 	if before.Service = s.Name; s.plan.spec != nil {
 		after = *s.plan.spec
 	}
-	if !s.plan.newProject && before.Project == after.Project || s.NoStart && s.UnitDir != packageUnitDir {
+	if !s.plan.newProject && before.Project == after.Project || s.forOtherHost() {
 		return nil
 	}
 	if err := install.New(after).SaveProject(); err != nil {
@@ -115,14 +115,21 @@ func (s *serviceRun) checkInstaller(ctx context.Context) error {
 	if err := s.checkOtherProjects(); err != nil {
 		return err
 	}
-	warnings, err := s.installer().Check(ctx)
+	if s.onlyKeys() && !s.plan.newProject { // the deploy that repairs the files may need the key
+		return nil
+	}
+	check, awaits := s.installer().Check, len(s.keys.keys) > 0 && s.plan.spec.AwaitsFiles()
+	if awaits {
+		check = s.installer().CheckAwaiting
+	}
+	warnings, err := check(ctx)
 	if err != nil {
 		return err
 	}
 	if err := install.Trust(s.host.program, install.User); err != nil {
 		return err
 	}
-	if s.plan.newProject {
+	if s.plan.newProject && !awaits {
 		switch err := s.installer().CheckTakeover(ctx); {
 		case err != nil && !s.Force:
 			return fmt.Errorf("%w; -force accepts the difference", err)

@@ -137,7 +137,7 @@ func (h systemHost) install(specs []install.Spec) error {
 	}
 	h.note("Docker %s.", versionPattern.FindString(version))
 	return each(specs, func(s install.Spec) error {
-		return install.Request(h.ctx, h.root+install.SocketPath(s.Service), install.Order{Release: "v1", Purpose: install.ForDeploy, Rollout: "bench"})
+		return install.Request(h.ctx, h.root+install.SocketPath(s.Service), install.Order{Purpose: install.ForDeploy, Rollout: "bench"}, []byte("v1"))
 	})
 }
 

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+func serviceKeygenCommand() *command {
+	return &command{
+		name:     "service keygen",
+		args:     "[options] NAME",
+		synopsis: "Create the keys for releases with files",
+		help: `Write NAME.deploy-key and NAME.host-key into the current directory. The command needs no agent,
+and overwrites no file.
+
+The deploy key signs and encrypts the files of 'gossip deploy -files', so it means root on the hosts
+of the service. The host key can only verify and read them. Give it to 'gossip service init'.`,
+		setup: func(c *cli, fs *flag.FlagSet) action {
+			form := formatFlag(fs)
+			return func(_ context.Context, args []string) error {
+				if len(args) != 1 {
+					return usagef("name one service, such as web")
+				}
+				name := args[0]
+				deploy, host := name+".deploy-key", name+".host-key"
+				id, err := createKeys(name, deploy, host)
+				if err != nil {
+					return failed("Error creating the keys", err)
+				}
+				return c.print(*form, map[string]string{"service": name, "key": id, "deploy_key_file": deploy, "host_key_file": host},
+					fmt.Sprintf("Created the key %s. Keep both files secret.\n%s is for 'gossip deploy -key-file'.\n%s is for 'gossip service init -key-file' on each host.\n", id, deploy, host))
+			}
+		},
+	}
+}
+
+// createKeys writes both files or none.
+func createKeys(service, deploy, host string) (id string, err error) {
+	if err := setup.CheckServiceName(service); err != nil {
+		return "", err
+	}
+	key, err := bundle.NewKey(service)
+	if err != nil {
+		return "", err
+	}
+	if err = safefile.Create(deploy, []byte(key.Text()), 0o600); err == nil {
+		if err = safefile.Create(host, []byte(key.Host().Text()), 0o600); err != nil {
+			_ = os.Remove(deploy)
+		}
+	}
+	if errors.Is(err, os.ErrExist) {
+		err = fmt.Errorf("%w; for a further key, use another directory", err)
+	}
+	return key.Host().ID(), err
+}
+
+// readHostKey returns nil without a path.
+func (c *cli) readHostKey(path, service string) (*bundle.HostKey, error) {
+	if path == "" {
+		return nil, nil
+	}
+	data, err := c.readKeyFile(path)
+	if err != nil {
+		return nil, err
+	}
+	key, err := bundle.ReadHostKey(bytes.NewReader(data), service)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the key in %s: %w", inputName(path), err)
+	}
+	return &key, nil
+}

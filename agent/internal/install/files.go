@@ -1,0 +1,137 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gossip/gossip/agent/filelock"
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/folder"
+)
+
+const journalFile = ".journal"
+
+// job is an order that root has accepted.
+type job struct {
+	Order
+	files  []bundle.File
+	change *folder.Change // nil if no files come or go
+}
+
+func (o Order) id() bundle.ID { return bundle.ID{Tag: o.Release, Files: o.Files} }
+
+// withdraws reports whether the order is the rollback of the first release.
+func (o Order) withdraws() bool { return o.Purpose == ForRollback && o.Release == "" }
+
+func (in Installer) destination() folder.Folder {
+	if in.Compose != "" {
+		return folder.Folder{Dir: in.folder(), Journal: in.path(journalFile)}
+	}
+	return folder.Folder{Dir: in.Dir, Journal: in.path(journalFile), NewMode: cmp.Or(in.FileMode, 0o600)}
+}
+
+// HasFiles reports whether the folder has files of a release.
+func (in Installer) HasFiles() bool { return in.destination().Owned() }
+
+// CheckFolder returns an error unless releases can bring files.
+func (in Installer) CheckFolder() error {
+	shared := []string{"/", "/etc", "/etc/gossip", "/home", "/mnt", "/opt", "/run", "/srv", "/tmp", "/usr", "/usr/local", "/var", "/var/lib", "/var/www"}
+	dir := in.destination().Dir
+	switch info, err := os.Stat(dir); {
+	case in.Compose != "" && slices.Contains(shared, dir):
+		return fmt.Errorf("a release with files would close %s to other users; give the Compose file a folder of its own", dir)
+	case in.Compose == "" && err != nil:
+		return err
+	case err == nil && !info.IsDir():
+		return fmt.Errorf("%s is not a folder", dir)
+	}
+	return in.System.Trust(dir)
+}
+
+// planFiles returns nil if neither the release nor the host has files of a release.
+func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
+	if j.Files == "" && !s.signed.Active && !in.HasFiles() {
+		return nil, nil
+	}
+	if err := in.CheckFolder(); err != nil && j.Files != "" {
+		return nil, err
+	}
+	files, to := slices.Clone(j.files), in.destination()
+	for i, f := range files {
+		if f.Name == ".env" && in.Compose != "" {
+			files[i].Data = []byte(withRelease(string(f.Data), j.Release))
+		}
+	}
+	change, err := to.Plan(files)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range change.Names() {
+		if err := in.System.Trust(filepath.Join(to.Dir, name)); err != nil {
+			return nil, err
+		}
+	}
+	return change, nil
+}
+
+func (j job) writeFiles() error {
+	if j.change == nil {
+		return nil
+	}
+	if err := j.change.Apply(); err != nil {
+		return public(fmt.Errorf("cannot write the files: %w", err))
+	}
+	return nil
+}
+
+// finishFiles completes what a crash has interrupted, also if no valid order follows the boot. The record
+// is empty then, so the next install writes all files again, and reports a failure.
+func (in Installer) finishFiles() {
+	if r, err := readRecord(in.path(recordFile)); err != nil || r.Release != "" || !in.HasFiles() {
+		return
+	}
+	if lock, err := filelock.Open(in.path(".lock")); err == nil {
+		_ = in.destination().Finish()
+		_ = lock.Release()
+	}
+}
+
+// withdraw returns to the time before the first release. Without files, it only forgets that release.
+func (in Installer) withdraw(ctx context.Context, j job, s *state) (err error) {
+	switch {
+	case !s.signed.Active:
+	case !s.changedBy(j.Rollout):
+		return nil
+	default:
+		if j.Release = s.signed.Tag; in.Compose != "" {
+			j.Release = s.signed.Ran
+		}
+		err = in.install(ctx, j, s)
+	}
+	if err != nil {
+		return err
+	}
+	return in.forget(s)
+}
+
+// prepareProgram is prepare without Compose.
+func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*installed) error, err error) {
+	args, cause := []string{"systemctl", "restart", in.Unit}, "the unit "+in.Unit+" does not start"
+	if in.Program != "" {
+		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
+	}
+	return func(done *installed) error {
+		if j.change == nil && (j.Purpose == ForRollback || j.Purpose == ForUndo) {
+			done.Warnings = []string{presentFiles}
+		}
+		if in.Dir != "" && in.Unit != "" {
+			// A bad release uses up the start limit of the unit. This fails for a unit that is not loaded.
+			_, _ = in.System.Output(ctx, Command{Args: []string{"systemctl", "reset-failed", in.Unit}, Dir: "/"})
+		}
+		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))
+	}, public(err)
+}

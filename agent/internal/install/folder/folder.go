@@ -1,0 +1,174 @@
+// Package folder writes the files of releases into a folder that also has files of the host.
+//
+// A folder for each release would be simpler, but Compose and programs such as nginx know one path.
+// So a journal has the original of each path that a release owns. It reaches the disk before the first
+// change, together with the new contents, so that the change can be finished after a power failure.
+//
+// The caller orders all calls for one journal. Errors have paths, but no content.
+package folder
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/gossip/gossip/agent/internal/bundle"
+)
+
+// maxOriginals limits the sum of the host's files in a journal.
+const maxOriginals = 16 << 20
+
+// Folder is the place of the files of one service.
+type Folder struct {
+	Dir, Journal string
+	// NewMode is the mode of new files; others keep their owner and mode. With 0, the folder gets 700
+	// and the files 644, so that containers without root can read those that they mount.
+	NewMode fs.FileMode
+}
+
+// Change is the way from the present files to those of a release.
+type Change struct {
+	folder Folder
+	next   entry
+	// Differing has the names whose content is added, changed or removed.
+	Differing []string
+}
+
+// Plan changes nothing. Without files, the Change restores all originals.
+func (f Folder) Plan(files []bundle.File) (*Change, error) {
+	j, err := f.read()
+	if err != nil {
+		return nil, err
+	}
+	c := &Change{folder: f, next: j.Folders[f.Dir]}
+	e := &c.next
+	if e.Originals == nil {
+		e.Originals = map[string]*file{}
+	}
+	if info, err := os.Stat(f.Dir); err == nil && len(e.Originals) == 0 && f.NewMode == 0 {
+		e.Mode = info.Mode() & modeBits
+	}
+	e.Open, e.Wanted = true, map[string]*file{}
+	for _, wanted := range files {
+		if err := c.add(wanted); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range c.Names() {
+		now, _ := readFile(f.path(name)) // a folder or a link has no content
+		if !sameContent(now, e.target(name)) {
+			c.Differing = append(c.Differing, name)
+		}
+	}
+	return c, nil
+}
+
+// Names returns the files that the Change owns or restores, sorted.
+func (c *Change) Names() []string { return c.next.names() }
+
+func (f Folder) path(name string) string { return filepath.Join(f.Dir, name) }
+
+func (c *Change) add(wanted bundle.File) error {
+	e, name := &c.next, filepath.FromSlash(wanted.Name)
+	if err := c.addFolders(name); err != nil {
+		return err
+	}
+	now, err := readFile(c.folder.path(name))
+	if err != nil && !c.vacates(name) {
+		return err
+	}
+	if _, owned := e.Originals[name]; !owned {
+		e.Originals[name] = now
+	}
+	size := 0
+	for original := range maps.Values(e.Originals) {
+		if original != nil {
+			size += len(original.Data)
+		}
+	}
+	if size > maxOriginals {
+		return fmt.Errorf("the release would replace more than %d MiB of files in %s; move them away", maxOriginals>>20, c.folder.Dir)
+	}
+	next := &file{Data: wanted.Data, Mode: c.folder.NewMode, UID: -1, GID: -1}
+	e.Wanted[name] = next
+	switch {
+	case next.Mode == 0:
+		next.Mode = 0o644
+	case now != nil:
+		if next.Mode, next.UID, next.GID = now.Mode, now.UID, now.GID; e.Originals[name] != nil {
+			return nil
+		}
+	}
+	if next.Mode &^= 0o111; wanted.Executable {
+		next.Mode |= next.Mode & 0o444 >> 2
+	}
+	return nil
+}
+
+// addFolders notes the missing folders of a file. Through a link, one file could have two originals.
+func (c *Change) addFolders(name string) error {
+	if filepath.Base(name) == tempName {
+		return fmt.Errorf("the name %s is reserved; rename it", tempName)
+	}
+	dir := filepath.Dir(name)
+	if dir == "." {
+		return nil
+	}
+	switch info, err := os.Lstat(c.folder.path(dir)); {
+	case err == nil && info.IsDir():
+	case err == nil && !(info.Mode().IsRegular() && c.vacates(dir)):
+		return fmt.Errorf("%s is a folder in the release, but a file or link on the host; move it away", c.folder.path(dir))
+	case err != nil && !missing(err):
+		return err
+	case !slices.Contains(c.next.Created, dir):
+		c.next.Created = append(c.next.Created, dir)
+	}
+	return c.addFolders(dir)
+}
+
+// vacates reports whether a path has no file of the host. Docker creates an empty folder in the place
+// of a mounted file that a release has forgotten.
+func (c *Change) vacates(name string) bool {
+	return filepath.WalkDir(c.folder.path(name), func(path string, d fs.DirEntry, err error) error {
+		name, _ := filepath.Rel(c.folder.Dir, path) // it is below that
+		if original, owned := c.next.Originals[name]; err == nil && !d.IsDir() && (!owned || original != nil) {
+			return fs.ErrExist
+		}
+		return err
+	}) == nil
+}
+
+func missing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+func sameContent(a, b *file) bool {
+	return a == b || a != nil && b != nil && bytes.Equal(a.Data, b.Data)
+}
+
+// readFile returns nil if there is no file.
+func readFile(path string) (*file, error) {
+	info, err := os.Lstat(path)
+	switch {
+	case missing(err):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is a file in the release, but a folder or link on the host; move it away", path)
+	case info.Size() > maxOriginals:
+		return nil, fmt.Errorf("the release would replace %s, which has more than %d MiB; move it away", path, maxOriginals>>20)
+	}
+	f := &file{Mode: info.Mode() & modeBits}
+	f.UID, f.GID = ownerOf(info)
+	if f.Data, err = os.ReadFile(path); err != nil {
+		return nil, err
+	}
+	return f, nil
+}

@@ -1,0 +1,141 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install"
+)
+
+// keyPlan is the host keys of a service after the command.
+type keyPlan struct {
+	keys          install.Keys
+	adds, removes bool
+}
+
+func keyStore(service string) install.Installer { return install.New(install.Spec{Service: service}) }
+
+// planKeys takes the result of Installer.Keys. A new key replaces those that are damaged.
+func planKeys(present install.Keys, unread error, o ServiceOptions) (p keyPlan, err error) {
+	damaged := errors.Is(unread, install.ErrDamagedKey)
+	switch {
+	case errors.Is(unread, fs.ErrPermission) && o.RemoveKey == "": // a dry run needs no sudo
+	case unread != nil && (!damaged || o.Key == nil && !o.Remove):
+		return p, withSudo(unread)
+	}
+	if o.Key != nil && o.Key.ID() == o.RemoveKey {
+		return p, errors.New("-key-file and -remove-key name the same key")
+	}
+	remove := o.Remove && !o.forOtherHost()
+	p.keys = slices.DeleteFunc(slices.Clone(present), func(k bundle.HostKey) bool { return remove || k.ID() == o.RemoveKey })
+	p.removes = len(p.keys) < len(present) || damaged && remove
+	if o.Key != nil && (damaged || !slices.Contains(p.keys, *o.Key)) {
+		p.keys = append(slices.DeleteFunc(p.keys, func(k bundle.HostKey) bool { return k.ID() == o.Key.ID() }), *o.Key)
+		p.adds = true
+	}
+	return p, nil
+}
+
+func (o ServiceOptions) forOtherHost() bool {
+	return o.NoStart && !o.DryRun && o.UnitDir != packageUnitDir
+}
+
+// withFiles returns a resolver for a host with keys, where the Compose files may come with a release.
+// Those never rename the project.
+func withFiles(resolve resolver, present install.Spec) resolver {
+	return func(s install.Spec) (install.Spec, error) {
+		switch known := s.Compose == present.Compose && present.Project != ""; {
+		case known && (s.AwaitsFiles() || install.New(s).HasFiles()):
+			if s.Project = present.Project; len(s.Overrides) == 0 {
+				s.Overrides = present.Overrides
+			}
+		case s.AwaitsFiles():
+			s.Project = s.FolderProject()
+		default:
+			return resolve(s)
+		}
+		return s, nil
+	}
+}
+
+// checkKeys returns an error unless the keys fit the service.
+func (s *serviceRun) checkKeys() error {
+	if s.RemoveKey != "" && !s.keys.removes {
+		s.Note("Warning: this host does not have the key of -remove-key.")
+	}
+	switch spec := s.plan.spec; {
+	case spec == nil && s.Key == nil:
+	case len(s.keys.keys) == 0:
+		if spec.Dir != "" && !s.keys.removes {
+			return errors.New("-dir needs -key-file; 'gossip service keygen' writes the keys")
+		}
+	case spec == nil || spec.Compose+spec.Dir == "":
+		return fmt.Errorf("with a key, %s needs a folder for its files; use -compose or -dir", s.Name)
+	default:
+		return s.installer().CheckFolder()
+	}
+	return nil
+}
+
+// checkRemoval refuses to remove a key that a restart or a rollback needs.
+func (s *serviceRun) checkRemoval(ctx context.Context) error {
+	if s.RemoveKey == "" || !s.keys.removes {
+		return nil
+	}
+	own, err := s.agent.release(ctx, s.Name)
+	var status api.DeployStatus
+	if err == nil {
+		status, err = s.agent.DeployStatus(ctx, s.Name)
+	}
+	if err != nil {
+		return fmt.Errorf("it is not known whether the release needs the key: %w", err)
+	}
+	for _, id := range []bundle.ID{{Tag: status.Release, Files: status.Files}, bundle.IDOf([]byte(own))} {
+		if id.Key() == s.RemoveKey {
+			return fmt.Errorf("the release %s needs the key %s; deploy with another key first", id, id.Key())
+		}
+	}
+	return nil
+}
+
+// onlyKeys reports whether the command is about keys alone.
+func (s *serviceRun) onlyKeys() bool {
+	return s.result.KeysChanged && len(s.result.Files) == 0 || !s.describes() && (s.Key != nil || s.RemoveKey != "")
+}
+
+// changeKeys is not undone after a failed install: the folder may then have files that need the key.
+func (s *serviceRun) changeKeys(ctx context.Context) error {
+	if !s.result.KeysChanged {
+		return nil
+	}
+	return withSudo(keyStore(s.Name).SetKeys(ctx, s.keys.keys))
+}
+
+// awaitKeys returns when the agent reports the keys, so that a deploy can follow at once.
+func (s *serviceRun) awaitKeys(ctx context.Context) {
+	if s.plan.spec == nil || !s.result.KeysChanged {
+		return
+	}
+	if _, err := s.agent.release(ctx, s.Name); err != nil { // no deploy includes this host yet
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	for {
+		status, err := s.agent.DeployStatus(ctx, s.Name)
+		if slices.ContainsFunc(status.Hosts, func(h api.DeployHost) bool {
+			return h.Name == s.agent.name && (h.Accepts == nil && len(s.result.Keys) == 0 || h.Accepts != nil && slices.Equal(h.Accepts.Keys, s.result.Keys))
+		}) {
+			return
+		}
+		if err != nil || !pause(ctx, 2*askPause) {
+			s.Note("Warning: the agent has not confirmed the keys; see 'gossip deploy " + s.Name + "'.")
+			return
+		}
+	}
+}
