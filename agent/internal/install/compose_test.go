@@ -41,7 +41,7 @@ func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
 		h.edit("right", "wrong")
-		for _, o := range []Order{{"v2", ForDeploy, "a"}, {"v1", ForRestart, "b"}, {"v1", ForRestart, "c"}} {
+		for _, o := range []Order{{Release: "v2", Purpose: ForDeploy, Rollout: "a"}, {Release: "v1", Purpose: ForRestart, Rollout: "b"}, {Release: "v1", Purpose: ForRestart, Rollout: "c"}} {
 			h.want(h.do(o.Purpose, o.Release, o.Rollout), "[]")
 			h.want(h.running(), "*PASSWORD=wrong*")
 			h.want(h.do(ForRollback, "v1", o.Rollout), "["+savedSettings+"]")
@@ -195,7 +195,7 @@ func TestContainersThatCrashOutsideADeploy(t *testing.T) {
 // TestInterruptedInstall kills an install before each of its steps, and each of those of Compose.
 func TestInterruptedInstall(t *testing.T) {
 	t.Parallel()
-	for _, next := range []Order{{"v1", ForRollback, "a"}, {"v2", ForDeploy, "a"}, {"v3", ForDeploy, "b"}, {Release: "v1"}} {
+	for _, next := range []Order{{Release: "v1", Purpose: ForRollback, Rollout: "a"}, {Release: "v2", Purpose: ForDeploy, Rollout: "a"}, {Release: "v3", Purpose: ForDeploy, Rollout: "b"}, {Release: "v1"}} {
 		for moment, completed := 0, false; !completed; moment++ {
 			withShop(t, func(h *fakeHost) {
 				volume, left := h.find("app").Image, moment
