@@ -28,15 +28,19 @@ func addWarnings(diags *diag.Diagnostics, summary string, texts []string) {
 	}
 }
 
-// explain returns err as sentences, with advice. It replaces control characters, since texts of
-// members must not control the terminal.
-func explain(err error) string {
-	text := sentence(strings.Map(func(r rune) rune {
+// printable replaces control characters, since texts of members must not control the terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' && r != '\t' {
 			return unicode.ReplacementChar
 		}
 		return r
-	}, err.Error()))
+	}, text)
+}
+
+// explain returns err as printable sentences, with advice.
+func explain(err error) string {
+	text := sentence(printable(err.Error()))
 	var (
 		failure *session.Error
 		wait    *membership.WaitError

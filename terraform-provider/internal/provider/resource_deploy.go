@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ func newDeployResource() resource.Resource { return &deployResource{resourceBase
 type deployModel struct {
 	Service      types.String `tfsdk:"service"`
 	Release      types.String `tfsdk:"release"`
+	FilesDir     types.String `tfsdk:"files_dir"`
+	KeyFile      types.String `tfsdk:"key_file"`
+	FilesID      types.String `tfsdk:"files_id"`
 	Waves        types.List   `tfsdk:"waves"`
 	Watch        types.String `tfsdk:"watch"`
 	Timeout      types.String `tfsdk:"timeout"`
@@ -56,6 +60,13 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 		},
 		"release": schema.StringAttribute{
 			Required: true, MarkdownDescription: "A name, a tag or `TAG@sha256:DIGEST`, but not `latest`.",
+		},
+		"files_dir": optionalString("Path of a folder whose files are part of the release. Requires `key_file`. "+
+			"The plan and the apply must find the same files.", stringvalidator.LengthAtLeast(1)),
+		"key_file": optionalString("Path of the deploy key that `gossip service keygen` has written. Requires `files_dir`.",
+			stringvalidator.LengthAtLeast(1)),
+		"files_id": schema.StringAttribute{
+			Computed: true, MarkdownDescription: "ID of the files and their key, or null without files. It is no secret.",
 		},
 		"max_errors": optionalString("Share of failed requests, such as `2%`, above which an updated host fails. If set, " +
 			"HAProxy must count them. Defaults to `5%` where it does."),
@@ -87,7 +98,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 	}
 }
 
-// request returns the deploy of a model. Unknown values count as not set.
+// request returns the deploy of a model, without its files. Unknown values count as not set.
 func (m deployModel) request() session.DeployRequest {
 	var waves []string
 	for _, element := range m.Waves.Elements() {
@@ -117,7 +128,7 @@ func (r *deployResource) ValidateConfig(ctx context.Context, req resource.Valida
 			*v = types.StringValue("unknown")
 		}
 	}
-	if err := config.request().Check(); err != nil {
+	if err := cmp.Or(config.checkFiles(), config.request().Check()); err != nil {
 		addError(&resp.Diagnostics, "The deploy is not valid", err)
 	}
 }
@@ -129,8 +140,8 @@ func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest,
 	}
 	request := plan.request()
 	request.MinHosts = int(plan.MinHosts.ValueInt64())
-	if r.deploy(ctx, request, objectDuration(plan.Timeouts, "create", defaultRolloutWait), &resp.Diagnostics) {
-		resp.State.Raw = req.Plan.Raw
+	if r.deploy(ctx, &plan, request, "create", &resp.Diagnostics) {
+		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	}
 }
 
@@ -139,18 +150,27 @@ func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest,
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
 		return
 	}
-	if r.deploy(ctx, plan.request(), objectDuration(plan.Timeouts, "update", defaultRolloutWait), &resp.Diagnostics) {
-		resp.State.Raw = req.Plan.Raw
+	if r.deploy(ctx, &plan, plan.request(), "update", &resp.Diagnostics) {
+		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	} else { // so that the earlier release is applied again, also without a refresh
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("complete"), false)...)
 	}
 }
 
-// deploy reports whether the hosts run the release.
-func (r *deployResource) deploy(run context.Context, req session.DeployRequest, timeout time.Duration, diags *diag.Diagnostics) bool {
+// deploy reports whether the hosts run the release. It sets the ID of files that the plan does not know.
+func (r *deployResource) deploy(run context.Context, plan *deployModel, req session.DeployRequest, action string, diags *diag.Diagnostics) bool {
+	id, err := plan.addFiles(&req)
+	if err != nil {
+		addError(diags, "The files cannot be deployed", err)
+		return false
+	}
+	if plan.FilesID.IsUnknown() {
+		plan.FilesID = id
+	}
+	timeout := objectDuration(plan.Timeouts, action, defaultRolloutWait)
 	ctx, cancel := operation(run, timeout)
 	defer cancel()
-	result, err := r.agent.Deploy(ctx, req)
+	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString())
 	var warnings []string
 	if result.Rollout != nil {
 		warnings = result.Rollout.Warnings
@@ -173,7 +193,7 @@ func (r *deployResource) deploy(run context.Context, req session.DeployRequest, 
 		diags.AddError("The result of the deploy is not known", explain(err)+"\n\nA deploy that has started continues. "+
 			"Apply again to wait for its result, or apply the earlier release to return. "+details)
 	default:
-		diags.AddError("The deploy has not succeeded", explain(err)+"\n\n"+details)
+		diags.AddError("The deploy has not succeeded", explain(err)+plan.logText(result)+"\n\n"+details)
 	}
 	return err == nil
 }
@@ -198,6 +218,9 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 				"\n\nThe apply deploys the release of the configuration, and aborts a deploy of another one.")
 		}
 		state.Release, state.Complete = types.StringValue(status.Release), types.BoolValue(incomplete == nil)
+		if state.FilesID = types.StringNull(); status.Files != "" {
+			state.FilesID = types.StringValue(status.Files)
+		}
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	}
 }

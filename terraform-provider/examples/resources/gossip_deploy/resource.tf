@@ -13,3 +13,12 @@ resource "gossip_deploy" "api" {
   watch       = "1m"
   pause_after = 1
 }
+
+# The Compose file, settings and secrets roll out and back with the release. A changed file is a new
+# release. The state has only the paths and an ID.
+resource "gossip_deploy" "shop" {
+  service   = "shop"
+  release   = "v2"
+  files_dir = "${path.module}/deploy"
+  key_file  = "${path.module}/shop.deploy-key"
+}

@@ -1,0 +1,84 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/gossip/gossip/agent/textfile"
+	"github.com/gossip/gossip/terraform-provider/internal/session"
+)
+
+var serviceKeyText = regexp.MustCompile(`gossip-(deploy|host)-key-\d+:`)
+
+// checkFiles validates the arguments, and reads no file.
+func (m deployModel) checkFiles() error {
+	switch {
+	case serviceKeyText.MatchString(m.KeyFile.ValueString() + m.FilesDir.ValueString()):
+		return errors.New("`key_file` and `files_dir` take paths; the key itself would be in the plan and in the state")
+	case known(m.FilesDir) && m.KeyFile.IsNull(), known(m.KeyFile) && m.FilesDir.IsNull():
+		return errors.New("set both `files_dir` and `key_file`, or neither; `gossip service keygen` writes a key")
+	}
+	return nil
+}
+
+// addFiles adds the folder and the key to a request, and returns the present ID of the files.
+func (m deployModel) addFiles(req *session.DeployRequest) (id types.String, err error) {
+	if m.FilesDir.IsNull() {
+		return types.StringNull(), nil
+	}
+	if req.Key, err = textfile.ReadFile(m.KeyFile.ValueString()); err != nil {
+		return id, fmt.Errorf("cannot read `key_file`: %w", err)
+	}
+	req.FilesDir = m.FilesDir.ValueString()
+	text, err := req.FilesID()
+	return types.StringValue(text), err
+}
+
+// ModifyPlan sets files_id. Terraform calls it again during the apply, and stops if a known ID has changed.
+func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	if req.Plan.Raw.IsNull() {
+		return
+	}
+	var plan deployModel
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+		return
+	}
+	id := types.StringUnknown()
+	if plan.FilesDir.IsNull() || known(plan.FilesDir) && known(plan.KeyFile) && known(plan.Service) {
+		request := session.DeployRequest{Service: plan.Service.ValueString(), Release: "any"} // the tag is no part of the ID
+		switch read, err := plan.addFiles(&request); {
+		case errors.Is(err, fs.ErrNotExist):
+			resp.Diagnostics.AddWarning(fmt.Sprintf("The files of %q are not known yet", request.Service),
+				explain(err)+"\n\nThe apply fails unless this path exists by then.")
+		case err != nil:
+			addError(&resp.Diagnostics, "The files cannot be deployed", err)
+		default:
+			id = read
+		}
+	}
+	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("files_id"), id)...)
+}
+
+// logText returns a paragraph about the log of a failed release, or "". A release with files can print
+// its secrets, and CI systems keep the output of Terraform.
+func (m deployModel) logText(result session.DeployResult) string {
+	switch {
+	case result.Log == nil:
+		return ""
+	case result.Files != "":
+		return fmt.Sprintf("\n\nThe log of the release is not shown, because it can contain secrets. "+
+			"This command repeats the deploy, and shows it:\n\n  gossip deploy %s %s -files %q -key-file %q",
+			result.Service, result.Release, m.FilesDir.ValueString(), m.KeyFile.ValueString())
+	}
+	// Terraform does not wrap indented lines.
+	lines := strings.NewReplacer("\r\n", "\n  ", "\n", "\n  ").Replace(strings.TrimSpace(result.Log.Text))
+	return printable("\n\nThe end of the log on " + result.Log.Host + ":\n\n  " + lines)
+}
