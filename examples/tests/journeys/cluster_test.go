@@ -44,6 +44,7 @@ func TestJourneys(t *testing.T) {
 	lanes.Go(func() {
 		deploysWith(withCompose1)
 		part("upgrade", (*cluster).upgradeAndBack)
+		part("files", (*cluster).filesJourney)
 	})
 	lanes.Go(func() {
 		deploysWith(withCompose2)

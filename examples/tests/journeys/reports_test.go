@@ -137,6 +137,12 @@ func dockerPS(project string) string {
 func (c *cluster) untouched(project string, hosts ...string) func() {
 	c.Helper()
 	script := dockerPS(project) + " -aq | xargs docker inspect -f '{{.Name}} {{.Id}} {{.State.Status}} {{.State.StartedAt}}' | sort"
+	return c.unchanged(script, hosts...)
+}
+
+// unchanged returns a function that fails the test unless a script prints the same as now.
+func (c *cluster) unchanged(script string, hosts ...string) func() {
+	c.Helper()
 	before := map[string]string{}
 	for _, host := range hosts {
 		before[host] = c.run(host, script)
@@ -145,7 +151,7 @@ func (c *cluster) untouched(project string, hosts ...string) func() {
 		c.Helper()
 		for _, host := range hosts {
 			if after := c.run(host, script); after != before[host] {
-				c.Errorf("the containers of %s were\n%s\nand are\n%s", host, before[host], after)
+				c.Errorf("%s had\n%s\nand has\n%s", host, before[host], after)
 			}
 		}
 	}
@@ -154,7 +160,12 @@ func (c *cluster) untouched(project string, hosts ...string) func() {
 // ends runs a long command on edge, and checks its exit code and that it prints all the words.
 func (c *cluster) ends(code int, command string, words ...string) string {
 	c.Helper()
-	out, err := c.tryFor(6*time.Minute, edge, command, "")
+	return c.endsOn(edge, code, command, words...)
+}
+
+func (c *cluster) endsOn(host string, code int, command string, words ...string) string {
+	c.Helper()
+	out, err := c.tryFor(6*time.Minute, host, command, "")
 	c.Logf("$ %s\n%s", command, out)
 	if got := exitCode(err); got != code {
 		c.Fatalf("the exit code is %d, want %d", got, code)

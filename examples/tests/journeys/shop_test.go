@@ -32,6 +32,8 @@ func (c *cluster) shopJourney() {
 		{"order", s.order}, {"production settings", s.productionSettings},
 		{"good release", s.goodRelease}, {"crashing worker", s.crashingWorker}, {"stopped workers", s.stoppedWorkers},
 		{"host put back by hand", s.putBackByHand}, {"wrong password", s.wrongPassword}, {"right password", s.rightPassword},
+		{"change to files", s.changeToFiles}, {"wrong password in files", s.wrongPasswordInFiles},
+		{"new password in files", s.newPasswordInFiles}, {"files of another checkout", s.otherCheckout},
 		{"stopped database", s.stoppedDatabase}, {"power cut of the databases", s.powerCutOfDatabases},
 	} {
 		steps = append(steps, step{next.name, func() {
@@ -73,7 +75,7 @@ func (s *shop) setUp() {
 	s.follow(tutorial, "-y ./gossip_", db)
 	s.join(db)
 	for _, host := range s.members {
-		s.run(host, s.readme("cp -r"))
+		s.run(host, s.readme("cp -r")+"\n"+shopVolume)
 	}
 	s.inFolder(s.readme("openssl rand")+"\n"+s.readme("CREATE USER"), db)
 
