@@ -258,8 +258,12 @@ func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 
 // do carries out an order. It returns "skipped", the error, or the warnings in brackets.
 func (h *fakeHost) do(purpose Purpose, release, rollout string) string {
+	return h.carry(Order{Release: release, Purpose: purpose, Rollout: rollout}, nil)
+}
+
+func (h *fakeHost) carry(order Order, value []byte) string {
 	h.runs = nil
-	if err := h.Install(h.t.Context(), Order{Release: release, Purpose: purpose, Rollout: rollout}, nil); err != nil {
+	if err := h.Install(h.t.Context(), order, value); err != nil {
 		return err.Error()
 	}
 	if len(h.runs) == 0 {

@@ -1,0 +1,208 @@
+package install
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/bundle"
+)
+
+// keyedHost is a fakeHost with a host key.
+type keyedHost struct {
+	*fakeHost
+	key bundle.DeployKey
+}
+
+func addKey(h *fakeHost) keyedHost {
+	key, err := bundle.NewKey(h.Service)
+	must(h.t, errors.Join(err, h.SetKeys(h.t.Context(), Keys{key.Host()})))
+	return keyedHost{h, key}
+}
+
+func withKey(t *testing.T, test func(h keyedHost)) {
+	withShop(t, func(h *fakeHost) { test(addKey(h)) })
+}
+
+// seal returns v1 with a password. edits are pairs of texts in the Compose file.
+func (h keyedHost) seal(password string, edits ...string) []byte {
+	compose := strings.NewReplacer(append(edits, "right", password)...).Replace(shopFile)
+	value, _, err := h.key.Seal("v1", []bundle.File{{Name: "compose.yaml", Data: []byte(compose)}, {Name: ".env", Data: []byte("RELEASE=dev\n")}})
+	must(h.t, err)
+	return value
+}
+
+func (h keyedHost) send(purpose Purpose, value []byte, rollout string) string {
+	return h.carry(Order{Purpose: purpose, Rollout: rollout}, value)
+}
+
+func (h keyedHost) wantOriginal() {
+	h.t.Helper()
+	h.want(h.running(), shopWith("v1"))
+	h.want(h.read(h.Compose) == shopFile, "true")
+}
+
+func TestChangeToFiles(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		readableByEarlier := func() bool { return format.CheckJSON("", []byte(h.read(h.path(recordFile))), 1) == nil }
+		h.want(h.accepts().AnyTag, "true")
+		db := *h.find("db")
+		for _, id := range []string{"a", "b"} {
+			h.want(h.send(ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, image"), id), "[]")
+			h.want(h.last().Expected.Project, "web")
+			h.want(h.read(h.envFile()) == "RELEASE=v1\n", "true")
+			h.want(readableByEarlier(), "false")
+			failed := h.find("db").ID
+			h.want(h.do(ForRollback, "v1", id), "[]")
+			h.wantOriginal()
+			h.want(h.find("cache") == nil && h.find("db").ID != failed && h.find("db").Image == db.Image, "true")
+			h.want(readableByEarlier(), "true")
+		}
+		for _, purpose := range []Purpose{ForDeploy, ForRestart, ForRepair} {
+			h.want(h.send(purpose, h.seal("good"), string(purpose)), "[]")
+			h.want(*h.accepts(), "{[*] false v1}")
+		}
+		h.want(h.send(ForDeploy, h.seal("good"), "c"), "skipped")
+		h.want(h.do(ForDeploy, "v2", "d"), "*only signed*")
+		h.want(h.do(ForRollback, "", string(ForRepair)), "*only signed*")
+		h.want(h.send(ForDeploy, h.seal("bad"), "e"), "[]")
+		h.want(*h.accepts(), "{[*] false }")
+		h.want(h.send(ForRollback, h.seal("good"), "e"), "[]")
+		h.want(h.running(), "*PASSWORD=good *")
+
+		must(h.t, h.SetKeys(h.t.Context(), nil))
+		h.want(h.accepts(), "<nil>")
+		h.want(h.do(ForDeploy, "v1", "f"), "[]")
+		h.wantOriginal()
+	})
+}
+
+func TestRefusedValues(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		h.want(h.send(ForDeploy, h.seal("one"), "a")+h.send(ForDeploy, h.seal("two"), "b"), "[][]")
+		changed := h.seal("two")
+		changed[len(changed)-70]++
+		other, _ := bundle.NewKey("web")
+		last, compose := h.last().Order, h.read(h.Compose)
+		for _, purpose := range []Purpose{"", ForDeploy, ForRestart, ForRepair, ForUndo, ForRollback} {
+			for _, rollout := range []string{"", "a", "b"} {
+				for _, value := range [][]byte{nil, changed, []byte("v1"), keyedHost{h.fakeHost, other}.seal("two")} {
+					for _, tag := range []string{"", "v1"} {
+						o := Order{tag, purpose, rollout, last.Files, true}
+						got := h.carry(o, value)
+						if got == "skipped" && !o.withdraws() || len(h.runs) > 0 || h.last().Order != last || h.read(h.Compose) != compose {
+							h.t.Fatalf("%+v with %.20q: %s", o, value, got)
+						}
+					}
+				}
+			}
+		}
+		// The saved settings have the same tag, but other files.
+		h.want(h.send(ForRollback, h.seal("three"), "b"), "[]")
+		h.want(h.running(), "*PASSWORD=three *")
+
+		h.write(h.path(signedFile), "")
+		h.want(h.do("", "v1", ""), "*only signed*")
+		h.write(h.path(keysFile), h.key.Host().Text()+"damage")
+		h.want(h.send("", h.seal("three"), ""), "*cannot be read*")
+		h.want(*h.accepts(), "{[] false }")
+		must(h.t, os.Remove(h.path(keysFile)))
+		h.want(h.do("", "v1", ""), "*no key*")
+	})
+}
+
+func TestWithdrawnFiles(t *testing.T) {
+	withShop(t, func(plain *fakeHost) {
+		must(plain.t, os.RemoveAll(plain.StateDir)) // as if the user had started the containers
+		h := addKey(plain)
+		for _, id := range []string{"a", "b"} {
+			h.want(h.send(ForDeploy, h.seal(id), id)+h.do(ForRollback, "", id), "[][]")
+			h.wantOriginal()
+		}
+		h.all = nil
+		must(h.t, os.Remove(h.Compose))
+		h.want(h.send(ForDeploy, h.seal("c"), "c")+h.do(ForRollback, "", "c"), "[][]")
+		h.want(fmt.Sprint(len(h.all), h.AwaitsFiles()), "0 true")
+	})
+}
+
+func TestChangesThatNeedForce(t *testing.T) {
+	for mount, text := range map[string]string{
+		`{"Type": "volume", "Name": "web_old", "Destination": "/data"}`: "*volume of db*",
+		`{"Type": "bind", "Source": "FOLDER", "Destination": "/etc"}`:   "*file that db mounts*",
+	} {
+		withKey(t, func(h keyedHost) {
+			must(h.t, json.Unmarshal([]byte("["+strings.ReplaceAll(mount, "FOLDER", h.folder())+"]"), &h.find("db").Mounts))
+			edit := []string{"db: {image", `db: {volumes: ["new:/data"], image`}
+			h.want(h.send(ForDeploy, h.seal("a", edit...), "a"), text+"-force")
+			h.want(h.do(ForRollback, "v1", "a"), "skipped")
+			h.wantOriginal()
+			for i, o := range []Order{{Purpose: ForDeploy, Force: true}, {Purpose: ForUndo}, {}} {
+				h.want(h.carry(o, h.seal(fmt.Sprint(i), edit...)), "["+text+"]")
+			}
+		})
+	}
+}
+
+func TestOutputIsEncrypted(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		log := func(rollout string) string {
+			sealed, err := h.sealedLog(h.t.Context(), rollout)
+			must(h.t, err)
+			text, err := h.key.Host().OpenOutput(sealed.Text)
+			must(h.t, err)
+			return strings.ReplaceAll(text, "\n", " ")
+		}
+		h.onRun = func(context.Context, Command) error { return errors.New("secret") }
+		h.want(h.send(ForDeploy, h.seal("a", "shop:", "other:"), "a"), "the image of app cannot be pulled")
+		h.want(log("a"), "secret ")
+		h.want(h.send(ForDeploy, h.seal("{secret"), "b"), "Compose does not accept the files")
+		h.untrusted = ".env"
+		h.want(h.send(ForDeploy, h.seal("a"), "b"), "untrusted")
+		h.want(h.accepts().AnyTag, "true")
+
+		h.onRun, h.untrusted = nil, ""
+		h.when("migrate", func(c *container) { exit(c, 1) })
+		h.want(h.send(ForDeploy, h.seal("a"), "c"), "the container of migrate has exited")
+		h.onRun = func(context.Context, Command) error { return errors.New("secret") }
+		h.want(h.do(ForRollback, "v1", "c"), "Compose cannot start the containers")
+		h.want(log("c"), "migrate | log of *secret ")
+	})
+}
+
+func TestDirWithUnit(t *testing.T) {
+	h := addKey(newFakeHost(t, false))
+	h.Program, h.Dir, h.Unit = "", t.TempDir(), "nginx.service"
+	h.onRun = func(context.Context, Command) error {
+		if entries, _ := os.ReadDir(h.Dir); len(entries) > 0 {
+			return errors.New("secret")
+		}
+		return nil
+	}
+	h.want(h.send(ForDeploy, h.seal("a"), "a"), "the unit nginx.service does not start")
+	h.want(h.do(ForRollback, "", "a"), "[]")
+	h.want(h.runs, "[restart nginx.service]")
+
+	h.FileMode = 0o640
+	parsed, _ := ParseServer(h.ServerText("/gossip"))
+	h.want(parsed, fmt.Sprint(h.Spec))
+}
+
+func TestAnyRequestFinishesTheJournal(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		obstacle := absolute(h.folder(), ".gossip-new")
+		must(h.t, os.MkdirAll(obstacle+"/x", 0o700))
+		h.want(h.send(ForDeploy, h.seal("new"), "a"), "cannot write the files*")
+		must(h.t, os.RemoveAll(obstacle))
+		h.want(h.Serve(h.t.Context(), strings.NewReader(`{"release": "v9"}`), io.Discard), "*only signed*")
+		h.want(strings.Contains(h.read(h.Compose), "PASSWORD: new"), "true")
+		h.want(h.do("", "v1", ""), "[]")
+		h.wantOriginal()
+	})
+}
