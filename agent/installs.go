@@ -3,6 +3,7 @@ package agent
 import (
 	"strings"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/event/handler"
 	"github.com/gossip/gossip/agent/internal/install/follow"
 )
@@ -10,6 +11,8 @@ import (
 // startInstalls connects to the installers of this host.
 func (a *Agent) startInstalls() {
 	a.installs = follow.New(a.life, a.host.DialInstaller)
+	// A handler that has lacked a key would otherwise pause for up to 5 minutes.
+	a.installs.OnKeys = func(service string) { a.kv.RetryHandlers(api.DeployKey(service)) }
 	specs, _, _ := handler.SplitEntries(a.cfg.EventHandlers) // they are validated
 	a.followInstalls(specs)
 }

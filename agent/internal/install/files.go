@@ -108,7 +108,7 @@ func (in Installer) withdraw(ctx context.Context, j job, s *state) (err error) {
 		return nil
 	default:
 		if j.Release = s.signed.Tag; in.Compose != "" {
-			j.Release = s.signed.Ran
+			j.Release = cmp.Or(s.signed.Ran, j.Release)
 		}
 		err = in.install(ctx, j, s)
 	}

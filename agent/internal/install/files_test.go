@@ -121,6 +121,7 @@ func TestWithdrawnFiles(t *testing.T) {
 	withShop(t, func(plain *fakeHost) {
 		must(plain.t, os.RemoveAll(plain.StateDir)) // as if the user had started the containers
 		h := addKey(plain)
+		h.Project = "web"
 		for _, id := range []string{"a", "b"} {
 			h.want(h.send(ForDeploy, h.seal(id), id)+h.do(ForRollback, "", id), "[][]")
 			h.wantOriginal()

@@ -29,6 +29,9 @@ type Dial func(ctx context.Context, service string) (net.Conn, error)
 
 // Installers has the latest report about each service. Safe for concurrent use.
 type Installers struct {
+	// OnKeys, unless nil, is called when an installer reports other keys. Set it before Follow.
+	OnKeys func(service string)
+
 	life *life.Group
 	dial Dial
 
@@ -77,10 +80,18 @@ func (in *Installers) Follow(services []string) {
 }
 
 func (in *Installers) run(ctx context.Context, name string, f *followed) {
+	var keys []string
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		start := time.Now()
 		err := in.watch(ctx, name, func(r install.Report) bool {
 			in.set(f, r, false)
+			before := keys
+			if keys = nil; r.Accepts != nil {
+				keys = r.Accepts.Keys
+			}
+			if in.OnKeys != nil && !slices.Equal(before, keys) {
+				in.OnKeys(name)
+			}
 			return true
 		})
 		if time.Since(start) > lastPause {
