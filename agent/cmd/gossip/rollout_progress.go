@@ -85,8 +85,8 @@ func (p *progress) show(r api.Rollout) {
 	}
 	for _, text := range r.Warnings {
 		if !slices.Contains(p.warned, text) {
+			changes.WriteString(clock + "Warning: " + clean(p.unprinted(text)) + "\n")
 			p.warned = append(slices.Clip(p.warned), text)
-			changes.WriteString(clock + "Warning: " + clean(text) + "\n")
 		}
 	}
 	// A new wave or a rollback explains the changes of members, and a wait follows from them.
@@ -104,6 +104,17 @@ func (p *progress) show(r api.Rollout) {
 		p.draw(&b, r, live)
 	}
 	_, _ = io.WriteString(p.out, b.String()) // the result counts, and it is printed separately
+}
+
+// unprinted shortens the warning of a member that has added to its last one.
+func (p *progress) unprinted(warning string) string {
+	for _, printed := range slices.Backward(p.warned) {
+		if rest, ok := strings.CutPrefix(warning, printed+"; "); ok {
+			member, _, _ := strings.Cut(printed, ": ")
+			return member + ": " + rest
+		}
+	}
+	return warning
 }
 
 func stepText(r api.Rollout) string {

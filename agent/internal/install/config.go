@@ -79,6 +79,7 @@ type service struct {
 	Replace bool              `json:"replace,omitempty"` // by its label
 	Pulls   bool              `json:"pulls,omitempty"`   // also if the host has the image
 	Retries bool              `json:"retries,omitempty"` // Docker restarts it only after a failure
+	Ends    bool              `json:"ends,omitempty"`    // Docker does not restart it after an exit with 0
 	Hash    string            `json:"hash"`              // of its definition
 }
 
@@ -92,6 +93,7 @@ func servicesOf(config tree) (list services) {
 		s.Replicas, _ = strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
 		s.Replace = strings.EqualFold(textAt(def, "labels", "gossip.replace"), "true")
 		s.Retries = strings.HasPrefix(restartPolicy(def), "on-failure")
+		s.Ends = !restartsAlways(restartPolicy(def))
 		s.Pulls = !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, textAt(def, "pull_policy"))
 		for _, port := range listAt(def, "ports") {
 			if parts := strings.Split(textAt(port), ":"); len(parts) > 1 {
@@ -202,6 +204,7 @@ func (list services) expected(release string, port uint16, now containers, wasHe
 			checked := port != 0 && (s.publishes(port) || len(lasting) == 1)
 			e.Image, e.Worker = s.image(release), slices.Contains(lasting, s.Name) && !checked
 		}
+		e.MayEnd = s.Ends && e.Worker
 		result = append(result, e)
 	}
 	return result

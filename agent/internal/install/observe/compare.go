@@ -49,7 +49,8 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 	var otherRelease string
 	for _, s := range e.parts() {
 		instances := f.of(s)
-		finished[s.Name] = len(instances) == 0 && c.finished[s.Name]
+		// Before the first look, "docker system prune" may have removed a one-shot.
+		finished[s.Name] = len(instances) == 0 && (c.finished[s.Name] || c.finished == nil && s.MayEnd && f.anyRuns())
 		var found []finding
 		for _, i := range instances {
 			o.Parts = append(o.Parts, api.Part{Name: s.Name, Image: i.Image, State: i.State})
@@ -153,8 +154,11 @@ func (m moment) completed(s Service, i Instance, h history) bool {
 // endedLikeOneShot finds the one-shots that end after the install. The server of the port is never
 // one, and neither is the last container.
 func (m moment) endedLikeOneShot(s Service, i Instance, h history) bool {
-	return i.Phase == Exited && i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") &&
-		slices.ContainsFunc(m.Instances, func(other Instance) bool { return !other.down() })
+	return i.Phase == Exited && i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") && m.anyRuns()
+}
+
+func (f Facts) anyRuns() bool {
+	return slices.ContainsFunc(f.Instances, func(i Instance) bool { return !i.down() })
 }
 
 // stale allows for a clock that was wrong at the boot, and for systemd's whole seconds.

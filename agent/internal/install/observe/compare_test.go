@@ -163,6 +163,7 @@ func TestCompare(t *testing.T) {
 		{"one-shot runs", oneShot, "", 5, "starting 5"},
 		{"one-shot has ended", oneShot, "v1 exit@1", 5, ""},
 		{"one-shot was removed", oneShot, "none", 5, ""},
+		{"one-shot that nothing awaits was removed", func(e *Expected) { e.Services[0].MayEnd = true }, "none", 900, ""},
 		{"one-shot has failed", oneShot, "fail@1", 5, "one-shot-failed 4"},
 		{"one-shot keeps failing", oneShot, "crash@1 start@1 crash@2", 5, "one-shot-failed 3"},
 		{"one-shot in a rollback", lenient, "fail@1", 5, "tolerated 4"},

@@ -29,6 +29,8 @@ type Service struct {
 	// OneShot means that another service awaits its completion, or that the install has seen it exit with 0
 	// without a restart.
 	OneShot bool `json:"one_shot,omitempty"`
+	// MayEnd marks a worker that would be a one-shot if it exited with 0 after the install.
+	MayEnd bool `json:"may_end,omitempty"`
 	// Worker means that it has the release, and that the check of the service's port does not test it.
 	Worker bool `json:"worker,omitempty"`
 	// WasUnhealthy means that its HEALTHCHECK had failed before the install.
