@@ -10,6 +10,12 @@ locals {
   }]
   packages = concat(var.packages, local.downloads[*].file)
 
+  # With -no-wait, the agent installs the release, and repeats that if the registry is down.
+  inits = { for name, options in var.services : name => tolist(concat(
+    ["gossip", "service", "init", name, "-no-wait"],
+    [for option, value in options : "-${replace(option, "_", "-")}=${value}" if value != null],
+  )) }
+
   steps = concat(
     [for d in local.downloads : ["download", d.url, d.sum, d.file]],
     length(local.packages) > 0 ? [concat(["install_packages"], local.packages)] : [],
@@ -20,11 +26,10 @@ locals {
       [for option, value in var.join : "-${option}=${value}" if value != null],
       ["@${coalesce(var.invitation_file, "${local.dir}/invitation")}"],
     )],
-    # With -no-wait, the agent installs the release, and repeats that if the registry is down.
-    [for name, options in var.services : concat(
-      ["gossip", "service", "init", name, "-no-wait"],
-      [for option, value in options : "-${option}=${value}" if value != null],
-    )],
+    concat([], [for name, init in local.inits : contains(keys(var.key_commands), name) ? [
+      concat(["fetch_key"], var.key_commands[name]),
+      concat(["with_key"], init, ["-key-file=-"]),
+    ] : [init]]...),
     # init needs a working instance, which a new cluster has only after its first deploy. A new
     # HAProxy has no clients that a restart would disturb.
     [for name, b in var.balancers : concat(
@@ -35,6 +40,8 @@ locals {
 
   script = templatefile("${path.module}/setup.sh.tftpl", {
     dir = local.dir
+    # Only then does the script have the functions for keys: changed user data can replace hosts.
+    fetches_keys = length(var.key_commands) > 0
     steps = [for words in local.steps : join(" ", [for word in words :
       can(regex("^[\\w@%+=:,./-]+$", word)) ? word : "'${replace(word, "'", "'\\''")}'"
     ])]

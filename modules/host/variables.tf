@@ -107,7 +107,7 @@ variable "join" {
 }
 
 variable "services" {
-  description = "Options of `gossip service init` by the name of the service: `port`, `check`, and `compose` or `run`."
+  description = "Options of `gossip service init` by the name of the service: `port`, `check`, `compose`, `run`, `unit`, `dir`, `file_mode` and `key_file`."
   type        = map(map(string))
   default     = {}
   nullable    = false
@@ -124,14 +124,47 @@ variable "services" {
 
   validation {
     condition = alltrue([for service in values(var.services) : try(alltrue([for name, value in service :
-      name == "port" || contains(["check", "compose", "run"], name) && (value == null || can(regex("^/[^[:cntrl:]]*$", value)))
+      contains(["port", "unit", "file_mode"], name) || contains(["check", "compose", "run", "dir", "key_file"], name) && (value == null || can(regex("^/[^[:cntrl:]]*$", value)))
     ]), false)])
-    error_message = "The other options of a service are check, compose and run. Each is a path that begins with /."
+    error_message = "The other options of a service are unit, file_mode, and these paths that begin with /: check, compose, run, dir and key_file."
+  }
+
+  validation {
+    condition = alltrue([for s in values(var.services) :
+      can(regex("^\\w[\\w:.@-]*$", s.unit)) && (can(coalesce(s.run)) || can(coalesce(s.dir))) if try(s.unit != null, false)
+    ])
+    error_message = "The option unit is the name of a systemd service, and requires run or dir."
+  }
+
+  validation {
+    condition = alltrue([for s in values(var.services) :
+      !can(coalesce(s.compose)) && (can(coalesce(s.run)) || can(coalesce(s.unit))) if try(s.dir != null, false)
+    ])
+    error_message = "The option dir requires unit or run, and excludes compose."
+  }
+
+  validation {
+    condition = alltrue([for s in values(var.services) :
+      can(regex("^0?[46][0246][04]$", s.file_mode)) && can(coalesce(s.dir)) if try(s.file_mode != null, false)
+    ])
+    error_message = "The option file_mode is a mode such as \"0644\", and requires dir."
   }
 
   validation {
     condition     = alltrue([for service in values(var.services) : !can(join("", [service.compose, service.run]))])
     error_message = "A service can have compose or run, but not both."
+  }
+}
+
+variable "key_commands" {
+  description = "Commands that print the host key, by the name of the service, each as a list of arguments. Root runs them."
+  type        = map(list(string))
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for command in values(var.key_commands) : can(regex("^[^\\x00]+$", command[0])) && can(regex("^[^\\x00]*$", join("", command)))])
+    error_message = "Each command needs a program, and no argument may be null or contain a zero byte."
   }
 }
 

@@ -158,3 +158,96 @@ run "contradictions" {
 
   expect_failures = [var.downloads, var.services, var.balancers]
 }
+
+run "key_as_path" {
+  command = plan
+
+  variables {
+    services     = { web = { port = 80, compose = "/a", key_file = "gossip-host-key-1:web:abc" } }
+    key_commands = { web = [] }
+  }
+
+  expect_failures = [var.services, var.key_commands]
+}
+
+run "key_in_a_command" {
+  command = plan
+
+  variables {
+    services     = { web = { port = 80, compose = "/a" } }
+    key_commands = { web = ["echo", "gossip-host-key-1:web:abc"] }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "key_in_a_file" {
+  command = plan
+
+  variables {
+    files = { "/k" = { content = "gossip-host-key-1:web:abc" } }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "key_of_no_service" {
+  command = plan
+
+  variables {
+    key_commands = { web = ["vault"] }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "two_keys" {
+  command = plan
+
+  variables {
+    services     = { web = { port = 80, compose = "/a", key_file = "/k" } }
+    key_commands = { web = ["vault"] }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "dir_without_key" {
+  command = plan
+
+  variables {
+    services = { web = { port = 80, dir = "/a", unit = "a" } }
+  }
+
+  expect_failures = [output.cloud_init]
+}
+
+run "dir_alone" {
+  command = plan
+
+  variables {
+    services = { web = { port = 80, dir = "/a", key_file = "/k" } }
+  }
+
+  expect_failures = [var.services]
+}
+
+run "unit_alone" {
+  command = plan
+
+  variables {
+    services = { web = { port = 80, unit = "a" } }
+  }
+
+  expect_failures = [var.services]
+}
+
+run "file_mode_alone" {
+  command = plan
+
+  variables {
+    services = { web = { port = 80, file_mode = 644 } }
+  }
+
+  expect_failures = [var.services]
+}
