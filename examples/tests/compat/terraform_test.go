@@ -21,13 +21,18 @@ const providerSource = "registry.terraform.io/gossip/gossip"
 // terraform runs Terraform with the provider of a build, and without access to a registry.
 func (b *build) terraform(t *testing.T, dir string, args ...string) result {
 	t.Helper()
+	return b.terraformWith(t, dir, nil, args...)
+}
+
+func (b *build) terraformWith(t *testing.T, dir string, env []string, args ...string) result {
+	t.Helper()
 	program, err := findTerraform()
 	must(t, err)
 	config := write(t, dir, "terraformrc", fmt.Sprintf(`provider_installation {
   dev_overrides { %q = %q }
   filesystem_mirror { path = %q }
 }`, providerSource, b.bin, dir))
-	env := []string{"TF_CLI_CONFIG_FILE=" + config, "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color"}
+	env = append(env, "TF_CLI_CONFIG_FILE="+config, "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color")
 	return run(t, dir, env, strings.TrimSpace(string(program)), args...)
 }
 
