@@ -63,6 +63,7 @@ var sections = []section{
 		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 	}},
 	{"fleet", []test{{"deploy", (*bench).testFleet}}},
+	{"files", []test{{"full", (*bench).testFiles}}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
 	{"entries", []test{

@@ -216,8 +216,15 @@ func (c *cluster) command(i int, args []string) *exec.Cmd {
 	if c.options != nil {
 		args = append(args, c.options(i)...)
 	}
-	return exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the program that the user named
+	program := c.kind.path
+	if c.kind.ownRun {
+		program, args = "unshare", append([]string{"--mount", "sh", "-ec", `mount -n --bind "$0/run" /run; exec "$@"`, c.rootOf(i), program}, args...)
+	}
+	return exec.CommandContext(c.ctx, program, args...) //nolint:gosec // the program that the user named
 }
+
+// rootOf returns the folder for the files of an agent's host.
+func (b *bench) rootOf(i int) string { return filepath.Join(b.dir, agentName(i)) }
 
 // startOn starts a program on the host of an agent.
 func (c *cluster) startOn(i int, cmd *exec.Cmd) (err error) {

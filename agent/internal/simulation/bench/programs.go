@@ -23,6 +23,7 @@ type agentKind struct {
 	dns         bool // gossip agents answer DNS on dnsPort
 	http        bool // gossip agents answer HTTP on httpPort
 	hosts       bool // each agent has its own network namespace
+	ownRun      bool // each agent has its own /run, which is below rootOf
 	failures    bool // the cluster records which members the agents mark as failed
 }
 

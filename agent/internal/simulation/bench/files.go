@@ -1,0 +1,157 @@
+//go:build linux
+
+package bench
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/simulation/netns"
+)
+
+// A host refuses plain tags after releases with files, so each kind has its own service.
+const plainService, filesService = "plain", "files"
+
+// testFiles compares deploys of a plain tag with those of a value of full size.
+func (b *bench) testFiles() error {
+	if exec.CommandContext(b.ctx, "unshare", "--mount", "true").Run() != nil {
+		return netns.ErrNotAllowed
+	}
+	key, err := bundle.NewKey(filesService)
+	if err != nil {
+		return err
+	}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, cancel := context.WithCancel(b.ctx)
+	defer cancel()
+	kind := b.gossip(agentKind{http: true, ownRun: true, flags: []string{"-await-entry-handlers"}})
+	for name, keys := range map[string]install.Keys{plainService: nil, filesService: {key.Host()}} {
+		kind.flags = append(kind.flags, fmt.Sprintf("-event-handler=entry:%s=%q service install %s", api.DeployKey(name), kind.path, name))
+		for i := range b.set.small {
+			if err := serveInstaller(ctx, &serving, b.rootOf(i), name, keys); err != nil {
+				return err
+			}
+		}
+	}
+	return b.withWeb(b.set.small, func(c *webCluster) error { return c.compareDeploys(key) })(kind)
+}
+
+// noSystemd starts no program, and trusts each path.
+type noSystemd struct{ install.System }
+
+func (noSystemd) Run(context.Context, install.Command) error { return nil }
+func (noSystemd) Trust(string) error                         { return nil }
+
+func (noSystemd) Output(context.Context, install.Command) (string, error) {
+	return "", errors.ErrUnsupported
+}
+
+// serveInstaller answers on the socket of a service below root, until ctx ends.
+func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name string, keys install.Keys) error {
+	in := install.Installer{Spec: install.Spec{Service: name, Program: "/bin/true"}, System: noSystemd{}, StateDir: root, Log: io.Discard}
+	socket := filepath.Join(root, install.SocketPath(name))
+	err := os.MkdirAll(filepath.Dir(socket), 0o700)
+	if keys != nil {
+		in.Dir = filepath.Join(root, name)
+		err = cmp.Or(err, os.Mkdir(in.Dir, 0o700), in.SetKeys(ctx, keys))
+	}
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	serving.Go(func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			serving.Go(func() {
+				_ = in.Serve(ctx, conn, conn) // the deploy reports the error
+				_ = conn.Close()
+			})
+		}
+	})
+	return nil
+}
+
+func (c *webCluster) compareDeploys(key bundle.DeployKey) error {
+	process, err := serveTCP("127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = process.Close() }()
+	for _, name := range []string{plainService, filesService} {
+		definition := fmt.Sprintf(`{"Name": %q, "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`, name, process.Addr())
+		err := each(c.all, func(i int) error {
+			_, _, err := c.call(i, http.MethodPut, "agent/service/register", definition)
+			return err
+		})
+		if err = cmp.Or(err, c.awaitEverywhere(name)); err != nil {
+			return err
+		}
+	}
+	hurried := api.RolloutOptions{Watch: new(api.Duration), Drain: new(api.Duration)}
+	if _, err := c.deployBoth(key, hurried); err != nil { // a first release has no earlier value to keep
+		return err
+	}
+	measure := func(pace string, options api.RolloutOptions, goal target) error {
+		took, err := c.deployBoth(key, options)
+		if err == nil {
+			c.add(c.row(pace+", a plain tag"), "s", noTarget, took[0])
+			c.add(c.row(pace+", 64 KiB of files"), "s", noTarget, took[1])
+			c.add(c.row(pace+", time that the files add"), "%", goal, 100*(took[1]/took[0]-1))
+		}
+		return err
+	}
+	for i := 0; i < 2 && err == nil; i++ {
+		err = cmp.Or(measure("default options", api.RolloutOptions{}, atMost(10)), measure("`-watch 0s -drain 0s`", hurried, noTarget))
+	}
+	if load, _ := os.ReadFile("/proc/loadavg"); len(load) > 0 {
+		c.note("Load average of the machine over the last 5 minutes: %s.", strings.Fields(string(load))[1])
+	}
+	return err
+}
+
+// deployBoth returns the seconds of a deploy without files, and of one with new files.
+func (c *webCluster) deployBoth(key bundle.DeployKey, options api.RolloutOptions) (took [2]float64, err error) {
+	const files, overhead = 10, 450 // of names, the clear line and the signature
+	dir, err := os.MkdirTemp(c.dir, "v")
+	data := make([]byte, (bundle.MaxValue-overhead)/files)
+	for i := 0; i < files && err == nil; i++ {
+		_, _ = rand.Read(data)
+		err = os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), data, 0o600)
+	}
+	if err != nil {
+		return took, err
+	}
+	for i, req := range []client.DeployRequest{{Service: plainService}, {Service: filesService, FilesDir: dir, Key: []byte(key.Text())}} {
+		req.Release, req.Options = filepath.Base(dir), options
+		began := time.Now()
+		result, err := client.Deploy(c.ctx, client.Config{Addr: c.agents[1].rpcAddr.String(), Timeout: limit}, req)
+		if err != nil {
+			return took, err
+		}
+		if took[i] = time.Since(began).Seconds(); result.Rollout == nil || result.Rollout.Updated != len(c.all) {
+			return took, fmt.Errorf("the deploy of %s has left out hosts: %+v", req.Service, result.Rollout)
+		}
+		progress("files: %s took %.1f s", req.Service, took[i])
+	}
+	return took, nil
+}
