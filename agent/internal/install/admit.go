@@ -32,14 +32,16 @@ type signed struct {
 
 func (s signed) began() bool { return s.Format != 0 }
 
-// loadSigned takes a damaged file for the strictest one.
+// noTags stands for a history that is not known.
+func noTags() signed { return signed{Format: stateFormat, Active: true, Closed: true} }
+
 func (in Installer) loadSigned() (signed, error) {
 	if _, err := os.Lstat(in.path(signedFile)); errors.Is(err, fs.ErrNotExist) {
 		return signed{}, nil
 	}
 	s, err := readState[signed](in.path(signedFile))
 	if !s.began() {
-		s = signed{Format: stateFormat, Active: true, Closed: true}
+		s = noTags()
 	}
 	return s, err
 }

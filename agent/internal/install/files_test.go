@@ -77,6 +77,8 @@ func TestChangeToFiles(t *testing.T) {
 		h.want(h.running(), "*PASSWORD=good *")
 
 		must(h.t, h.SetKeys(h.t.Context(), nil))
+		h.want(addKey(h.fakeHost).do(ForDeploy, "v1", "f"), "*only signed*")
+		must(h.t, h.SetKeys(h.t.Context(), nil))
 		h.want(h.accepts(), "<nil>")
 		h.want(h.do(ForDeploy, "v1", "f"), "[]")
 		h.wantOriginal()

@@ -63,5 +63,10 @@ func (in Installer) SetKeys(ctx context.Context, keys Keys) error {
 	if err := os.MkdirAll(in.StateDir, 0o700); err != nil {
 		return err
 	}
+	if s, err := in.loadSigned(); err == nil && !s.began() && in.HasFiles() { // the service was removed, and is set up again
+		if err := writeState(in.path(signedFile), noTags()); err != nil {
+			return err
+		}
+	}
 	return errors.Join(safefile.SyncDir(in.StateDir), safefile.Write(in.path(keysFile), text, safefile.Options{Mode: 0o600}))
 }

@@ -113,7 +113,11 @@ func (s *serviceRun) changeKeys(ctx context.Context) error {
 	if !s.result.KeysChanged {
 		return nil
 	}
-	return withSudo(keyStore(s.Name).SetKeys(ctx, s.keys.keys))
+	in := keyStore(s.Name)
+	if s.plan.spec != nil {
+		in = s.installer()
+	}
+	return withSudo(in.SetKeys(ctx, s.keys.keys))
 }
 
 // awaitKeys returns when the agent reports the keys, so that a deploy can follow at once.

@@ -19,7 +19,7 @@ import (
 func TestInstallerComesAndGoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var release atomic.Pointer[string]
-		var dials, open atomic.Int32
+		var dials, open, keys atomic.Int32
 		group := life.New(t.Context())
 		defer func() { _ = group.Stop(t.Context()) }()
 		in := New(group, func(context.Context, string) (net.Conn, error) {
@@ -30,10 +30,11 @@ func TestInstallerComesAndGoes(t *testing.T) {
 			open.Add(1)
 			go func() { _, _ = io.Copy(io.Discard, own); open.Add(-1) }()
 			go func() {
-				_ = json.NewEncoder(own).Encode(install.Report{Order: install.Order{Release: *release.Load()}})
+				_ = json.NewEncoder(own).Encode(install.Report{Order: install.Order{Release: *release.Load()}, Accepts: &api.Acceptance{Keys: []string{"a"}}})
 			}()
 			return theirs, nil
 		})
+		in.OnKeys = func(string) { keys.Add(1) }
 		in.Follow([]string{"web"})
 		time.Sleep(5 * time.Minute)
 		r, _, _ := in.Report("web")
@@ -47,6 +48,9 @@ func TestInstallerComesAndGoes(t *testing.T) {
 			if r, _, _ = in.Report("web"); seen.Order.Release != want || r.Order != seen.Order || open.Load() != 1 {
 				t.Errorf("a look has %+v, and the report %+v, with %d connections; want %s", seen, r, open.Load(), want)
 			}
+		}
+		if keys.Load() != 1 {
+			t.Errorf("one key was announced %d times", keys.Load())
 		}
 		in.Follow(nil)
 		synctest.Wait()
