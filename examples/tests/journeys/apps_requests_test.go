@@ -17,7 +17,7 @@ func (a *app) hangingRelease() {
 	first, since := a.untouched(a.name, web1), time.Now()
 	a.on(web2, "docker rm -f {name}-web-1")
 	a.reports(since, edge, "warn", a.name, web2)
-	a.lists(a.name, "differs", "", web2)
+	a.lists(a.name, "critical", "", web2)
 	a.load.until(time.Now())
 	a.deploy(0, "v1")
 	a.runs("v1", "web")

@@ -155,7 +155,9 @@ func (a *app) url() string { return fmt.Sprintf("http://10.0.0.13:%d/", a.port) 
 func (a *app) balance(query string) {
 	a.Helper()
 	a.on(edge, "sudo gossip-lbsync init haproxy -service {name} -listen :{port}")
-	a.await(outside, "curl -fsS "+a.url(), "")
+	for _, host := range a.hosts {
+		a.await(outside, "curl -fsSi "+a.url(), host)
+	}
 	a.load = a.startLoadEvery(lightInterval, a.url()+query)
 }
 

@@ -37,16 +37,19 @@ func (c *cluster) upgradeAndBack() {
 	c.run(web1, "sudo systemctl stop docker.socket docker")
 	a.reports(since, edge, "warn", a.name, web1, "not known")
 	a.reports(since, edge, "warn", a.name, web2, "worker")
+	a.keptTraffic()
+
+	// A start of Docker closes the ports for a moment, so checks and requests can fail.
 	c.run(web1, "sudo systemctl start docker")
 	a.lists(a.name, "ready", "v1", web1)
-	a.keptTraffic()
 	untouched()
-
-	// On web-2, Docker itself restarts the web server, which can fail requests.
+	// On web-2, Docker itself starts the same web server again.
 	containers := dockerPS(a.name) + " -a --format '{{.ID}} {{.State}}'"
 	before := c.run(web2, containers)
 	c.run(web2, "sudo systemctl restart docker")
-	c.await(outside, "curl -fsSi "+a.url(), web2)
+	for _, host := range a.hosts {
+		c.await(outside, "curl -fsSi "+a.url()+"{,,}", host)
+	}
 	a.lists(a.name, "differs", "v1", web2)
 	c.await(web2, containers, before)
 	a.load.until(time.Now())
