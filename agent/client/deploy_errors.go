@@ -38,7 +38,8 @@ func (d *deploy) failure(r api.Rollout) error {
 	}
 	var stuck []string
 	for _, m := range r.Members {
-		if m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped {
+		restored := m.Phase == api.PhaseWithdrawn && d.id.Files != "" // the host has its own files again
+		if m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped && !restored {
 			stuck = append(stuck, m.Name)
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,12 @@ func (d *deployDisplay) show(one api.Deploy) {
 		d.progress.warned = one.Warnings
 		if d.release == "" || one.Release == d.release && one.State != api.RolloutRollingBack {
 			_ = d.cli.printf("%s", deployPlanText(d.service, one))
+		}
+	}
+	one.Members = slices.Clone(one.Members)
+	for i, m := range one.Members {
+		if m.Phase == api.PhaseWithdrawn && one.Files != "" {
+			one.Members[i].Note = "has its own files again"
 		}
 	}
 	d.progress.show(one.Rollout)

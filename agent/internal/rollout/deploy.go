@@ -59,7 +59,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	if emergency && next.Files != stable.Files {
 		plan.Warnings = append(plan.Warnings, "the undo also brings back the files of "+next.String()+", with their passwords")
 	}
-	if e := m.store.Get(req.Key); e == nil || e.Deleted {
+	if e := m.store.Get(req.Key); (e == nil || e.Deleted) && next.Files == "" { // with files, the hosts restore their own
 		plan.Warnings = append(plan.Warnings, "the service "+o.Service+" has no earlier release, so a failure cannot be undone")
 	}
 	return plan, nil
