@@ -30,6 +30,8 @@ type DeployStatusResponse struct {
 type DeployAnnounceRequest struct {
 	Service, Release string
 	Files            string `codec:",omitempty"` // as in DeployStatus
+	// Repairs leaves out the hosts that need a repair, because that drains them first.
+	Repairs bool `codec:",omitempty"`
 }
 
 // DeployLogRequest asks a host on which the deploy with an ID has failed. The response is a DeployLog.

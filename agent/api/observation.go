@@ -38,8 +38,8 @@ const (
 	DifferenceOneShot   DifferenceCode = "one-shot-failed"
 	DifferenceStale     DifferenceCode = "not-restarted" // the unit has run since before the install
 
-	// DifferenceTolerated is a failure that the release has not caused: a container was unhealthy before
-	// the install, or a one-shot has failed in a rollback, an undo or a repair.
+	// DifferenceTolerated need not be a fault of the release: a container was unhealthy before the install,
+	// or keeps exiting with 0, or a one-shot has failed in a rollback, an undo or a repair.
 	DifferenceTolerated DifferenceCode = "tolerated"
 	DifferenceStarting  DifferenceCode = "starting"  // its HEALTHCHECK has no verdict, or a one-shot still runs
 	DifferenceUnknown   DifferenceCode = "not-known" // Docker or the installer does not answer

@@ -252,7 +252,7 @@ func (d *deploy) plan(ctx context.Context) error {
 
 func (d *deploy) announce(ctx context.Context) error {
 	return d.with(ctx, func(c *Client) error {
-		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.id.Tag, Files: d.id.Files})
+		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.id.Tag, Files: d.id.Files, Repairs: true})
 		if err == nil && !d.status.Protected {
 			_, err = c.KVProtect(ctx, api.KVProtectRequest{Key: d.key})
 		}

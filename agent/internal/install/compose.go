@@ -91,7 +91,7 @@ func (r *replacement) noteWhatRuns() {
 	s.Healthy = verdicts
 	if r.order.Rollout != "" && r.order.Purpose != ForRollback {
 		s.Attempt = attempt{Project: r.Project}
-		if last := s.Last; last.Saved.run(r.before) {
+		if last := s.Last; last.stillRuns(r.before) {
 			s.Attempt.Before = &last
 		}
 	}

@@ -47,6 +47,7 @@ func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
 			h.want(h.do(ForRollback, "v1", o.Rollout), "["+savedSettings+"]")
 			h.want(h.running(), shopWith("v1"))
 			h.want(h.read(h.envFile()), "RELEASE=v1\n")
+			h.remove(h.find("worker").ID)
 		}
 		h.edit("wrong", "rotated")
 		h.find("app").ID = "by-hand"
@@ -125,6 +126,17 @@ func TestImages(t *testing.T) {
 		h.edit("worker: {", "worker: {pull_policy: always, ")
 		h.want(h.do(ForUndo, "v3", "undo"), "[*]")
 		h.want(h.runs, "[compose * --pull=missing app migrate proxy worker]")
+	})
+}
+
+func TestFailedReleaseIsPulledAgain(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(ForRollback, "v1", "a"), "[]")
+		h.want(h.runs, "[compose *")
+		h.want(h.do(ForDeploy, "v2", "b"), "[]")
+		h.want(h.runs, "[pull * shop:v2 *")
 	})
 }
 

@@ -54,7 +54,9 @@ func (r *replacement) pull(ctx context.Context) error {
 		seen = append(seen, name)
 		found, missing := r.image(ctx, name)
 		pulled := found.inRegistry()
-		if active && (missing != nil || service.Pulls && !r.order.lenient()) {
+		// A failed release is often pushed again under its tag. The other hosts would pull the new image.
+		retried := r.order.Purpose == ForDeploy && own.Release != s.Release && slices.Contains(own.Pulled, name)
+		if active && (missing != nil || retried || service.Pulls && !r.order.lenient()) {
 			switch err := r.System.Run(ctx, docker("pull", "--quiet", "--", name)); {
 			case err == nil:
 				pulled = true

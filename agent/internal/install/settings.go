@@ -51,11 +51,16 @@ func (p project) readSettings(ctx context.Context, release, env string) (*settin
 	return &settings{Config: string(text), Env: []byte(env)}, err
 }
 
-// run reports whether the containers still run. If the user has replaced or stopped them, the settings
-// may be outdated, as after the change of a password.
-func (s *settings) run(now containers) bool {
-	alive := where(now, func(c container) bool { return c.runs() || c.finished() })
-	return s != nil && len(s.Containers) > 0 && len(without(s.Containers, alive.ids())) == 0
+// stillRuns reports whether some containers of an install run, and no others have replaced any. Otherwise
+// its settings may be outdated, as after the change of a password by hand.
+func (last installed) stillRuns(now containers) bool {
+	var ids []string
+	for _, s := range last.Expected.Services {
+		if !s.OneShot {
+			ids = append(ids, where(now.of(s.Name), container.runs).ids()...)
+		}
+	}
+	return last.Saved != nil && len(ids) > 0 && len(without(ids, last.Saved.Containers)) == 0
 }
 
 // savedProject returns the project of an earlier install. The caller must call removeSaved.

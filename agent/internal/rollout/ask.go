@@ -28,6 +28,7 @@ type question struct {
 	// first repeats their failed handlers.
 	Deploys []string `json:"deploys,omitempty"`
 	Retry   bool     `json:"retry,omitempty"`
+	Repairs bool     `json:"repairs,omitempty"` // see api.DeployAnnounceRequest
 	// replaces marks the dry run of a deploy, which would abort a rollout that has not ended.
 	replaces bool
 }

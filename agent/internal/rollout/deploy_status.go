@@ -35,7 +35,7 @@ func (m *Manager) Announce(ctx context.Context, req api.DeployAnnounceRequest) e
 		return err
 	}
 	if releaseIn(m.store.Get(api.DeployKey(req.Service))) == id { // otherwise a rollout runs them
-		m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{req.Service}, Retry: true})
+		m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{req.Service}, Retry: true, Repairs: req.Repairs})
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question)
 func (m *Manager) answerDeploys(q question) answer {
 	a := answer{Supported: true, Gate: true, Deploys: map[string]api.DeployHost{}}
 	for _, name := range q.Deploys {
-		if q.Retry {
+		if q.Retry && !(q.Repairs && m.withObservation(name, m.ownState(name, "")).NeedsRepair()) {
 			m.cfg.Entries.RetryHandlers(api.DeployKey(name))
 		}
 		id := releaseIn(m.cfg.Entries.Get(api.DeployKey(name)))

@@ -74,7 +74,7 @@ func (w *member) whileRunning(phase context.Context, r decide.Report, restored b
 	return o
 }
 
-// observe returns why the member fails, or nil when ctx ends. After a restart of the agent, which may
+// observe returns why the member fails, or the error of ctx. After a restart of the agent, which may
 // have been a boot, the containers have time to start.
 func (w *member) observe(ctx context.Context, r decide.Report, restored bool) error {
 	sight, start := w.sightOf(w.plan.Key), time.Now()
@@ -82,7 +82,7 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		watch := sight.wanted()
 		report, changed, live := w.look(ctx)
 		if ctx.Err() != nil {
-			return nil
+			return ctx.Err()
 		}
 		unknown, starting := difference(report, api.DifferenceUnknown), difference(report, api.DifferenceStarting)
 		var waits wait
@@ -111,7 +111,7 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		case <-again:
 		case <-sight.asked:
 		case <-ctx.Done():
-			return nil
+			return ctx.Err()
 		}
 		if unknown == "" {
 			known = time.Now()

@@ -192,6 +192,8 @@ func (m moment) judge(s Service, i Instance, h history) finding {
 		return finding{api.DifferenceStopped, "is stopped", i.Finished}
 	case h.crashing(m.now):
 		return finding{api.DifferenceCrashing, "keeps crashing", h.crashes[1].at}
+	case h.cycles(i, m.now):
+		return finding{code: api.DifferenceTolerated, text: "keeps exiting with 0 within seconds of its start"}
 	case i.Phase == Restarting: // Docker calls each such container unhealthy
 	case i.Phase == Changing:
 		return finding{code: api.DifferenceStarting, text: "is " + i.State}

@@ -161,6 +161,8 @@ func TestCompare(t *testing.T) {
 		{"healthy at last", wasUnhealthy, "healthy", 50, ""},
 
 		{"one-shot runs", oneShot, "", 5, "starting 5"},
+		{"exits with 0 at once", nil, "start@40 exit@41 start@41 exit@42 start@42 exit@43 start@43", 44, "tolerated 0"},
+		{"has stopped exiting at once", nil, "start@40 exit@41 start@41 exit@42 start@42 exit@43 start@43", 54, ""},
 		{"one-shot has ended", oneShot, "v1 exit@1", 5, ""},
 		{"one-shot was removed", oneShot, "none", 5, ""},
 		{"one-shot that nothing awaits was removed", func(e *Expected) { e.Services[0].MayEnd = true }, "none", 900, ""},

@@ -31,6 +31,7 @@ type history struct {
 	stopped   bool      // the end of the last run was requested
 	passed    bool      // its HEALTHCHECK, at any time
 	unhealthy time.Time
+	brief     int // the last runs in a row that ended with 0 before minRecovery
 }
 
 // historyOf leaves out the crashes before a time.
@@ -48,6 +49,9 @@ func historyOf(i Instance, since time.Time) (h history) {
 		case CleanExit, FailedExit:
 			if exited = e.At; e.Kind == FailedExit && !h.stopped {
 				crashed(started, e.At)
+			}
+			if h.brief++; e.Kind == FailedExit || h.stopped || e.At.Sub(started) >= minRecovery {
+				h.brief = 0
 			}
 		case Healthy:
 			h.passed = true
@@ -75,6 +79,12 @@ func historyOf(i Instance, since time.Time) (h history) {
 // steady reports whether the instance has run for a time since its last crash, or has none.
 func (h history) steady(d time.Duration, now time.Time) bool {
 	return len(h.crashes) == 0 || !h.resumed.IsZero() && now.Sub(h.resumed) >= d
+}
+
+// cycles reports whether an instance ends with 0 soon after each start. Some workers do that after an
+// error, and others whenever their queue is empty.
+func (h history) cycles(i Instance, now time.Time) bool {
+	return h.brief >= 3 && (i.Phase == Restarting || now.Sub(i.Started) < minRecovery)
 }
 
 func (h history) crashing(now time.Time) bool {
