@@ -53,10 +53,23 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 	return r, nil
 }
 
-// selectFiles takes the saved settings for a rollback, if there are any that Compose accepts.
+// restores returns the install whose saved settings apply, or nil. A repair has no limit for errors and
+// no way back, so it must not apply what the user has edited since.
+func (r *replacement) restores(ctx context.Context, in Installer) *installed {
+	switch s, repairs := r.state, r.order.Purpose == ForRepair; {
+	case s.changedBy(r.order.Rollout) && (repairs || r.order.Purpose == ForRollback):
+		return s.Attempt.Before
+	case repairs && s.Last.Saved != nil:
+		if now, _ := in.containers(ctx, projectLabel, s.Last.Expected.Project); s.Last.stillRuns(now) { // the install lists them again
+			return new(s.Last)
+		}
+	}
+	return nil
+}
+
+// selectFiles takes saved settings, if any apply that Compose accepts.
 func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error) {
-	before := r.state.Attempt.Before
-	if r.order.Purpose == ForRollback && r.state.changedBy(r.order.Rollout) && before != nil && before.Order.id() == r.order.id() {
+	if before := r.restores(ctx, in); before != nil && before.Order.id() == r.order.id() {
 		if r.project, err = in.savedProject(ctx, *before); err == nil {
 			r.saved = before.Saved
 			return nil

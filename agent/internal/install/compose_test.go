@@ -49,6 +49,8 @@ func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
 			h.want(h.read(h.envFile()), "RELEASE=v1\n")
 			h.remove(h.find("worker").ID)
 		}
+		h.want(h.do(ForRepair, "v1", "repair"), "["+savedSettings+"]")
+		h.want(h.running(), shopWith("v1"))
 		h.edit("wrong", "rotated")
 		h.find("app").ID = "by-hand"
 		h.want(h.do(ForDeploy, "v2", "d"), "[]")

@@ -54,8 +54,8 @@ func (r *replacement) pull(ctx context.Context) error {
 		seen = append(seen, name)
 		found, missing := r.image(ctx, name)
 		pulled := found.inRegistry()
-		// A failed release is often pushed again under its tag. The other hosts would pull the new image.
-		retried := r.order.Purpose == ForDeploy && own.Release != s.Release && slices.Contains(own.Pulled, name)
+		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get that image.
+		retried := r.order.Purpose == ForDeploy && own.Release != s.Release && (pulled || slices.Contains(own.Pulled, name))
 		if active && (missing != nil || retried || service.Pulls && !r.order.lenient()) {
 			switch err := r.System.Run(ctx, docker("pull", "--quiet", "--", name)); {
 			case err == nil:

@@ -14,7 +14,7 @@ import (
 // The warnings about the files that a rollback or an undo has used.
 const (
 	presentFiles  = "the earlier release runs with the present files on the host"
-	savedSettings = "the earlier Compose settings run again, but the files on the host still have the change; correct them before the next deploy"
+	savedSettings = "the earlier Compose settings run again, but the files on the host still have the change; the next deploy or restart applies it"
 	mountedFiles  = "mounted files were not rolled back"
 )
 
