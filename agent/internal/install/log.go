@@ -13,8 +13,9 @@ import (
 const (
 	logLines = 20
 	logBytes = 4 << 10
-	// logTime limits how long a log delays a rollback.
-	logTime = 5 * time.Second
+	// logTime limits how long a log delays a rollback. On a busy host, Docker answers slowly for a
+	// container that keeps restarting.
+	logTime = 12 * time.Second
 	// logContainers is the number of containers that share the lines.
 	logContainers = 4
 )
@@ -37,6 +38,9 @@ func (in Installer) keepLog(ctx context.Context, s *state) {
 	if s.Attempt.Log == nil {
 		text := in.readLog(context.WithoutCancel(ctx), *s)
 		s.Attempt.Log = &text
+		if in.Compose != "" { // the log of a program is in the journal already
+			fmt.Fprint(in.Log, text)
+		}
 		_ = in.save(*s) // the next save reports a full disk
 	}
 }
@@ -59,7 +63,10 @@ func (in Installer) readLog(ctx context.Context, s state) string {
 
 // logOfProject prefers the containers that have failed.
 func (in Installer) logOfProject(ctx context.Context, s state) string {
-	all, _ := in.containers(ctx, projectLabel, s.Attempt.Project) // without Docker, there is no log
+	all, err := in.containers(ctx, projectLabel, s.Attempt.Project)
+	if err != nil {
+		return unreadable(err)
+	}
 	all = where(all, func(c container) bool { return c.started() && !c.Created.Before(s.Attempt.Began) })
 	list := where(all, func(c container) bool { return c.crashed() || c.is(unhealthy) && s.Healthy[c.service()] })
 	if len(list) == 0 {
@@ -77,9 +84,14 @@ func (in Installer) logOfProject(ctx context.Context, s state) string {
 func (in Installer) logOfContainer(ctx context.Context, c container) string {
 	logs := docker("logs", "--tail", "50", c.ID)
 	logs.Stderr = true
-	text, _ := in.System.Output(ctx, logs) // the text then has the cause
+	text, err := in.System.Output(ctx, logs)
+	if err != nil && text == "" {
+		return unreadable(err)
+	}
 	return text
 }
+
+func unreadable(err error) string { return fmt.Sprintln("cannot read the log:", err) }
 
 // journal returns the last lines since a time. Without --reverse, systemd 252 returns the first ones.
 func journal(ctx context.Context, system System, filter string, since time.Time) string {

@@ -173,6 +173,9 @@ func (r *deployResource) deploy(run context.Context, req session.DeployRequest, 
 		diags.AddError("The result of the deploy is not known", explain(err)+"\n\nA deploy that has started continues. "+
 			"Apply again to wait for its result, or apply the earlier release to return. "+details)
 	default:
+		if log := result.Log; log != nil {
+			details = fmt.Sprintf("The end of the log on %s:\n%s\n%s", log.Host, log.Text, details)
+		}
 		diags.AddError("The deploy has not succeeded", explain(err)+"\n\n"+details)
 	}
 	return err == nil
