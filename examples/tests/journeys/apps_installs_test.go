@@ -75,6 +75,7 @@ func (a *app) undoWithFullDisk() {
 		a.noneFailed(a.load.until(time.Now()))
 		a.on(full, "sudo rm filler")
 		a.deploy(0, "v1 -watch 1s")
+		a.load.until(time.Now()) // guarantees.md: that host repeats its install without a drain
 		a.runs("v1", "web")
 		repaired()
 	}

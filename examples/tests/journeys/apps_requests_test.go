@@ -50,7 +50,7 @@ func (a *app) oddContainers() {
 	}
 	a.serves("v3")
 	a.on(web1, "[ $(docker inspect -f {{.RestartCount}} {name}-worker-1) -ge 2 ]")
-	a.reports(time.Now(), edge, "warn", a.name, "unhealthy")
+	a.reports(time.Now(), edge, "warn", a.name, "HEALTHCHECK")
 	for _, p := range a.problemsOf(edge, a.name) {
 		if p.Level != "warn" || containsAll(p.Text, []string{"worker"}) {
 			a.Errorf("status reports %q", p)

@@ -404,7 +404,7 @@ func (d *deploys) worker() {
   sidecar: {image: "registry.example.com/db:1", command: busybox sleep 3600, network_mode: "service:web", stop_signal: SIGKILL}
 END`
 	d.run(web1, more)
-	d.exits(1, "gossip deploy web v4", "the container of worker has exited: no queue")
+	d.ends(1, "gossip deploy web v4", "the container of worker keeps crashing", "no queue")
 	d.await(web1, "docker exec $(docker ps -qf name=sidecar) busybox wget -qO- http://127.0.0.1:8080/", d.release)
 	d.run(web1, `at() { docker inspect -f "{{.State.$2}}" $(docker ps -aqf name=$1); }
 		[[ $(at migration FinishedAt) < $(at worker StartedAt) ]]`)
