@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
 )
 
 // Check returns an error unless releases can be installed, and warnings about the Compose file.
@@ -54,6 +57,11 @@ func (p project) fileWarnings(ctx context.Context) (list []string) {
 	for _, s := range p.all.released() {
 		if before, _, _ := strings.Cut(s.Image, marker); !strings.ContainsAny(before[strings.LastIndex(before, "/")+1:], ":@") {
 			list = append(list, fmt.Sprintf("a deploy can run images of other repositories as %s; write its image like 'registry.example.com/%s:${RELEASE}'", s.Name, p.Service))
+		}
+	}
+	for _, s := range p.all.replaced() {
+		if grace, _ := time.ParseDuration(textAt(p.config, "services", s.Name, "stop_grace_period")); grace >= api.DefaultRolloutTimeout {
+			list = append(list, fmt.Sprintf("%s may take %v to stop; give deploys a longer -timeout, or their rollback interrupts its job", s.Name, grace))
 		}
 	}
 	lasting := where(p.all.released(), func(s service) bool { return !p.all.await(s.Name, whenCompleted) })

@@ -53,8 +53,8 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 	return r, nil
 }
 
-// restores returns the install whose saved settings apply, or nil. A repair has no limit for errors and
-// no way back, so it must not apply what the user has edited since.
+// restores returns the install whose saved settings apply, or nil. A repair has no way back, so
+// it must not apply what the user has edited since.
 func (r *replacement) restores(ctx context.Context, in Installer) *installed {
 	switch s, repairs := r.state, r.order.Purpose == ForRepair; {
 	case s.changedBy(r.order.Rollout) && (repairs || r.order.Purpose == ForRollback):

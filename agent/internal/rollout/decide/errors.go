@@ -20,11 +20,10 @@ const (
 	deployErrors = "5%"
 )
 
-// ErrorLimit returns the max-errors that applies, or "". An undo or a repair must not fail for the errors
-// of an outage. A repair has the options of the repeated command, which are meant for a new release.
+// ErrorLimit returns the max-errors that applies, or "". An undo must not fail for the errors of an outage.
 func (p *Plan) ErrorLimit() string {
 	switch {
-	case p.restores():
+	case p.Undoes != "":
 		return ""
 	case p.Options.MaxErrors == "" && p.Options.Deploy:
 		return deployErrors

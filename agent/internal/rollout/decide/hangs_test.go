@@ -162,7 +162,7 @@ func TestReleaseThatHangs(t *testing.T) {
 		"earlier gossip-lbsync":  {load{rate: 30, silentFrom: 1}, `promoted, held false, untested true`},
 		"the counters end":       {load{rate: 30, silentFrom: 30}, `promoted, held true, untested true`},
 		"restart":                {load{rate: 30, plan: func(p *Plan) { p.Options.Restart = true }}, stopped},
-		"repair":                 {load{rate: 30, plan: func(p *Plan) { p.Options.Repair, p.Options.MaxErrors = true, "1%" }}, `promoted, held false, untested false`},
+		"repair":                 {load{rate: 30, plan: func(p *Plan) { p.Options.Repair = true }}, stopped},
 		"undo":                   {load{rate: 30, plan: func(p *Plan) { p.Undoes = "earlier" }}, `promoted, held false, untested false`},
 		"nearly all may fail":    {load{rate: 30, plan: func(p *Plan) { p.Options.Deploy, p.Options.MaxErrors = false, "90%" }}, `promoted, held false`},
 	} {
