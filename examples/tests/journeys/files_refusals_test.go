@@ -53,8 +53,8 @@ func (f *files) unsignedValues() {
 	kept, stable := f.ci.keeps(f.hosts...), f.valueOf(f.name)
 	write := func(value []byte, cause string) {
 		f.run(edge, "base64 -d >value <<<"+base64.StdEncoding.EncodeToString(value)+"; sudo gossip kv put -force"+key+"@value")
-		f.await(edge, "gossip deploy web | grep -c '^web-.*"+cause+"'", fmt.Sprint(len(f.hosts)))
-		f.await(edge, "! gossip status", key)
+		f.await(edge, "sudo gossip deploy web | grep -c '^web-.*"+cause+"'", fmt.Sprint(len(f.hosts)))
+		f.await(edge, "! gossip status", "the install of web fails")
 		kept()
 	}
 	for _, bad := range []struct {
@@ -65,13 +65,14 @@ func (f *files) unsignedValues() {
 		{bytes.Replace(stable, []byte(" "+f.tag+" "), []byte(" v3 "), 1), signature},
 		{f.valueOf("site"), "one of site"},
 	} {
-		write(bad.value, bad.cause)
-		f.run(edge, "sudo gossip kv rollback -force -wait=1m"+key)
+		func() {
+			defer f.run(edge, "sudo gossip kv rollback -force -wait=1m"+key)
+			write(bad.value, bad.cause)
+		}()
 	}
 
 	// This value has the name of the present release, so the job must not take it for deployed.
 	write(f.sealWithHostKey(stable), signature)
-	f.Log(f.run(edge, "! gossip status"))
 	f.ci.deploy(f.tag, "")
 }
 

@@ -20,7 +20,7 @@ type files struct {
 const filesOfWeb = `mkdir -p deploy/certs; cd deploy; echo COLOR=blue >settings.env; echo old >certs/old.pem
 cat >compose.yaml <<'END'
 services:
-  web:
+  server:
     image: app:${RELEASE}
     command: [sh, -c, 'VERSION="$$VERSION $$COLOR" exec serve']
     env_file: settings.env
@@ -78,6 +78,7 @@ func (f *files) prepare() {
 
 func (f *files) initHost(host string) {
 	f.Helper()
+	f.run(host, "sudo rm -f /etc/systemd/system/*/web.service") // it would take the port after a boot
 	f.on(host, "echo HOST={host} | sudo tee .env notes; ssh outside cat web.host-key | "+initApp+" -key-file -")
 }
 
@@ -86,7 +87,7 @@ func (f *files) answer() string { return f.tag + " " + f.color }
 // installed checks the image, the files of the release and those of each host, and what gossip reports.
 func (f *files) installed() {
 	f.Helper()
-	f.contains(f.tag, "web")
+	f.contains(f.tag, "server")
 	f.ci.delivered(f.hosts...)
 	want := f.ci.run("(cd deploy; find -type f; echo ./.env; echo ./notes) | sort")
 	for _, host := range f.hosts {
@@ -118,12 +119,14 @@ func (f *files) undo() {
 	f.ci.ends(0, "gossip deploy web -undo", "brings back the files")
 }
 
-// powerCut hits an install that has written its files, and waits for a migration.
+// powerCut hits an install that has written its files, and waits for a migration. After the boot,
+// the migration would succeed, but the deploy has failed.
 func (f *files) powerCut() {
 	next := f.ci.branch(`echo COLOR=red >settings.env; mv certs/{old,new}.pem; echo replaced >notes; cat >>compose.yaml <<'END'
     depends_on: {migrate: {condition: service_completed_successfully}}
-  migrate: {image: "app:${RELEASE}", command: work, stop_signal: SIGKILL}
+  migrate: {image: "app:${RELEASE}", command: [sh, -c, "[ ! -e /locks/table ] || work"], volumes: ["/run/locks:/locks"]}
 END`)
+	f.run(web1, "sudo install -D /dev/null /run/locks/table")
 	since := time.Now()
 	f.ci.run("(set +e; " + next.command("v3") + "; echo exit $?) >log 2>&1 </dev/null &")
 	f.await(web1, dockerPS(f.name), "migrate")

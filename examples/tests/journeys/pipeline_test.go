@@ -46,7 +46,7 @@ func (p pipeline) command(tag string) string {
 // deploy edits the files, and deploys them with a short watch.
 func (p pipeline) deploy(tag, edit string) {
 	p.c.Helper()
-	p.ends(0, "(cd "+p.files+"\n"+edit+"\n)\n"+p.command(tag)+" -watch 1s", "Deployed")
+	p.ends(0, "(cd "+p.files+"; "+edit+")\n"+p.command(tag)+" -watch 1s", "Deployed")
 }
 
 // branch returns a pipeline for an edited copy of the files.
