@@ -412,8 +412,8 @@ END`
 
 func (d *deploys) removal() {
 	if d.mode != withProgram {
-		// The last three, and those that were pulled by hand.
-		d.await(web1, "docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "v1,v2,v3,v4,v5")
+		// The last three. v1 and v3 were pulled by hand, and are gone, too.
+		d.await(web1, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "tags v2,v4,v5")
 	}
 	d.await(web3, "sudo gossip service init web -remove", "Removed web")
 	d.members = d.members[:len(d.members)-1]
