@@ -24,6 +24,10 @@ type job struct {
 
 func (o Order) id() bundle.ID { return bundle.ID{Tag: o.Release, Files: o.Files} }
 
+// refusable reports whether the user can answer a refusal with -force. A host that catches up or returns
+// must get the release.
+func (o Order) refusable() bool { return o.Purpose == ForDeploy && !o.Force }
+
 // withdraws reports whether the order is the rollback of the first release.
 func (o Order) withdraws() bool { return o.Purpose == ForRollback && o.Release == "" }
 
@@ -69,6 +73,10 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	change, err := to.Plan(files)
 	if err != nil {
 		return nil, err
+	}
+	// A checkout without its ignored files would bring back the passwords from before the first release.
+	if len(change.Restored) > 0 && j.Files != "" && j.refusable() {
+		return nil, fmt.Errorf("the release lacks %s, so the host's own file from before would return; add the file, which may be empty, or use -force", change.Restored[0])
 	}
 	for _, name := range change.Names() {
 		if err := in.System.Trust(filepath.Join(to.Dir, name)); err != nil {

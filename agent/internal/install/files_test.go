@@ -153,6 +153,30 @@ func TestChangesThatNeedForce(t *testing.T) {
 	}
 }
 
+func TestSidecarFollowsASharedPassword(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		h.want(h.send(ForDeploy, h.seal("a"), "a"), "[]")
+		const changed = "db: {environment: {SHARED: b}, "
+		h.want(h.send(ForDeploy, h.seal("b", "db: {", changed), "b"), "*definition of db*-force")
+		h.want(h.send(ForDeploy, h.seal("b", "db: {", changed+"labels: {gossip.replace: true}, "), "c"), "[]")
+		h.want(h.running(), "*SHARED=b*")
+		h.want(h.send(ForUndo, h.seal("a"), "d"), "[]")
+		h.want(strings.Contains(fmt.Sprint(h.running()), "SHARED"), "false")
+	})
+}
+
+func TestOriginalReturnsOnlyWithForce(t *testing.T) {
+	withKey(t, func(h keyedHost) {
+		h.want(h.send(ForDeploy, h.seal("a"), "a"), "[]")
+		value, _, err := h.key.Seal("v1", []bundle.File{{Name: "other"}})
+		must(h.t, err)
+		h.want(h.send(ForDeploy, value, "b"), "the release lacks compose.yaml*-force")
+		h.want(h.running(), "*PASSWORD=a *")
+		h.want(h.carry(Order{Purpose: ForDeploy, Force: true}, value), "[]")
+		h.wantOriginal()
+	})
+}
+
 func TestOutputIsEncrypted(t *testing.T) {
 	withKey(t, func(h keyedHost) {
 		log := func(rollout string) string {

@@ -120,8 +120,7 @@ func (in Installer) pinProject(ctx context.Context) (string, error) {
 	return in.Project, public(in.SaveProject())
 }
 
-// checkChange refuses only in a deploy, where the user can answer with -force. A host that catches up
-// or returns must get the release.
+// checkChange refuses files that endanger a container, or warns about them.
 func (r *replacement) checkChange(ctx context.Context) error {
 	if r.order.change == nil {
 		return nil
@@ -133,10 +132,15 @@ func (r *replacement) checkChange(ctx context.Context) error {
 		r.failed = r.before.createdBy(r.order.Rollout, *r.state)
 		return nil
 	}
+	for i, s := range r.all { // the label may have come with the release that is undone
+		if last := r.state.Last.Services.named(s.Name); r.order.Purpose == ForUndo && len(last) > 0 && last[0].Replace {
+			r.all[i].Replace = true
+		}
+	}
 	for _, c := range r.before.of(r.all.names()...) {
 		switch problem, remedy := r.endangers(c); {
 		case problem == "" || slices.Contains(r.warnings, problem):
-		case r.order.Purpose == ForDeploy && !r.order.Force:
+		case r.order.refusable():
 			return public(fmt.Errorf("%s; %s, or use -force", problem, remedy))
 		default:
 			r.warn("%s", problem)
@@ -145,7 +149,7 @@ func (r *replacement) checkChange(ctx context.Context) error {
 	return nil
 }
 
-// endangers returns "" unless a container would lose its data, or keep an outdated file.
+// endangers returns "" unless a container would lose its data, or keep outdated settings.
 func (r *replacement) endangers(c container) (problem, remedy string) {
 	name := c.service()
 	wanted, stays := r.mounts(name), len(r.all.replaced().named(name)) == 0 && c.runs()
@@ -159,6 +163,9 @@ func (r *replacement) endangers(c container) (problem, remedy string) {
 		if stays && m.Type == "bind" && r.changesBelow(m.Source) {
 			return "the release changes a file that " + name + " mounts, but no deploy replaces that container", `give it the label gossip.replace: "true"`
 		}
+	}
+	if last := r.state.Last.Services.named(name); stays && r.order.refusable() && len(last) > 0 && last[0].Hash != r.all.named(name)[0].Hash {
+		return "the release changes the definition of " + name + ", but no deploy replaces that container", `give it the label gossip.replace: "true"`
 	}
 	return "", ""
 }

@@ -38,6 +38,8 @@ type Change struct {
 	next   entry
 	// Differing has the names whose content is added, changed or removed.
 	Differing []string
+	// Restored has those of them that get their original back.
+	Restored []string
 }
 
 // Plan changes nothing. Without files, the Change restores all originals.
@@ -63,7 +65,9 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 	for _, name := range c.Names() {
 		now, _ := readFile(f.path(name)) // a folder or a link has no content
 		if !sameContent(now, e.target(name)) {
-			c.Differing = append(c.Differing, name)
+			if c.Differing = append(c.Differing, name); e.Wanted[name] == nil && e.Originals[name] != nil {
+				c.Restored = append(c.Restored, name)
+			}
 		}
 	}
 	return c, nil
