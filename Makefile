@@ -40,7 +40,7 @@ test: build ## Test all modules, with real agents, load balancers and DNS server
 
 .PHONY: test-all
 test-all: build deps ## Run all tests: also all seeds, load, race detector, drills, releases, go install, Consul's clients, browser, journeys
-	@.ci/test modules slow simulations load race tagged benchmarks compat drill consul browser release journeys
+	@.ci/test modules slow simulations load race tagged benchmarks compat drill consul browser release journeys rare-journeys
 
 .PHONY: check
 check: ## Check the code without tests: gofmt, go vet, linters, types, pins, go mod tidy, builds for six platforms

@@ -1,6 +1,7 @@
 package journeys
 
 import (
+	"flag"
 	"runtime"
 	"slices"
 	"strings"
@@ -8,6 +9,27 @@ import (
 	"testing"
 	"time"
 )
+
+var rare = flag.Bool("rare", false, "run TestRareJourneys")
+
+// TestRareJourneys has those that the guide does not need, and for which .ci/run has no time.
+func TestRareJourneys(t *testing.T) {
+	if !*rare {
+		t.Skip("run '.ci/test rare-journeys'")
+	}
+	needRoot(t, "mmdebstrap", "unshare", "ip")
+	dir := packages(t)
+	var lanes sync.WaitGroup
+	for name, run := range map[string]func(*cluster){
+		"deploys with " + withCompose1: func(c *cluster) { c.deployJourneys(withCompose1) },
+		"upgrade":                      (*cluster).upgradeAndBack,
+		"projects":                     apps(projectCases),
+		"installs":                     apps(installCases),
+	} {
+		lanes.Go(func() { t.Run(name, func(t *testing.T) { run(boot(t, dir)) }) })
+	}
+	lanes.Wait()
+}
 
 // TestJourneys follows the guide and the reference on fresh hosts, with the packages. It
 // fails if a page has a command that was not executed. The journeys mostly wait, so they run beside
@@ -31,35 +53,28 @@ func TestJourneys(t *testing.T) {
 	}
 	// Each lane runs its parts in turn. More lanes would overload two processors, and make installs
 	// exceed 30 s.
-	var lanes, short sync.WaitGroup
+	var lanes sync.WaitGroup
 	deploysWith := func(mode string) { part("deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) }
+	lanes.Go(func() { part("shop", (*cluster).shopJourney) })
 	lanes.Go(func() {
 		part("journeys", (*cluster).journeys)
 		part("workers", apps(workerCases))
 	})
 	lanes.Go(func() {
 		deploysWith(withProgram)
-		part("projects", apps(projectCases))
-	})
-	lanes.Go(func() {
-		deploysWith(withCompose1)
-		part("upgrade", (*cluster).upgradeAndBack)
-		part("files", (*cluster).filesJourney)
+		part("requests", apps(requestCases))
 	})
 	lanes.Go(func() {
 		deploysWith(withCompose2)
-		part("installs", apps(installCases))
-	})
-	short.Go(func() {
-		part("terraform", (*cluster).terraformRecipe)
 		part("tour", (*cluster).tour)
+	})
+	lanes.Go(func() {
+		part("terraform", (*cluster).terraformRecipe)
+		part("files", (*cluster).filesJourney)
 	})
 	part("operations", (*cluster).operations)
 	part("containers", (*cluster).agentsInContainers)
 	part("invitations", (*cluster).invitations)
-	short.Wait()
-	lanes.Go(func() { part("requests", apps(requestCases)) })
-	part("shop", (*cluster).shopJourney)
 	lanes.Wait()
 
 	var executed, printed []string
