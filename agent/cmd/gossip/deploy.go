@@ -113,6 +113,9 @@ func (r request) showDeploys(ctx context.Context, service string) error {
 		if len(s.Hosts) == 0 && len(s.Deploys) == 0 && s.Release == "" {
 			return nil, "", errors.New(s.Refusal)
 		}
+		if *r.format == formatText {
+			fmt.Fprint(r.cli.stderr, unseenText(s.Hosts))
+		}
 		return s, deployStatusText(s), nil
 	})
 }

@@ -147,6 +147,20 @@ func hostRow(h api.DeployHost) []string {
 	return []string{clean(h.Name), shortRelease(release, h.Files), clean(strings.TrimSuffix(string(h.State)+": "+detail, ": "))}
 }
 
+// unseenText names the hosts without an observation. It is for standard error, because scripts read the table.
+func unseenText(hosts []api.DeployHost) string {
+	var names []string
+	for _, h := range hosts {
+		if h.Observed == nil && h.Release != "" && h.State == api.HostReady {
+			names = append(names, h.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "What runs is not known on " + clean(phrase.Some(names)) + "; the table has the last install.\n"
+}
+
 // deployStatusText is the output of 'deploy NAME'.
 func deployStatusText(s api.DeployStatus) string {
 	const mostDeploys = 5
@@ -155,11 +169,9 @@ func deployStatusText(s api.DeployStatus) string {
 		text += "A deploy would be refused: " + clean(s.Refusal) + ".\n"
 	}
 	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
-	var unseen, anyTag, lastTag []string
+	var anyTag, lastTag []string
 	for _, h := range s.Hosts {
-		if rows = append(rows, hostRow(h)); h.Observed == nil && h.Release != "" && h.State == api.HostReady {
-			unseen = append(unseen, h.Name)
-		}
+		rows = append(rows, hostRow(h))
 		if a := h.Accepts; a != nil && a.AnyTag || a == nil && s.Files != "" && h.State != api.HostDown {
 			anyTag = append(anyTag, h.Name)
 		} else if a != nil && a.Tag != "" {
@@ -168,9 +180,6 @@ func deployStatusText(s api.DeployStatus) string {
 	}
 	if len(s.Hosts) > 0 {
 		text += "\n" + columns(rows) + "\n"
-	}
-	if len(unseen) > 0 {
-		text += "What runs is not known on " + clean(phrase.Some(unseen)) + "; the table has the last install.\n"
 	}
 	if len(anyTag) > 0 {
 		text += "Unsigned tags are still accepted on " + clean(phrase.Some(anyTag)) + ".\n"
