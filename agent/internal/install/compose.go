@@ -110,14 +110,15 @@ func (r *replacement) noteWhatRuns() {
 	}
 }
 
-// isOrphan reports whether a container has a release in its image, and has left the files.
+// isOrphan reports whether a container has left the files, and has a release in its image or came with
+// the deploy that is rolled back.
 func (r *replacement) isOrphan(c container) bool {
 	switch name := c.service(); {
 	case len(r.all.named(name)) > 0 || !c.runs() && !restartsAlways(c.HostConfig.RestartPolicy.Name):
 		return false
 	case slices.Contains(r.failed.ids(), c.ID):
 		return false // it is removed
-	case slices.Contains(r.state.Released, name):
+	case slices.Contains(r.state.Released, name), r.saved != nil && len(containers{c}.createdBy(r.order.Rollout, *r.state)) > 0:
 		return true
 	case r.inFiles == nil || len(r.inFiles.named(name)) > 0 || len(without(c.files(), r.composeFiles())) > 0:
 		return false // the user may have started it with a profile, or from another file

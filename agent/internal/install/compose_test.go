@@ -59,6 +59,16 @@ func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
 	})
 }
 
+func TestRollbackStopsWhatTheDeployHasAdded(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.edit("  db:", "  sidecar: {image: envoy, network_mode: \"service:app\"}\n  db:")
+		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(ForRollback, "v1", "a"), "*stopped sidecar*")
+		h.want(h.running(), shopWith("v1"))
+	})
+}
+
 func TestFailedMigration(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {

@@ -64,10 +64,7 @@ func TestJourneys(t *testing.T) {
 		deploysWith(withProgram)
 		part("requests", apps(requestCases))
 	})
-	lanes.Go(func() {
-		deploysWith(withCompose2)
-		part("tour", (*cluster).tour)
-	})
+	lanes.Go(func() { deploysWith(withCompose2) })
 	lanes.Go(func() {
 		part("terraform", (*cluster).terraformRecipe)
 		part("files", (*cluster).filesJourney)
@@ -75,6 +72,7 @@ func TestJourneys(t *testing.T) {
 	part("operations", (*cluster).operations)
 	part("containers", (*cluster).agentsInContainers)
 	part("invitations", (*cluster).invitations)
+	part("tour", (*cluster).tour)
 	lanes.Wait()
 
 	var executed, printed []string

@@ -403,7 +403,7 @@ func (d *deploys) worker() {
   migration: {image: "registry.example.com/web:${RELEASE}", command: busybox sleep 2}
   sidecar: {image: "registry.example.com/db:1", command: busybox sleep 3600, network_mode: "service:web", stop_signal: SIGKILL}
 END`
-	d.run(web1, more)
+	d.run(web1, more+"\nsudo gossip service init web -reinstall") // so that they are part of what the rollback returns to
 	d.ends(1, "gossip deploy web v4", "the container of worker keeps crashing", "no queue")
 	d.await(web1, "docker exec $(docker ps -qf name=sidecar) busybox wget -qO- http://127.0.0.1:8080/", d.release)
 	d.run(web1, `at() { docker inspect -f "{{.State.$2}}" $(docker ps -aqf name=$1); }
