@@ -204,7 +204,7 @@ func TestCookieFile(t *testing.T) {
 		t.Errorf("no file: %v", err)
 	}
 	write("0123456789abcdef")
-	if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), file) || strings.Contains(err.Error(), "0123") {
+	if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), file) || strings.Contains(strings.Replace(err.Error(), file, "", 1), "0123") {
 		t.Errorf("half a secret: %v", err)
 	}
 	one, two := strings.Repeat("11", 16), strings.Repeat("22", 16)
