@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/access"
@@ -19,7 +20,7 @@ var ErrUnknownRollout = rollout.ErrUnknown
 // ErrRolloutChanged means that a rollout or its key is no longer as a request expects.
 var ErrRolloutChanged = rollout.ErrChanged
 
-var userName = regexp.MustCompile(`^[\w.@-]{1,64}$`)
+var userName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w.@-]{1,64}$`) })
 
 // RolloutStart starts a rollout. It writes a key, and drains a service or all of them.
 func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
@@ -36,7 +37,7 @@ func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rol
 	if s.caller.Name != access.Anonymous {
 		req.Caller = s.caller.Name
 	}
-	if req.Caller == "user:root" && req.SudoUser != "root" && userName.MatchString(req.SudoUser) { // others could name any user
+	if req.Caller == "user:root" && req.SudoUser != "root" && userName().MatchString(req.SudoUser) { // others could name any user
 		req.Caller += " (" + req.SudoUser + ")"
 	}
 	req.Viewer = s.rolloutViewer()

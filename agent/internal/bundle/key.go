@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/gossip/gossip/agent/textfile"
 )
@@ -28,13 +29,15 @@ const (
 )
 
 var (
-	serviceName = regexp.MustCompile(`^[\w.-]{1,63}$`)
-	keyText     = regexp.MustCompile(`gossip-(deploy|host)-key-(\d+):([\w.-]+):([\w-]{48,})`)
-	encoding    = base64.RawURLEncoding
+	serviceName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w.-]{1,63}$`) })
+	keyText     = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`gossip-(deploy|host)-key-(\d+):([\w.-]+):([\w-]{48,})`)
+	})
+	encoding = base64.RawURLEncoding
 )
 
 func checkService(name string) error {
-	if !serviceName.MatchString(name) {
+	if !serviceName().MatchString(name) {
 		return fmt.Errorf("invalid name of a service %.70q", name)
 	}
 	return nil
@@ -126,7 +129,7 @@ func readKey(r io.Reader, kind, service string, size int) ([]byte, error) {
 		return nil, err
 	}
 	text := strings.Join(strings.Fields(string(content)), "")
-	m := keyText.FindStringSubmatch(text)
+	m := keyText().FindStringSubmatch(text)
 	switch {
 	case text == "":
 		return nil, errors.New("the key is empty")
@@ -147,7 +150,7 @@ func readKey(r io.Reader, kind, service string, size int) ([]byte, error) {
 }
 
 // hasKey reports whether a file has a deploy key or a host key, also in UTF-16.
-func hasKey(content []byte) bool { return keyText.Match(bytes.ReplaceAll(content, []byte{0}, nil)) }
+func hasKey(content []byte) bool { return keyText().Match(bytes.ReplaceAll(content, []byte{0}, nil)) }
 
 // gcm puts a random nonce before each ciphertext.
 func gcm(key [keySize]byte) cipher.AEAD {

@@ -156,7 +156,7 @@ func (r *replacement) endangers(c container) (problem, remedy string) {
 	for _, m := range c.Mounts {
 		info, err := os.Stat(m.Source)
 		hasData := m.Type == "volume" || m.Type == "bind" && m.RW && err == nil && info.IsDir()
-		source := anonymousVolume.ReplaceAllString(cmp.Or(m.Name, m.Source), "")
+		source := anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
 		if next, ok := wanted[filepath.Clean(m.Destination)]; ok && hasData && !next.hasSource(source) {
 			return "the release gives a volume of " + name + " another source, without the present data", "keep the source"
 		}

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // CheckTakeover returns an error if the containers that run have other mounts or variables than an
@@ -103,7 +104,7 @@ type mount struct {
 	readOnly bool
 }
 
-var anonymousVolume = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var anonymousVolume = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{64}$`) })
 
 func (m mount) hasSource(source string) bool {
 	return matches(m.source, source) || filepath.IsAbs(m.source) && samePath(m.source, source)
@@ -113,7 +114,7 @@ func (p project) changedMounts(c container, base image) []string {
 	have, want := map[string]mount{}, p.mounts(c.service())
 	inherits := at(p.config, "services", c.service(), "volumes_from") != nil
 	for _, m := range c.Mounts {
-		target, source := filepath.Clean(m.Destination), anonymousVolume.ReplaceAllString(cmp.Or(m.Name, m.Source), "")
+		target, source := filepath.Clean(m.Destination), anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
 		_, declared := want[target]
 		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool { return filepath.Clean(v) == target })
 		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {
