@@ -6,7 +6,7 @@ require (
 	github.com/hashicorp/hcl/v2 v2.25.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261230093142-2fea6fa0f563
+	github.com/gossip/gossip/agent v0.0.0-20261230094756-23e528830d7c
 	github.com/gossip/gossip/dnsserver v0.0.0-20261229113139-b4a635d69b73
 	github.com/zclconf/go-cty v1.19.0
 	go.yaml.in/yaml/v3 v3.0.6

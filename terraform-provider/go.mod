@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261230093142-2fea6fa0f563
+	github.com/gossip/gossip/agent v0.0.0-20261230094756-23e528830d7c
 )
 
 require (
