@@ -111,7 +111,7 @@ func (rep *reply) relay(m *dns.Msg) {
 
 // sendLater sends a pending reply over UDP when it is ready, so that other queries do not wait.
 func (s *Server) sendLater(pending pendingReply, stats *counters, send func([]byte) error) {
-	s.wg.Go(func() {
+	s.work(func() {
 		if out := pending(s.ctx); out == nil || send(out) != nil {
 			stats.errors.Add(1)
 		}

@@ -41,6 +41,7 @@ type Server struct {
 	ctx    context.Context // ended by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+	busy   atomic.Int64 // goroutines of work
 
 	filtering sync.Once // starts the flood filter of all addresses
 }
@@ -175,7 +176,16 @@ func (s *Server) Listen(addr string) (bound string, err error) {
 
 func (s *Server) serve(e endpoint) {
 	e.udp.start(s, e.tcp.Addr())
-	s.wg.Go(func() { s.serveTCP(e.tcp, nil) })
+	s.work(func() { s.serveTCP(e.tcp, nil) })
+}
+
+// work starts a goroutine that may owe a client an answer. Release waits for it.
+func (s *Server) work(f func()) {
+	s.busy.Add(1)
+	s.wg.Go(func() {
+		defer s.busy.Add(-1)
+		f()
+	})
 }
 
 // portTries limits the search for a port that is free for UDP and TCP.

@@ -44,7 +44,7 @@ func (s *Server) startConn(conn net.Conn, config *tls.Config, stats *counters) {
 		_ = conn.Close()
 		return
 	}
-	s.wg.Go(func() {
+	s.work(func() {
 		s.serveConn(&stream{server: s, tracked: tracked, conn: conn, client: client, tls: config != nil, stats: stats}, config)
 		_ = conn.Close()
 		s.conns.remove(tracked)

@@ -50,6 +50,7 @@ type batch struct {
 	server    *Server
 	socket    *os.File
 	fd        uintptr // of socket
+	woken     int32   // a descriptor that ends the wait for packets, or -1
 	stats     *counters
 	responder *responder
 
@@ -72,7 +73,7 @@ type batch struct {
 
 func newBatch(s *Server, socket *os.File) *batch {
 	stats, fd := s.counters.add(), int(socket.Fd())
-	b := &batch{server: s, socket: socket, fd: uintptr(fd), stats: stats, responder: s.responder(stats), wildcard: enablePktinfo(fd)}
+	b := &batch{server: s, socket: socket, fd: uintptr(fd), woken: -1, stats: stats, responder: s.responder(stats), wildcard: enablePktinfo(fd)}
 	b.responder.fastPath.responder.EnableCache()
 	b.gso = unix.SetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_SEGMENT, 0) == nil
 	hold := unix.NsecToTimeval(blockTimeout.Nanoseconds())
@@ -92,12 +93,11 @@ func newBatch(s *Server, socket *os.File) *batch {
 }
 
 // serve answers queries until the server is closed.
-func (b *batch) serve(closing *atomic.Bool) {
-	for failures := 0; ; {
+func (b *batch) serve(closing *atomic.Bool, woken int32) {
+	b.woken = woken
+	for failures := 0; !closing.Load(); {
 		n, errno := b.receive()
 		switch {
-		case closing.Load():
-			return
 		case errno == unix.EINTR, errno == unix.EAGAIN:
 			continue
 		case errno != 0:
@@ -138,8 +138,8 @@ func (b *batch) receive() (n int, errno syscall.Errno) {
 		}
 		b.block = false
 	}
-	wait := unix.PollFd{Fd: int32(b.fd), Events: unix.POLLIN}
-	if _, _, errno := unix.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&wait)), 1, 0, 0, 0, 0); errno != 0 {
+	wait := [...]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLIN}, {Fd: b.woken, Events: unix.POLLIN}}
+	if _, _, errno := unix.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&wait)), uintptr(len(wait)), 0, 0, 0, 0); errno != 0 {
 		return 0, errno
 	}
 	r, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, b.fd, uintptr(unsafe.Pointer(&b.in)), batchSize, unix.MSG_DONTWAIT, 0, 0)

@@ -2,11 +2,10 @@ package dnsserver
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"os"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -27,17 +26,25 @@ const socketBuffer = 1 << 20
 type batchServer struct {
 	sockets []*os.File
 	closing atomic.Bool
+	// Closing the pipe wakes the threads. A shutdown of the sockets would also affect their next server.
+	woken, wake *os.File
+}
+
+func newBatchServer() (*batchServer, error) {
+	r, w, err := os.Pipe()
+	return &batchServer{woken: r, wake: w}, err
 }
 
 // listenUDP opens the sockets of an address, whose port must not be 0.
 func listenUDP(addr string) (udpServer, error) {
-	b := &batchServer{}
+	b, err := newBatchServer()
+	if err != nil {
+		return nil, err
+	}
 	for range min(runtime.GOMAXPROCS(0), maxSockets) {
 		f, err := listenShared(addr)
 		if err != nil {
-			for _, f := range b.sockets {
-				_ = f.Close()
-			}
+			b.closeFiles()
 			return nil, err
 		}
 		b.sockets = append(b.sockets, f)
@@ -68,17 +75,23 @@ func listenShared(addr string) (*os.File, error) {
 	// Go's network poller. The poller would then be woken for each packet.
 	var f *os.File
 	err = onSocket(c, func(fd int) error {
-		if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0); err != nil {
-			return os.NewSyscallError("fcntl", err)
-		}
-		if err := unix.SetNonblock(fd, false); err != nil {
-			_ = unix.Close(fd)
-			return os.NewSyscallError("fcntl", err)
-		}
-		f = os.NewFile(uintptr(fd), addr)
-		return nil
+		f, err = duplicate(fd, addr)
+		return err
 	})
 	return f, err
+}
+
+// duplicate returns a blocking copy of a socket.
+func duplicate(fd int, name string) (*os.File, error) {
+	fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, os.NewSyscallError("fcntl", err)
+	}
+	if err := unix.SetNonblock(fd, false); err != nil {
+		_ = unix.Close(fd)
+		return nil, os.NewSyscallError("fcntl", err)
+	}
+	return os.NewFile(uintptr(fd), name), nil
 }
 
 func onSocket(c syscall.RawConn, f func(fd int) error) error {
@@ -90,31 +103,30 @@ func onSocket(c syscall.RawConn, f func(fd int) error) error {
 }
 
 func (b *batchServer) start(s *Server, addr net.Addr) {
+	var threads sync.WaitGroup
+	woken := int32(b.woken.Fd())
 	for _, f := range b.sockets {
-		s.wg.Go(func() {
-			defer func() { _ = f.Close() }()
-			newBatch(s, f).serve(&b.closing)
-		})
+		threads.Go(func() { newBatch(s, f).serve(&b.closing, woken) })
 	}
+	s.work(threads.Wait)
+	s.wg.Go(func() {
+		threads.Wait()
+		<-s.ctx.Done()
+		b.closeFiles()
+	})
 	if s.settings.limiter != nil && isPublic(addr) {
 		s.filtering.Do(func() { s.wg.Go(s.filterFloods) })
 	}
 }
 
-// Close ends the threads, which close their sockets.
+// Close ends the threads. The sockets stay open for forwarded queries until the server is closed.
 func (b *batchServer) Close() error {
 	b.closing.Store(true)
-	var errs []error
-	for _, f := range b.sockets {
-		c, err := f.SyscallConn()
-		if err != nil {
-			continue // the thread has already ended
-		}
-		// This wakes a thread that waits for packets, although the kernel reports ENOTCONN.
-		_ = c.Control(func(fd uintptr) { err = unix.Shutdown(int(fd), unix.SHUT_RD) })
-		if err != nil && !errors.Is(err, unix.ENOTCONN) {
-			errs = append(errs, fmt.Errorf("dns: wake a socket: %w", err))
-		}
+	return b.wake.Close()
+}
+
+func (b *batchServer) closeFiles() {
+	for _, f := range append([]*os.File{b.wake, b.woken}, b.sockets...) {
+		_ = f.Close()
 	}
-	return errors.Join(errs...)
 }

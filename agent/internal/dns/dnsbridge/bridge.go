@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,8 @@ type Config struct {
 	SigningKeys []string // files of keys that sign the zone
 	Replication config.Replication
 	Log         hclog.Logger // nil: none
+	// Inherited are the sockets from Release of the last run. The caller closes them after Start.
+	Inherited []*os.File
 }
 
 // Bridge serves a view as a zone. Its methods are safe for concurrent use.
@@ -62,6 +65,8 @@ type Bridge struct {
 	addrs     atomic.Pointer[[]address]
 	listening []string // each address that open has opened
 	distances atomic.Pointer[zone.Distances]
+	resumed   context.Context // ends when the inherited sockets are served
+	resume    context.CancelFunc
 
 	writing sync.Mutex // held while zone changes
 	zone    atomic.Pointer[zone.Zone]
@@ -130,6 +135,7 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		return nil, err
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.resumed, b.resume = context.WithTimeout(b.ctx, resumeLimit)
 	return b, nil
 }
 
@@ -343,7 +349,11 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 	})
 	b.lapsed.Store(lapsed)
 	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
-	if was := b.unsynced.Swap(unsynced); !changed && was == unsynced {
+	was := b.unsynced.Swap(unsynced)
+	if !unsynced {
+		b.resume()
+	}
+	if !changed && was == unsynced {
 		return
 	}
 	b.changed.Store(time.Now().UnixNano())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -71,11 +72,33 @@ func (b *Bridge) listen() error {
 func (b *Bridge) open(text string) address {
 	addr, err := config.ExpandDNSAddr(text)
 	if err == nil && !slices.Contains(b.listening, addr) {
-		if addr, err = b.server.Listen(addr); err == nil {
+		if addr, err = b.bind(addr); err == nil {
 			b.listening = append(b.listening, addr)
 		}
 	}
 	return address{text, addr, err}
+}
+
+// resumeLimit is how long queries at inherited sockets wait for a reliable view. Without the wait, each
+// upgrade answers them with SERVFAIL (TestRestartLosesNoLookup). Resolvers give up after 5 s.
+const resumeLimit = 3 * time.Second
+
+// Release stops answering, and returns the sockets for Config.Inherited of the next run.
+func (b *Bridge) Release() []*os.File { return b.server.Release() }
+
+// bind listens on an address, with the sockets of the last run if they have it.
+func (b *Bridge) bind(addr string) (string, error) {
+	if bound, ok := b.server.Adopt(addr, b.cfg.Inherited, b.resumed.Done()); ok {
+		return bound, nil
+	}
+	bound, err := b.server.Listen(addr)
+	if errors.Is(err, errno.AddrInUse) { // 127.0.0.1 of the last run blocks a new 0.0.0.0
+		for _, f := range b.cfg.Inherited {
+			_ = f.Close()
+		}
+		return b.server.Listen(addr)
+	}
+	return bound, err
 }
 
 // hasMoved reports whether a template has led to an address that this host no longer has.

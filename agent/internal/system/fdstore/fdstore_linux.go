@@ -1,0 +1,42 @@
+// Package fdstore passes sockets to the next run of a service, through the file descriptor store of
+// systemd. They are stored only between two runs. So after a crash or a failed start, clients are
+// refused at once. systemd empties the store if the service stays stopped.
+package fdstore
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+const name, firstFD = "handover", 3
+
+// Take returns what the last run has stored. Call it before any child process starts.
+func Take() (files []*os.File, err error) {
+	if os.Getenv("LISTEN_PID") != strconv.Itoa(os.Getpid()) {
+		return nil, nil
+	}
+	for i, given := range strings.Split(os.Getenv("LISTEN_FDNAMES"), ":") {
+		if given == name {
+			syscall.CloseOnExec(firstFD + i)
+			files = append(files, os.NewFile(uintptr(firstFD+i), name))
+		}
+	}
+	return files, notify("FDSTOREREMOVE=1", nil)
+}
+
+// Put stores a file, and closes it.
+func Put(f *os.File) error {
+	defer func() { _ = f.Close() }()
+	return notify("FDSTORE=1", syscall.UnixRights(int(f.Fd())))
+}
+
+func notify(state string, rights []byte) error {
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = syscall.Close(fd) }()
+	return syscall.Sendmsg(fd, []byte(state+"\nFDNAME="+name), rights, &syscall.SockaddrUnix{Name: os.Getenv("NOTIFY_SOCKET")}, 0)
+}

@@ -1,0 +1,105 @@
+package dnsserver
+
+import (
+	"net"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// releaseWait limits the wait of Release for TCP clients and for recursors.
+const releaseWait = 250 * time.Millisecond
+
+// Release stops reading queries, and returns the sockets for UDP and TCP, without that for TLS. While
+// they are open, the kernel queues new queries for a server that calls Adopt. The caller closes them,
+// and the server. Release works only on Linux; elsewhere it does nothing.
+func (s *Server) Release() (sockets []*os.File) {
+	s.mu.Lock()
+	for _, e := range s.endpoints {
+		if b, ok := e.udp.(*batchServer); ok {
+			if f, err := e.tcp.(*net.TCPListener).File(); err == nil {
+				sockets = append(append(sockets, f), duplicates(b.sockets)...)
+			}
+		}
+		_, _ = e.udp.Close(), e.tcp.Close()
+	}
+	s.endpoints = nil
+	s.mu.Unlock()
+	for end := time.Now().Add(releaseWait); s.busy.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	return sockets
+}
+
+// Adopt is Listen with those sockets from Release that have the address. It reports false if there are
+// none. Their queries wait until begin is closed. The server uses copies of the sockets.
+func (s *Server) Adopt(addr string, sockets []*os.File, begin <-chan struct{}) (bound string, ok bool) {
+	byType := socketsAt(addr, sockets)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.started || s.closed || len(byType[unix.SOCK_STREAM]) == 0 || len(byType[unix.SOCK_DGRAM]) == 0 {
+		return "", false
+	}
+	tcp, err := net.FileListener(byType[unix.SOCK_STREAM][0])
+	if err != nil {
+		return "", false
+	}
+	udp, err := newBatchServer()
+	if err != nil {
+		_ = tcp.Close()
+		return "", false
+	}
+	udp.sockets = duplicates(byType[unix.SOCK_DGRAM])
+	for _, f := range udp.sockets {
+		_ = setFilter(f, nil) // this server would never lift a filter of the last one
+	}
+	e := endpoint{udp, tcp}
+	s.endpoints = append(s.endpoints, e)
+	s.wg.Go(func() {
+		select {
+		case <-begin:
+		case <-s.ctx.Done():
+		}
+		s.serve(e)
+	})
+	return addrText(tcp), true
+}
+
+// socketsAt returns the sockets that are bound to an address, by their type.
+func socketsAt(addr string, sockets []*os.File) map[int][]*os.File {
+	want, err := net.ResolveTCPAddr("tcp", addr)
+	if err != nil {
+		return nil
+	}
+	byType := map[int][]*os.File{}
+	for _, f := range sockets {
+		_ = withFD(f, func(fd uintptr) error { // Fd could make an adopted listener block
+			var has net.TCPAddr
+			name, _ := unix.Getsockname(int(fd))
+			switch a := name.(type) {
+			case *unix.SockaddrInet4:
+				has.IP, has.Port = a.Addr[:], a.Port
+			case *unix.SockaddrInet6:
+				has.IP, has.Port = a.Addr[:], a.Port
+			}
+			wildcard := has.IP.IsUnspecified() && (want.IP == nil || want.IP.IsUnspecified())
+			kind, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TYPE)
+			if err == nil && has.Port == want.Port && (wildcard || has.IP.Equal(want.IP)) {
+				byType[kind] = append(byType[kind], f)
+			}
+			return err
+		})
+	}
+	return byType
+}
+
+// duplicates leaves out a socket that cannot be copied. The others of its address get its clients.
+func duplicates(sockets []*os.File) (list []*os.File) {
+	for _, f := range sockets {
+		if dup, err := duplicate(int(f.Fd()), f.Name()); err == nil {
+			list = append(list, dup)
+		}
+	}
+	return list
+}
