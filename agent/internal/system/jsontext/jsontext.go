@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -41,8 +42,10 @@ func Unmarshal(text []byte, v any) error {
 	if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		got, _, _ := strings.Cut(kind.Value, " ") // "number 1.5"
 		cause := fmt.Sprintf("expected %s, got %s", expected(kind.Type), found[got])
-		if kind.Field != "" {
-			cause = kind.Field + ": " + cause
+		// Go 1.27 also names the keys of maps and the indexes of lists. The line says that already.
+		path := slices.DeleteFunc(strings.Split(kind.Field, "."), func(part string) bool { return strings.Trim(part, "0123456789") == "" })
+		if len(path) > 0 && reflect.TypeOf(v).Elem().Kind() == reflect.Struct {
+			cause = strings.Join(path, ".") + ": " + cause
 		}
 		return errorAt(text, int(kind.Offset)-1, cause)
 	}
@@ -88,10 +91,13 @@ func CheckSyntax(text []byte) *Error {
 func explain(text []byte, err *json.SyntaxError) *Error {
 	const space = " \t\n"
 	rest, invalid := strings.CutPrefix(err.Error(), "invalid character ")
-	if !invalid {
+	if !invalid && !strings.Contains(rest, "escape") {
 		return errorAt(text, len(bytes.TrimRight(text, space)), err.Error())
 	}
-	at := max(int(err.Offset)-1, 0)
+	at := max(min(int(err.Offset), len(text))-1, 0)
+	for at > 0 && !utf8.RuneStart(text[at]) { // Go 1.27 counts all bytes of the character
+		at--
+	}
 	before := bytes.TrimRight(text[:at], space)
 	cause := "invalid character" + rest[strings.Index(rest, "' ")+1:]
 	switch r, _ := utf8.DecodeRune(text[at:]); {
@@ -107,6 +113,8 @@ func explain(text []byte, err *json.SyntaxError) *Error {
 		cause = fmt.Sprintf("there is an invisible character (%U); delete it", r)
 	case (r == '}' || r == ']') && bytes.HasSuffix(before, []byte(",")):
 		at, cause = len(before)-1, fmt.Sprintf("JSON allows no comma before %c", r)
+	case strings.Contains(rest, "numeric literal"):
+		cause = "invalid character in numeric literal"
 	case strings.Contains(rest, "after top-level value"):
 		cause = "there is more text after the end of the JSON value"
 	case strings.Contains(rest, "after object key:value pair"), strings.Contains(rest, "after array element"):

@@ -21,7 +21,7 @@ func TestErrors(t *testing.T) {
 		"{\u00a0}":                       "line 1: there is an invisible character (U+00A0); delete it",
 		`{"name": "C:\data"}`:            `line 1: invalid escape sequence in a string; write a backslash as \\`,
 		`{"name": secret}`:               "line 1: expected a JSON value, such as a string in quotes",
-		`{"port": 1.x}`:                  "line 1: invalid character after decimal point in numeric literal",
+		`{"port": 1.x}`:                  "line 1: invalid character in numeric literal",
 		"{\"name\": \"a\"\n\"port\": 1}": "line 2: expected a comma or a closing bracket",
 		"{}\n{}":                         "line 2: there is more text after the end of the JSON value",
 		"{\n\"name\": \"\xe9\"}":         "line 2: a character is not in UTF-8; save the file as UTF-8",
